@@ -7,9 +7,9 @@
  */
 import { parseArgs } from 'node:util'
 import { type Campaign, chaosCampaign, formatVerdict } from '../test/chaos/campaign.ts'
-import { startExitWatchdog } from '../test/chaos/leftovers.ts'
+import { startExitWatchdog } from '../test/chaos/exit-watchdog.ts'
 import { faultKinds } from '../test/chaos/plan.ts'
-import { openDocker } from '../test/chaos/stage/docker.ts'
+import { openDocker } from '../test/chaos/cluster/docker.ts'
 
 const artifactDirectory = '.sluice/chaos'
 

@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { mergeOutcomes, describeOutcome, type Outcome, outcomeOfReport } from './gate-outcome.ts'
+import { mergeOutcomes, describeOutcome, type Outcome, outcomeOfReport } from './check-outcome.ts'
 
 interface Step {
   readonly name: string

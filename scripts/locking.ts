@@ -2,7 +2,7 @@
  * `npm run locking`: enables TLS, authentication and ACLs on a running cluster, then reverts them. It follows the steps
  * in `docs/security/securing-a-running-cluster.md`.
  */
-import { runSecuring } from '../test/rolling/locking.ts'
+import { runSecuring } from '../test/rolling/securing.ts'
 
 try {
   const recordCount = await runSecuring(console.log)

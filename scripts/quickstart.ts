@@ -7,8 +7,8 @@ import { requireClusterOrEmpty } from '../src/app/local-cluster/cluster-dir.ts'
 import { LocalCluster } from '../src/app/local-cluster/local-cluster.ts'
 import { firstUsedPort, planNodes } from '../src/app/local-cluster/plan.ts'
 import { readState } from '../src/app/local-cluster/state-file.ts'
-import { findViolations, formatReport } from './main-job/report.ts'
-import { runFailoverDemo } from './main-job/run.ts'
+import { findViolations, formatReport } from './failover-demo/report.ts'
+import { runFailoverDemo } from './failover-demo/run.ts'
 
 const { values } = parseArgs({
   options: {

@@ -15,7 +15,7 @@ export const programPages = [
   'docs/guides/transactions.md',
 ]
 
-/** Each block is a Vitest file, run by `unit/app/testkit/readme.test.ts`. */
+/** Each block is a Vitest file, run by `unit/app/testkit/doc-examples.test.ts`. */
 export const vitestPages = ['docs/guides/testing.md', 'docs/guides/stream-processing.md']
 
 /** Each block is a complete program. Some of these pages are also run, by a test in `e2e/`. */

@@ -33,7 +33,7 @@ const checks = ['test/static-checks/**/*.test.ts', 'test/sim/mutants.test.ts']
 const withBrowser = 'test/e2e/{access,console}.test.ts'
 
 /** This test saturates the host, so it runs alone. */
-const alone = 'test/e2e/main-job.test.ts'
+const alone = 'test/e2e/failover-demo.test.ts'
 
 const computingOptions = {
   maxWorkers: 2,

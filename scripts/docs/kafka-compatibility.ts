@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { classifyKafkaKey, kafkaAliases } from '../../src/core/config/kafka-keys.ts'
 import { missingProtection } from '../../src/core/config/kafka-security-keys.ts'
 import { parseSettings } from '../../src/core/config/parse.ts'
-import { ignoredDoc, ignoredTopicSettings } from '../../src/core/config/topic-settings.ts'
+import { ignoredDoc, ignoredTopicSettings } from '../../src/core/config/settings/topic-settings.ts'
 import { printSettingValue } from '../../src/core/config/value.ts'
 import { kafkaApis } from '../../src/core/wire/apis/table.ts'
 import {

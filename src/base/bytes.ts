@@ -5,7 +5,7 @@
  */
 
 import { assert } from './assert.ts'
-import { int16At, int32At, int64At, setInt16, setInt32, setInt64, uint32At } from './fields.ts'
+import { int16At, int32At, int64At, setInt16, setInt32, setInt64, uint32At } from './big-endian.ts'
 
 /** The input does not have the format that the decoder expects. The decoder's caller catches this error. */
 export class MalformedBytesError extends Error {

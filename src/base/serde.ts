@@ -3,7 +3,7 @@
  * also tracks internal properties of serdes, and defines the int64 and windowed serdes, which use Kafka's formats.
  */
 import { concatBytes, MalformedBytesError } from './bytes.ts'
-import { int64At, setInt64 } from './fields.ts'
+import { int64At, setInt64 } from './big-endian.ts'
 
 /** Serializer and deserializer for keys or values. `undefined` represents a null key or value. */
 export interface Serde<T> {

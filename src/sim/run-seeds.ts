@@ -4,7 +4,7 @@
  */
 import { type Violation } from './checker/history.ts'
 import { type SeedResult } from './seed-result.ts'
-import { type SimHost } from './sim-scheduler.ts'
+import { type SimHost } from './runtime/sim-scheduler.ts'
 
 /** Runs one seed. Violations are part of the result: the promise rejects only if the simulator itself fails. */
 export type RunSeed = (options: {

@@ -13,7 +13,7 @@ export const scenarios = {
   tiered: async () => (await import('./tiered/run-tiered-seed.ts')).runTieredSeed,
   mirror: async () => (await import('./mirror/run-mirror-seed.ts')).runMirrorSeed,
   streams: async () => (await import('./streams/run-streams-seed.ts')).runStreamsSeed,
-  later: async () => (await import('./later/run-later-seed.ts')).runScheduledSeed,
+  later: async () => (await import('./scheduled/run-scheduled-seed.ts')).runScheduledSeed,
   recovery: async () => (await import('./recovery/run-recovery-seed.ts')).runRecoverySeed,
 } as const satisfies Record<string, () => Promise<RunSeed>>
 

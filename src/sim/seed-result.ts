@@ -1,6 +1,6 @@
 /** The result of one seed. Every scenario of the simulator returns this type. */
 import { type Violation } from './checker/history.ts'
-import { type SimLogLine } from './sim-telemetry.ts'
+import { type SimLogLine } from './runtime/sim-telemetry.ts'
 
 export interface SeedResult {
   readonly seed: number

@@ -1,6 +1,6 @@
 /** Runs child processes with a timeout, and kills them if the benchmark exits first. */
 import { spawn, type ChildProcess } from 'node:child_process'
-import { registerCleanup } from './leftovers.ts'
+import { registerCleanup } from './cleanup.ts'
 import { cpuSeconds } from './proc.ts'
 
 /** The output and CPU time of a child process that has exited. */

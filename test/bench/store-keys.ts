@@ -16,10 +16,10 @@ import { type StoreSpec } from '../../src/core/topology/stores/store.ts'
 import { serde, StreamsBuilder, topic } from '../../src/app/streams/index.ts'
 import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { openDiskState } from '../../src/engine/streams/disk-state.ts'
-import { changeLoggingRows } from '../../src/engine/streams/logged-rows.ts'
-import { RecordCollector } from '../../src/engine/streams/outputs.ts'
-import { memoryState, type TaskState } from '../../src/engine/streams/task-state.ts'
+import { openDiskState } from '../../src/engine/streams/state/disk-state.ts'
+import { changeLoggingRows } from '../../src/engine/streams/state/change-logging-rows.ts'
+import { RecordCollector } from '../../src/engine/streams/producer/record-collector.ts'
+import { memoryState, type TaskState } from '../../src/engine/streams/state/task-state.ts'
 
 const [
   kind = 'memory',

@@ -14,7 +14,7 @@ import { type Endpoint } from '../../src/core/api/endpoint.ts'
 import { clusterId, nodeId, offset, partitionIndex, topicId } from '../../src/base/id.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { SocketListeners } from '../../src/edge/listener/listeners.ts'
-import { GrpcTransport } from '../../src/edge/grpc/transport.ts'
+import { GrpcTransport } from '../../src/edge/grpc/client/transport.ts'
 import { type Channel } from '../../src/engine/ports/transport.ts'
 import { type RequestHandler } from '../../src/engine/ports/request-handler.ts'
 

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { MalformedBytesError } from '../../src/base/bytes.ts'
-import { int32At } from '../../src/base/fields.ts'
+import { int32At } from '../../src/base/big-endian.ts'
 import { type Random, seededRandom } from '../../src/base/random.ts'
 import { logFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { apiVersionsApi } from '../../src/core/wire/schemas/cluster.ts'
@@ -20,8 +20,8 @@ import {
   type Frame,
   versionsOf,
 } from './frames.ts'
-import { Bystander } from './neighbour.ts'
-import { brokenTopics, RequestGenerator } from './requests.ts'
+import { Bystander } from './bystander.ts'
+import { brokenTopics, RequestGenerator } from './request-generator.ts'
 import { type SendOutcome, Sender } from './sender.ts'
 
 export interface CampaignOptions {

@@ -1,11 +1,11 @@
 /** Encodes requests as Kafka protocol frames, and applies the mutations that make them malformed. */
 import { concatBytes } from '../../src/base/bytes.ts'
-import { setInt16, setInt32 } from '../../src/base/fields.ts'
+import { setInt16, setInt32 } from '../../src/base/big-endian.ts'
 import { type Random } from '../../src/base/random.ts'
-import { type KafkaApi } from '../../src/core/wire/apis/step.ts'
+import { type KafkaApi } from '../../src/core/wire/apis/plan.ts'
 import { codecOf, isFlexible } from '../../src/core/wire/codecs.ts'
 import { WireWriter } from '../../src/core/wire/writer.ts'
-import { type RequestGenerator } from './requests.ts'
+import { type RequestGenerator } from './request-generator.ts'
 
 /** The API, version and correlation ID of a request. */
 export interface RequestHeader {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { concatBytes } from '../../src/base/bytes.ts'
-import { int32At } from '../../src/base/fields.ts'
+import { int32At } from '../../src/base/big-endian.ts'
 import { type Frame } from './frames.ts'
 
 /** The response without its length prefix, or the reason why there was none. */

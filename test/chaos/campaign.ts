@@ -6,11 +6,11 @@ import { finished } from 'node:stream/promises'
 import { buildOf, isInHistory, lastRelease } from '../rolling/releases.ts'
 import { type FaultKind, faultKinds, planChaos, formatPlan } from './plan.ts'
 import { type ChaosResult, runChaos } from './run.ts'
-import { type Docker } from './stage/docker.ts'
-import { type Janitor, startJanitor } from './stage/janitor.ts'
-import { openChaosStore } from './stage/object-store.ts'
-import { openProcessCluster, processFaults } from './stage/process-stage.ts'
-import { type ChaosCluster, type ClusterOptions } from './stage/stage.ts'
+import { type Docker } from './cluster/docker.ts'
+import { type Janitor, startJanitor } from './cluster/janitor.ts'
+import { openChaosStore } from './cluster/object-store.ts'
+import { openProcessCluster, processFaults } from './cluster/process-cluster.ts'
+import { type ChaosCluster, type ClusterOptions } from './cluster/chaos-cluster.ts'
 
 export interface Campaign {
   /** If present, nodes run as containers. Otherwise they run as plain processes. */
@@ -101,7 +101,7 @@ async function runOnce(
   const { docker, seconds, evidenceDirectory } = campaign
   const isOnProcesses = docker === undefined
   // Imported lazily, because runs on processes do not need the container libraries.
-  const containers = isOnProcesses ? undefined : await import('./stage/container-stage.ts')
+  const containers = isOnProcesses ? undefined : await import('./cluster/container-cluster.ts')
   const supportedKinds = containers?.containerFaults() ?? processFaults()
   // The last release does not support tiered storage.
   const canUpgrade = campaign.hasStore !== true && (await isInHistory(lastRelease))

@@ -12,7 +12,7 @@ import { promisify } from 'node:util'
 import { afterAll, expect, test } from 'vitest'
 import { chaosCampaign } from './campaign.ts'
 import { faultKinds, planChaos, formatPlan } from './plan.ts'
-import { openDocker } from './stage/docker.ts'
+import { openDocker } from './cluster/docker.ts'
 import { until } from './until.ts'
 
 const run = promisify(execFile)

@@ -24,13 +24,13 @@ import {
 } from './faults/process-faults.ts'
 import { type ChaosPlan, type FaultKind, type PlannedFault, type FaultStep } from './plan.ts'
 import { describeRoles, type ClusterRoles, workTopic } from './roles.ts'
-import { password } from './stage/lock.ts'
-import { type ChaosStore } from './stage/object-store.ts'
-import { type ChaosCluster } from './stage/stage.ts'
+import { password } from './cluster/security.ts'
+import { type ChaosStore } from './cluster/object-store.ts'
+import { type ChaosCluster } from './cluster/chaos-cluster.ts'
 import { DeadlineError, type Until, untilExcludingStarvation } from './until.ts'
-import { auxiliaryTopics } from './clients/guests.ts'
-import { type TextTopic } from './clients/committed-read.ts'
-import { startReassignment, awaitReassignment, type Reassignment } from './clients/moves.ts'
+import { auxiliaryTopics } from './clients/auxiliary-clients.ts'
+import { type TextTopic } from './clients/read-committed.ts'
+import { startReassignment, awaitReassignment, type Reassignment } from './clients/reassignments.ts'
 import { Workload } from './workload.ts'
 import { quietClient } from './clients/quiet-client.ts'
 
@@ -85,7 +85,7 @@ class ChaosRun {
     this.#log = log
     this.#until = untilExcludingStarvation(async () => cluster.starvedMs())
     this.#admin = quietClient(this.#clientOptions('admin'), 'chaos')
-    this.#reassignmentRandom = seededRandom(`moves/${plan.seed}`)
+    this.#reassignmentRandom = seededRandom(`reassignment/${plan.seed}`)
     const isHealthy = async (): Promise<void> => this.#untilHealthy(recoveryMsMax)
     const operator = { client: this.#admin, until: this.#until, untilHealthy: isHealthy }
     this.#faults = {

@@ -5,7 +5,7 @@
 import { seededRandom } from '../../src/base/random.ts'
 import { type Client, type ClientOptions } from '../../src/app/sdk/index.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { JobRunner } from '../../src/sim/cluster/side-work.ts'
+import { JobRunner } from '../../src/sim/cluster/job-runner.ts'
 import { TopicChurn } from '../../src/sim/cluster/topic-churn.ts'
 import {
   WorkloadConsumer,
@@ -14,7 +14,7 @@ import {
 } from '../../src/sim/cluster/workload.ts'
 import { type HistoryEvent, type Violation } from '../../src/sim/checker/history.ts'
 import { HistoryChecker } from '../../src/sim/checker/history-checker.ts'
-import { AuxiliaryClients } from './clients/guests.ts'
+import { AuxiliaryClients } from './clients/auxiliary-clients.ts'
 import { type ChaosPlan } from './plan.ts'
 import { workTopic } from './roles.ts'
 import { type Until } from './until.ts'

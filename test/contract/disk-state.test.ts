@@ -3,10 +3,10 @@ import { expect, test } from 'vitest'
 import { type TopicId } from '../../src/base/id.ts'
 import { type StoreSpec } from '../../src/core/topology/stores/store.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
-import { openDiskState } from '../../src/engine/streams/disk-state.ts'
-import { lockStateDirectory } from '../../src/engine/streams/state-folder.ts'
-import { type TaskState } from '../../src/engine/streams/task-state.ts'
-import { bytes, storageImplementations, text } from './storage-subjects.ts'
+import { openDiskState } from '../../src/engine/streams/state/disk-state.ts'
+import { lockStateDirectory } from '../../src/engine/streams/state/state-directory.ts'
+import { type TaskState } from '../../src/engine/streams/state/task-state.ts'
+import { bytes, storageImplementations, text } from './storage-implementations.ts'
 
 const store: StoreSpec = {
   name: 'counts',

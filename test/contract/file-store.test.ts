@@ -1,6 +1,6 @@
 /** The contract of the `FileStore` port, which both the host's file system and the simulated disk must satisfy. */
 import { describe, expect, test } from 'vitest'
-import { bytes, storageImplementations, text } from './storage-subjects.ts'
+import { bytes, storageImplementations, text } from './storage-implementations.ts'
 
 describe.each(storageImplementations)('file store on $name', ({ use }) => {
   test('a vectored write stores its slices consecutively at its position', async () => {

@@ -4,8 +4,8 @@
  */
 import { expect, test } from 'vitest'
 import { type ObjectStore } from '../../src/engine/ports/object-store.ts'
-import { mapBounded } from '../../src/engine/runtime/gate.ts'
-import { bytes, text } from './storage-subjects.ts'
+import { mapBounded } from '../../src/engine/runtime/semaphore.ts'
+import { bytes, text } from './storage-implementations.ts'
 
 /** Runs one test on an empty store. */
 export type UseStore = (work: (store: ObjectStore) => Promise<void>) => Promise<void>

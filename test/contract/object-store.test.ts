@@ -6,9 +6,9 @@ import { pathToFileURL } from 'node:url'
 import { describe } from 'vitest'
 import { openObjectStore } from '../../src/edge/object-store/open-store.ts'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { SimMachine } from '../../src/sim/sim-machine.ts'
-import { SimObjectStore } from '../../src/sim/sim-object-store.ts'
-import { SimScheduler } from '../../src/sim/sim-scheduler.ts'
+import { SimMachine } from '../../src/sim/runtime/sim-machine.ts'
+import { SimObjectStore } from '../../src/sim/network/sim-object-store.ts'
+import { SimScheduler } from '../../src/sim/runtime/sim-scheduler.ts'
 import { objectStoreContract } from './object-store-contract.ts'
 
 describe('the directory object store', () => {

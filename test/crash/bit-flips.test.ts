@@ -26,7 +26,7 @@ import {
   createLog,
   smallStorage,
   topicOf,
-} from '../../src/sim/storage/storage-world.ts'
+} from '../../src/sim/storage/storage-fixture.ts'
 
 const settings = { ...smallStorage, tailCacheBytes: 0 }
 const logCount = 3

@@ -14,8 +14,8 @@ import { LogModel } from '../../src/sim/storage/log-model.ts'
 import { type Mutant } from '../sim/mutants/mutant.ts'
 import { losePower, type PowerLoss } from './power-loss/lose-power.ts'
 import { type Message, readMessages } from './protocol.ts'
-import { formatDirectory, configOf } from './shape.ts'
-import { applyEvent } from './told-model.ts'
+import { formatDirectory, configOf } from './campaign-config.ts'
+import { applyEvent } from './reporting-model.ts'
 
 export interface CampaignOptions {
   readonly seed: string
@@ -268,7 +268,7 @@ class Worker {
   constructor(environment: Readonly<Record<string, string>>) {
     const injectArgs =
       'SLUICE_SIM_MUTANT' in environment
-        ? ['--import', path.join(root, 'test/sim/mutants/plant.ts')]
+        ? ['--import', path.join(root, 'test/sim/mutants/inject.ts')]
         : []
     const child = spawn(process.execPath, [...injectArgs, `${root}test/crash/worker.ts`], {
       stdio: ['pipe', 'ignore', 'pipe', 'pipe'],

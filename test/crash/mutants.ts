@@ -6,7 +6,7 @@ export type CrashMutant = Pick<Mutant, 'name' | 'file' | 'find' | 'replacement'>
 export const crashMutants: readonly CrashMutant[] = [
   {
     name: 'appends are acknowledged before they are durable',
-    file: 'src/edge/system/system-file-store.ts',
+    file: 'src/edge/system/files/system-file-store.ts',
     find: '(isDurable ? constants.O_DSYNC : 0)',
     replacement: '0',
   },

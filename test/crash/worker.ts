@@ -9,11 +9,11 @@ import { seededRandom } from '../../src/base/random.ts'
 import { LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { readRecovered } from '../../src/sim/storage/log-model.ts'
 import { StorageActor } from '../../src/sim/storage/storage-actor.ts'
-import { partition, topicOf } from '../../src/sim/storage/storage-world.ts'
-import { withCrashInspection } from './as-it-lies.ts'
+import { partition, topicOf } from '../../src/sim/storage/storage-fixture.ts'
+import { withCrashInspection } from './inspect-crash.ts'
 import { type WorkerConfig, writeMessage } from './protocol.ts'
-import { openOptions, configOf } from './shape.ts'
-import { ReportingModel } from './told-model.ts'
+import { openOptions, configOf } from './campaign-config.ts'
+import { ReportingModel } from './reporting-model.ts'
 
 /** More epochs than one cycle can use. */
 const epochsPerCycle = 1000

@@ -12,7 +12,7 @@ import { Client, serde, topic } from '../../src/app/sdk/index.ts'
 import { until } from '../chaos/until.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
-import { runShellLine } from '../processes/typed.ts'
+import { runShellLine } from '../processes/shell-line.ts'
 import { shellLinesOf } from '../snippets.ts'
 
 let directory: string

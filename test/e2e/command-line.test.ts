@@ -14,7 +14,7 @@ import {
   nextOffset,
   verifyBatch,
 } from '../../src/core/record/batch-header.ts'
-import { waitForMetadata, waitForTopic } from '../processes/brokers-know.ts'
+import { waitForMetadata, waitForTopic } from '../processes/wait-for-metadata.ts'
 import { type CommandResult, sluice, sluiceProcess } from '../processes/command.ts'
 import {
   longFetchTimeout,

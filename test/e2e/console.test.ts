@@ -14,7 +14,7 @@ import { configFileOf, logFileOf } from '../../src/app/local-cluster/node-proces
 import { Client, type ProducerRecord, serde } from '../../src/app/sdk/index.ts'
 import { endpoints, type EndpointRequest } from '../../src/core/web/endpoints.ts'
 import { type RecordView } from '../../src/core/web/views.ts'
-import { waitForTopic } from '../processes/brokers-know.ts'
+import { waitForTopic } from '../processes/wait-for-metadata.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'

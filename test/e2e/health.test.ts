@@ -14,7 +14,7 @@ import { configFileOf, logFileOf } from '../../src/app/local-cluster/node-proces
 import { LocalCluster, type LocalNodeStatus } from '../../src/app/local-cluster/local-cluster.ts'
 import { openState } from '../../src/app/local-cluster/relocate.ts'
 import { Client } from '../../src/app/sdk/index.ts'
-import { waitForTopic } from '../processes/brokers-know.ts'
+import { waitForTopic } from '../processes/wait-for-metadata.ts'
 import { sluice } from '../processes/command.ts'
 import {
   longFetchTimeout,

@@ -226,7 +226,7 @@ test.each([
     export const client = async (): Promise<Client> => (await TestCluster.start({ brokers: 3 })).client()
     export const made: Client = new Client({ clientId: 'typed' })
     export const table = new StreamsBuilder().table(made.topic('t', { key: serde.string }))`
-  writeFileSync(join(project, 'typed.ts'), program)
+  writeFileSync(join(project, 'shell-line.ts'), program)
   const module = { node10: 'commonjs', node16: 'node16', bundler: 'esnext' }[resolution]
   const old = resolution === 'node10' ? ['--ignoreDeprecations', '6.0'] : []
   const tsc = join(root, 'node_modules', compiler, 'bin/tsc')
@@ -247,6 +247,6 @@ test.each([
     ...flags,
     ...types,
     ...old,
-    'typed.ts',
+    'shell-line.ts',
   ])
 })

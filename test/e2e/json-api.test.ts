@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { endpoints } from '../../src/core/web/endpoints.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
-import { runShellLine } from '../processes/typed.ts'
+import { runShellLine } from '../processes/shell-line.ts'
 import { WebApi } from '../processes/web-api.ts'
 import { shellLinesOf } from '../snippets.ts'
 

@@ -11,7 +11,7 @@ import { listGroupsApi } from '../../src/core/wire/schemas/groups.ts'
 import { grpcCall, kafkaFrame, varint } from '../limits/large-requests.ts'
 import { itemCountMax, sendHttp, type SmallNode, startSmallNode } from '../limits/small-node.ts'
 import { grpcCase } from '../limits/sweep.ts'
-import { TestKafkaClient } from '../unit/edge/kafka/kafka-peer.ts'
+import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
 
 const tooMany = `more than ${itemCountMax}`
 

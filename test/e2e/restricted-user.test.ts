@@ -1,7 +1,7 @@
 /** Responses to a user with few ACLs name only the resources that the user may describe. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { waitForMetadata } from '../processes/brokers-know.ts'
+import { waitForMetadata } from '../processes/wait-for-metadata.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 

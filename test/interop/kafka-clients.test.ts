@@ -14,14 +14,14 @@ import kafkajs, {
 } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
-import { waitForMetadata, waitForTopic } from '../processes/brokers-know.ts'
+import { waitForMetadata, waitForTopic } from '../processes/wait-for-metadata.ts'
 import { sluice } from '../processes/command.ts'
 import {
   longFetchTimeout,
   startTemporaryCluster,
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
-import { isInstalled, outputOf } from './present.ts'
+import { isInstalled, outputOf } from './external-programs.ts'
 
 const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const isFullRun = process.env['INTEROP'] === 'all'

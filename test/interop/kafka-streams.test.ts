@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { fetchedKafka } from '../bench/kafka/fetch.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
-import { outputOf } from './present.ts'
+import { outputOf } from './external-programs.ts'
 
 const isFullRun = process.env['INTEROP'] === 'all'
 const classPath = fetchedKafka()?.classPath

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { fetchKafka } from '../bench/kafka/fetch.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
-import { isInstalled } from './present.ts'
+import { isInstalled } from './external-programs.ts'
 
 const isEnabled = process.env['INTEROP'] === 'all' && isInstalled('mvn', '--version')
 

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { cache } from '../bench/kafka/fetch.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
-import { isInstalled, outputOf } from './present.ts'
+import { isInstalled, outputOf } from './external-programs.ts'
 
 const isEnabled =
   process.env['INTEROP'] === 'all' && ['make', 'g++'].every((one) => isInstalled(one, '--version'))

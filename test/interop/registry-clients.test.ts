@@ -8,8 +8,8 @@ import { expect, test } from 'vitest'
 import { Client, type Serde, serde, topic } from '../../src/app/sdk/index.ts'
 import { descriptorOf } from '../../src/core/schema/protobuf/write-descriptor.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
-import { cachedDownload } from './fetched.ts'
-import { outputOf } from './present.ts'
+import { cachedDownload } from './download-cache.ts'
+import { outputOf } from './external-programs.ts'
 
 const value = { item: 'tea', count: 2 }
 const fields = 'string item = 1; int32 count = 2;'

@@ -5,7 +5,7 @@
 import { connect } from 'node:http2'
 import { concatBytes } from '../../src/base/bytes.ts'
 import { type Kind } from '../../src/core/api/shape.ts'
-import { writeRequest } from '../../src/core/wire/as-client.ts'
+import { writeRequest } from '../../src/core/wire/client-codec.ts'
 import { kafkaApis } from '../../src/core/wire/apis/table.ts'
 import { type Api, type Field, type Fields, hasVersion } from '../../src/core/wire/schema.ts'
 

@@ -5,7 +5,7 @@
 import { connect } from 'node:net'
 import { type ApiName } from '../../src/core/api/apis.ts'
 import { itemLimitsOf } from '../../src/core/config/memory-plan.ts'
-import { GrpcTransport } from '../../src/edge/grpc/transport.ts'
+import { GrpcTransport } from '../../src/edge/grpc/client/transport.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { longFetchTimeout, startTemporaryCluster } from '../processes/temporary-cluster.ts'
 

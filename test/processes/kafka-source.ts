@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
-import { handleFrame, type KafkaState } from '../../src/sim/mirror/kafka-answers.ts'
+import { handleFrame, type KafkaState } from '../../src/sim/mirror/kafka-handlers.ts'
 import { SourceLog } from '../../src/sim/mirror/source-log.ts'
 
 export async function openKafkaSource(

@@ -24,7 +24,7 @@ import {
   filterBatch,
   type BatchEnds,
 } from '../../src/core/replica/compaction.ts'
-import { OffsetMap } from '../../src/core/replica/compaction-keys.ts'
+import { OffsetMap } from '../../src/core/replica/offset-map.ts'
 import { TransactionCleaning } from '../../src/core/replica/transaction-cleaning.ts'
 
 interface PlannedRecord {

@@ -9,9 +9,9 @@ import { type TopicPartitions } from '../../src/core/coordinator/assignor/assign
 import {
   decideConsumerGroupHeartbeat,
   decideRemoveMember,
-} from '../../src/core/coordinator/group/consumer-decisions.ts'
-import { consumerGroupState } from '../../src/core/coordinator/group/consumer-group.ts'
-import { GroupStateMachine } from '../../src/core/coordinator/group/groups.ts'
+} from '../../src/core/coordinator/group/consumer/consumer-decisions.ts'
+import { consumerGroupState } from '../../src/core/coordinator/group/consumer/consumer-group.ts'
+import { GroupStateMachine } from '../../src/core/coordinator/group/group-state-machine.ts'
 import {
   fromList,
   keysOf,
@@ -20,7 +20,7 @@ import {
   toList,
   without,
 } from '../../src/core/coordinator/group/topic-partitions.ts'
-import { CoordinatorFixture } from '../unit/core/coordinator/group-clerk.ts'
+import { CoordinatorFixture } from '../unit/core/coordinator/coordinator-fixture.ts'
 
 class Member {
   readonly id: string

@@ -16,9 +16,9 @@ import {
   isReassigning,
   originalReplicas,
   targetReplicas,
-} from '../../src/core/metadata/image/move.ts'
-import { ControllerHarness } from '../golden/controller/clerk.ts'
-import { anyAction, anyBroker, brokerIds } from './controller-acts.ts'
+} from '../../src/core/metadata/image/reassignment.ts'
+import { ControllerHarness } from '../golden/controller/controller-harness.ts'
+import { anyAction, anyBroker, brokerIds } from './controller-actions.ts'
 
 function checkPartition(
   image: MetadataImage,

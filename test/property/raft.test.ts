@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { epoch, offset } from '../../src/base/id.ts'
 import { planHighWatermark } from '../../src/core/raft/high-watermark.ts'
 import { EpochHistory } from '../../src/core/record/epoch-history.ts'
-import { votersUpTo } from '../unit/core/raft/quorum-under-test.ts'
+import { votersUpTo } from '../unit/core/raft/raft-fixture.ts'
 
 const offsets = fc.nat({ max: 30 }).map(offset)
 

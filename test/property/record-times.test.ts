@@ -5,7 +5,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { crc32c } from '../../src/base/crc32c.ts'
-import { setInt32, setInt64 } from '../../src/base/fields.ts'
+import { setInt32, setInt64 } from '../../src/base/big-endian.ts'
 import { epoch, offset, type Offset } from '../../src/base/id.ts'
 import {
   batchHeaderBytes,
@@ -17,10 +17,10 @@ import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import {
   TimestampLookup,
   type TimestampAndOffset,
-} from '../../src/engine/partitions/time-lookup.ts'
+} from '../../src/engine/partitions/timestamp-lookup.ts'
 import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
-import { simCompressor } from '../../src/sim/sim-compressor.ts'
-import { createLog, StorageFixture } from '../../src/sim/storage/storage-world.ts'
+import { simCompressor } from '../../src/sim/runtime/sim-compressor.ts'
+import { createLog, StorageFixture } from '../../src/sim/storage/storage-fixture.ts'
 
 const host = openSimHost()
 const compressor = simCompressor()

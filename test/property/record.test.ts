@@ -17,7 +17,7 @@ import {
 import { readRecords } from '../../src/core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../src/core/record/batch-writer.ts'
 import { decodeControlRecord } from '../../src/core/record/control-record.ts'
-import { validateBatches } from '../../src/core/record/validate.ts'
+import { validateBatches } from '../../src/core/record/batch-validator.ts'
 
 const bytes = fc.uint8Array({ maxLength: 300 })
 const optional = fc.option(bytes, { nil: undefined })

@@ -13,11 +13,11 @@ import {
   encodeSnapshot,
   SnapshotReader,
   type SnapshotContents,
-} from '../../src/core/metadata/snapshot/snapshot-bytes.ts'
+} from '../../src/core/metadata/snapshot/snapshot-codec.ts'
 import { VoterSet } from '../../src/core/raft/voter-set.ts'
 import { imageText } from '../../src/sim/checker/image-text.ts'
-import { ControllerHarness, idOf } from '../golden/controller/clerk.ts'
-import { anyAction } from './controller-acts.ts'
+import { ControllerHarness, idOf } from '../golden/controller/controller-harness.ts'
+import { anyAction } from './controller-actions.ts'
 
 const voters = new VoterSet(
   [1, 2, 3].map((id) => ({

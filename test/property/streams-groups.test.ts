@@ -8,8 +8,8 @@ import { partitionIndex } from '../../src/base/id.ts'
 import { type Random, seededRandom } from '../../src/base/random.ts'
 import { type SubtopologySpec, type TopologySpec } from '../../src/core/api/streams-groups.ts'
 import { type TopicPartitions } from '../../src/core/coordinator/assignor/assignor.ts'
-import { decideRemoveMember } from '../../src/core/coordinator/group/consumer-decisions.ts'
-import { GroupStateMachine } from '../../src/core/coordinator/group/groups.ts'
+import { decideRemoveMember } from '../../src/core/coordinator/group/consumer/consumer-decisions.ts'
+import { GroupStateMachine } from '../../src/core/coordinator/group/group-state-machine.ts'
 import { groupRecordCodec } from '../../src/core/coordinator/group/record-codec.ts'
 import {
   areSamePartitions,
@@ -23,7 +23,7 @@ import {
   tasksIn,
   toTaskSets,
 } from '../../src/core/coordinator/streams/tasks.ts'
-import { CoordinatorFixture } from '../unit/core/coordinator/group-clerk.ts'
+import { CoordinatorFixture } from '../unit/core/coordinator/coordinator-fixture.ts'
 
 const blank = {
   sourcePatterns: [],

@@ -11,7 +11,7 @@ import { until } from '../chaos/until.ts'
 import { loadTopic } from './load.ts'
 import { nextNode } from './orders.ts'
 import { type Build, commandOf, thisBuild } from './releases.ts'
-import { waitForHealthy, onCluster, type RollingFixture } from './scene.ts'
+import { waitForHealthy, onCluster, type RollingFixture } from './fixture.ts'
 
 export interface UpgradeScenario {
   readonly from: Build

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { StorageFault } from '../../src/engine/ports/fault.ts'
-import { type CompactionTask } from '../../src/engine/storage/upkeep/compaction-task.ts'
+import { type CompactionTask } from '../../src/engine/storage/maintenance/compaction-task.ts'
 import { type LogDirectory } from '../../src/engine/storage/log-directory.ts'
 import { type PartitionLog } from '../../src/engine/storage/partition-log.ts'
 import {
@@ -18,8 +18,8 @@ import {
   partition,
   topicOf,
   type StorageFixture,
-} from '../../src/sim/storage/storage-world.ts'
-import { withFixture, sleepOutside, segmentBytes } from './storage-matrix.ts'
+} from '../../src/sim/storage/storage-fixture.ts'
+import { withFixture, sleepOutside, segmentBytes } from './crash-matrix.ts'
 
 const kib = 1024
 const settings = { tailCacheBytes: 0, checkpointBytes: kib, directBytesMin: 64 * kib }

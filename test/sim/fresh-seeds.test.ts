@@ -18,10 +18,10 @@ const failingSeeds: Mutant = {
   seedCountMax: 8,
 }
 
-// The parent process only forks workers. It loads the scenario anyway, because `plant.ts` fails if its edit is unused.
+// The parent process only forks workers. It loads the scenario anyway, because `inject.ts` fails if its edit is unused.
 const imports = [
   '--import',
-  new URL('mutants/plant.ts', import.meta.url).href,
+  new URL('mutants/inject.ts', import.meta.url).href,
   '--import',
   `${root}${failingSeeds.file}`,
 ]

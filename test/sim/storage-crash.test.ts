@@ -10,7 +10,7 @@ import {
   partition,
   readAll,
   topicOf,
-} from '../../src/sim/storage/storage-world.ts'
+} from '../../src/sim/storage/storage-fixture.ts'
 import {
   expectIntact,
   withFixture,
@@ -20,7 +20,7 @@ import {
   segmentBytes,
   untilSyncs,
   Writer,
-} from './storage-matrix.ts'
+} from './crash-matrix.ts'
 
 test('crash after the journal write, before the checkpoint: the journal is replayed', async () => {
   await withFixture(1, async (world) => {

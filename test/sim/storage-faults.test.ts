@@ -8,8 +8,8 @@ import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { ElectionStore } from '../../src/engine/storage/election-store.ts'
 import { extentKey, idKey } from '../../src/engine/storage/table/keys.ts'
 import { type LogRead } from '../../src/engine/storage/log-query.ts'
-import { createLog, StorageFixture, topicOf } from '../../src/sim/storage/storage-world.ts'
-import { expectIntact, withFixture, noCheckpoint, expectPrefix, Writer } from './storage-matrix.ts'
+import { createLog, StorageFixture, topicOf } from '../../src/sim/storage/storage-fixture.ts'
+import { expectIntact, withFixture, noCheckpoint, expectPrefix, Writer } from './crash-matrix.ts'
 
 const faults = [
   { on: 'write', code: 'no-space' },

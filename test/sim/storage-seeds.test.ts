@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
-import { harnessCrashPoints, fileCrashPoints } from '../../src/sim/storage/crash-lines.ts'
+import { harnessCrashPoints, fileCrashPoints } from '../../src/sim/storage/crash-points.ts'
 import { runStorageSeed } from '../../src/sim/storage/run-storage-seed.ts'
 
 test('12 storage seeds lose no acknowledged record and return no wrong byte', async () => {

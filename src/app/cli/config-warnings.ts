@@ -2,7 +2,7 @@
 import { ownEntry } from '../../base/own-entry.ts'
 import { isIgnoredDynamicKey } from '../../core/config/kafka-keys.ts'
 import { topicConfigOf } from '../../core/config/kafka-names.ts'
-import { ignoredDoc, ignoredTopicSettings } from '../../core/config/topic-settings.ts'
+import { ignoredDoc, ignoredTopicSettings } from '../../core/config/settings/topic-settings.ts'
 import { type Shell } from './shell.ts'
 
 /** Prints a note for each such setting in `changes`, which apply to a topic, a broker or the cluster. */

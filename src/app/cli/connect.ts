@@ -2,8 +2,8 @@
  * Creates the SDK client of a command and always closes it afterwards. The SDK is imported lazily, so that commands
  * that need no cluster do not load it.
  */
-import { type SilentBroker } from '../../engine/client/ask-every-broker.ts'
-import type { UsedResources } from '../../engine/client/missing-rights.ts'
+import { type SilentBroker } from '../../engine/client/cluster/request-all-brokers.ts'
+import type { UsedResources } from '../../engine/client/cluster/permissions.ts'
 import { type Client, type Logger } from '../sdk/client.ts'
 import { CommandError } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
@@ -72,7 +72,7 @@ export async function withMissingAcls<T>(
     return await work()
   } catch (cause) {
     const { withMissingPermissions: withAllRights } =
-      await import('../../engine/client/missing-rights.ts')
+      await import('../../engine/client/cluster/permissions.ts')
     throw await withAllRights(client.connection(), cause, used)
   }
 }

@@ -3,7 +3,7 @@
  * controller, without which metadata may be stale.
  */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
-import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
+import { type PartitionMove } from '../../engine/client/admin/reassignment-admin.ts'
 import { type BrokerHealth, isFaulty } from '../doctor/leaderless-advice.ts'
 import { type Client } from '../sdk/client.ts'
 import { withClient } from './connect.ts'

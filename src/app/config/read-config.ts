@@ -13,9 +13,9 @@ import { readProperties, escapeWarnings } from '../../core/config/properties.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { decodeText } from '../../base/encoding.ts'
-import { advertisedListenerWarnings } from './advertised.ts'
+import { advertisedListenerWarnings } from './advertised-listeners.ts'
 import { clientVariables } from './client-variables.ts'
-import { applyKafkaDefaults } from './like-kafka.ts'
+import { applyKafkaDefaults } from './kafka-defaults.ts'
 
 export interface ConfigInput {
   /** Path of a `.properties`, `.yaml` or `.yml` file. */

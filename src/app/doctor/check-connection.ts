@@ -5,13 +5,13 @@
  */
 import { isIP } from 'node:net'
 import { type Address, addressText } from '../../core/client/address.ts'
-import { mapBounded } from '../../engine/runtime/gate.ts'
+import { mapBounded } from '../../engine/runtime/semaphore.ts'
 import {
   type AdvertisedBroker,
   probePort,
   type ProbeResult,
   type ProbeFailure,
-} from './ask-port.ts'
+} from './probe-port.ts'
 import { type Finding } from './finding.ts'
 
 const concurrencyMax = 16

@@ -5,7 +5,7 @@
 import { extensionsLevel } from '../../core/metadata/features.ts'
 import { summarizeNames } from '../../core/mirror/names.ts'
 import { type SourcePartition } from '../../engine/mirror/source-cluster.ts'
-import { type SourceScan } from '../../engine/mirror/survey.ts'
+import { type SourceScan } from '../../engine/mirror/source-scan.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>

@@ -5,7 +5,7 @@
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { minInsyncReplicas, topicResource } from '../../core/config/effective-config.ts'
-import { brokersSelectedBy, type HostedBroker } from '../../core/metadata/machines.ts'
+import { brokersSelectedBy, type HostedBroker } from '../../core/metadata/hosts.ts'
 import { brokersOutOfSync, abbreviatedList, partitionNamesWhere } from './check-cluster.ts'
 import { bad, type Finding, ok } from './finding.ts'
 

@@ -3,7 +3,7 @@
  * error.
  */
 import { acceptsAnyAudience } from '../../core/security/token-audience.ts'
-import { type Admin } from '../../engine/client/admin.ts'
+import { type Admin } from '../../engine/client/admin/admin.ts'
 import { type ClusterInfo } from './check-cluster.ts'
 
 /** The timeout of each diagnostic request. */

@@ -1,13 +1,13 @@
 /** Collects the input of `check-migrate.ts` from the source and target clusters. It modifies neither. */
 import { type SourceAccess } from '../../core/api/mirrors.ts'
 import { type MirrorSelection } from '../../core/mirror/names.ts'
-import { planAcls } from '../../core/mirror/rights.ts'
+import { planAcls } from '../../core/mirror/acls.ts'
 import { describeLogDirsApi } from '../../core/wire/schemas/topics.ts'
-import { kafkaConnector } from '../../edge/kafka/lines.ts'
+import { kafkaConnector } from '../../edge/kafka/source-connection.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
-import { systemPasswords } from '../../edge/system/system-passwords.ts'
-import { systemSecrets } from '../../edge/system/system-secrets.ts'
-import { type Admin } from '../../engine/client/admin.ts'
+import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
+import { systemSecrets } from '../../edge/system/security/system-secrets.ts'
+import { type Admin } from '../../engine/client/admin/admin.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import {
   partitionName,
@@ -21,7 +21,7 @@ import {
   describeQuotas,
   describeAcls,
   scanSource,
-} from '../../engine/mirror/survey.ts'
+} from '../../engine/mirror/source-scan.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type SourceInfo, type TargetInfo } from './check-migrate.ts'
 

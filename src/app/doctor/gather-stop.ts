@@ -3,10 +3,10 @@
  * node that would take over must prove that it is alive now: a broker by responding, a voter by fetching.
  */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
-import { brokersSelectedBy } from '../../core/metadata/machines.ts'
-import { requestAnyBroker } from '../../engine/client/ask-any-broker.ts'
+import { brokersSelectedBy } from '../../core/metadata/hosts.ts'
+import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
-import { mapBounded } from '../../engine/runtime/gate.ts'
+import { mapBounded } from '../../engine/runtime/semaphore.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Client } from '../sdk/client.ts'
 import { type StopInfo } from './check-stop.ts'

@@ -21,7 +21,7 @@ import {
   metadataStorageSettings,
   type StorageSettings,
 } from '../../engine/storage/storage-settings.ts'
-import { systemCodeOf } from '../../edge/system/file-fault.ts'
+import { systemCodeOf } from '../../edge/system/files/file-fault.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 
 /** The subdirectory that holds the segment table. */

@@ -6,7 +6,7 @@
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { lockDirectory } from '../../edge/system/directory-lock.ts'
+import { lockDirectory } from '../../edge/system/files/directory-lock.ts'
 import { type DirectoryLock } from '../../engine/ports/file-store.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { LocalClusterError } from './local-cluster-error.ts'

@@ -7,10 +7,10 @@ import { type FeatureDescription } from '../../core/api/features.ts'
 import { type MetadataResponse, type TopicDescription } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { type MetadataNode } from '../../core/metadata/describe.ts'
-import { type Admin } from '../../engine/client/admin.ts'
-import { mapBounded } from '../../engine/runtime/gate.ts'
+import { type Admin } from '../../engine/client/admin/admin.ts'
+import { mapBounded } from '../../engine/runtime/semaphore.ts'
 import { quotaResource } from '../../core/config/client-quotas.ts'
-import { entityOf } from '../../engine/client/quota-admin.ts'
+import { entityOf } from '../../engine/client/admin/quota-admin.ts'
 import { isUnreachable } from './failure.ts'
 
 /** Maximum number of concurrent configuration requests. */

@@ -1,7 +1,7 @@
 /** The `tls` option of the SDK client, and its conversion to the transport's TLS settings. */
-import type { ClientTls } from '../../edge/tls/caller.ts'
+import type { ClientTls } from '../../edge/tls/client-handshake.ts'
 import { Certificates, type CertificateSource } from '../../edge/tls/certificates.ts'
-import { CertificateError } from '../../edge/tls/store.ts'
+import { CertificateError } from '../../edge/tls/keystore.ts'
 import { withDefaults } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Clock } from '../../engine/ports/clock.ts'

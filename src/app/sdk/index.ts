@@ -1,7 +1,7 @@
 /** The package's main entry point: every public export of the client SDK. */
 export { Client, type Logger, type SdkClientOptions as ClientOptions } from './client.ts'
 export { type TlsOptions } from './client-tls.ts'
-export { type Admin } from '../../engine/client/admin.ts'
+export { type Admin } from '../../engine/client/admin/admin.ts'
 export {
   type CreatedTopic,
   type DeletedPartition,
@@ -15,9 +15,15 @@ export {
   type TopicDetail,
   type TopicSummary,
   type VoterOptions,
-} from '../../engine/client/admin-shapes.ts'
-export { type ListOptions, type SilentBroker } from '../../engine/client/ask-every-broker.ts'
-export { type ConsumedRecord, type RecordBatch } from '../../engine/client/consumed-record.ts'
+} from '../../engine/client/admin/admin-types.ts'
+export {
+  type ListOptions,
+  type SilentBroker,
+} from '../../engine/client/cluster/request-all-brokers.ts'
+export {
+  type ConsumedRecord,
+  type RecordBatch,
+} from '../../engine/client/consumer/consumed-record.ts'
 export {
   type BatchOptions,
   type Consumer,
@@ -25,7 +31,7 @@ export {
   type StartFrom,
   type SubscribeOptions,
   type TopicPartition,
-} from '../../engine/client/consumer.ts'
+} from '../../engine/client/consumer/consumer.ts'
 export {
   SluiceError,
   type ClientErrorCode,
@@ -42,7 +48,7 @@ export {
   type ResetOffset,
   type ResetOffsetsOptions,
   type SharedProgress,
-} from '../../engine/client/group/group-admin.ts'
+} from '../../engine/client/admin/group-admin.ts'
 export {
   type GroupBatchOptions,
   type GroupConsumer,
@@ -65,11 +71,15 @@ export {
   type MirrorChoice,
   type NewMirror,
   type PromoteOptions,
-} from '../../engine/client/mirror-admin.ts'
+} from '../../engine/client/admin/mirror-admin.ts'
 export type { MirrorDifference } from '../../core/api/mirrors.ts'
 export type { PromotionResult } from '../../core/mirror/promotion-result.ts'
-export { type AclAdmin, type NewAcl, type UserAdmin } from '../../engine/client/security-admin.ts'
-export { type Producer } from '../../engine/client/producer.ts'
+export {
+  type AclAdmin,
+  type NewAcl,
+  type UserAdmin,
+} from '../../engine/client/admin/security-admin.ts'
+export { type Producer } from '../../engine/client/producer/producer.ts'
 export { type Queue } from '../../engine/client/queue/queue.ts'
 export {
   type QueueContext,
@@ -92,28 +102,28 @@ export {
   type PartitionMove,
   type Reassignment,
   type ReassignmentAdmin,
-} from '../../engine/client/reassignment-admin.ts'
+} from '../../engine/client/admin/reassignment-admin.ts'
 export {
   type OwnedQuotas,
   type QuotaAdmin,
   type QuotaOwner,
   type Quotas,
-} from '../../engine/client/quota-admin.ts'
+} from '../../engine/client/admin/quota-admin.ts'
 export {
   type ChangeOptions,
   type ScheduledAdmin,
   type ScheduledCounts,
   type ScheduledRecord,
-} from '../../engine/client/scheduled-admin.ts'
+} from '../../engine/client/admin/scheduled-admin.ts'
 export {
   type DeadLetter,
   type DeadLetterAdmin,
   type DeadLetterChoice,
   type DeadLetterList,
   type RetriedLetters,
-} from '../../engine/client/dead-letter-admin.ts'
-export { type Transaction } from '../../engine/client/transaction.ts'
-export { type TransactionAdmin } from '../../engine/client/transaction-admin.ts'
+} from '../../engine/client/admin/dead-letter-admin.ts'
+export { type Transaction } from '../../engine/client/producer/transaction.ts'
+export { type TransactionAdmin } from '../../engine/client/admin/transaction-admin.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'
 export { type StandardSchema } from '../../engine/client/serde.ts'
 export { type AvroOptions, type ProtobufOptions, type SchemaOptions, serde } from './serde.ts'

@@ -1,11 +1,11 @@
 /** Converts keys and values between their schema registry encoding and JSON, for the CLI and the console. */
 import { RecentMap } from '../../base/recent-map.ts'
-import { type StepBudget } from '../../core/schema/bounds.ts'
-import { schemaIdAt } from '../../core/schema/framing.ts'
+import { type StepBudget } from '../../core/schema/limits.ts'
+import { schemaIdAt } from '../../core/schema/wire-format.ts'
 import { recordJson, type RecordJson } from '../../edge/schema/record-json.ts'
-import { type ClusterView } from '../../engine/client/cluster-view.ts'
+import { type ClusterView } from '../../engine/client/cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../../engine/client/errors.ts'
-import { schemaCacheOf } from '../../engine/client/schemas/known-schemas.ts'
+import { schemaCacheOf } from '../../engine/client/schemas/schema-cache.ts'
 
 /** A key or value as JSON. */
 export interface ReadableValue {

@@ -4,8 +4,8 @@
  */
 import { hostname } from 'node:os'
 import { type AdmissionRules } from '../../core/web/admission.ts'
-import { type ServerTls } from '../../edge/tls/entrance.ts'
-import { type Authenticator } from '../../engine/ports/logins.ts'
+import { type ServerTls } from '../../edge/tls/tls-acceptor.ts'
+import { type Authenticator } from '../../engine/ports/security/authenticator.ts'
 import { type OpenedListener } from './system-ports.ts'
 import { type SystemNode } from './system-node.ts'
 

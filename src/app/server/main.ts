@@ -7,7 +7,7 @@ import { prepareProcess } from './prepare-process.ts'
 
 prepareProcess()
 if (process.argv[2] === '--further-broker') {
-  const { runAdditionalBroker: runFurtherBroker } = await import('./further-broker.ts')
+  const { runAdditionalBroker: runFurtherBroker } = await import('./additional-broker.ts')
   runFurtherBroker()
 } else {
   const { serveFromArguments } = await import('./serve.ts')

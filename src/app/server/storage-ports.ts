@@ -3,7 +3,7 @@ import { levelStores } from '../../edge/leveldb/level-stores.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { systemEntropy } from '../../edge/system/system-entropy.ts'
-import { systemFileStore } from '../../edge/system/system-file-store.ts'
+import { systemFileStore } from '../../edge/system/files/system-file-store.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 
 /** These ports have no network, and discard all log output. */

@@ -2,7 +2,7 @@
 import { destination, type DestinationStream } from 'pino'
 import { nodeId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { CertificateError } from '../../edge/tls/store.ts'
+import { CertificateError } from '../../edge/tls/keystore.ts'
 import { systemTelemetry } from '../../edge/system/system-telemetry.ts'
 import { Node } from '../../engine/node/node.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'

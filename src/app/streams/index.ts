@@ -22,7 +22,7 @@ export {
   type WindowedCogroup,
   type WindowedKStream,
   type WindowStored,
-} from '../../core/topology/builder/faces.ts'
+} from '../../core/topology/builder/dsl.ts'
 export {
   StreamsBuilder,
   type From,
@@ -44,7 +44,7 @@ export {
   type TimestampOf,
   type Topic,
   type TopicSink,
-} from '../../core/topology/operators/topics.ts'
+} from '../../core/topology/operators/source-sink.ts'
 export { type RecordHeader, type StreamRecord } from '../../core/topology/record.ts'
 export { type KeyValueStore } from '../../core/topology/stores/key-value-store.ts'
 export {
@@ -60,9 +60,9 @@ export { type StandardSchema } from '../../engine/client/serde.ts'
 export { serde } from '../sdk/serde.ts'
 export { topic, type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
 export { type ModuleUrl, StreamsApp } from '../../engine/streams/streams-app.ts'
-export { type StoreView } from '../../engine/streams/store-view.ts'
+export { type StoreView } from '../../engine/streams/queries/store-view.ts'
 export { type StoreRow } from '../../core/topology/stores/store.ts'
-export { type TaskMetrics } from '../../engine/streams/task-host.ts'
+export { type TaskMetrics } from '../../engine/streams/tasks/task-context.ts'
 export {
   type FailedRecord,
   type FailureAnswer,

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto'
 import { Heap } from '../../base/heap.ts'
 import { type Random, seededRandom } from '../../base/random.ts'
 import { type Timer } from '../../engine/ports/clock.ts'
-import { type Timeline } from '../../sim/timeline.ts'
+import { type Timeline } from '../../sim/runtime/timeline.ts'
 import { host } from './host-timers.ts'
 import { type TestTime } from './test-time.ts'
 

@@ -4,16 +4,16 @@
  */
 import { settings } from '../../core/config/settings.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
-import { GrpcTransport } from '../../edge/grpc/transport.ts'
-import { kafkaConnector } from '../../edge/kafka/lines.ts'
-import { systemPasswords } from '../../edge/system/system-passwords.ts'
-import { systemSecrets } from '../../edge/system/system-secrets.ts'
-import { partitionLeaders } from '../../engine/client/door-client.ts'
-import { type KafkaConnector } from '../../engine/ports/kafka-lines.ts'
+import { GrpcTransport } from '../../edge/grpc/client/transport.ts'
+import { kafkaConnector } from '../../edge/kafka/source-connection.ts'
+import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
+import { systemSecrets } from '../../edge/system/security/system-secrets.ts'
+import { partitionLeaders } from '../../engine/node-client/partition-leader-client.ts'
+import { type KafkaConnector } from '../../engine/ports/kafka-connector.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Listener, type ListenOptions } from '../../engine/ports/transport.ts'
 import { type ClusterNode } from '../../sim/sim-cluster.ts'
-import { type SimProcess } from '../../sim/sim-process.ts'
+import { type SimProcess } from '../../sim/runtime/sim-process.ts'
 import { publicListener } from './cluster-plan.ts'
 
 /** The TCP port of each broker, which it keeps across restarts. */

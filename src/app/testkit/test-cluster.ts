@@ -3,14 +3,14 @@
  * are ordinary SDK clients that run outside the simulator; only their requests and responses cross into it.
  */
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
-import { type ClientPorts } from '../../engine/client/cluster-view.ts'
+import { type ClientPorts } from '../../engine/client/cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../../engine/client/errors.ts'
 import { type Compressor } from '../../engine/ports/compressor.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type ClusterNode, SimCluster } from '../../sim/sim-cluster.ts'
-import { simCompressor } from '../../sim/sim-compressor.ts'
-import { type SimProcess } from '../../sim/sim-process.ts'
-import { type Timeline } from '../../sim/timeline.ts'
+import { simCompressor } from '../../sim/runtime/sim-compressor.ts'
+import { type SimProcess } from '../../sim/runtime/sim-process.ts'
+import { type Timeline } from '../../sim/runtime/timeline.ts'
 import { Client, type SdkClientOptions } from '../sdk/client.ts'
 import {
   type ClusterPlan,
@@ -19,8 +19,8 @@ import {
   type TestClusterOptions,
 } from './cluster-plan.ts'
 import { HostTime } from './host-time.ts'
-import { leaderOf, missingReplicas, unreadyNode } from './node-views.ts'
-import { testClientPorts } from './outside-ports.ts'
+import { leaderOf, missingReplicas, unreadyNode } from './wait-conditions.ts'
+import { testClientPorts } from './client-ports.ts'
 import { type RealPorts } from './real-ports.ts'
 import { type TestTime } from './test-time.ts'
 import { VirtualTime } from './virtual-time.ts'

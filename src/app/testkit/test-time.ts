@@ -1,5 +1,5 @@
 /** The clock of a test cluster. `HostTime` implements it with real time, and `VirtualTime` with simulated time. */
-import { type Timeline } from '../../sim/timeline.ts'
+import { type Timeline } from '../../sim/runtime/timeline.ts'
 
 export interface TestTime {
   /** Schedules all events inside the cluster. */

@@ -4,8 +4,8 @@
  * macrotasks, outside the simulator's traps for nondeterminism.
  */
 import { openSimHost } from '../../edge/system/sim-host.ts'
-import { wallStartMs } from '../../sim/sim-process.ts'
-import { SimScheduler } from '../../sim/sim-scheduler.ts'
+import { wallStartMs } from '../../sim/runtime/sim-process.ts'
+import { SimScheduler } from '../../sim/runtime/sim-scheduler.ts'
 import { host } from './host-timers.ts'
 import { type TestTime } from './test-time.ts'
 

@@ -7,7 +7,7 @@ import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { HttpError, type RouteFamily, type WebResponse } from '../../edge/http/routes.ts'
-import { type ClusterAccess } from './reach.ts'
+import { type ClusterAccess } from './cluster-access.ts'
 
 /** The source file and its bundle are at the same depth. */
 const root = fileURLToPath(new URL('../../../', import.meta.url))

@@ -6,7 +6,7 @@ import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { type ListOffsetsResponse, type OffsetQuestion } from '../../core/api/list-offsets.ts'
-import { type ClusterAccess } from './reach.ts'
+import { type ClusterAccess } from './cluster-access.ts'
 
 /** The timeout of a request to one broker. */
 export const brokerTimeoutMs = 2000

@@ -5,7 +5,7 @@
  */
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
-import { Semaphore } from '../../engine/runtime/gate.ts'
+import { Semaphore } from '../../engine/runtime/semaphore.ts'
 import { type ScanResult, type ScanRequest } from './records/scan.ts'
 
 /** The bundle is in a directory with the same name and depth, so the relative path works for both. */

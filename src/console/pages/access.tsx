@@ -1,11 +1,11 @@
 /** The Access page: users, ACLs and quotas. */
 import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../core/web/endpoints.ts'
-import { Badge, PageHeader, Loaded, Section } from '../parts/basics.tsx'
-import { ChangeButton } from '../parts/change.tsx'
-import { type Column, Table } from '../parts/table.tsx'
-import { useQuery } from '../use-answer.ts'
-import { count, size, escapeControls } from '../words.ts'
+import { Badge, PageHeader, Loaded, Section } from '../components/basics.tsx'
+import { ChangeButton } from '../components/change.tsx'
+import { type Column, Table } from '../components/table.tsx'
+import { useQuery } from '../use-query.ts'
+import { count, size, escapeControls } from '../format.ts'
 
 type Acl = EndpointRequest<'POST /acls'>
 

@@ -11,13 +11,13 @@ import {
   ResourceLink,
   Note,
   Message,
-} from '../parts/basics.tsx'
-import { Sparkline } from '../parts/charts.tsx'
-import { type Column, Table } from '../parts/table.tsx'
-import { EmptyText, UnresponsiveBrokers } from '../parts/unheard.tsx'
-import { link, recordLink } from '../place.ts'
-import { useQuery } from '../use-answer.ts'
-import { count, counted, sum } from '../words.ts'
+} from '../components/basics.tsx'
+import { Sparkline } from '../components/charts.tsx'
+import { type Column, Table } from '../components/table.tsx'
+import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
+import { link, recordLink } from '../route.ts'
+import { useQuery } from '../use-query.ts'
+import { count, counted, sum } from '../format.ts'
 
 export function Groups(): VNode {
   const result = useQuery('GET /groups')

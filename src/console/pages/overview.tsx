@@ -10,13 +10,13 @@ import {
   Note,
   Section,
   Message,
-} from '../parts/basics.tsx'
-import { History } from '../parts/charts.tsx'
-import { type Column, Table } from '../parts/table.tsx'
-import { UnresponsiveBrokers } from '../parts/unheard.tsx'
-import { link } from '../place.ts'
-import { useQuery } from '../use-answer.ts'
-import { count, counted, size, sum } from '../words.ts'
+} from '../components/basics.tsx'
+import { History } from '../components/charts.tsx'
+import { type Column, Table } from '../components/table.tsx'
+import { UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
+import { link } from '../route.ts'
+import { useQuery } from '../use-query.ts'
+import { count, counted, size, sum } from '../format.ts'
 import { GroupTable, StuckNote } from './groups.tsx'
 
 const shownCountMax = 5

@@ -4,14 +4,14 @@
 import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../core/web/endpoints.ts'
 import type { GroupRow, QueueView } from '../../core/web/views.ts'
-import { PageHeader, Loaded, Meter, ResourceLink, Section } from '../parts/basics.tsx'
-import { ChangeButton } from '../parts/change.tsx'
-import { type Column, Table } from '../parts/table.tsx'
-import { EmptyText, UnresponsiveBrokers } from '../parts/unheard.tsx'
-import { link } from '../place.ts'
+import { PageHeader, Loaded, Meter, ResourceLink, Section } from '../components/basics.tsx'
+import { ChangeButton } from '../components/change.tsx'
+import { type Column, Table } from '../components/table.tsx'
+import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
+import { link } from '../route.ts'
 import { FieldPreview } from '../records/record-detail.tsx'
-import { useQuery } from '../use-answer.ts'
-import { count, counted, duration, time, escapeControls } from '../words.ts'
+import { useQuery } from '../use-query.ts'
+import { count, counted, duration, time, escapeControls } from '../format.ts'
 
 /** The columns for a share group, or for one partition of it. */
 export const sharedColumns: readonly Column<{

@@ -1,10 +1,10 @@
 /** The Streams page: each application, with its topology and the tasks of its instances. */
 import type { VNode } from 'preact'
-import { PageHeader, Loaded, ResourceLink, Section } from '../parts/basics.tsx'
-import { Topology } from '../parts/topology.tsx'
-import { EmptyText, UnresponsiveBrokers } from '../parts/unheard.tsx'
-import { useQuery } from '../use-answer.ts'
-import { counted } from '../words.ts'
+import { PageHeader, Loaded, ResourceLink, Section } from '../components/basics.tsx'
+import { Topology } from '../components/topology.tsx'
+import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
+import { useQuery } from '../use-query.ts'
+import { counted } from '../format.ts'
 import { Members } from './group.tsx'
 import { State } from './groups.tsx'
 

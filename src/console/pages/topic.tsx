@@ -3,14 +3,21 @@ import type { VNode } from 'preact'
 import type { EndpointResponse } from '../../core/web/endpoints.ts'
 import type { TopicView } from '../../core/web/views.ts'
 import { node } from '../api.ts'
-import { Badge, FilterInput, PageHeader, matchesFilter, Loaded, Section } from '../parts/basics.tsx'
-import { ChangeButton, numberField, parsePairs } from '../parts/change.tsx'
-import { History } from '../parts/charts.tsx'
-import { type Column, Table } from '../parts/table.tsx'
-import { link } from '../place.ts'
+import {
+  Badge,
+  FilterInput,
+  PageHeader,
+  matchesFilter,
+  Loaded,
+  Section,
+} from '../components/basics.tsx'
+import { ChangeButton, numberField, parsePairs } from '../components/change.tsx'
+import { History } from '../components/charts.tsx'
+import { type Column, Table } from '../components/table.tsx'
+import { link } from '../route.ts'
 import { RecordsTab } from '../records/records.tsx'
-import { useQuery } from '../use-answer.ts'
-import { count, counted, duration, rate, size } from '../words.ts'
+import { useQuery } from '../use-query.ts'
+import { count, counted, duration, rate, size } from '../format.ts'
 import { Queue } from './queues.tsx'
 import { Readers } from './topics.tsx'
 import { Timeline } from './why.tsx'

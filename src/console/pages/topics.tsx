@@ -9,13 +9,13 @@ import {
   Loaded,
   ResourceLink,
   Toggle,
-} from '../parts/basics.tsx'
-import { ChangeButton, numberField, parsePairs } from '../parts/change.tsx'
-import { Sparkline } from '../parts/charts.tsx'
-import { type Column, Table } from '../parts/table.tsx'
-import { link, route } from '../place.ts'
-import { useQuery } from '../use-answer.ts'
-import { count, counted, rate, short, size, sum } from '../words.ts'
+} from '../components/basics.tsx'
+import { ChangeButton, numberField, parsePairs } from '../components/change.tsx'
+import { Sparkline } from '../components/charts.tsx'
+import { type Column, Table } from '../components/table.tsx'
+import { link, route } from '../route.ts'
+import { useQuery } from '../use-query.ts'
+import { count, counted, rate, short, size, sum } from '../format.ts'
 
 export function Topics(): VNode {
   const internal = route.value.query['internal'] === 'on'

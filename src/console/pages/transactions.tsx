@@ -1,12 +1,19 @@
 /** The Transactions page: transactional IDs with their open and hanging transactions, and an abort action. */
 import type { VNode } from 'preact'
 import type { TransactionView } from '../../core/web/views.ts'
-import { Badge, FilterInput, PageHeader, matchesFilter, Loaded, Note } from '../parts/basics.tsx'
-import { ChangeButton } from '../parts/change.tsx'
-import { type Column, Table } from '../parts/table.tsx'
-import { link } from '../place.ts'
-import { useQuery } from '../use-answer.ts'
-import { count, counted, duration, escapeControls } from '../words.ts'
+import {
+  Badge,
+  FilterInput,
+  PageHeader,
+  matchesFilter,
+  Loaded,
+  Note,
+} from '../components/basics.tsx'
+import { ChangeButton } from '../components/change.tsx'
+import { type Column, Table } from '../components/table.tsx'
+import { link } from '../route.ts'
+import { useQuery } from '../use-query.ts'
+import { count, counted, duration, escapeControls } from '../format.ts'
 
 export function Transactions(): VNode {
   const result = useQuery('GET /transactions')

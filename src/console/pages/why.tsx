@@ -3,10 +3,17 @@ import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../core/web/endpoints.ts'
 import type { EventView } from '../../core/web/views.ts'
-import { FilterInput, PageHeader, matchesFilter, Loaded, Note, Message } from '../parts/basics.tsx'
-import { link, route } from '../place.ts'
-import { useQuery } from '../use-answer.ts'
-import { clock, time, escapeControls } from '../words.ts'
+import {
+  FilterInput,
+  PageHeader,
+  matchesFilter,
+  Loaded,
+  Note,
+  Message,
+} from '../components/basics.tsx'
+import { link, route } from '../route.ts'
+import { useQuery } from '../use-query.ts'
+import { clock, time, escapeControls } from '../format.ts'
 
 type Subject = EndpointRequest<'GET /why'>
 

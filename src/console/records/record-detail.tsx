@@ -2,10 +2,10 @@
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { JsonBytes, RecordView } from '../../core/web/views.ts'
-import { Choice, Copy, Note } from '../parts/basics.tsx'
-import { ChangeButton } from '../parts/change.tsx'
-import { recordLink } from '../place.ts'
-import { size, escapeControls } from '../words.ts'
+import { Choice, Copy, Note } from '../components/basics.tsx'
+import { ChangeButton } from '../components/change.tsx'
+import { recordLink } from '../route.ts'
+import { size, escapeControls } from '../format.ts'
 import {
   bytesOf,
   headersOf,

@@ -7,7 +7,7 @@ import { useEffect, useRef } from 'preact/hooks'
 import type { EndpointRequest } from '../../core/web/endpoints.ts'
 import type { RecordView, StepView } from '../../core/web/views.ts'
 import { apiErrorOf, callApi, streamEvents } from '../api.ts'
-import { changeCount } from '../use-answer.ts'
+import { changeCount } from '../use-query.ts'
 
 export type SearchInput = EndpointRequest<'POST /topics/{topic}/search'>
 

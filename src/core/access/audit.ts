@@ -6,7 +6,7 @@ import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
 import { type ErrorCode, type ItemError, type Outcome } from '../api/error-code.ts'
 import { type Authorizer } from './authorizer.ts'
-import { type AuditedChange, changesOf, formatAcl, onTopic } from './deeds.ts'
+import { type AuditedChange, changesOf, formatAcl, onTopic } from './changes.ts'
 
 /** One administrative change or one denied access. */
 export interface AuditEvent {

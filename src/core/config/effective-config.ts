@@ -9,7 +9,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
-import { topicMarkerSetting } from './remote-settings.ts'
+import { topicMarkerSetting } from './settings/remote-settings.ts'
 import { settings, type SettingKey, type Settings } from './settings.ts'
 import {
   ignoredNodeSetting,
@@ -19,7 +19,7 @@ import {
   topicSettings,
   type TopicConfig,
   type TopicSettingKey,
-} from './topic-settings.ts'
+} from './settings/topic-settings.ts'
 import {
   parseSettingValue,
   printSettingValue,

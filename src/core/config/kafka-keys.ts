@@ -7,9 +7,9 @@ import {
   kafkaSecurityKeys,
   stripListenerPrefix,
 } from './kafka-security-keys.ts'
-import { parseListenerKey } from './listener-settings.ts'
+import { parseListenerKey } from './settings/listener-settings.ts'
 import { type SettingKey } from './settings.ts'
-import { isSettingKey } from './topic-settings.ts'
+import { isSettingKey } from './settings/topic-settings.ts'
 
 /** The Sluice setting that a Kafka key is an alias of. */
 export interface KafkaAlias {

@@ -4,7 +4,7 @@
  * already in Sluice's form is unchanged.
  */
 import { settings } from './settings.ts'
-import { topicSettings } from './topic-settings.ts'
+import { topicSettings } from './settings/topic-settings.ts'
 
 /** Maps Sluice's name to Kafka's name where the two differ, for topic configs and for node settings. */
 const topicConfigNames = new Map([['flush', 'flush.messages']])

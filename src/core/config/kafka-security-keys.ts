@@ -4,9 +4,9 @@
  * not exist. The other keys select Java components or configure unsupported SASL mechanisms, and are accepted but
  * ignored.
  */
-import { accessSettings } from './access-settings.ts'
+import { accessSettings } from './settings/access-settings.ts'
 import { usesSasl, isEncrypted, protocolOf } from './security-protocol.ts'
-import { securitySettings } from './security-settings.ts'
+import { securitySettings } from './settings/security-settings.ts'
 import { type Settings } from './settings.ts'
 
 /** A Kafka security feature that Sluice does not support. */

@@ -14,11 +14,11 @@ import {
   namedListeners,
   listenerCaseWarnings,
   respelledListeners,
-} from './listener-settings.ts'
+} from './settings/listener-settings.ts'
 import { nearestWord } from './nearest.ts'
 import { protocolNamed, validateInterBrokerProtocol } from './security-protocol.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings, settings } from './settings.ts'
-import { isSettingKey } from './topic-settings.ts'
+import { isSettingKey } from './settings/topic-settings.ts'
 import { isSecret, parseSettingValue, type SettingValue, unquoted } from './value.ts'
 
 type AnyKey = SettingKey | ListenerSettingKey

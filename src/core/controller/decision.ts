@@ -7,7 +7,7 @@ import { type NodeConfigContext } from '../config/effective-config.ts'
 import { applyRecords } from '../metadata/delta/apply.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { type MetadataRecord } from '../metadata/records/record.ts'
-import { type Decision as MachineDecision } from '../term/machine.ts'
+import { type Decision as MachineDecision } from '../state-machine/state-machine.ts'
 import { type LogReports } from './election/log-reports.ts'
 
 /** The records to append and the response, or a rejection. */

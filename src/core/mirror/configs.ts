@@ -1,6 +1,6 @@
 /** Decides which configs of a source topic are applied to its mirror topic, and explains each one that is not. */
 import { type ScannedTopic } from '../api/mirrors.ts'
-import { isTopicSettingKey } from '../config/topic-settings.ts'
+import { isTopicSettingKey } from '../config/settings/topic-settings.ts'
 import { checkConfig, settingOf } from '../controller/config/check.ts'
 
 /** A config entry from Kafka's DescribeConfigs response. */

@@ -11,7 +11,7 @@
  */
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { type Halt, type MirrorPartitionState } from '../api/mirrors.ts'
-import { type SourceEpochRange } from '../record/copied-batches.ts'
+import { type SourceEpochRange } from '../record/imported-batches.ts'
 
 /** Older ranges are dropped. They would only locate a divergence more precisely. */
 const epochRangeCountMax = 128

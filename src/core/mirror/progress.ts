@@ -10,8 +10,8 @@
 import { Ages, type Moment } from '../../base/ages.ts'
 import { type Offset } from '../../base/id.ts'
 import { type Halt, type MirrorPartitionState } from '../api/mirrors.ts'
-import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
-import { firstGap } from '../record/copied-batches.ts'
+import { isCompacted, type TopicConfig } from '../config/settings/topic-settings.ts'
+import { firstGap } from '../record/imported-batches.ts'
 
 /**
  * The stored timestamp is refreshed when it is stale by this fraction of `delete.retention.ms`, and at most once a

@@ -11,7 +11,7 @@ import {
   type TornTransaction,
 } from '../api/mirrors.ts'
 import { type NodeConfigContext, topicConfig } from '../config/effective-config.ts'
-import { isCompacted } from '../config/topic-settings.ts'
+import { isCompacted } from '../config/settings/topic-settings.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { mirrorStateAt, topicsOfMirror } from '../metadata/image/mirrors.ts'
 import { missingTopicsOf, promotionReportOf } from '../metadata/image/mirror-reports.ts'

@@ -24,7 +24,7 @@ import { type QuorumLeader, type ReplicaKey, type SnapshotId } from '../api/quor
 import { EpochHistory } from '../record/epoch-history.ts'
 import { type ElectionState } from './election-state.ts'
 import { type FetchedRange, type LoadedSnapshot, type RaftRequest } from './event.ts'
-import { AdaptiveTimeouts, type RaftTimes } from './patience.ts'
+import { AdaptiveTimeouts, type RaftTimes } from './adaptive-timeouts.ts'
 import {
   emptyReady,
   type VoterChangeResponse,

@@ -8,7 +8,7 @@ import { type Endpoint } from '../api/endpoint.ts'
 import { type ReplicaKey, type SnapshotId } from '../api/quorum.ts'
 import { type EpochEntry, type EpochHistory } from '../record/epoch-history.ts'
 import { type ElectionState } from './election-state.ts'
-import { type RaftTimes } from './patience.ts'
+import { type RaftTimes } from './adaptive-timeouts.ts'
 import { logBeginning } from './snapshots.ts'
 import { type VoterSetEntry } from './voter-set.ts'
 

@@ -11,7 +11,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import { crc32c } from '../../base/crc32c.ts'
-import { int16At, int32At, int64At, setInt16, setInt32, setInt64 } from '../../base/fields.ts'
+import { int16At, int32At, int64At, setInt16, setInt32, setInt64 } from '../../base/big-endian.ts'
 import { epoch, offset, type Epoch, type Offset } from '../../base/id.ts'
 import { compressionNames, type CompressionName } from './compression.ts'
 

@@ -6,7 +6,7 @@
  * cluster had used, and its records would be acknowledged as duplicates without being written.
  */
 import { ByteWriter } from '../../base/bytes.ts'
-import { int16At } from '../../base/fields.ts'
+import { int16At } from '../../base/big-endian.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
 import { batchHeaderBytes, isControl, stampBatch, writeBatchHeader } from './batch-header.ts'
 import { RecordCursor } from './batch-reader.ts'

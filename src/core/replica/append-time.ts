@@ -3,7 +3,7 @@
  * records stay as they were sent, because readers use the max timestamp for every record of such a batch.
  */
 import { crc32c } from '../../base/crc32c.ts'
-import { int16At, setInt16, setInt32, setInt64 } from '../../base/fields.ts'
+import { int16At, setInt16, setInt32, setInt64 } from '../../base/big-endian.ts'
 import { batchBytes, crcFrom, forEachBatch } from '../record/batch-header.ts'
 
 const attributesAt = 21

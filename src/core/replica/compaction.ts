@@ -30,7 +30,7 @@ import {
 } from '../record/batch-header.ts'
 import { RecordCursor } from '../record/batch-reader.ts'
 import { varintBytesOf, writeVarint } from '../record/batch-writer.ts'
-import { type OffsetMap } from './compaction-keys.ts'
+import { type OffsetMap } from './offset-map.ts'
 import { type TransactionCleaning } from './transaction-cleaning.ts'
 
 /** The number of records between two yields. */

@@ -21,7 +21,7 @@ import { readRecords, type RecordView } from '../record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../record/batch-writer.ts'
 import { encodeEntry, type Entry, type Sender } from './entry.ts'
 import { ItemCounter, requestItemCountMax, TooManyItemsError } from '../api/request-limits.ts'
-import { type EntryValidator } from './judge.ts'
+import { type EntryValidator } from './entry-validator.ts'
 import { entryKey, type ClockStamp } from './records.ts'
 
 const dayMs = 86_400_000

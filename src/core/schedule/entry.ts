@@ -5,7 +5,7 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
-import { setInt32, uint32At } from '../../base/fields.ts'
+import { setInt32, uint32At } from '../../base/big-endian.ts'
 import { partitionIndex, topicId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
 import { type RecordHeader } from '../record/batch-writer.ts'

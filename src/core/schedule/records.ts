@@ -3,9 +3,9 @@
  * state of its key. The index stores them as rows under the same keys.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
-import { setInt64 } from '../../base/fields.ts'
+import { setInt64 } from '../../base/big-endian.ts'
 import { offset, type Offset } from '../../base/id.ts'
-import { type KeyedRecord, type RecordCodec } from '../term/machine.ts'
+import { type KeyedRecord, type RecordCodec } from '../state-machine/state-machine.ts'
 import { readTarget, writeTarget, type Target } from './entry.ts'
 
 /**

@@ -22,7 +22,7 @@ import {
   type Entry,
   type Sender,
 } from './entry.ts'
-import { type EntryValidator } from './judge.ts'
+import { type EntryValidator } from './entry-validator.ts'
 import { type ScheduleRecord, type DeliveryBatch, type ClockStamp } from './records.ts'
 import { timeFor } from './schedule-clock.ts'
 import { type Lane, type LaneRow, type Schedule } from './schedule.ts'

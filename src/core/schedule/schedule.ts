@@ -8,7 +8,7 @@
  * - A lane's `count` equals its number of rows, and no row sorts before its `first`.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
-import { setInt32, setInt64 } from '../../base/fields.ts'
+import { setInt32, setInt64 } from '../../base/big-endian.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import {
   laneBytes,

@@ -1,6 +1,6 @@
 /** Parses the client's message in SASL/PLAIN (RFC 4616), which carries the password in clear text. */
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
-import { type PasswordCredentials } from './node-login.ts'
+import { type PasswordCredentials } from './jaas-config.ts'
 
 /** Returns undefined if the message is malformed or asks to act as another user. */
 export function readPlain(bytes: Uint8Array): PasswordCredentials | undefined {

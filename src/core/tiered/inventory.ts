@@ -9,9 +9,9 @@ import {
   describeTopicConfig,
   topicConfig,
 } from '../config/effective-config.ts'
-import { groupResourcePrefix } from '../config/group-settings.ts'
-import { topicMarkerSetting } from '../config/remote-settings.ts'
-import { isCompacted } from '../config/topic-settings.ts'
+import { groupResourcePrefix } from '../config/settings/group-settings.ts'
+import { topicMarkerSetting } from '../config/settings/remote-settings.ts'
+import { isCompacted } from '../config/settings/topic-settings.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 
 export interface InventoryTopic {

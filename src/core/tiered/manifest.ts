@@ -1,5 +1,5 @@
 /**
- * A partition's manifest lists its remote data. This file plans changes to it, and `engine/tiered/manifest-keeper.ts`
+ * A partition's manifest lists its remote data. This file plans changes to it, and `engine/tiered/manifest-store.ts`
  * writes them.
  *
  *   start                                  end
@@ -16,7 +16,7 @@
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { EpochHistory, type EpochEntry } from '../record/epoch-history.ts'
-import { type RetainedSegment } from '../replica/segment-plan.ts'
+import { type RetainedSegment } from '../replica/retention-plan.ts'
 
 /** An object that holds the records from `base` up to `next`: `bytes` of batches, followed by `indexBytes` of index. */
 export interface StoredObject extends RetainedSegment {

@@ -11,7 +11,7 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
-import { uint32At } from '../../base/fields.ts'
+import { uint32At } from '../../base/big-endian.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
 import {
   baseOffset,
@@ -21,7 +21,7 @@ import {
   nextOffset,
 } from '../record/batch-header.ts'
 import { type EpochEntry } from '../record/epoch-history.ts'
-import { type RetainedSegment } from '../replica/segment-plan.ts'
+import { type RetainedSegment } from '../replica/retention-plan.ts'
 import { type AbortedRange } from '../replica/transactions.ts'
 
 /** The unit in which an object is read and checksummed. */

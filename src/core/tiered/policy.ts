@@ -6,8 +6,8 @@ import {
   topicResource,
   type NodeConfigContext,
 } from '../config/effective-config.ts'
-import { deletedTopicPrefix, generationPrefix } from '../config/remote-settings.ts'
-import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
+import { deletedTopicPrefix, generationPrefix } from '../config/settings/remote-settings.ts'
+import { isCompacted, type TopicConfig } from '../config/settings/topic-settings.ts'
 import { supportsExtensions } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 

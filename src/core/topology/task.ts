@@ -7,7 +7,7 @@
  * exactly-once runtime must abort and recreate the task.
  */
 import { textOf } from '../../base/bytes.ts'
-import { copyOf } from '../../base/copy-of.ts'
+import { copyOf } from '../../base/deep-copy.ts'
 import { type GraphNode } from './graph.ts'
 import {
   type DropReason,

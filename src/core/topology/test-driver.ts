@@ -5,8 +5,8 @@
  */
 import { Heap } from '../../base/heap.ts'
 import { allowOffline, type Serde } from '../../base/serde.ts'
-import { type KTable } from './builder/faces.ts'
-import { type Topic } from './operators/topics.ts'
+import { type KTable } from './builder/dsl.ts'
+import { type Topic } from './operators/source-sink.ts'
 import { noHeaders, type BytesRecord, type OutputRecord, type RecordHeader } from './record.ts'
 import { MemoryRows } from './stores/rows.ts'
 import { type StoreRow, type StoreSpec } from './stores/store.ts'

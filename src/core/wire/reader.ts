@@ -4,7 +4,7 @@
  */
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
 import { type ItemCounter } from '../api/request-limits.ts'
-import { int16At, int32At, uint32At } from '../../base/fields.ts'
+import { int16At, int32At, uint32At } from '../../base/big-endian.ts'
 
 const two32 = 4_294_967_296
 /**

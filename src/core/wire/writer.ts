@@ -4,7 +4,7 @@
  */
 import { utf8 } from '../../base/bytes.ts'
 import { fitsKafkaString, stringBytesMax, truncateUtf8 } from '../api/request-limits.ts'
-import { setInt16, setInt32, setInt64 } from '../../base/fields.ts'
+import { setInt16, setInt32, setInt64 } from '../../base/big-endian.ts'
 
 /** Slices up to this size are copied, because an additional part costs the socket more than the copy. */
 const copiedBytesMax = 1024

@@ -20,10 +20,10 @@ import type * as Snappy from 'snappy'
 import { type CompressionName } from '../../core/record/compression.ts'
 import { type Compressor } from '../../engine/ports/compressor.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
-import { mapBounded } from '../../engine/runtime/gate.ts'
+import { mapBounded } from '../../engine/runtime/semaphore.ts'
 import { optionalModule } from '../system/optional-module.ts'
 import { lz4FrameLength } from './lz4-length.ts'
-import { uncompressedSizeBound } from './plain-bound.ts'
+import { uncompressedSizeBound } from './size-bound.ts'
 import {
   isXerial,
   joinXerial,

@@ -4,7 +4,7 @@
  */
 import { type Compressor } from '../../engine/ports/compressor.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
-import { Semaphore } from '../../engine/runtime/gate.ts'
+import { Semaphore } from '../../engine/runtime/semaphore.ts'
 
 /** Batches that decompress to at most this size, as nearly all do, never wait for a larger one. */
 const ordinaryBytesMax = 8 * 1024 * 1024

@@ -2,7 +2,7 @@
  * Queues the undecoded frames of one Kafka connection, in order, while the first of them waits for the node's item
  * budget. The connection is paused meanwhile, so the queue holds at most the frames of one socket read.
  */
-import type { ConnectionMemory } from '../listener/holdings.ts'
+import type { ConnectionMemory } from '../listener/memory-pool.ts'
 import type { ItemBudget } from '../listener/item-budget.ts'
 
 export interface AdmissionQueueOptions {

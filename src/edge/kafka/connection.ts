@@ -5,25 +5,25 @@
  */
 import type { Socket } from 'node:net'
 import { MalformedBytesError } from '../../base/bytes.ts'
-import { releaseSlice } from '../../base/lent-memory.ts'
-import { setInt32 } from '../../base/fields.ts'
+import { releaseSlice } from '../../base/buffer-refcount.ts'
+import { setInt32 } from '../../base/big-endian.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { codecOf } from '../../core/wire/codecs.ts'
 import { FetchSessions } from '../../core/wire/apis/fetch-sessions.ts'
 import { ShareSessions } from '../../core/wire/apis/share-sessions.ts'
-import { type OperationSteps, type Step } from '../../core/wire/apis/step.ts'
+import { type OperationSteps, type Step } from '../../core/wire/apis/plan.ts'
 import { type RequestHeader, writeResponseHeader } from '../../core/wire/header.ts'
 import { WireWriter } from '../../core/wire/writer.ts'
-import { systemPasswords } from '../system/system-passwords.ts'
+import { systemPasswords } from '../system/security/system-passwords.ts'
 import { dispatch, failureOf, type ListenerService } from '../listener/dispatch.ts'
-import type { ConnectionMemory } from '../listener/holdings.ts'
+import type { ConnectionMemory } from '../listener/memory-pool.ts'
 import { unauthenticatedFrameBytesMax } from '../listener/limits.ts'
-import { ServerRequestContext } from '../listener/request-life.ts'
+import { ServerRequestContext } from '../listener/request-context.ts'
 import { AdmissionQueue } from './admission-queue.ts'
-import { ResponseQueue } from './answers.ts'
+import { ResponseQueue } from './response-queue.ts'
 import { type DecodedRequest, decodeRequest, type InvalidRequest } from './decode-request.ts'
-import { FrameDecoder } from './frames.ts'
+import { FrameDecoder } from './frame-decoder.ts'
 import {
   fetchResponseBytesMax,
   defaultTimeoutMs,
@@ -34,8 +34,8 @@ import {
   throttleMs,
   unsentBytesMax,
 } from './limits.ts'
-import { KafkaAuthenticator, type SaslReply } from './login.ts'
-import type { RejectionLog } from '../listener/refusals.ts'
+import { KafkaAuthenticator, type SaslReply } from './kafka-authenticator.ts'
+import type { RejectionLog } from '../listener/rejection-log.ts'
 import { type ServedApi, type ServedApis } from './served-apis.ts'
 
 export interface KafkaConnectionOptions {

@@ -1,7 +1,7 @@
 /** Decodes the frame of a Kafka request. The reader counts the items of each list before it builds them, and stops at the limit. */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { ItemCounter, itemCountMaxOf, TooManyItemsError } from '../../core/api/request-limits.ts'
-import { errorFields } from '../../core/wire/apis/step.ts'
+import { errorFields } from '../../core/wire/apis/plan.ts'
 import { codecOf } from '../../core/wire/codecs.ts'
 import { readRequestHeader, type RequestHeader } from '../../core/wire/header.ts'
 import { WireReader } from '../../core/wire/reader.ts'

@@ -7,7 +7,7 @@ import { errorNumbers } from '../../core/wire/error-numbers.ts'
 import { isFlexible } from '../../core/wire/codecs.ts'
 import type { RequestHeader } from '../../core/wire/header.ts'
 import { apiVersionsApi } from '../../core/wire/schemas/cluster.ts'
-import { type KafkaApi, type ServedVersions } from '../../core/wire/apis/step.ts'
+import { type KafkaApi, type ServedVersions } from '../../core/wire/apis/plan.ts'
 import { kafkaApis } from '../../core/wire/apis/table.ts'
 
 /** An API at the version of one request. */

@@ -7,10 +7,10 @@ import { createServer, isIP, type Server, type Socket } from 'node:net'
 import { type TLSSocket } from 'node:tls'
 import type { Endpoint } from '../../core/api/endpoint.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
-import { type ServerTls, peerOf, TlsAcceptor } from '../tls/entrance.ts'
+import { type ServerTls, peerOf, TlsAcceptor } from '../tls/tls-acceptor.ts'
 import { backlogCountMax, connectionCountMax, handshakeMsMax } from './limits.ts'
 import { openFileCountMax } from './open-files.ts'
-import type { PendingConnections } from './strangers.ts'
+import type { PendingConnections } from './pending-connections.ts'
 
 /** The parts of a listener that receive its connections. */
 export interface ConnectionHandlers {

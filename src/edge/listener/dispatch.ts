@@ -9,8 +9,8 @@ import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
 import type { ListenOptions } from '../../engine/ports/transport.ts'
 import type { ItemBudget } from './item-budget.ts'
-import type { ServerRequestContext } from './request-life.ts'
-import type { PendingConnections } from './strangers.ts'
+import type { ServerRequestContext } from './request-context.ts'
+import type { PendingConnections } from './pending-connections.ts'
 
 /** The per-listener state that every request uses, whichever protocol it arrived on. */
 export interface ListenerService {

@@ -2,7 +2,7 @@
 import { fileURLToPath } from 'node:url'
 import { type Settings } from '../../core/config/settings.ts'
 import { type ObjectStore, ObjectStoreFault } from '../../engine/ports/object-store.ts'
-import { keepFreedMemory } from '../system/freed-memory.ts'
+import { keepFreedMemory } from '../system/memory/freed-memory.ts'
 
 /** The location of a store. An empty endpoint or region means that it is not set. */
 export interface StoreAddress {
@@ -29,7 +29,7 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
     )
   keepFreedMemory() // Blocks of 4 MiB are allocated and freed constantly.
   if (url.startsWith('file:///') && URL.canParse(url) && !/[?#]|%2f/i.test(url)) {
-    const { DirectoryStore: FolderStore } = await import('./folder-store.ts')
+    const { DirectoryStore: FolderStore } = await import('./directory-store.ts')
     return new FolderStore(url, fileURLToPath(url))
   }
   const [, bucket, path = ''] = /^s3:\/\/([\w][\w.-]*)((?:\/[^/]+)*)\/?$/.exec(url) ?? []

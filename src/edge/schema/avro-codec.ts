@@ -3,7 +3,7 @@
  * objects, accepts any `Uint8Array` for bytes, and adds the field's path to errors.
  */
 import type * as Avsc from 'avsc'
-import { schemaHeaderBytes } from '../../core/schema/framing.ts'
+import { schemaHeaderBytes } from '../../core/schema/wire-format.ts'
 import { type SchemaCodec, type WriterSchema } from '../../engine/ports/schema-codec.ts'
 import { loadLibrary } from './library.ts'
 import {
@@ -14,7 +14,7 @@ import {
   mismatchOf,
   formatMismatch,
   stringMismatch,
-} from './misfit.ts'
+} from './mismatch.ts'
 import { RecordMemory } from './record-memory.ts'
 
 /** Throws if the schema is invalid. With `isBig`, every long is a `bigint`. */

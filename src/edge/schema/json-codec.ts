@@ -1,7 +1,7 @@
 /** The JSON Schema codec, which writes JSON after the schema ID, and value validation with `ajv`. */
 import type { Ajv, ErrorObject } from 'ajv'
 import { type SchemaImport } from '../../core/api/schemas.ts'
-import { schemaHeaderBytes } from '../../core/schema/framing.ts'
+import { schemaHeaderBytes } from '../../core/schema/wire-format.ts'
 import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'
 import { loadLibrary } from './library.ts'
 import { RecordMemory } from './record-memory.ts'

@@ -4,15 +4,15 @@
  * the .proto file.
  */
 import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
-import { setInt32 } from '../../base/fields.ts'
+import { setInt32 } from '../../base/big-endian.ts'
 import { parseAvro } from '../../core/schema/avro/parse.ts'
 import { avroFromJson, avroToJson } from '../../core/schema/avro/values.ts'
-import { StepBudget } from '../../core/schema/bounds.ts'
-import { schemaHeaderBytes, messageAt, messageIndexBytes } from '../../core/schema/framing.ts'
+import { StepBudget } from '../../core/schema/limits.ts'
+import { schemaHeaderBytes, messageAt, messageIndexBytes } from '../../core/schema/wire-format.ts'
 import { parseJson, printJson } from '../../core/schema/json-value.ts'
 import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
 import { jsonValidator } from './json-codec.ts'
-import { chargeProtobufCost } from './protobuf-effort.ts'
+import { chargeProtobufCost } from './protobuf-cost.ts'
 import { indexesOf, messageIn, protobufLibrary, writerFile } from './protobuf-library.ts'
 
 /** Both functions throw an error that describes the mismatch. */

@@ -1,6 +1,6 @@
 /** A slab allocator for encoded records. Allocating a separate buffer for each record takes ten times as long. */
-import { setInt32 } from '../../base/fields.ts'
-import { schemaHeaderBytes } from '../../core/schema/framing.ts'
+import { setInt32 } from '../../base/big-endian.ts'
+import { schemaHeaderBytes } from '../../core/schema/wire-format.ts'
 
 const blockBytes = 32_768
 

@@ -10,7 +10,7 @@ import { subjectOf } from '../../core/certificate/distinguished-name.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
-import { CertificateError, parseKeystore } from './store.ts'
+import { CertificateError, parseKeystore } from './keystore.ts'
 
 /**
  * A source of certificates and keys: a file, with its password if it is PKCS12, or a PEM string that error messages

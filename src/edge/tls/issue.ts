@@ -17,7 +17,7 @@ import { domainToASCII } from 'node:url'
 import { utf8 } from '../../base/bytes.ts'
 import { element, elementsOf, firstElement, objectId } from '../../core/certificate/der.ts'
 import { subjectElement } from '../../core/certificate/distinguished-name.ts'
-import { CertificateError } from './store.ts'
+import { CertificateError } from './keystore.ts'
 
 /** A certificate and its key, each as PEM. */
 export interface IssuedCertificate {

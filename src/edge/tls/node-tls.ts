@@ -5,20 +5,20 @@
 import { getCiphers } from 'node:tls'
 import { findListener } from '../../base/listener-name.ts'
 import { type PrincipalMapper, readPrincipalRules } from '../../core/certificate/principal-rules.ts'
-import { settingOfListener } from '../../core/config/listener-settings.ts'
+import { settingOfListener } from '../../core/config/settings/listener-settings.ts'
 import { isEncrypted, protocolOf } from '../../core/config/security-protocol.ts'
 import { type SettingKey, type Settings } from '../../core/config/settings.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
-import type { ClientTls } from './caller.ts'
+import type { ClientTls } from './client-handshake.ts'
 import {
   type AllowedTls,
   type CertificateOptions,
   Certificates,
   type CertificateSource,
 } from './certificates.ts'
-import type { ServerTls } from './entrance.ts'
-import { CertificateError } from './store.ts'
+import type { ServerTls } from './tls-acceptor.ts'
+import { CertificateError } from './keystore.ts'
 
 /** The TLS options for a node's incoming and outgoing connections. */
 export interface NodeTls {

@@ -1,6 +1,6 @@
 /** Resolves the topic names given to a restore to backups. It never guesses between topics with the same name. */
-import { restoreKey } from '../../core/config/remote-settings.ts'
-import { type BackupListing, type TopicBackup, type UnreadableTopic } from './backups.ts'
+import { restoreKey } from '../../core/config/settings/remote-settings.ts'
+import { type BackupListing, type TopicBackup, type UnreadableTopic } from './backup-reader.ts'
 
 /** `ambiguous` means that the user must specify the topic by ID. */
 export interface SelectionFailure {

@@ -6,10 +6,10 @@ import { isInternalTopic, scheduledTopic } from '../../core/api/internal-topics.
 import { schemasTopic } from '../../core/api/schemas.ts'
 import { countedKinds, type Inventory } from '../../core/tiered/inventory.ts'
 import { idsOverlap, ownTopics } from '../../core/client/own-topics.ts'
-import { type Admin } from '../client/admin.ts'
+import { type Admin } from '../client/admin/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
-import { type BackupReader, type TopicBackup } from './backups.ts'
+import { type BackupReader, type TopicBackup } from './backup-reader.ts'
 import { type RestoredTopic } from './restore.ts'
 
 export interface NotRestored {

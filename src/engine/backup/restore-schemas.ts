@@ -9,13 +9,13 @@ import {
   planRestore,
   type RegistrySnapshot,
   type RestorePlan,
-} from '../../core/schema/registry/copy.ts'
+} from '../../core/schema/registry/snapshot.ts'
 import { registryCodec, type RegistryRecord } from '../../core/schema/registry/records.ts'
 import { Registry } from '../../core/schema/registry/registry.ts'
 import { type ClusterClient } from '../client/client.ts'
 import { SluiceError } from '../client/errors.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type BackupReader } from './backups.ts'
+import { type BackupReader } from './backup-reader.ts'
 
 type Client = Pick<ClusterClient, 'admin' | 'connection' | 'producer' | 'consumer'>
 

@@ -5,7 +5,7 @@
  */
 import { type DirectoryId, type NodeId } from '../../base/id.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { partitionKey, type PartitionId } from '../../core/replica/fetch-plan.ts'
+import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type BrokerIdentity, isUpToDateImage } from './broker-identity.ts'

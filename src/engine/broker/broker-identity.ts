@@ -2,7 +2,7 @@
 import { type ClusterId, type DirectoryId, type IncarnationId, type NodeId } from '../../base/id.ts'
 import { protocolVersions, type Hello } from '../../core/api/hello.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { type RegistrationState } from './standing.ts'
+import { type RegistrationState } from './registration-state.ts'
 
 export interface BrokerIdentity {
   readonly clusterId: ClusterId

@@ -6,7 +6,7 @@
 import { offset, type Epoch, type NodeId } from '../../base/id.ts'
 import { type LeaderlessLog } from '../../core/api/broker-heartbeat.ts'
 import { type PartitionRegistration } from '../../core/metadata/image/image.ts'
-import { partitionKey, type PartitionId } from '../../core/replica/fetch-plan.ts'
+import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
 /** Keeps a heartbeat far below the frame limit of the controller listener. */

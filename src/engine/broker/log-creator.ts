@@ -3,8 +3,8 @@
  * not for each partition and attempt.
  */
 import { type DirectoryId } from '../../base/id.ts'
-import { type TopicConfig } from '../../core/config/topic-settings.ts'
-import { type PartitionId } from '../../core/replica/fetch-plan.ts'
+import { type TopicConfig } from '../../core/config/settings/topic-settings.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { logPolicy } from '../partitions/hosted-partition.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'

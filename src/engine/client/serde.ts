@@ -14,7 +14,7 @@ import {
   type Serde,
   type Windowed,
 } from '../../base/serde.ts'
-import { loneSurrogateMessage, isWellFormed } from '../../base/whole-text.ts'
+import { loneSurrogateMessage, isWellFormed } from '../../base/well-formed.ts'
 import { SluiceError } from './errors.ts'
 import { jsonTextOf } from './json-text.ts'
 

@@ -6,8 +6,8 @@ import { present } from '../../base/assert.ts'
 import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { reject, type Rejection } from '../../core/api/error-code.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
-import { type Notifier } from '../runtime/bell.ts'
-import { type LeaderLog } from '../term/led-log.ts'
+import { type Notifier } from '../runtime/notifier.ts'
+import { type LeaderLog } from '../state-machine/leader-log.ts'
 import { notController } from './not-controller.ts'
 
 /** The metadata log, as the controller sees it. */

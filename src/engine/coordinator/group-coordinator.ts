@@ -25,7 +25,7 @@ import {
   decideDescribeGroups,
   decideListGroups,
 } from '../../core/coordinator/group/group-admin.ts'
-import { GroupStateMachine } from '../../core/coordinator/group/groups.ts'
+import { GroupStateMachine } from '../../core/coordinator/group/group-state-machine.ts'
 import {
   committedPositions,
   type CommittedPosition,
@@ -36,22 +36,22 @@ import {
 import { groupRecordCodec } from '../../core/coordinator/group/record-codec.ts'
 import { type GroupRecord } from '../../core/coordinator/group/records.ts'
 import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
-import { SubscriptionResolver } from '../../core/coordinator/group/topics.ts'
+import { SubscriptionResolver } from '../../core/coordinator/group/subscription-resolver.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
-import { decided } from '../../core/term/machine.ts'
+import { decided } from '../../core/state-machine/state-machine.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { type AddPartitionsToTransaction } from '../term/enlist.ts'
+import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
-import { type CoordinatorRuntime } from '../term/coordinator.ts'
-import { mapBounded } from '../runtime/gate.ts'
-import { type StateMachineSpec, type CoordinatorShard } from '../term/seat.ts'
+import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
+import { mapBounded } from '../runtime/semaphore.ts'
+import { type StateMachineSpec, type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { mayDescribe } from '../../core/access/guards/guard.ts'
-import { type GroupServiceDeps } from './desk-parts.ts'
-import { GroupShardService } from './group-desk.ts'
+import { type GroupServiceDeps } from './group-service-deps.ts'
+import { GroupShardService } from './group-shard-service.ts'
 import { GroupHistory } from './group-history.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
 

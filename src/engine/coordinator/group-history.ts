@@ -4,9 +4,9 @@
  */
 import { RecentMap } from '../../base/recent-map.ts'
 import { type PastEvent } from '../../core/api/explain.ts'
-import { type Group } from '../../core/coordinator/group/groups.ts'
+import { type Group } from '../../core/coordinator/group/group-state-machine.ts'
 import { changesBetween, type RedactedEvent } from '../../core/coordinator/group/history.ts'
-import { type SubscriptionResolver } from '../../core/coordinator/group/topics.ts'
+import { type SubscriptionResolver } from '../../core/coordinator/group/subscription-resolver.ts'
 import { type Clock } from '../ports/clock.ts'
 import { PastEvents } from './past-events.ts'
 

@@ -19,12 +19,12 @@ import {
   type ShareStart,
   type ShareState,
 } from '../../core/api/share-groups.ts'
-import { type SubscriptionResolver } from '../../core/coordinator/group/topics.ts'
+import { type SubscriptionResolver } from '../../core/coordinator/group/subscription-resolver.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { decideShareGroupIsEmpty } from '../../core/coordinator/share/share-decisions.ts'
-import { type PartitionId, partitionKey } from '../../core/replica/fetch-plan.ts'
+import { type PartitionId, partitionKey } from '../../core/replica/fetch-session.ts'
 import { decodeShare } from '../../core/replica/share/saved-share.ts'
-import { decided } from '../../core/term/machine.ts'
+import { decided } from '../../core/state-machine/state-machine.ts'
 import { type GroupHistory } from './group-history.ts'
 
 /** Access to `__share_group_state` and to partition leaders. */

@@ -29,19 +29,19 @@ import {
   type EndingTransaction,
   type InitTransactionsRequest,
   type NextTransaction,
-} from '../../core/coordinator/transaction/transactions.ts'
+} from '../../core/coordinator/transaction/transaction-state-machine.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { parseTopicPattern } from '../../base/topic-pattern.ts'
-import { decided, type Decision } from '../../core/term/machine.ts'
+import { decided, type Decision } from '../../core/state-machine/state-machine.ts'
 import { type Ports } from '../ports/ports.ts'
-import { Notifier } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/notifier.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
-import { type CoordinatorRuntime } from '../term/coordinator.ts'
-import { type StateMachineSpec, type CoordinatorShard } from '../term/seat.ts'
+import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
+import { type StateMachineSpec, type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
 import { loadMsMax } from './group-coordinator.ts'
-import { type MarkerWriter } from './markers.ts'
+import { type MarkerWriter } from './marker-writer.ts'
 import { PastEvents } from './past-events.ts'
 
 /** The state machine that runs on each partition of `__transaction_state`. */

@@ -11,7 +11,7 @@ import { limitedReport } from '../../core/metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
 import { partitionKey, type SourceEnds } from '../../core/mirror/status.ts'
 import { type GroupSyncResult } from './group-sync.ts'
-import { type SourceScan } from './survey.ts'
+import { type SourceScan } from './source-scan.ts'
 
 export interface FinalCheckInput {
   readonly image: MetadataImage

@@ -15,14 +15,14 @@ import { offsetDifference, type OffsetPair, planCommit } from '../../core/mirror
 import { type Matches, summarizeNames } from '../../core/mirror/names.ts'
 import { partitionKey } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
-import { mapBounded } from '../runtime/gate.ts'
+import { mapBounded } from '../runtime/semaphore.ts'
 import { createOffsetsTopic, LocalOffsets, noCoordinator } from './local-offsets.ts'
-import { type MirrorDeps } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-deps.ts'
 import { type MirrorReports } from './reports.ts'
 import { partitionName, type SourceCluster, type SourceMetadata } from './source-cluster.ts'
 import { orFault } from './source-link.ts'
 import { readSourceGroups, type SourceGroups } from './source-offsets.ts'
-import { type SourceOffset } from './survey.ts'
+import { type SourceOffset } from './source-scan.ts'
 
 export interface GroupSyncResult {
   readonly problems: readonly string[]

@@ -9,7 +9,7 @@ import { offsetsTopic } from '../../core/api/internal-topics.ts'
 import { type LocalOffset } from '../../core/api/mirrors.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { type TopicImage } from '../../core/metadata/image/image.ts'
-import { type MirrorDeps } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-deps.ts'
 import { gatherReports, type MirrorReports } from './reports.ts'
 
 const timeoutMs = 3000

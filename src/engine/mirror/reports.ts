@@ -7,7 +7,7 @@ import {
 } from '../../core/api/mirrors.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { partitionKey } from '../../core/mirror/status.ts'
-import { type MirrorDeps } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-deps.ts'
 
 export interface MirrorReports {
   /** Keyed by `partitionKey`. Includes only reports whose leader epoch matches this broker's metadata image. */

@@ -5,15 +5,15 @@
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type MirrorPartitionReport, type UnfinishedTransaction } from '../../core/api/mirrors.ts'
-import { CommitSearch } from '../../core/mirror/torn.ts'
+import { CommitSearch } from '../../core/mirror/torn-transactions.ts'
 import { baseOffset, maxTimestampMs } from '../../core/record/batch-header.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type MirrorPartition, type MirrorUpdate, storeUpdates } from './led-copy.ts'
-import { type MirrorDeps } from './mirror-parts.ts'
+import { type MirrorPartition, type MirrorUpdate, storeUpdates } from './mirror-partition.ts'
+import { type MirrorDeps } from './mirror-deps.ts'
 
 const readBytesMax = 1024 * 1024
 /** A read of remote data only starts the download, so it is retried after this time. */

@@ -5,7 +5,7 @@
 import { type SourceCredentials, type SourceTls } from '../../core/api/mirrors.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
 import { TransportFault } from '../ports/fault.ts'
-import { type Secrets } from '../ports/secrets.ts'
+import { type Secrets } from '../ports/security/secrets.ts'
 
 /** Rejects with `TransportFault`. */
 export async function resolveCredentials(

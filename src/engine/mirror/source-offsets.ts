@@ -3,7 +3,7 @@ import { type Matches } from '../../core/mirror/names.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type SourceCluster, type SourceMetadata } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
-import { fetchListedOffsets, fetchOffsets, type SourceOffsets } from './survey.ts'
+import { fetchListedOffsets, fetchOffsets, type SourceOffsets } from './source-scan.ts'
 
 export interface SourceGroups {
   /** A group that was deleted at the source has an empty list. */

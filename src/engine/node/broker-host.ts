@@ -7,11 +7,11 @@
 import { incarnationId, type DirectoryId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Broker, type BrokerStatus } from '../broker/broker.ts'
-import { type BrokerOptions } from '../broker/broker-parts.ts'
+import { type BrokerOptions } from '../broker/broker-deps.ts'
 import { type RegistrationRejected } from '../broker/broker-lifecycle.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
-import { Notifier } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/notifier.ts'
 import { Lifecycle, type FailureHandler } from '../runtime/lifecycle.ts'
 import {
   awaitFreeSpace,

@@ -15,8 +15,8 @@ import { LogDirectory } from '../storage/log-directory.ts'
 import { metadataPolicy, metadataStorageSettings } from '../storage/storage-settings.ts'
 import { markerName } from '../storage/directory/marker.ts'
 import { checkDirectory, faultsAsFailures, pathsOf } from './directories.ts'
-import { writeBootstrapRecords } from './first-records.ts'
-import { rolesOf } from './listener-plan.ts'
+import { writeBootstrapRecords } from './bootstrap-records.ts'
+import { rolesOf } from './listeners/listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
 
 /** One voter of the initial quorum. */

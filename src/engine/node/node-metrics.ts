@@ -1,12 +1,12 @@
 /** Computes a node's metrics at scrape time. `ports/metric-catalog.ts` describes them. */
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { isReassigning, originalReplicas } from '../../core/metadata/image/move.ts'
+import { isReassigning, originalReplicas } from '../../core/metadata/image/reassignment.ts'
 import { type Broker } from '../broker/broker.ts'
-import { type GroupPosition } from '../broker/group-progress.ts'
+import { type GroupPosition } from '../broker/group-positions.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
-import { type TakenSnapshot } from '../quorum/snapshot-keeper.ts'
+import { type TakenSnapshot } from '../quorum/snapshot-generator.ts'
 import { type Metric, metric, type Sample } from '../ports/telemetry.ts'
 
 /** Metrics of the active controller. Other nodes report only that they are not active. */

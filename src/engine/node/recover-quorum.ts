@@ -19,8 +19,8 @@ import {
   recoveredImage,
 } from '../../core/controller/cluster/recovery.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { hostIdOf } from '../../core/metadata/machines.ts'
-import { encodeSnapshot } from '../../core/metadata/snapshot/snapshot-bytes.ts'
+import { hostIdOf } from '../../core/metadata/hosts.ts'
+import { encodeSnapshot } from '../../core/metadata/snapshot/snapshot-codec.ts'
 import { metadataPartition, metadataTopicId } from '../../core/raft/metadata-topic.ts'
 import { recoveryEpoch, recoveryOffset } from '../../core/raft/recovery.ts'
 import { VoterSet } from '../../core/raft/voter-set.ts'
@@ -37,7 +37,7 @@ import { LogDirectory } from '../storage/log-directory.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { metadataStorageSettings } from '../storage/storage-settings.ts'
 import { checkDirectory, faultsAsFailures, pathsOf } from './directories.ts'
-import { planListeners, rolesOf } from './listener-plan.ts'
+import { planListeners, rolesOf } from './listeners/listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
 
 /** Describes the surviving controller's metadata log. */

@@ -21,16 +21,16 @@ import {
 import { assert } from '../../base/assert.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
-import { isCompacted, type TopicConfig } from '../../core/config/topic-settings.ts'
-import { partitionKey } from '../../core/replica/fetch-plan.ts'
+import { isCompacted, type TopicConfig } from '../../core/config/settings/topic-settings.ts'
+import { partitionKey } from '../../core/replica/fetch-session.ts'
 import { Partition, type PartitionUpdate } from '../../core/replica/partition.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type LogPolicy } from '../storage/log-policy.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
-import { type RemoteRecords } from './old-records.ts'
-import { ProducerStateManager } from './partition-producers.ts'
+import { type RemoteRecords } from './remote-records.ts'
+import { ProducerStateManager } from './producer-state-manager.ts'
 
 const pollIntervalMs = 2
 const commitPollMs = 50

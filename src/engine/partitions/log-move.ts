@@ -4,7 +4,7 @@
  * complete log (see `engine/storage/log-directories.ts`).
  */
 import { assert } from '../../base/assert.ts'
-import { isCompacted } from '../../core/config/topic-settings.ts'
+import { isCompacted } from '../../core/config/settings/topic-settings.ts'
 import { planTruncation } from '../../core/replica/fetch-check.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'

@@ -1,5 +1,5 @@
-/** The registry of the partitions that this broker hosts. Only `engine/broker/replicas.ts` adds and removes entries. */
-import { partitionKey, type PartitionId } from '../../core/replica/fetch-plan.ts'
+/** The registry of the partitions that this broker hosts. Only `engine/broker/replica-manager.ts` adds and removes entries. */
+import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
 export class Partitions {

@@ -11,7 +11,7 @@ import {
   containsAppend,
   type AppendStatus,
   type DelayedAppend,
-} from '../../core/replica/delayed.ts'
+} from '../../core/replica/delayed-operations.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 

@@ -1,7 +1,7 @@
 /**
  * The port for an S3-style object store. Each object is written atomically, and is visible to all readers once the
  * write is acknowledged. Keys use `/` as the separator. Implemented by `edge/object-store` on S3 and on a local
- * directory, and by `sim/sim-object-store.ts`.
+ * directory, and by `sim/network/sim-object-store.ts`.
  *
  * Any call may reject with `ObjectStoreFault` or hang indefinitely. An unacknowledged write may have taken effect, or
  * may still do so later.

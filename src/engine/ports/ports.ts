@@ -1,20 +1,20 @@
 /** Bundles every port that the engine uses, so that the wiring can pass them as one object. */
 import { type Settings } from '../../core/config/settings.ts'
-import { type OpenAudit } from './audit.ts'
+import { type OpenAudit } from './security/audit.ts'
 import { type Clock } from './clock.ts'
 import { type Compressor } from './compressor.ts'
 import { type Entropy } from './entropy.ts'
 import { type FileStore } from './file-store.ts'
-import { type KafkaConnector } from './kafka-lines.ts'
+import { type KafkaConnector } from './kafka-connector.ts'
 import { type KeyValueStores } from './key-value-store.ts'
 import { type ObjectStore } from './object-store.ts'
-import { type Passwords } from './passwords.ts'
-import { type Secrets } from './secrets.ts'
+import { type Passwords } from './security/passwords.ts'
+import { type Secrets } from './security/secrets.ts'
 import { type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
-import { type TokenValidator } from './tokens.ts'
+import { type TokenValidator } from './security/token-validator.ts'
 import { type Listeners, type Transport } from './transport.ts'
-import { type SchemaChecker } from './schema-judge.ts'
+import { type SchemaChecker } from './schema-checker.ts'
 
 export interface Ports {
   readonly clock: Clock

@@ -10,7 +10,7 @@ import { type TopicNames } from '../../core/api/topic-names.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type SecurityProtocol } from '../../core/config/security-protocol.ts'
-import { type Authenticator } from './logins.ts'
+import { type Authenticator } from './security/authenticator.ts'
 import { type RequestHandler } from './request-handler.ts'
 
 export interface RequestOptions {

@@ -4,7 +4,7 @@
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { Notifier } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/notifier.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
 /** The read-only part of `CommittedLog`. */

@@ -6,7 +6,7 @@ import { type Offset } from '../../base/id.ts'
 import { mergeDeltas, type MetadataDelta } from '../../core/metadata/delta/delta.ts'
 import { emptyImage } from '../../core/metadata/image/empty.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { Notifier } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/notifier.ts'
 
 /** An image, and what has changed since the reader's previous one. */
 export interface Publication {

@@ -22,8 +22,8 @@ import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type Channel, type Transport } from '../ports/transport.ts'
-import { RejectionMonitor } from '../runtime/refusal-watch.ts'
-import { describeFetched } from './fetched-run.ts'
+import { RejectionMonitor } from '../runtime/rejection-monitor.ts'
+import { describeFetched } from './fetched-range.ts'
 
 /** A response, or the fact that none arrived. */
 export type RequestResult =

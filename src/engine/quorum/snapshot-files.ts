@@ -12,7 +12,7 @@ import { type SnapshotChunkQuery } from '../../core/raft/ready.ts'
 import {
   SnapshotReader,
   type SnapshotContents,
-} from '../../core/metadata/snapshot/snapshot-bytes.ts'
+} from '../../core/metadata/snapshot/snapshot-codec.ts'
 import {
   batchBytes,
   batchHeaderBytes,
@@ -23,8 +23,8 @@ import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type File, type FileStore } from '../ports/file-store.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Notifier } from '../runtime/bell.ts'
-import { TimeSlicer } from '../runtime/turns.ts'
+import { Notifier } from '../runtime/notifier.ts'
+import { TimeSlicer } from '../runtime/time-slicer.ts'
 
 /** The size of one read, and of one FetchSnapshot response. */
 const chunkBytesMax = 256 * 1024

@@ -10,14 +10,14 @@ import {
   type SnapshotId,
 } from '../../core/api/quorum.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { SnapshotReader } from '../../core/metadata/snapshot/snapshot-bytes.ts'
+import { SnapshotReader } from '../../core/metadata/snapshot/snapshot-codec.ts'
 import { type FetchSnapshotResult } from '../../core/raft/event.ts'
 import { isSameSnapshot } from '../../core/raft/snapshots.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Semaphore } from '../runtime/gate.ts'
-import { TimeSlicer } from '../runtime/turns.ts'
+import { Semaphore } from '../runtime/semaphore.ts'
+import { TimeSlicer } from '../runtime/time-slicer.ts'
 import { type SnapshotFiles, type SnapshotWriter } from './snapshot-files.ts'
 
 interface Download {

@@ -1,6 +1,6 @@
 /** Limits the memory that concurrent tasks hold when each learns its size only after it has started. */
-import { Notifier } from './bell.ts'
-import { Semaphore } from './gate.ts'
+import { Notifier } from './notifier.ts'
+import { Semaphore } from './semaphore.ts'
 
 /** The result of a task. It counts against the budget until it is released. */
 export interface HeldBytes {

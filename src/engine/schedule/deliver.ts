@@ -12,11 +12,11 @@ import {
 } from '../../core/api/error-code.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { markInDoubt } from '../../core/schedule/entry.ts'
-import { topicDeletedReason } from '../../core/schedule/judge.ts'
+import { topicDeletedReason } from '../../core/schedule/entry-validator.ts'
 import { type DeliveryBatch } from '../../core/schedule/records.ts'
 import { type StoredEntry } from '../../core/schedule/round.ts'
-import { type LeaderLookup } from '../term/leader-calls.ts'
-import { type ScheduleDeps } from './schedule-parts.ts'
+import { type LeaderLookup } from '../state-machine/leader-calls.ts'
+import { type ScheduleDeps } from './schedule-deps.ts'
 
 export interface DeliveryJob {
   readonly shipment: DeliveryBatch

@@ -23,10 +23,10 @@ import { scheduleCodec, type DeliveryBatch, type ClockStamp } from '../../core/s
 import { Round, deliveryEntryCountMax, type StoredEntry } from '../../core/schedule/round.ts'
 import { stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { type LeaderLog } from '../term/led-log.ts'
+import { type LeaderLog } from '../state-machine/leader-log.ts'
 import { deliver, type DeliveryResult } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
-import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
+import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 
 export interface DispatcherOptions {
   readonly deps: ScheduleDeps

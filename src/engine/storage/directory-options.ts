@@ -7,7 +7,7 @@ import {
   type TopicId,
 } from '../../base/id.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type Notifier } from '../runtime/bell.ts'
+import { type Notifier } from '../runtime/notifier.ts'
 import { type LogPolicy } from './log-policy.ts'
 import { type StorageSettings } from './storage-settings.ts'
 import { type LogRole } from './table/rows.ts'

@@ -9,12 +9,12 @@ import { type ScrubProgress } from '../../core/api/log-directories.ts'
 import { type DirectoryReport, type UncleanLog } from '../../core/api/register-broker.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type DirectoryLock, type FileStore } from '../ports/file-store.ts'
-import { Notifier } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/notifier.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { CommitMark } from './directory/commit-mark.ts'
 import { DirectorySpace, type DiskSpace } from './directory/directory-space.ts'
-import { type DirectoryIncarnation } from './directory/directory-life.ts'
+import { type DirectoryIncarnation } from './directory/directory-incarnation.ts'
 import {
   type CreateLogOptions,
   type FormatDirectoryOptions,

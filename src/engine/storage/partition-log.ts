@@ -23,10 +23,10 @@ import {
   type TimeQuery,
 } from './log-query.ts'
 import { type CorruptRange } from './log/log-state.ts'
-import { batchAtTime, greatestTimestampMs } from './log/log-times.ts'
+import { batchAtTime, greatestTimestampMs } from './log/timestamp-search.ts'
 import { type OpenLog } from './log/open-log.ts'
-import { clean } from './upkeep/cleaner.ts'
-import { type CompactionResult, type CompactionTask } from './upkeep/compaction-task.ts'
+import { clean } from './maintenance/cleaner.ts'
+import { type CompactionResult, type CompactionTask } from './maintenance/compaction-task.ts'
 
 /**
  * Which writes a directory accepts. Reads work in every state.

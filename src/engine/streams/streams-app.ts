@@ -3,7 +3,7 @@
  * delegates to an `AppRunner`.
  */
 import { type Windowed } from '../../base/serde.ts'
-import { type GlobalKTable, type KTable } from '../../core/topology/builder/faces.ts'
+import { type GlobalKTable, type KTable } from '../../core/topology/builder/dsl.ts'
 import { streamsDefaults } from '../../core/config/client-defaults.ts'
 import { checkName } from '../../core/topology/graph.ts'
 import { type StoreHandle } from '../../core/topology/operators/processor.ts'
@@ -11,17 +11,17 @@ import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { Topology } from '../../core/topology/topology.ts'
 import { withDefaults } from '../client/client.ts'
 import { SluiceError } from '../client/errors.ts'
-import { type AppRunner } from './app-runner.ts'
-import { LocalRunner } from './app-tasks.ts'
-import { ThreadedRunner } from './app-threads.ts'
-import { checkedDecision } from './failures.ts'
-import { type StoreView } from './store-view.ts'
+import { type AppRunner } from './runtime/app-runner.ts'
+import { LocalRunner } from './runtime/local-runner.ts'
+import { ThreadedRunner } from './runtime/threaded-runner.ts'
+import { checkedDecision } from './tasks/error-handler.ts'
+import { type StoreView } from './queries/store-view.ts'
 import {
   type ProcessStreamsOptions,
   type StreamsClient,
   type StreamsOptions,
 } from './streams-options.ts'
-import { type TaskMetrics } from './task-host.ts'
+import { type TaskMetrics } from './tasks/task-context.ts'
 
 interface Resolvers {
   readonly resolve: () => void

@@ -1,9 +1,9 @@
 /** The public options of `StreamsApp`, and the types of the events and failures that it reports. */
-import { type ConsumedRecord } from '../client/consumed-record.ts'
+import { type ConsumedRecord } from '../client/consumer/consumed-record.ts'
 import { type NamedTopic } from '../client/topic-handle.ts'
-import { type Admin } from '../client/admin.ts'
-import { type ClusterView } from '../client/cluster-view.ts'
-import { type Producer } from '../client/producer.ts'
+import { type Admin } from '../client/admin/admin.ts'
+import { type ClusterView } from '../client/cluster/cluster-view.ts'
+import { type Producer } from '../client/producer/producer.ts'
 import { type ProducerOptions } from '../client/records.ts'
 
 /** The part of the SDK's `Client` that a Streams application uses. */

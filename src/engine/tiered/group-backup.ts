@@ -8,7 +8,7 @@ import { type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { encodeGroupOffsets, type StoredOffset } from '../../core/tiered/documents.ts'
 import { groupsDirectory, topicPrefix } from '../../core/tiered/keys.ts'
 import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
-import { type TierDeps } from './tier-parts.ts'
+import { type TierDeps } from './tier-deps.ts'
 
 /** Keyed by `__consumer_offsets` partition. Includes the partitions that this broker coordinates and that responded. */
 export type OffsetsByShard = ReadonlyMap<

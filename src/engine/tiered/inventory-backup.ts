@@ -11,7 +11,7 @@ import { inventoryOf } from '../../core/tiered/inventory.ts'
 import { inventoryKey, shareGroupsPrefix } from '../../core/tiered/keys.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { isStoreRequired } from '../../core/config/effective-config.ts'
-import { type TierDeps } from './tier-parts.ts'
+import { type TierDeps } from './tier-deps.ts'
 
 /**
  * Lists the share groups that this broker coordinates. Resolves to undefined while a coordinator shard is unavailable.

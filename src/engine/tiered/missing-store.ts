@@ -8,7 +8,7 @@ import { type NodeConfigContext, isStoreRequired } from '../../core/config/effec
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { tierPolicy } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type RemoteRecords } from '../partitions/old-records.ts'
+import { type RemoteRecords } from '../partitions/remote-records.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 
 export class MissingStore {

@@ -8,9 +8,9 @@ import {
   decodeRegistrySnapshot,
   encodeRegistrySnapshot,
   type LeaderSnapshot,
-} from '../../core/schema/registry/copy.ts'
+} from '../../core/schema/registry/snapshot.ts'
 import { schemasPrefix } from '../../core/tiered/keys.ts'
-import { type TierDeps } from './tier-parts.ts'
+import { type TierDeps } from './tier-deps.ts'
 
 /**
  * Resolves to undefined if this broker does not lead the registry, the registry never had a schema, or its revision is

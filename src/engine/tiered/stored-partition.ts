@@ -22,7 +22,7 @@ import {
   type ObjectIndex,
 } from '../../core/tiered/object-index.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
-import { mapBounded } from '../runtime/gate.ts'
+import { mapBounded } from '../runtime/semaphore.ts'
 import { type Bucket } from './bucket.ts'
 
 /** A manifest with its version in the bucket. */

@@ -9,7 +9,7 @@
 import { assert } from '../../base/assert.ts'
 import { writerEpoch } from '../../core/tiered/keys.ts'
 import { type Manifest, referencedNames } from '../../core/tiered/manifest.ts'
-import { type TierDeps } from './tier-parts.ts'
+import { type TierDeps } from './tier-deps.ts'
 
 type SweeperDeps = Pick<TierDeps, 'bucket' | 'controlRequests' | 'ports'>
 

@@ -8,7 +8,7 @@
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
-import { trackBuffer, releaseSlice } from '../../base/lent-memory.ts'
+import { trackBuffer, releaseSlice } from '../../base/buffer-refcount.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type EpochEntry } from '../../core/record/epoch-history.ts'
 import { encodeProducers } from '../../core/replica/producer-snapshot.ts'
@@ -18,7 +18,7 @@ import { describeBlocks, encodeIndex } from '../../core/tiered/object-index.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type StoredPartition } from './stored-partition.ts'
-import { type TierDeps } from './tier-parts.ts'
+import { type TierDeps } from './tier-deps.ts'
 
 export interface Uploaded {
   readonly object: StoredObject

@@ -19,7 +19,7 @@
  * In a compacted partition, L1, L3, L8 and L10 allow for the records that compaction may remove (`CompactionModel`). In
  * return, a consumer must have received every record below its position that compaction could not remove.
  */
-import { CompactionModel } from './compaction-rules.ts'
+import { CompactionModel } from './compaction-model.ts'
 import {
   type HistoryEvent,
   type KeyedSend,

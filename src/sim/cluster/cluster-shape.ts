@@ -3,7 +3,7 @@
  * seed disables a random subset of the faults (swarm testing), so that rare combinations occur.
  */
 import { type Random } from '../../base/random.ts'
-import { type LinkDelays } from '../sim-links.ts'
+import { type LinkDelays } from '../network/sim-links.ts'
 
 export interface PlannedNode {
   readonly id: number

@@ -12,7 +12,7 @@ import {
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { partitionsOf } from './final-state.ts'
-import { type SeedObserver, type BackgroundJob } from './side-work.ts'
+import { type SeedObserver, type BackgroundJob } from './job-runner.ts'
 
 const topics = [offsetsTopic, transactionsTopic, shareStateTopic, scheduledTopic]
 const timeoutMs = 1000

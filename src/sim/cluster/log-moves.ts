@@ -5,7 +5,7 @@
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { type ClusterShape } from './cluster-shape.ts'
-import { type BackgroundJob } from './side-work.ts'
+import { type BackgroundJob } from './job-runner.ts'
 import { type WorkloadTopic } from './workload.ts'
 
 const timeoutMs = 1000

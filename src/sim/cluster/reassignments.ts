@@ -9,7 +9,7 @@ import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { partitionsOf } from './final-state.ts'
-import { type SeedObserver, type BackgroundJob } from './side-work.ts'
+import { type SeedObserver, type BackgroundJob } from './job-runner.ts'
 
 const timeoutMs = 1000
 const cancelShare = 0.15

@@ -1,7 +1,7 @@
 /** Job that deletes records from the start of partitions (DeleteRecords): usually a few, and sometimes all. */
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
-import { type BackgroundJob } from './side-work.ts'
+import { type BackgroundJob } from './job-runner.ts'
 import { type WorkloadDeps } from './workload.ts'
 
 const timeoutMs = 2000

@@ -6,21 +6,21 @@
  * Most other scenarios reuse this driver through `clusterScenario`, and add their own clients and checkers.
  */
 import { type Random } from '../../base/random.ts'
-import { isReassigning } from '../../core/metadata/image/move.ts'
+import { isReassigning } from '../../core/metadata/image/reassignment.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { HistoryChecker } from '../checker/history-checker.ts'
 import { type RunSeed } from '../run-seeds.ts'
 import { type SeedResult } from '../seed-result.ts'
 import { SimCluster } from '../sim-cluster.ts'
-import { SimScheduler } from '../sim-scheduler.ts'
+import { SimScheduler } from '../runtime/sim-scheduler.ts'
 import { type ClusterShape, clusterShape } from './cluster-shape.ts'
-import { ClusterMonitor } from './cluster-watch.ts'
+import { ClusterMonitor } from './cluster-monitor.ts'
 import { FaultSchedule } from './fault-schedule.ts'
 import { checkFinalState, partitionsOf, unconvergedReplica } from './final-state.ts'
 import { findOrphanedLog } from './reassignments.ts'
-import { runUntilViolation } from './run-until-broken.ts'
-import { type ScenarioWorkload } from './guests.ts'
+import { runUntilViolation } from './run-until-violation.ts'
+import { type ScenarioWorkload } from './scenario-workload.ts'
 import { startWorkload, type Workload, type WorkloadContext } from './start-workload.ts'
 
 const startMsMax = 20_000

@@ -7,11 +7,11 @@ import { type Clock } from '../../engine/ports/clock.ts'
 import { type HistoryChecker } from '../checker/history-checker.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 import { type ClusterShape } from './cluster-shape.ts'
-import { type ClusterMonitor } from './cluster-watch.ts'
+import { type ClusterMonitor } from './cluster-monitor.ts'
 import { partitionsOf, type ImagePartition } from './final-state.ts'
 import { operatorJobs } from './operators.ts'
 import { type DeletionContext, RecordDeletions } from './record-deletions.ts'
-import { JobRunner } from './side-work.ts'
+import { JobRunner } from './job-runner.ts'
 import {
   WorkloadConsumer,
   WorkloadProducer,

@@ -4,8 +4,8 @@
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
-import { type Producer } from '../../engine/client/producer.ts'
-import { type BackgroundJob } from './side-work.ts'
+import { type Producer } from '../../engine/client/producer/producer.ts'
+import { type BackgroundJob } from './job-runner.ts'
 
 const nameCount = 3
 const partitionCountMax = 4

@@ -7,7 +7,7 @@ import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
-import { type BackgroundJob } from './side-work.ts'
+import { type BackgroundJob } from './job-runner.ts'
 
 const timeoutMs = 2000
 const voterCountMin = 2

@@ -5,7 +5,7 @@
  * arrived before its request was sent.
  */
 import { type Violation } from '../checker/history.ts'
-import { type CounterResult, type CounterOperation } from './counter-machine.ts'
+import { type CounterResult, type CounterOperation } from './counter-state-machine.ts'
 
 /** A request to a counter, and its outcome. */
 interface CounterRequest {

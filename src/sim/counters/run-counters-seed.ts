@@ -1,7 +1,7 @@
 /**
  * Runs one seed of the `counters` scenario: every node sends requests to the counters that it coordinates, while faults
  * are injected. At the end, all responses must be linearizable (`counter-history.ts`). This tests the replicated state
- * machine loop on which every coordinator runs (`engine/term`).
+ * machine loop on which every coordinator runs (`engine/state-machine`).
  */
 import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
@@ -9,15 +9,15 @@ import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { type Random } from '../../base/random.ts'
 import { clusterShape, type ClusterShape } from '../cluster/cluster-shape.ts'
-import { ClusterMonitor } from '../cluster/cluster-watch.ts'
+import { ClusterMonitor } from '../cluster/cluster-monitor.ts'
 import { FaultSchedule } from '../cluster/fault-schedule.ts'
 import { operatorJobs } from '../cluster/operators.ts'
-import { runUntilViolation } from '../cluster/run-until-broken.ts'
+import { runUntilViolation } from '../cluster/run-until-violation.ts'
 import { type RunSeed } from '../run-seeds.ts'
 import { SimCluster } from '../sim-cluster.ts'
-import { SimScheduler } from '../sim-scheduler.ts'
+import { SimScheduler } from '../runtime/sim-scheduler.ts'
 import { CounterHistory } from './counter-history.ts'
-import { CounterWorkload, counterTopic } from './counter-work.ts'
+import { CounterWorkload, counterTopic } from './counter-workload.ts'
 
 const startMsMax = 20_000
 const healMsMax = 60_000

@@ -5,18 +5,18 @@
 import { Defect } from '../../base/assert.ts'
 import { type Random } from '../../base/random.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
-import { type TopicPartition } from '../../engine/client/consumer.ts'
+import { type TopicPartition } from '../../engine/client/consumer/consumer.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type GroupConsumer } from '../../engine/client/group/group-consumer.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
-import { type GroupEvent } from '../checker/group-rules.ts'
+import { type GroupEvent } from '../checker/group-checker.ts'
 import { type HistoryEvent, type SeenRecord } from '../checker/history.ts'
 import { type MarkedRecord, sentValueOf } from '../cluster/keyed-values.ts'
 import { type SimCluster } from '../sim-cluster.ts'
-import { type SimMachine } from '../sim-machine.ts'
-import { withGroupRecorder, type RecorderOptions } from './group-tap.ts'
-import { flakyTransport } from './weak-line.ts'
+import { type SimMachine } from '../runtime/sim-machine.ts'
+import { withGroupRecorder, type RecorderOptions } from './group-recorder.ts'
+import { flakyTransport } from './flaky-transport.ts'
 
 /** State shared by all members of a group. */
 export interface MemberContext {

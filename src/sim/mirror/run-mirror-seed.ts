@@ -5,8 +5,8 @@
 import { type Random } from '../../base/random.ts'
 import { shapeWithoutDeletion, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
-import { type MirrorPlan, MirrorWorkload } from './mirror-work.ts'
-import { sourceFaults } from './source-work.ts'
+import { type MirrorPlan, MirrorWorkload } from './mirror-workload.ts'
+import { sourceFaults } from './source-workload.ts'
 
 interface MirrorShape extends ClusterShape {
   readonly mirror: MirrorPlan

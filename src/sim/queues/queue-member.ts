@@ -14,8 +14,8 @@ import { type Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type SimCluster } from '../sim-cluster.ts'
-import { type SimMachine } from '../sim-machine.ts'
-import { offsetsIn, type QueueRecorder, withQueueRecorder } from './queue-tap.ts'
+import { type SimMachine } from '../runtime/sim-machine.ts'
+import { offsetsIn, type QueueRecorder, withQueueRecorder } from './queue-recorder.ts'
 
 /** State shared by all members of a group. */
 export interface QueueMemberContext extends Pick<

@@ -5,7 +5,7 @@
 import { type Random } from '../../base/random.ts'
 import { type ClusterShape, shapeWithoutDeletion } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
-import { type QueuePlan, QueueWorkload } from './queue-work.ts'
+import { type QueuePlan, QueueWorkload } from './queue-workload.ts'
 
 interface QueuesShape extends ClusterShape {
   readonly queue: QueuePlan

@@ -14,7 +14,7 @@ import {
   type RaftResponse,
   type VoterChange,
 } from '../../core/raft/event.ts'
-import { type RaftTimes } from '../../core/raft/patience.ts'
+import { type RaftTimes } from '../../core/raft/adaptive-timeouts.ts'
 import { Raft } from '../../core/raft/raft.ts'
 import {
   mergeReady,

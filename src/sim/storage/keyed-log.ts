@@ -6,12 +6,12 @@ import { epoch, offset, type Offset } from '../../base/id.ts'
 import { compression, forEachBatch } from '../../core/record/batch-header.ts'
 import { readRecords } from '../../core/record/batch-reader.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
-import { type CompactionTask } from '../../engine/storage/upkeep/compaction-task.ts'
+import { type CompactionTask } from '../../engine/storage/maintenance/compaction-task.ts'
 import { Throttle } from '../../engine/runtime/throttle.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
-import { simCompressor } from '../sim-compressor.ts'
-import { readAll } from './storage-world.ts'
+import { simCompressor } from '../runtime/sim-compressor.ts'
+import { readAll } from './storage-fixture.ts'
 
 /** A record with a key. It is a tombstone if it has no value. */
 export interface KeyedRecord {

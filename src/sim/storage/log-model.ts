@@ -14,7 +14,7 @@ import { type FlushMode } from '../../engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
 import { type ProducersSnapshot } from '../../engine/storage/log-query.ts'
 import { type CompactedLog } from './compacted-log.ts'
-import { readAll } from './storage-world.ts'
+import { readAll } from './storage-fixture.ts'
 
 interface ModelBatch {
   readonly base: number

@@ -8,14 +8,14 @@ import { StorageFault } from '../../engine/ports/fault.ts'
 import { type LogDirectory } from '../../engine/storage/log-directory.ts'
 import { type Violation } from '../checker/history.ts'
 import { type SeedResult } from '../seed-result.ts'
-import { type SimHost } from '../sim-scheduler.ts'
+import { type SimHost } from '../runtime/sim-scheduler.ts'
 import { CompactedLog } from './compacted-log.ts'
-import { crashPointsOf } from './crash-lines.ts'
-import { checkSegments } from './log-answers.ts'
+import { crashPointsOf } from './crash-points.ts'
+import { checkSegments } from './log-query-checks.ts'
 import { readRecovered, LogModel } from './log-model.ts'
 import { checkSharedRows } from './shared-rows.ts'
 import { StorageActor } from './storage-actor.ts'
-import { drawSettings, partition, StorageFixture, topicOf } from './storage-world.ts'
+import { drawSettings, partition, StorageFixture, topicOf } from './storage-fixture.ts'
 
 const roundCount = 7
 const kib = 1024

@@ -4,7 +4,7 @@
  */
 import { compareBytes, concatBytes } from '../../base/bytes.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
-import { releaseSlice } from '../../base/lent-memory.ts'
+import { releaseSlice } from '../../base/buffer-refcount.ts'
 import { type Random } from '../../base/random.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
@@ -12,9 +12,9 @@ import { type LogDirectory } from '../../engine/storage/log-directory.ts'
 import { sizeOnlyPolicy } from '../../engine/storage/log-policy.ts'
 import { type PartitionLog } from '../../engine/storage/partition-log.ts'
 import { drawKeyedBatch, firstMismatch, recordsFrom } from './compacted-log.ts'
-import { checkTimestamps } from './log-answers.ts'
+import { checkTimestamps } from './log-query-checks.ts'
 import { producersAfter, type LogModel } from './log-model.ts'
-import { createBatch, createLog, partition, topicOf } from './storage-world.ts'
+import { createBatch, createLog, partition, topicOf } from './storage-fixture.ts'
 
 /** Fraction of steps in which an actor compacts, if its log is compacted. */
 const compactShare = 0.06

@@ -4,7 +4,7 @@
  * was lost, duplicated or assigned to the wrong window.
  */
 import { type Random } from '../../base/random.ts'
-import { type KGroupedStream, type KStream } from '../../core/topology/builder/faces.ts'
+import { type KGroupedStream, type KStream } from '../../core/topology/builder/dsl.ts'
 import { StreamsBuilder } from '../../core/topology/builder/streams-builder.ts'
 import { type TimeWindow, windows } from '../../core/topology/builder/windows.ts'
 import { type Topology } from '../../core/topology/topology.ts'

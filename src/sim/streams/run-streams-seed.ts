@@ -7,7 +7,7 @@ import { type Random } from '../../base/random.ts'
 import { shapeWithoutDeletion, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
 import { plannedOperators } from './planned-topology.ts'
-import { type StreamsPlan, StreamsWorkload } from './streams-work.ts'
+import { type StreamsPlan, StreamsWorkload } from './streams-workload.ts'
 
 interface StreamsShape extends ClusterShape {
   readonly streams: StreamsPlan

@@ -6,10 +6,10 @@
 import { type Random } from '../../base/random.ts'
 import { type ClusterShape, clusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
-import { storeFaultKinds } from '../sim-object-store.ts'
+import { storeFaultKinds } from '../network/sim-object-store.ts'
 import { transactionsShape } from '../transactions/run-transactions-seed.ts'
-import { type TransactionPlan, TransactionWorkload } from '../transactions/transaction-work.ts'
-import { type StorePlan, TieredWorkload } from './tiered-work.ts'
+import { type TransactionPlan, TransactionWorkload } from '../transactions/transaction-workload.ts'
+import { type StorePlan, TieredWorkload } from './tiered-workload.ts'
 
 interface TieredShape extends ClusterShape {
   readonly store: StorePlan

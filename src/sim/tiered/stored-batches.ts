@@ -4,7 +4,7 @@ import { concatBytes } from '../../base/bytes.ts'
 import { decodeManifest, decodePage, withPages } from '../../core/tiered/documents.ts'
 import { manifestName } from '../../core/tiered/keys.ts'
 import { endOf, type Manifest } from '../../core/tiered/manifest.ts'
-import { type SimObjectStore } from '../sim-object-store.ts'
+import { type SimObjectStore } from '../network/sim-object-store.ts'
 
 interface PartitionId {
   readonly topicId: string

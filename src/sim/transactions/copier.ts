@@ -4,12 +4,12 @@
  * `consumer.run` with a producer, and the others use their own loop over batches.
  */
 import { type Random } from '../../base/random.ts'
-import { type ConsumedRecord } from '../../engine/client/consumed-record.ts'
+import { type ConsumedRecord } from '../../engine/client/consumer/consumed-record.ts'
 import { type GroupConsumer } from '../../engine/client/group/group-consumer.ts'
 import { serde } from '../../engine/client/serde.ts'
-import { type Transaction } from '../../engine/client/transaction.ts'
+import { type Transaction } from '../../engine/client/producer/transaction.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
-import { type SimMachine } from '../sim-machine.ts'
+import { type SimMachine } from '../runtime/sim-machine.ts'
 import {
   assertSdkError,
   type Incarnation,

@@ -5,7 +5,7 @@
 import { type Random } from '../../base/random.ts'
 import { shapeWithoutDeletion, type ClusterShape } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
-import { type TransactionPlan, TransactionWorkload } from './transaction-work.ts'
+import { type TransactionPlan, TransactionWorkload } from './transaction-workload.ts'
 
 export interface TransactionsShape extends ClusterShape {
   readonly transactions: TransactionPlan

@@ -13,7 +13,7 @@ import {
 } from '../kafka/kafka-load.ts'
 import { type LoadResult } from '../load/spec.ts'
 import { createTopic, deleteTopic, type TopicSpec, topicSettings } from '../kafka/topics.ts'
-import { startSluiceServer } from '../rivals.ts'
+import { startSluiceServer } from '../cluster-pair.ts'
 import { type Case } from './cases.ts'
 import { scaledCount, formatSettings, type Side, type Timing } from './side.ts'
 

@@ -3,7 +3,7 @@
  */
 import { join } from 'node:path'
 import { buildOf, type Release } from '../../rolling/releases.ts'
-import { registerCleanup } from '../leftovers.ts'
+import { registerCleanup } from '../cleanup.ts'
 import { type Side } from './side.ts'
 
 /** Builds the release and starts a cluster. The imported paths and names are those of the release's source tree. */

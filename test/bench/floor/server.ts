@@ -3,7 +3,7 @@
  * frame to a file, forwards it to the peers and responds when all of them have it. `get` reads a frame from the file.
  */
 import { prepareProcess } from '../../../src/app/server/prepare-process.ts'
-import { type FloorServerConfig } from './orders.ts'
+import { type FloorServerConfig } from './server-config.ts'
 
 prepareProcess()
 const { connectBytes, FrameCaller, serveBytes } = await import('./bare-grpc.ts')

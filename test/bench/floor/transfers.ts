@@ -8,9 +8,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { stopChild } from '../child.ts'
-import { registerCleanup } from '../leftovers.ts'
+import { registerCleanup } from '../cleanup.ts'
 import { type ByteConnection, connectBytes, FrameCaller } from './bare-grpc.ts'
-import { type FloorServerConfig } from './orders.ts'
+import { type FloorServerConfig } from './server-config.ts'
 
 export interface Transfer {
   readonly nodeCount: 1 | 3

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { run, stopChild } from '../child.ts'
-import { registerCleanup } from '../leftovers.ts'
+import { registerCleanup } from '../cleanup.ts'
 import { fetchKafka, type Jars, kafkaVersion } from './fetch.ts'
 
 const heap = '1g'

@@ -14,7 +14,7 @@ import {
   produceV11,
   ResponseError,
 } from '@platformatic/kafka'
-import { mapBounded } from '../../../src/engine/runtime/gate.ts'
+import { mapBounded } from '../../../src/engine/runtime/semaphore.ts'
 import { topicSettings } from './topics.ts'
 
 /** Every topic has 100 partitions with three replicas each. */

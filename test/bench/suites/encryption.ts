@@ -10,10 +10,10 @@ import { Client } from '../../../src/app/sdk/index.ts'
 import { createCa, issueCertificate } from '../../../src/edge/tls/issue.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
-import { registerCleanup } from '../leftovers.ts'
+import { registerCleanup } from '../cleanup.ts'
 import { type LoadSpec, type Work } from '../load/spec.ts'
 import { type Row, type Suite } from '../row.ts'
-import { measureAlternating } from '../turns.ts'
+import { measureAlternating } from '../alternate.ts'
 
 const recordBytes = 1024
 /** TLS may cost at most 1.25 times the CPU time of plaintext. */

@@ -14,7 +14,7 @@ import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { runLoad } from '../cases/sluice-side.ts'
 import { type AppendLoad, runAppends } from '../engine/append.ts'
-import { registerCleanup } from '../leftovers.ts'
+import { registerCleanup } from '../cleanup.ts'
 import { type LoadResult, type Work } from '../load/spec.ts'
 import { type Row, type Suite } from '../row.ts'
 

@@ -4,7 +4,7 @@ import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
 import { type Row, type Suite } from '../row.ts'
-import { measureAlternating } from '../turns.ts'
+import { measureAlternating } from '../alternate.ts'
 
 const pollMs = 50
 

@@ -6,11 +6,11 @@
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
-import { registerCleanup } from '../leftovers.ts'
+import { registerCleanup } from '../cleanup.ts'
 import { type LoadResult } from '../load/spec.ts'
 import { childrenOf, mainThreadSeconds } from '../proc.ts'
 import { type Row, type Suite } from '../row.ts'
-import { measureAlternating } from '../turns.ts'
+import { measureAlternating } from '../alternate.ts'
 
 const brokerCountMax = 8
 const partitionCount = 24

@@ -8,7 +8,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { registerCleanup } from '../leftovers.ts'
+import { registerCleanup } from '../cleanup.ts'
 import { median, type Row, type Suite } from '../row.ts'
 
 const program = new URL('../recovery-process.ts', import.meta.url).pathname

@@ -14,7 +14,7 @@ import {
 } from '../../../src/edge/schema/protobuf-library.ts'
 import { bindingOf } from '../../../src/engine/client/schemas/schema-serde.ts'
 import { type Row, type Suite } from '../row.ts'
-import { rowOf } from '../turns.ts'
+import { rowOf } from '../alternate.ts'
 
 const order = {
   id: 'order-4711',

@@ -5,13 +5,13 @@
 import { utf8 } from '../../../src/base/bytes.ts'
 import { type Random } from '../../../src/base/random.ts'
 import { type Client } from '../../../src/app/sdk/client.ts'
-import { type Producer } from '../../../src/engine/client/producer.ts'
+import { type Producer } from '../../../src/engine/client/producer/producer.ts'
 import { SluiceError } from '../../../src/engine/client/errors.ts'
 import { type Clock } from '../../../src/engine/ports/clock.ts'
 import { sleep } from '../../../src/engine/runtime/sleep.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
 import { type Until } from '../until.ts'
-import { readCommitted, type TextTopic } from './committed-read.ts'
+import { readCommitted, type TextTopic } from './read-committed.ts'
 
 /** The outcome of a transfer as its producer saw it. */
 export type Outcome = 'committed' | 'aborted' | 'unknown'

@@ -8,8 +8,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { SluiceError } from '../../../src/engine/client/errors.ts'
 import { type GroupConsumer } from '../../../src/engine/client/group/group-consumer.ts'
-import { type MemberEvent } from './judge-group.ts'
-import { type MemberConfig } from './members.ts'
+import { type MemberEvent } from './group-checker.ts'
+import { type MemberConfig } from './member-pool.ts'
 import { quietClient } from './quiet-client.ts'
 
 const { clientOptions, group, topic, name, copyTo } = workerData as MemberConfig

@@ -5,8 +5,8 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { setTimeout as pause } from 'node:timers/promises'
 import { SluiceError } from '../../../src/engine/client/errors.ts'
-import { type MemberEvent } from './judge-group.ts'
-import { type MemberConfig } from './members.ts'
+import { type MemberEvent } from './group-checker.ts'
+import { type MemberConfig } from './member-pool.ts'
 import { quietClient } from './quiet-client.ts'
 
 /** The first attempt fails for every offset that is a multiple of this number. */

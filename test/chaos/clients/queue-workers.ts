@@ -4,8 +4,8 @@ import { SluiceError } from '../../../src/engine/client/errors.ts'
 import { sleep } from '../../../src/engine/runtime/sleep.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
 import { type Until, untilDone } from '../until.ts'
-import { type MemberEvent } from './judge-group.ts'
-import { MemberPool, type MemberPoolOptions } from './members.ts'
+import { type MemberEvent } from './group-checker.ts'
+import { MemberPool, type MemberPoolOptions } from './member-pool.ts'
 
 const group = 'workers'
 const program = new URL('queue-worker.ts', import.meta.url)

@@ -6,8 +6,8 @@ import { type Client } from '../../../src/app/sdk/client.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
 import { workTopic } from '../roles.ts'
 import { DeadlineError, type Until, untilDone } from '../until.ts'
-import { readCommitted, type TextTopic } from './committed-read.ts'
-import { MemberPool, type MemberPoolOptions } from './members.ts'
+import { readCommitted, type TextTopic } from './read-committed.ts'
+import { MemberPool, type MemberPoolOptions } from './member-pool.ts'
 import { readToEnds } from './read-to-ends.ts'
 
 /** The output topic. It receives a value such as `p0 17` each time a count increases. */

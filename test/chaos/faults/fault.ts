@@ -1,5 +1,5 @@
 /** The interface of a chaos fault: a function that injects the fault and returns a handle to heal it. */
-import { type ChaosCluster } from '../stage/stage.ts'
+import { type ChaosCluster } from '../cluster/chaos-cluster.ts'
 
 /** A fault that has been injected. */
 export interface ActiveFault {

@@ -1,5 +1,5 @@
 /** Faults of a node's host: a full disk and a jump of the wall clock. */
-import { type ChaosCluster } from '../stage/stage.ts'
+import { type ChaosCluster } from '../cluster/chaos-cluster.ts'
 import { until } from '../until.ts'
 import { type Fault } from './fault.ts'
 

@@ -1,6 +1,6 @@
 /** Faults of the network between nodes. Clients can always reach every node. */
-import { type Impairment, type Link } from '../stage/network.ts'
-import { type ChaosCluster } from '../stage/stage.ts'
+import { type Impairment, type Link } from '../cluster/network.ts'
+import { type ChaosCluster } from '../cluster/chaos-cluster.ts'
 import { type Fault, assertEffect } from './fault.ts'
 
 const lossShare = 0.3

@@ -7,7 +7,7 @@ import { type Client, SluiceError } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
 import { metadataVersionMax } from '../../../src/core/metadata/features.ts'
 import { quietClient } from '../clients/quiet-client.ts'
-import { reauthMsMax, password } from '../stage/lock.ts'
+import { reauthMsMax, password } from '../cluster/security.ts'
 import { type Until } from '../until.ts'
 import { type Fault, assertEffect } from './fault.ts'
 

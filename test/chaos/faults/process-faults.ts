@@ -1,6 +1,6 @@
 /** Faults of node processes: kills, freezes, graceful restarts and wiped disks. */
 import { setTimeout as pause } from 'node:timers/promises'
-import { type ChaosCluster } from '../stage/stage.ts'
+import { type ChaosCluster } from '../cluster/chaos-cluster.ts'
 import { type Fault, assertEffect, type ActiveFault } from './fault.ts'
 
 /** Kills all target nodes at once with SIGKILL. */

@@ -26,7 +26,13 @@ import {
 } from 'node:fs'
 import path from 'node:path'
 import { type Random } from '../../../src/base/random.ts'
-import { type BytesChange, type NameChange, type UndoLog, readUndoLog, type Sync } from './notes.ts'
+import {
+  type BytesChange,
+  type NameChange,
+  type UndoLog,
+  readUndoLog,
+  type Sync,
+} from './undo-log.ts'
 
 /** The fate of unsynced writes. With `some`, each write independently survives or is lost. */
 export type Survival = 'all' | 'none' | 'some' | 'sectors' | 'pages'

@@ -5,7 +5,7 @@
 import path from 'node:path'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { levelStores } from '../../../src/edge/leveldb/level-stores.ts'
-import { systemFileStore } from '../../../src/edge/system/system-file-store.ts'
+import { systemFileStore } from '../../../src/edge/system/files/system-file-store.ts'
 
 const [root = ''] = process.argv.slice(2)
 const files = systemFileStore()

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../../src/base/id.ts'
 import { type UncleanLog } from '../../../src/core/api/register-broker.ts'
 import { type Outcome } from '../../../src/core/api/error-code.ts'
-import { ControllerHarness } from './clerk.ts'
+import { ControllerHarness } from './controller-harness.ts'
 import { printPartition, printRecord } from './print.ts'
 
 const directory = new URL('.', import.meta.url)

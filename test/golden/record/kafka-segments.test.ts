@@ -14,7 +14,7 @@ import {
 } from '../../../src/core/record/batch-reader.ts'
 import { BatchWriter, recordBytesMax } from '../../../src/core/record/batch-writer.ts'
 import { decodeControlRecord } from '../../../src/core/record/control-record.ts'
-import { RecordValidator } from '../../../src/core/record/record-check.ts'
+import { RecordValidator } from '../../../src/core/record/record-validator.ts'
 import { stampAppendTime } from '../../../src/core/replica/append-time.ts'
 import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
 

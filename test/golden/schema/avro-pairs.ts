@@ -3,7 +3,7 @@ import { present } from '../../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
 import { avroIncompatibilities } from '../../../src/core/schema/avro/compatibility.ts'
 import { parseAvro } from '../../../src/core/schema/avro/parse.ts'
-import { StepBudget, SchemaError } from '../../../src/core/schema/bounds.ts'
+import { StepBudget, SchemaError } from '../../../src/core/schema/limits.ts'
 
 export interface AvroPair {
   readonly reader: string

@@ -1,6 +1,6 @@
 /**
  * Compares Sluice's Avro compatibility check with the verdicts of Avro's Java implementation, recorded by
- * `test/interop/avro-judge.test.ts`.
+ * `test/interop/avro-compatibility.test.ts`.
  */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'

@@ -4,7 +4,7 @@ import { type RecordHeader } from '../../../src/core/topology/record.ts'
 import { TopologyTestDriver } from '../../../src/core/topology/test-driver.ts'
 import { type StreamsBuilder } from '../../../src/core/topology/builder/streams-builder.ts'
 import { buildCase, topicOf, type CaseOperator } from './build-case.ts'
-import { unboxed } from './careless.ts'
+import { unboxed } from './mutating-builder.ts'
 import { type Item } from './functions.ts'
 
 export interface StreamsCase {

@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
-import { mutatingBuilder } from './careless.ts'
+import { mutatingBuilder } from './mutating-builder.ts'
 import { differenceOf, runCase, type StreamsCase } from './run-case.ts'
 
 /** The Kafka Streams quirks that Sluice does not reproduce. `src/core/topology/README.md` explains each one. */

@@ -63,7 +63,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'a reassignment completes as soon as the first new replica is in sync',
-    file: 'src/core/controller/moves/completion.ts',
+    file: 'src/core/controller/reassignment/completion.ts',
     find: 'const isFullyInSync = missing.length === 0',
     replacement: 'const isFullyInSync = missing.length < target.length',
     scenario: 'cluster',
@@ -81,7 +81,7 @@ export const controllerMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader keeps serving a partition that was reassigned away from it',
-    file: 'src/engine/broker/replicas.ts',
+    file: 'src/engine/broker/replica-manager.ts',
     find: `    if (this.#isUpToDate(this.#image)) this.#drop(hosted)
 `,
     replacement: `    if (hosted.state.leader() !== undefined) return

@@ -5,7 +5,7 @@
 import { spawn } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { mapBounded } from '../../../src/engine/runtime/gate.ts'
+import { mapBounded } from '../../../src/engine/runtime/semaphore.ts'
 import { type Mutant } from './mutant.ts'
 
 /**
@@ -86,7 +86,7 @@ async function run(args: readonly string[], mutant?: Mutant): Promise<Run> {
     env: {
       PATH: process.env['PATH'],
       NO_COLOR: '1',
-      NODE_OPTIONS: `--import ${new URL('plant.ts', import.meta.url).href}`,
+      NODE_OPTIONS: `--import ${new URL('inject.ts', import.meta.url).href}`,
       NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
       ...(mutant && { SLUICE_SIM_MUTANT: JSON.stringify(mutant) }),
     },

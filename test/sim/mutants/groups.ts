@@ -2,7 +2,7 @@
 import { type Mutant } from './mutant.ts'
 
 const group = 'src/core/coordinator/group'
-const shardService = 'src/engine/coordinator/group-desk.ts'
+const shardService = 'src/engine/coordinator/group-shard-service.ts'
 const defaults = { scenario: 'groups', seedCountMax: 40 } as const
 
 /** Edits of the coordinator's state machine, the engine that runs it, and the SDK. */
@@ -12,14 +12,14 @@ export const groupMutants: readonly Mutant[] = [
     seedCountMax: 3,
     name: 'a partition is assigned while another member still owns it',
     inGate: true,
-    file: `${group}/consumer-group.ts`,
+    file: `${group}/consumer/consumer-group.ts`,
     find: 'isFree: (topic, partition) => ownerOf(group, topic, partition) === undefined',
     replacement: `isFree: (topic, partition) => ownerOf(group, topic, partition) !== ''`,
   },
   {
     ...defaults,
     name: 'partitions can be added to the offsets topic',
-    file: 'src/core/controller/topics/change.ts',
+    file: 'src/core/controller/topics/delete-and-grow.ts',
     find: 'const topic = isInternalTopic(growth.name)',
     replacement: `const topic = growth.name === ''`,
   },
@@ -33,7 +33,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     seedCountMax: 1,
-    stagedIn: 'test/unit/core/coordinator/refusals.test.ts',
+    stagedIn: 'test/unit/core/coordinator/group-validation.test.ts',
     name: 'an offset commit is accepted without checking membership or ownership',
     file: `${group}/offsets.ts`,
     find: `  const rejection = validateCommitter(view, request)
@@ -53,7 +53,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a new coordinator serves offsets before it has replayed its entire log',
-    file: 'src/engine/term/machine-replica.ts',
+    file: 'src/engine/state-machine/state-machine-replica.ts',
     find: '      if (this.#end >= upTo) {',
     replacement: `      if (leaderLog !== undefined) this.#end = log.endOffset()
       if (this.#end >= upTo) {`,
@@ -77,7 +77,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/coordinator/silent-member.test.ts',
+    stagedIn: 'test/unit/engine/coordinator/session-expiry.test.ts',
     name: 'a timed-out member is removed although it has sent a heartbeat since',
     file: shardService,
     find: `why === 'silent' && !this.#sessions`,
@@ -93,7 +93,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a removed member keeps ownership of its partitions',
-    file: `${group}/consumer-group.ts`,
+    file: `${group}/consumer/consumer-group.ts`,
     find: 'if (owners.get(key) === memberId) owners = owners.delete(key)',
     replacement: '',
   },
@@ -102,7 +102,7 @@ export const groupMutants: readonly Mutant[] = [
     firstSeed: 29,
     seedCountMax: 5,
     name: 'the assignment is not resent to a member whose heartbeat response was lost',
-    file: `${group}/consumer-heartbeat.ts`,
+    file: `${group}/consumer/consumer-heartbeat.ts`,
     find: 'return rebalanceTimeoutMs !== undefined && topicNames !== undefined && owned !== undefined',
     replacement:
       'return rebalanceTimeoutMs === -1 && topicNames !== undefined && owned !== undefined',
@@ -112,7 +112,7 @@ export const groupMutants: readonly Mutant[] = [
     firstSeed: 29,
     seedCountMax: 5,
     name: 'a former coordinator never loads its shard again',
-    file: 'src/engine/term/machine-replica.ts',
+    file: 'src/engine/state-machine/state-machine-replica.ts',
     find: 'if (this.#active?.term.isActive() === false) this.#deactivate()',
     replacement: '',
   },
@@ -126,7 +126,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/client/commits.test.ts',
+    stagedIn: 'test/unit/engine/client/group/commits.test.ts',
     name: 'the SDK commits records that were delivered but not yet processed',
     file: 'src/engine/client/group/group-partition.ts',
     find: 'return this.unfinished ?? this.reader.position',
@@ -135,10 +135,10 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'queued records of a lost partition are still passed to the handler',
-    file: 'src/engine/client/group/run.ts',
+    file: 'src/engine/client/group/handler-run.ts',
     find: 'return reader.isPaused || hasEnded() ? undefined',
     replacement: 'return reader.isPaused ? undefined',
-    stagedIn: 'test/unit/engine/client/group-run.test.ts',
+    stagedIn: 'test/unit/engine/client/group/group-run.test.ts',
   },
   {
     name: 'a stale heartbeat is applied after a newer one',
@@ -147,7 +147,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'true',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
+    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
   },
   {
     name: 'a new coordinator trusts a heartbeat that was meant for its predecessor',
@@ -156,25 +156,25 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'session.isInherited = false',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
+    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
   },
   {
     name: 'a member forgets that a commit without a response may have succeeded',
-    file: 'src/engine/client/group/commits.ts',
+    file: 'src/engine/client/group/offset-committer.ts',
     find: 'if (offset >= (partition.unacknowledged ?? 0)) partition.unacknowledged = offset',
     replacement: 'if (offset < 0) partition.unacknowledged = offset',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
+    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
   },
   {
     name: 'a rejected backward commit blocks the commits of other partitions',
-    file: 'src/engine/client/group/commits.ts',
+    file: 'src/engine/client/group/offset-committer.ts',
     find: 'errors.set(partition, new SluiceError(error.code, error.message))',
     replacement: 'throw new SluiceError(error.code, error.message)',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
+    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
   },
   {
     name: 'a stale commit is applied after a newer one',
@@ -183,12 +183,12 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'commitNumber < 0',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
+    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
   },
   {
     ...defaults,
     name: 'the process exits while its member waits for a coordinator response',
-    stagedIn: 'test/unit/engine/client/membership.test.ts',
+    stagedIn: 'test/unit/engine/client/group/membership.test.ts',
     file: 'src/engine/client/group/membership.ts',
     find: 'keepAlive(this.#ports.clock)',
     replacement: 'undefined',
@@ -196,23 +196,23 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a record overtakes records that are waiting for membership confirmation',
-    stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
-    file: 'src/engine/client/reading.ts',
+    stagedIn: 'test/unit/engine/client/group/member-liveness.test.ts',
+    file: 'src/engine/client/consumer/fetch-collector.ts',
     find: 'this.#yielding !== undefined || ',
     replacement: '',
   },
   {
     ...defaults,
     name: 'a member that stalled for a session timeout resumes without confirming its membership',
-    stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
-    file: 'src/engine/client/reading.ts',
+    stagedIn: 'test/unit/engine/client/group/member-liveness.test.ts',
+    file: 'src/engine/client/consumer/fetch-collector.ts',
     find: 'await this.#confirmed?.(signal)',
     replacement: '',
   },
   {
     ...defaults,
     name: 'a transaction commits offsets of unprocessed records when their partition is revoked',
-    stagedIn: 'test/unit/engine/client/transactional-run.test.ts',
+    stagedIn: 'test/unit/engine/client/group/transactional-run.test.ts',
     file: 'src/engine/client/group/transactional-run.ts',
     find: 'partition.redeliverFrom(record.offset)',
     replacement: "if (partition.phase === 'reading') partition.redeliverFrom(record.offset)",
@@ -228,7 +228,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a member that changes its subscription keeps fetching lost partitions forever',
-    stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
+    stagedIn: 'test/unit/engine/client/group/member-liveness.test.ts',
     file: 'src/engine/client/group/group-session.ts',
     find: 'this.#updateReaders() // including those',
     replacement: '// including those',
@@ -236,8 +236,8 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'handlers that yielded together resume without checking how long the previous one ran',
-    stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
-    file: 'src/engine/client/group/run.ts',
+    stagedIn: 'test/unit/engine/client/group/member-liveness.test.ts',
+    file: 'src/engine/client/group/handler-run.ts',
     find: 'while (collector.isYieldDue() && !hasEnded())',
     replacement: 'if (collector.isYieldDue() && !hasEnded())',
   },
@@ -248,7 +248,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/transactional-run.test.ts',
+    stagedIn: 'test/unit/engine/client/group/transactional-run.test.ts',
   },
   {
     name: 'a new session does not record the sequence number of its join',

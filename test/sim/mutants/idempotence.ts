@@ -2,7 +2,7 @@
 import { type Mutant } from './mutant.ts'
 
 const state = 'src/core/replica/producer-state.ts'
-const producers = 'src/engine/partitions/partition-producers.ts'
+const producers = 'src/engine/partitions/producer-state-manager.ts'
 const defaults = { scenario: 'cluster', seedCountMax: 60 } as const
 
 /** Edits of the broker's producer state. */
@@ -70,7 +70,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     replacement: 'this.#log.endOffset()',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
   },
   {
     name: 'a producer snapshot that a truncation deleted is treated as saved',
@@ -79,7 +79,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     replacement: '(isStored || !isStored) && this.#savedEnd',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
   },
   {
     name: 'the last stable offset can be below the log start offset',
@@ -88,6 +88,6 @@ export const idempotenceMutants: readonly Mutant[] = [
     replacement: 'Math.max(start * 0, Math.min(stable',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replica-transactions.test.ts',
+    stagedIn: 'test/unit/engine/broker/replication/replica-transactions.test.ts',
   },
 ]

@@ -28,14 +28,14 @@ export const mirrorMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a mirrored batch is appended although its CRC is wrong',
-    file: 'src/core/record/copied-batches.ts',
+    file: 'src/core/record/imported-batches.ts',
     find: 'if (problem !== undefined) return',
     replacement: "if (problem !== undefined && problem !== 'wrong CRC') return",
   },
   {
     ...defaults,
     name: 'a promotion ignores the topic configuration from the final source scan',
-    file: 'src/core/controller/mirrors/final-survey.ts',
+    file: 'src/core/controller/mirrors/final-scan.ts',
     find: 'syncConfigs(draft, topic, scanned)',
     replacement: '[syncConfigs.name].slice(1)',
   },
@@ -49,7 +49,7 @@ export const mirrorMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a coordinator accepts a late commit of a mirror',
-    file: 'src/engine/coordinator/group-desk.ts',
+    file: 'src/engine/coordinator/group-shard-service.ts',
     find: 'mirror !== undefined && mirror.fence !==',
     replacement: "mirror !== undefined && mirror.fence === '' && mirror.fence !==",
     stagedIn: 'test/unit/engine/mirror/group-offsets.test.ts',

@@ -2,7 +2,7 @@
 import { type Mutant } from './mutant.ts'
 
 const partition = 'src/core/replica/share/share-partition.ts'
-const states = 'src/core/coordinator/share/share-states.ts'
+const states = 'src/core/coordinator/share/share-state-machine.ts'
 const leader = 'src/engine/broker/share'
 const worker = 'src/engine/client/queue'
 const defaults = { scenario: 'queues', seedCountMax: 20 } as const
@@ -85,44 +85,44 @@ export const queueMutants: readonly Mutant[] = [
     ...defaults,
     seedCountMax: 60,
     name: 'a failed share state write is treated as successful',
-    file: `${leader}/led-share.ts`,
+    file: `${leader}/leader-share-partition.ts`,
     find: 'if (version <= this.#savedVersion) return undefined',
     replacement: 'if (version <= this.#savedVersion || this.#failure) return undefined',
   },
   {
     ...defaults,
     name: 'a member gets its response before the share state is stored',
-    file: `${leader}/led-share.ts`,
+    file: `${leader}/leader-share-partition.ts`,
     find: 'if (version <= this.#savedVersion) return undefined',
     replacement: 'if (version >= 0) return undefined',
   },
   {
     ...defaults,
     name: 'a worker accepts the records that it should return',
-    file: `${worker}/job-work.ts`,
+    file: `${worker}/job-processor.ts`,
     find: "export const returnUncounted: AckDecision = { type: 'return' }",
     replacement: "export const returnUncounted: AckDecision = { type: 'accept' }",
   },
   {
     ...defaults,
     name: 'a worker rejects a record without dead-lettering it',
-    file: `${worker}/job-work.ts`,
+    file: `${worker}/job-processor.ts`,
     find: 'await this.#failures.giveUp(read, failure, this.#deps.producer())',
     replacement: '',
   },
   {
     ...defaults,
     name: 'an offset reset is applied again when its first attempt arrives late',
-    file: `${leader}/share-keeper.ts`,
+    file: `${leader}/share-coordinator.ts`,
     find: 'this.#recentResetIds.get(changeId) === true',
     replacement: 'false',
-    stagedIn: 'test/unit/engine/broker/share/share-keeper.test.ts',
+    stagedIn: 'test/unit/engine/broker/share/share-coordinator.test.ts',
   },
   {
     ...defaults,
     name: 'a former leader truncates share state to the end of its dropped log when its fencing write completes',
-    stagedIn: 'test/unit/engine/broker/share/led-group.test.ts',
-    file: 'src/engine/broker/share/led-group.ts',
+    stagedIn: 'test/unit/engine/broker/share/leader-share-group.test.ts',
+    file: 'src/engine/broker/share/leader-share-group.ts',
     find: 'if (hosted.state.leader() !== leader || hosted.isDropped()) continue',
     replacement: '',
   },

@@ -3,7 +3,10 @@ import { type Mutant } from './mutant.ts'
 
 const scripted = { scenario: 'recovery', seedCountMax: 1 } as const
 const inOutage = { ...scripted, stagedIn: 'test/unit/engine/node/disk-loss.test.ts' }
-const inMove = { ...scripted, stagedIn: 'test/unit/engine/broker/unreported-directory.test.ts' }
+const inMove = {
+  ...scripted,
+  stagedIn: 'test/unit/engine/broker/storage/unreported-directory.test.ts',
+}
 
 export const recoveryMutants: readonly Mutant[] = [
   {
@@ -44,7 +47,7 @@ export const recoveryMutants: readonly Mutant[] = [
   },
   {
     name: 'recovery: a returning replica uses its old log in another directory',
-    file: 'src/engine/broker/replicas.ts',
+    file: 'src/engine/broker/replica-manager.ts',
     find: 'if (this.#directoryOf(this.#image, log) !== log.directory().directoryId) return true',
     replacement: '',
     ...inMove,

@@ -11,7 +11,7 @@ export const replicaMutants: readonly Mutant[] = [
     // With one fetch in flight, a follower's fetch offset is already durable when it is sent, so a leader that trusts
     // it is correct by accident. This mutant instead counts the records that the leader has sent.
     name: 'the leader counts records sent to a follower as durable there',
-    file: 'src/engine/broker/replica-sessions.ts',
+    file: 'src/engine/broker/replication/replica-fetch-sessions.ts',
     find: 'updates.push(update)',
     replacement: `updates.push(update)
       hosted?.state.leader()?.followerFetched({
@@ -26,7 +26,7 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'acks=all is acknowledged before the high watermark has passed the append',
-    file: 'src/core/replica/delayed.ts',
+    file: 'src/core/replica/delayed-operations.ts',
     find: 'const isDone = partition.highWatermark() >= append.endOffset',
     replacement: 'const isDone = partition.highWatermark() >= 0',
     scenario: 'cluster',
@@ -42,7 +42,7 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'a follower truncates to its high watermark instead of the diverging epoch',
-    file: 'src/engine/broker/replica-stream.ts',
+    file: 'src/engine/broker/replication/replica-fetcher.ts',
     find: 'const end = planTruncation(hosted.log, fetched.diverging)',
     replacement: 'const end = hosted.state.highWatermark()',
     scenario: 'cluster',
@@ -103,7 +103,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: ' && uncleanElectionCount >= 0',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replica-transactions.test.ts',
+    stagedIn: 'test/unit/engine/broker/replication/replica-transactions.test.ts',
   },
   {
     name: 'a leader that no follower can fetch from never transfers leadership',
@@ -112,7 +112,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: '= isOverdue && !isIsolated && ',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
+    stagedIn: 'test/unit/engine/broker/replication/leadership-transfer.test.ts',
   },
   {
     name: 'a leader transfers leadership although it has the only copy of acks=1 records',
@@ -121,7 +121,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'if (acks === 0) leader.ackedWithoutReplication',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
+    stagedIn: 'test/unit/engine/broker/replication/leadership-transfer.test.ts',
   },
   {
     name: 'a replica fetches before it knows whether its log is from an earlier assignment',
@@ -130,7 +130,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'followingOf(registration, this.#localId)',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/reassignments.test.ts',
+    stagedIn: 'test/unit/engine/broker/replication/reassignments.test.ts',
   },
   {
     name: 'a follower does not report its corrupt log to the leader',
@@ -139,7 +139,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/damage.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/corruption.test.ts',
   },
   {
     name: 'a corrupt replica stays in the ELR while the high watermark is unknown',
@@ -161,22 +161,22 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader whose own log is corrupt lets a follower truncate',
-    file: 'src/engine/broker/replica-sessions.ts',
+    file: 'src/engine/broker/replication/replica-fetch-sessions.ts',
     find: `    log.corruptFrom() === undefined &&
 `,
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/damage.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/corruption.test.ts',
   },
   {
     name: 'a late response to one resignation completes the next one',
-    file: 'src/engine/broker/isr-changes.ts',
+    file: 'src/engine/broker/replication/alter-partition-manager.ts',
     find: 'code === undefined && isSame',
     replacement: 'code === undefined',
     scenario: 'queues',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/isr-changes.test.ts',
+    stagedIn: 'test/unit/engine/broker/replication/alter-partition-manager.test.ts',
   },
   {
     name: 'the fetch offset of an empty log is rejected after it was once accepted',
@@ -189,12 +189,12 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader with a full disk does not report that it has all committed records',
-    file: 'src/engine/partitions/storage-failures.ts',
+    file: 'src/engine/partitions/storage-failure-handler.ts',
     find: "cause.code === 'no-space' && isIntact(hosted)",
     replacement: 'false',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/failed-directories.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/failed-directories.test.ts',
   },
   {
     name: 'a leader accepts acks=1 records during a leadership transfer',
@@ -203,7 +203,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'if (false)',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
+    stagedIn: 'test/unit/engine/broker/replication/leadership-transfer.test.ts',
   },
   {
     name: 'a leader transfers leadership while a follower is catching up',
@@ -212,7 +212,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/core/replica/hand-over.test.ts',
+    stagedIn: 'test/unit/core/replica/leadership-transfer.test.ts',
   },
   {
     name: 'a leader that inherited uncommitted records can never transfer leadership back',
@@ -221,7 +221,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'this.epochStartOffset',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/core/replica/hand-over.test.ts',
+    stagedIn: 'test/unit/core/replica/leadership-transfer.test.ts',
   },
   {
     name: 'a leader transfers leadership to a replica whose directory is offline',
@@ -230,15 +230,15 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'brokers(id)?.isActive === true',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/core/replica/hand-over.test.ts',
+    stagedIn: 'test/unit/core/replica/leadership-transfer.test.ts',
   },
   {
     name: 'a leader transfers leadership although a controller may be too old to support it',
-    file: 'src/engine/broker/isr-changes.ts',
+    file: 'src/engine/broker/replication/alter-partition-manager.ts',
     find: ' && this.#deps.mayTransferLeadership()',
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/isr-changes.test.ts',
+    stagedIn: 'test/unit/engine/broker/replication/alter-partition-manager.test.ts',
   },
 ]

@@ -4,13 +4,13 @@ import { type Mutant } from './mutant.ts'
 const streamsDefaults = {
   scenario: 'streams',
   seedCountMax: 1,
-  stagedIn: 'test/unit/sim/streams/streams-work.test.ts',
-  file: 'src/sim/streams/streams-work.ts',
+  stagedIn: 'test/unit/sim/streams/streams-workload.test.ts',
+  file: 'src/sim/streams/streams-workload.ts',
 } as const
 const reassignmentDefaults = {
   scenario: 'cluster',
   seedCountMax: 1,
-  stagedIn: 'test/unit/sim/reassignments.test.ts',
+  stagedIn: 'test/unit/sim/cluster/reassignments.test.ts',
   file: 'src/sim/cluster/reassignments.ts',
 } as const
 const raftDefaults = {
@@ -49,8 +49,8 @@ export const scenarioMutants: readonly Mutant[] = [
     scenario: 'streams',
     seedCountMax: 1,
     name: "a new coordinator times out a transaction by its predecessor's wall clock",
-    stagedIn: 'test/unit/engine/client/coordinator-clocks.test.ts',
-    file: 'src/core/coordinator/transaction/transactions.ts',
+    stagedIn: 'test/unit/engine/client/producer/transaction-clock-skew.test.ts',
+    file: 'src/core/coordinator/transaction/transaction-state-machine.ts',
     find: 'ageOf(id, known.startedAtMs) >= known.timeoutMs',
     replacement: 'nowMs - known.startedAtMs >= known.timeoutMs',
   },
@@ -69,14 +69,14 @@ export const scenarioMutants: readonly Mutant[] = [
   {
     ...raftDefaults,
     name: 'the scenario corrupts both snapshots of a Raft node',
-    file: 'src/sim/raft/raft-damage.ts',
+    file: 'src/sim/raft/raft-corruption.ts',
     find: ' && disk.snapshots().at(-2)?.isCorrupt !== true',
     replacement: '',
   },
   {
     ...raftDefaults,
     name: 'the scenario corrupts the only snapshot of a Raft node that is installing it',
-    file: 'src/sim/raft/raft-damage.ts',
+    file: 'src/sim/raft/raft-corruption.ts',
     find: 'victim.raft()?.status().logStartOffset ?? 0',
     replacement: '0',
   },
@@ -89,7 +89,7 @@ export const scenarioMutants: readonly Mutant[] = [
   },
   {
     name: 'the mirror checker reads the logs of a node that is stopping',
-    file: 'src/sim/mirror/mirror-work.ts',
+    file: 'src/sim/mirror/mirror-workload.ts',
     find: '!isStopping() && ',
     replacement: '',
     scenario: 'mirror',

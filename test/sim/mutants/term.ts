@@ -4,13 +4,13 @@
  */
 import { type Mutant } from './mutant.ts'
 
-/** Edits of `engine/term`, its users, and the parts of partitions and `engine/runtime` that it depends on. */
+/** Edits of `engine/state-machine`, its users, and the parts of partitions and `engine/runtime` that it depends on. */
 export const termMutants: readonly Mutant[] = [
   {
     name: 'a read returns before the state that it saw is committed',
     inGate: true,
     firstSeed: 17,
-    file: 'src/engine/term/term.ts',
+    file: 'src/engine/state-machine/leader-term.ts',
     find: 'if (this.#newest === undefined || this.#newest.isComplete) read()',
     replacement: 'if (this.#newest === undefined || this.#newest.bytes >= 0) read()',
     scenario: 'counters',
@@ -18,7 +18,7 @@ export const termMutants: readonly Mutant[] = [
   },
   {
     name: 'a write is acknowledged before it is replicated',
-    file: 'src/engine/term/term.ts',
+    file: 'src/engine/state-machine/leader-term.ts',
     find: 'committed.then(complete, () => {',
     replacement: 'Promise.resolve(true).then(complete); committed.catch(() => {',
     scenario: 'counters',
@@ -27,7 +27,7 @@ export const termMutants: readonly Mutant[] = [
   },
   {
     name: 'a state machine keeps its state after a truncation below its replayed offset',
-    file: 'src/engine/term/machine-replica.ts',
+    file: 'src/engine/state-machine/state-machine-replica.ts',
     find: 'if (!log.canResumeFrom(this.#end, this.#epoch)) this.#reset()',
     replacement: 'if (!log.canResumeFrom(this.#end, this.#epoch)) this.#end = log.endOffset()',
     scenario: 'counters',
@@ -35,31 +35,31 @@ export const termMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader serves reads without confirmation from its followers',
-    file: 'src/engine/term/term.ts',
+    file: 'src/engine/state-machine/leader-term.ts',
     find: 'if (!observed.isRead || allowsStale || confirmLeadership === undefined) return outcome',
     replacement:
       'if (!observed.isRead || !allowsStale || confirmLeadership === undefined) return outcome',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
+    stagedIn: 'test/unit/engine/state-machine/linearizable-reads.test.ts',
   },
   {
     name: 'a leader serves reads after its broker session may have expired',
-    file: 'src/engine/broker/standing.ts',
+    file: 'src/engine/broker/registration-state.ts',
     find: "return this.#state === 'running' && nowMs < this.#sessionEndsAtMs",
     replacement: 'return this.isServing() && nowMs > 0',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
+    stagedIn: 'test/unit/engine/state-machine/linearizable-reads.test.ts',
   },
   {
     name: 'a coordinator loads its shard over recovered records that are not committed',
-    file: 'src/engine/term/machine-replica.ts',
+    file: 'src/engine/state-machine/state-machine-replica.ts',
     find: ' && log.highWatermark() >= upTo',
     replacement: '',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/term/records-back.test.ts',
+    stagedIn: 'test/unit/engine/state-machine/restored-records.test.ts',
   },
   {
     name: 'a follower with a full disk does not confirm reads',
@@ -68,7 +68,7 @@ export const termMutants: readonly Mutant[] = [
     replacement: 'false',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
+    stagedIn: 'test/unit/engine/state-machine/linearizable-reads.test.ts',
   },
   {
     name: 'listing groups waits for an unresponsive follower',
@@ -77,7 +77,7 @@ export const termMutants: readonly Mutant[] = [
     replacement: 'const listed = await service.value.execute(',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/term/lists.test.ts',
+    stagedIn: 'test/unit/engine/state-machine/stale-listings.test.ts',
   },
   {
     name: 'listing transactions waits for an unresponsive follower',
@@ -87,25 +87,25 @@ export const termMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/term/lists.test.ts',
+    stagedIn: 'test/unit/engine/state-machine/stale-listings.test.ts',
   },
   {
     name: 'a task that arrives late at a semaphore overtakes a waiting one',
-    file: 'src/engine/runtime/gate.ts',
+    file: 'src/engine/runtime/semaphore.ts',
     find: 'this.#runAndRelease(work).then(',
     replacement: 'Promise.resolve().then(() => this.#runAndRelease(work)).then(',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/runtime/mailbox.test.ts',
+    stagedIn: 'test/unit/engine/runtime/primitives.test.ts',
   },
   {
     name: 'records recovered by reopening a log are not committed until the next append',
-    file: 'src/engine/broker/replicas.ts',
+    file: 'src/engine/broker/replica-manager.ts',
     find: `leader.advanceHighWatermark()
       this.#deps.announcer.partitionChanged(hosted)`,
     replacement: '',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/term/records-back.test.ts',
+    stagedIn: 'test/unit/engine/state-machine/restored-records.test.ts',
   },
 ]

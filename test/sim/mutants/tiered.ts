@@ -9,7 +9,7 @@ export const tieredMutants: readonly Mutant[] = [
     ...defaults,
     name: 'brokers delete local records that are not uploaded yet',
     inGate: true,
-    file: 'src/engine/tiered/tier-upkeep.ts',
+    file: 'src/engine/tiered/tier-maintenance.ts',
     find: 'const highWatermark = minOffset(leader.highWatermark(), endOf(manifest))',
     replacement: 'const highWatermark = leader.highWatermark()',
   },
@@ -45,14 +45,14 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a leader trusts its cached manifest after a write with unknown outcome',
-    file: 'src/engine/tiered/manifest-keeper.ts',
+    file: 'src/engine/tiered/manifest-store.ts',
     find: 'this.#written = undefined // the outcome of the write may remain unknown',
     replacement: '',
   },
   {
     ...defaults,
     name: 'a leader that has not read the manifest reports the local start as the log start offset',
-    file: 'src/engine/tiered/partition-tier.ts',
+    file: 'src/engine/tiered/tiered-partition.ts',
     find: 'return minOffset(this.#manifests.cached()?.start ?? offset(0), this.#hosted.log.startOffset())',
     replacement: 'return this.#hosted.log.startOffset()',
   },
@@ -73,7 +73,7 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'DeleteRecords does not update the manifest',
-    file: 'src/engine/broker/handlers/delete-records.ts',
+    file: 'src/engine/broker/handlers/admin/delete-records.ts',
     find: 'const problem = await remote.deleteBefore(start, until.deadlineAtMs)',
     replacement: 'const problem = undefined as string | undefined',
   },
@@ -88,7 +88,7 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a follower loads producer state from a manifest that it read before a truncation',
-    file: 'src/engine/tiered/tier-upkeep.ts',
+    file: 'src/engine/tiered/tier-maintenance.ts',
     find: 'const truncationCount = partition.producers.generation()',
     replacement:
       'const truncationCount = this.#refreshedTruncationCount = partition.producers.generation()',
@@ -97,7 +97,7 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'records deleted while tiered storage was disabled reappear when it is enabled',
-    file: 'src/engine/tiered/manifest-keeper.ts',
+    file: 'src/engine/tiered/manifest-store.ts',
     find: 'plan(this.#inGeneration(manifest))',
     replacement: 'plan(manifest)',
     stagedIn: 'test/unit/engine/tiered/topics.test.ts',
@@ -105,7 +105,7 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a restore looks for an abort marker only in the object before the gap',
-    file: 'src/engine/backup/backups.ts',
+    file: 'src/engine/backup/backup-reader.ts',
     find: '{ ...known, open, aborted }',
     replacement: '{ ...known, open }',
     stagedIn: 'test/unit/engine/backup/restore.test.ts',
@@ -134,11 +134,11 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     name: 'a restore gets an acknowledgement for batches that the log rejected',
-    file: 'src/engine/broker/handlers/restore-records.ts',
+    file: 'src/engine/broker/handlers/admin/restore-records.ts',
     find: 'appender.awaitCommit(hosted, appended, ',
     replacement: 'appender.awaitCommit(hosted, { ...appended, endOffset: log.endOffset() }, ',
     scenario: 'tiered',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/refused-appends.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/rejected-appends.test.ts',
   },
 ]

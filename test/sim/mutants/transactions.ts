@@ -3,7 +3,7 @@
  */
 import { type Mutant } from './mutant.ts'
 
-const stateMachine = 'src/core/coordinator/transaction/transactions.ts'
+const stateMachine = 'src/core/coordinator/transaction/transaction-state-machine.ts'
 const partitionTransactions = 'src/core/replica/transactions.ts'
 const offsets = 'src/core/coordinator/group/offsets.ts'
 const defaults = { scenario: 'transactions', seedCountMax: 20 } as const
@@ -36,7 +36,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a partition accepts records of a transaction that the coordinator has not verified',
-    file: 'src/engine/partitions/transaction-entrance.ts',
+    file: 'src/engine/partitions/transaction-verifier.ts',
     find: 'return outcome.ok ? undefined : outcome',
     replacement: 'return outcome === undefined ? outcome : undefined',
   },
@@ -64,7 +64,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a fenced producer takes its transactional ID back',
-    file: 'src/core/coordinator/transaction/transactions.ts',
+    file: 'src/core/coordinator/transaction/transaction-state-machine.ts',
     find: 'if (current !== undefined && !isCurrentInstance(current, known))',
     replacement: 'if (current !== undefined && current.producerId !== known.producerId)',
   },
@@ -74,7 +74,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: stateMachine,
     find: 'ageOf(id, known.startedAtMs) >= known.timeoutMs',
     replacement: 'ageOf(id, known.startedAtMs) >= known.timeoutMs * 1000',
-    stagedIn: 'test/unit/engine/client/clocks.test.ts',
+    stagedIn: 'test/unit/engine/client/cluster/clock-jumps.test.ts',
   },
   {
     ...defaults,
@@ -105,7 +105,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/broker/handlers/write-transaction-markers.ts',
     find: 'endOffset = appender.append(hosted, leader, bytes).endOffset',
     replacement: 'appender.append(hosted, leader, bytes)\n    endOffset = hosted.log.endOffset()',
-    stagedIn: 'test/unit/engine/broker/refused-appends.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/rejected-appends.test.ts',
   },
   {
     ...defaults,
@@ -143,18 +143,18 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a transaction commits although `sendMany` rejected a record',
-    file: 'src/engine/client/transaction.ts',
+    file: 'src/engine/client/producer/transaction.ts',
     find: 'this.#sent.push(sent)\n    await sent',
     replacement: 'await sent',
-    stagedIn: 'test/unit/engine/client/transactions.test.ts',
+    stagedIn: 'test/unit/engine/client/producer/transactions.test.ts',
   },
   {
     ...defaults,
     name: 'an empty transaction sends a commit request',
-    file: 'src/engine/client/transaction.ts',
+    file: 'src/engine/client/producer/transaction.ts',
     find: 'isCommitRequested = hasSent() ||',
     replacement: 'isCommitRequested = transaction.isUsed || hasSent() ||',
-    stagedIn: 'test/unit/engine/client/transactions.test.ts',
+    stagedIn: 'test/unit/engine/client/producer/transactions.test.ts',
   },
   {
     ...defaults,
@@ -178,7 +178,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'partitions, ...numbered }',
     replacement: 'partitions }',
-    stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
+    stagedIn: 'test/unit/engine/client/producer/transaction-commit-order.test.ts',
   },
   {
     ...defaults,
@@ -186,7 +186,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'new Set(this.#deps.partitions())',
     replacement: 'new Set(this.#ranges.map(({ partition }) => partition))',
-    stagedIn: 'test/unit/engine/client/transaction-given-away.test.ts',
+    stagedIn: 'test/unit/engine/client/producer/transaction-revocation.test.ts',
   },
   {
     ...defaults,
@@ -194,7 +194,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: '|| !wasReleasedCleanly(each)',
     replacement: '',
-    stagedIn: 'test/unit/engine/client/transaction-given-away.test.ts',
+    stagedIn: 'test/unit/engine/client/producer/transaction-revocation.test.ts',
   },
   {
     ...defaults,
@@ -202,31 +202,31 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'this.#isAttempted = true',
     replacement: '',
-    stagedIn: 'test/unit/engine/client/transaction-given-away.test.ts',
+    stagedIn: 'test/unit/engine/client/producer/transaction-revocation.test.ts',
   },
   {
     ...defaults,
     name: 'a transaction overtakes a plain offset commit that is being retried',
-    file: 'src/engine/client/group/commits.ts',
+    file: 'src/engine/client/group/offset-committer.ts',
     find: 'if (this.#due().some(conflicts)) await this.flush()',
     replacement: '',
-    stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
+    stagedIn: 'test/unit/engine/client/producer/transaction-commit-order.test.ts',
   },
   {
     ...defaults,
     name: 'the plain offset commit of a seek also rewinds other partitions',
-    file: 'src/engine/client/group/commits.ts',
+    file: 'src/engine/client/group/offset-committer.ts',
     find: 'hasRewind ? all.filter(isRewind) : all',
     replacement: 'all',
-    stagedIn: 'test/unit/engine/client/transaction-commit-order.test.ts',
+    stagedIn: 'test/unit/engine/client/producer/transaction-commit-order.test.ts',
   },
   {
     ...defaults,
     name: 'producer state is loaded from a corrupt marker',
-    file: 'src/engine/partitions/partition-producers.ts',
+    file: 'src/engine/partitions/producer-state-manager.ts',
     find: 'if (!slices.some(hasCorruptMarker)) return slices',
     replacement: 'if (slices.length > 0) return slices',
-    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
   },
   {
     ...defaults,
@@ -234,7 +234,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'deps.storage.checkCorruption(hosted)',
     replacement: 'void deps',
-    stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     ...defaults,
@@ -242,7 +242,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'hosted.producers.firstUndecidedFrom(entry.fetchOffset)',
     replacement: 'undefined',
-    stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     ...defaults,
@@ -250,15 +250,15 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/core/replica/producer-state.ts',
     find: 'state.#skipped = at.skipped ?? []',
     replacement: '',
-    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
   },
   {
     ...defaults,
     name: 'skipped marker: producer state is kept after the corrupt range is cleared',
-    file: 'src/engine/partitions/partition-producers.ts',
+    file: 'src/engine/partitions/producer-state-manager.ts',
     find: 'first < skip.next && skip.next <= next)',
     replacement: 'first < skip.next && skip.next <= next) && false',
-    stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
+    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
   },
   {
     ...defaults,
@@ -266,15 +266,15 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/core/replica/transactions.ts',
     find: 'this.#open.clear()',
     replacement: '',
-    stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     ...defaults,
     name: 'a transaction timeout is delayed by a clock that was ahead when the transaction began',
-    file: 'src/core/coordinator/transaction/transactions.ts',
+    file: 'src/core/coordinator/transaction/transaction-state-machine.ts',
     find: 'ageOf(id, known.startedAtMs) >=',
     replacement: 'nowMs - known.startedAtMs >=',
-    stagedIn: 'test/unit/engine/client/clocks.test.ts',
+    stagedIn: 'test/unit/engine/client/cluster/clock-jumps.test.ts',
   },
   {
     ...defaults,
@@ -282,7 +282,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'return undecided !== undefined && undecided < stable ? undecided : stable',
     replacement: 'return stable',
-    stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     ...defaults,
@@ -295,15 +295,15 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a retried InitProducerId bumps the epoch again',
-    file: 'src/core/coordinator/transaction/transactions.ts',
+    file: 'src/core/coordinator/transaction/transaction-state-machine.ts',
     find: 'if (isRetry) return decided([], identityOf(known))',
     replacement: 'void isRetry',
-    stagedIn: 'test/unit/core/coordinator/transactions.test.ts',
+    stagedIn: 'test/unit/core/coordinator/transaction-state-machine.test.ts',
   },
   {
     ...defaults,
     name: 'a producer without a transactional ID gets whichever producer ID it claims',
-    file: 'src/engine/broker/handlers/answer.ts',
+    file: 'src/engine/broker/handlers/dispatch.ts',
     find: '? initProducerId(deps, context)',
     replacement:
       '? request.current === undefined ? initProducerId(deps, context) : { ok: true, value: { ...request.current, producerEpoch: request.current.producerEpoch + 1 } }',
@@ -312,10 +312,10 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a follower never forgets completed transactions',
-    file: 'src/engine/partitions/producer-upkeep.ts',
+    file: 'src/engine/partitions/producer-maintenance.ts',
     find: 'hosted.lastStableOffset()',
     replacement: '',
-    stagedIn: 'test/unit/engine/broker/replica-transactions.test.ts',
+    stagedIn: 'test/unit/engine/broker/replication/replica-transactions.test.ts',
   },
   {
     ...defaults,
@@ -323,7 +323,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/tiered/uploader.ts',
     find: 'hosted.lastDecidedOffset()',
     replacement: 'hosted.lastStableOffset()',
-    stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
+    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     name: "a new coordinator probes the partitions before its predecessor's lease has expired",

@@ -14,7 +14,7 @@ import {
   partition,
   smallStorage,
   topicOf,
-} from '../../../src/sim/storage/storage-world.ts'
+} from '../../../src/sim/storage/storage-fixture.ts'
 
 /** More than the maximum number of arguments of one function call. */
 const extentCount = 140_000

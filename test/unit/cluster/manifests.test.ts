@@ -9,7 +9,7 @@ import { Command } from 'commander'
 import { expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { addCommand } from '../../../src/app/cli/commands/node/start.ts'
-import { advertisedListenerWarnings } from '../../../src/app/config/advertised.ts'
+import { advertisedListenerWarnings } from '../../../src/app/config/advertised-listeners.ts'
 import { environmentLayer, parseSettings } from '../../../src/core/config/parse.ts'
 import { readProperties } from '../../../src/core/config/properties.ts'
 

@@ -7,7 +7,7 @@ import {
   adminEntryCountMax,
   protocolCountMax,
   repeatedEntryCountMax,
-} from '../../../src/core/api/entry-check.ts'
+} from '../../../src/core/api/entry-limits.ts'
 import {
   bytesPerItem,
   itemCountMaxOf,
@@ -15,10 +15,10 @@ import {
   stringBytesMax,
 } from '../../../src/core/api/request-limits.ts'
 import { itemLimitsOf } from '../../../src/core/config/memory-plan.ts'
-import { embeddedItemCountMax } from '../../../src/core/coordinator/group/embedded-items.ts'
+import { embeddedItemCountMax } from '../../../src/core/coordinator/group/classic/embedded-items.ts'
 import { headerCountMax } from '../../../src/core/record/batch-reader.ts'
 import { inflatedBytesMax } from '../../../src/core/record/compression.ts'
-import { batchCountMax } from '../../../src/core/record/validate.ts'
+import { batchCountMax } from '../../../src/core/record/batch-validator.ts'
 import { frameBytesMax } from '../../../src/edge/grpc/limits.ts'
 import { jsonDepthMax } from '../../../src/edge/http/request-body.ts'
 import { requestBytesMax } from '../../../src/edge/kafka/limits.ts'

@@ -1,6 +1,6 @@
 /** Tests the ledger audit behind the quickstart's verdict, with one bad run per rule. */
 import { expect, test } from 'vitest'
-import { Ledger, type ReadRecord } from '../../../scripts/main-job/ledger.ts'
+import { Ledger, type ReadRecord } from '../../../scripts/failover-demo/ledger.ts'
 
 function ledgerOf(acks: readonly (readonly [index: number, offset: number])[]): Ledger {
   const ledger = new Ledger(10)

@@ -1,6 +1,6 @@
 /** Tests the cleanup that runs when a benchmark is interrupted. */
 import { expect, test } from 'vitest'
-import { registerCleanup, runCleanups } from '../../bench/leftovers.ts'
+import { registerCleanup, runCleanups } from '../../bench/cleanup.ts'
 
 test('an interrupted benchmark waits for removals that are in progress', async () => {
   let finish = (): void => undefined

@@ -4,8 +4,8 @@
  * the topic's subject. Keys are handled the same way.
  */
 import { MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
-import { SchemaError } from '../../../core/schema/bounds.ts'
-import { subjectOf } from '../../../core/schema/framing.ts'
+import { SchemaError } from '../../../core/schema/limits.ts'
+import { subjectOf } from '../../../core/schema/wire-format.ts'
 import {
   isObject,
   type Json,

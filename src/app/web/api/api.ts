@@ -11,9 +11,9 @@ import {
   type WebResponse,
   type WebRequest,
 } from '../../../edge/http/routes.ts'
-import { type ClusterAccess } from '../reach.ts'
-import { followRecords } from '../records/following.ts'
-import { StatusPoller } from '../survey/surveyor.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
+import { followRecords } from '../records/topic-tail.ts'
+import { StatusPoller } from '../status/status-poller.ts'
 import { accessHandlers } from './access.ts'
 import { clusterHandlers } from './cluster.ts'
 import { groupHandlers } from './groups.ts'

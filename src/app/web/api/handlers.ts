@@ -10,7 +10,7 @@ import {
 } from '../../../core/web/endpoints.ts'
 import { type ChangeView } from '../../../core/web/views.ts'
 import { type WebRequest } from '../../../edge/http/routes.ts'
-import { type ClusterAccess } from '../reach.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
 
 export interface EndpointCall<E extends EndpointName> {
   readonly access: ClusterAccess

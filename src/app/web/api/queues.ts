@@ -4,10 +4,10 @@ import { commandLine } from '../../../core/web/command-line.ts'
 import {
   type DeadLetterChoice,
   type DeadLetterList,
-} from '../../../engine/client/dead-letter-admin.ts'
+} from '../../../engine/client/admin/dead-letter-admin.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { jsonBytes } from '../../operations/json-record.ts'
-import { type ClusterAccess } from '../reach.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
 import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 
 /** Dead-letter records are counted by reading them on the broker's event loop, so the count has a time limit. */

@@ -12,7 +12,7 @@ import {
   type SchemaText,
   type SubjectVersion,
 } from '../../../core/api/schemas.ts'
-import { schemaBytesMax } from '../../../core/schema/bounds.ts'
+import { schemaBytesMax } from '../../../core/schema/limits.ts'
 import {
   HttpError,
   type Method,
@@ -20,7 +20,7 @@ import {
   type RouteFamily,
   type WebRequest,
 } from '../../../edge/http/routes.ts'
-import { type ClusterAccess } from '../reach.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
 import {
   configIn,
   idIn,

@@ -1,6 +1,6 @@
 /**
  * Authorization guards for the scheduled record APIs. Only the leader of a `__scheduled` partition knows the target
- * topic of each record, so that leader authorizes changes to them (`core/schedule/judge.ts`).
+ * topic of each record, so that leader authorizes changes to them (`core/schedule/entry-validator.ts`).
  */
 import { type Rejection } from '../../api/error-code.ts'
 import { scheduledTopic } from '../../api/internal-topics.ts'

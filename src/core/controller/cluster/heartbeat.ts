@@ -15,12 +15,12 @@ import {
   type PartitionRegistration,
 } from '../../metadata/image/image.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
-import { decided } from '../../term/machine.ts'
+import { decided } from '../../state-machine/state-machine.ts'
 import { isActive } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange } from '../replication/plan-change.ts'
-import { type SoftState } from '../soft-facts.ts'
-import { fence, electForLeaderless, leaveIsrs } from './departure.ts'
+import { type SoftState } from '../soft-state.ts'
+import { fence, electForLeaderless, leaveIsrs } from './fencing.ts'
 
 /** Returns the records of the broker's next state transition, if any, and its state afterwards. */
 export function decideHeartbeat(

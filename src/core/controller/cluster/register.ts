@@ -16,14 +16,14 @@ import {
   type MetadataImage,
   type PartitionRegistration,
 } from '../../metadata/image/image.ts'
-import { hostIdOf } from '../../metadata/machines.ts'
+import { hostIdOf } from '../../metadata/hosts.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { isLostLog } from '../election/log-reports.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { registrationAt, type ImagePartition } from '../replication/eligibility.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange, type ChangeIntent } from '../replication/plan-change.ts'
-import { type SoftState } from '../soft-facts.ts'
+import { type SoftState } from '../soft-state.ts'
 
 /** Registers the broker or rejects it. A retry gets the same response as the first request. */
 export function decideRegister(

@@ -7,7 +7,7 @@ import { reject } from '../../api/error-code.ts'
 import { brokerResource } from '../../config/effective-config.ts'
 import { supportsReassignment } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
-import { decided } from '../../term/machine.ts'
+import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 

@@ -8,7 +8,7 @@ import { reject, type Rejection } from '../../api/error-code.ts'
 import { scheduledTopic } from '../../api/internal-topics.ts'
 import { isQuotaEntity, quotasOf } from '../../config/client-quotas.ts'
 import { type Setting } from '../../config/define.ts'
-import { groupSettings } from '../../config/group-settings.ts'
+import { groupSettings } from '../../config/settings/group-settings.ts'
 import { classifyKafkaKey, isIgnoredDynamicKey } from '../../config/kafka-keys.ts'
 import { nearestWord } from '../../config/nearest.ts'
 import { settings } from '../../config/settings.ts'
@@ -19,7 +19,7 @@ import {
   isTopicSettingKey,
   topicSettingKeys,
   topicSettings,
-} from '../../config/topic-settings.ts'
+} from '../../config/settings/topic-settings.ts'
 import { parseSettingValue, printSettingValue } from '../../config/value.ts'
 
 /** The canonical string to store, or a rejection. */

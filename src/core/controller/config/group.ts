@@ -1,6 +1,6 @@
 /** Validates share group configs beyond the type of each value. */
 import { reject, type Rejection } from '../../api/error-code.ts'
-import { parseStartRule, validateDeadLetterTopic } from '../../config/group-settings.ts'
+import { parseStartRule, validateDeadLetterTopic } from '../../config/settings/group-settings.ts'
 import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'

@@ -4,7 +4,7 @@
  * truncated to that log, so the election waits for replicas that may have more records.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { type ElectionContext } from './ballot.ts'
+import { type ElectionContext } from './election-context.ts'
 import { candidatesOf } from './unclean.ts'
 
 /** How long an out-of-sync replica waits for brokers that were declared lost, in case one of them restarts. */

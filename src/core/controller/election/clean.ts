@@ -1,6 +1,6 @@
 /** Elects a leader from the ISR, whose members have all committed records. */
 import { type NodeId } from '../../../base/id.ts'
-import { type ElectionContext } from './ballot.ts'
+import { type ElectionContext } from './election-context.ts'
 
 /** Keeps the current leader if it is in the ISR. Otherwise picks the first replica that is. */
 export function electClean(election: ElectionContext): NodeId | undefined {

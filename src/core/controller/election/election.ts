@@ -10,7 +10,7 @@
  */
 import { type NodeId } from '../../../base/id.ts'
 import { electAfterRecovery } from './after-recovery.ts'
-import { type ElectionContext } from './ballot.ts'
+import { type ElectionContext } from './election-context.ts'
 import { electClean } from './clean.ts'
 import { electEligible } from './eligible.ts'
 import { electPreferred } from './preferred.ts'

@@ -3,7 +3,7 @@
  * high watermark could not advance, so they have every record below the high watermark.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { type ElectionContext } from './ballot.ts'
+import { type ElectionContext } from './election-context.ts'
 
 /** Picks the first live replica in the ELR. */
 export function electEligible(election: ElectionContext): NodeId | undefined {

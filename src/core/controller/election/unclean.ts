@@ -4,7 +4,7 @@
  * administrator's request.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { type ElectionContext } from './ballot.ts'
+import { type ElectionContext } from './election-context.ts'
 import { compareLogs, isLostLog, type LogEnd } from './log-reports.ts'
 
 /**

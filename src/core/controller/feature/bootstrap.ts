@@ -3,7 +3,7 @@ import { clusterResource } from '../../config/effective-config.ts'
 import { metadataVersionFeature, metadataVersionMax } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
-import { decided } from '../../term/machine.ts'
+import { decided } from '../../state-machine/state-machine.ts'
 
 /**
  * Writes `metadata.version`, then `min.insync.replicas` (the one setting from this node's file that must be the same on

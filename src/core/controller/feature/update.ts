@@ -11,9 +11,9 @@ import {
 } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
-import { decided } from '../../term/machine.ts'
-import { type SoftState } from '../soft-facts.ts'
-import { rejectUnsupportedLevel } from './hindrance.ts'
+import { decided } from '../../state-machine/state-machine.ts'
+import { type SoftState } from '../soft-state.ts'
+import { rejectUnsupportedLevel } from './node-support.ts'
 import { findUseAbove } from './uses.ts'
 
 export function decideUpdateFeatures(

@@ -1,11 +1,11 @@
 /** Finds features in use that nodes of a lower `metadata.version` do not support. Any such use blocks a downgrade. */
 import { scheduledTopic, shareStateTopic } from '../../api/internal-topics.ts'
 import { needsMetadataVersion4 } from '../../config/client-quotas.ts'
-import { groupResourcePrefix } from '../../config/group-settings.ts'
+import { groupResourcePrefix } from '../../config/settings/group-settings.ts'
 import { extensionsLevel, reassignmentLevel, securityLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
-import { isReassigning } from '../../metadata/image/move.ts'
-import { usesObjectStore } from '../config/remote.ts'
+import { isReassigning } from '../../metadata/image/reassignment.ts'
+import { usesObjectStore } from '../config/tiered-storage.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'
 

@@ -22,11 +22,11 @@ import {
 import { mirrorStateAt, topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
-import { decided } from '../../term/machine.ts'
-import { deletedTopicRecords } from '../config/remote.ts'
+import { decided } from '../../state-machine/state-machine.ts'
+import { deletedTopicRecords } from '../config/tiered-storage.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { rejectSchemasTopic } from '../topics/schema-rules.ts'
-import { applyFinalScan } from './final-survey.ts'
+import { applyFinalScan } from './final-scan.ts'
 import { findMirrorTopic, rejectUnknownMirror } from './sync.ts'
 
 export function decideAlterMirror(

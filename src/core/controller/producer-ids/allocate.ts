@@ -5,7 +5,7 @@ import {
   type AllocateProducerIdsResponse,
 } from '../../api/producer-ids.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
-import { decided } from '../../term/machine.ts'
+import { decided } from '../../state-machine/state-machine.ts'
 
 /** The block size. A broker that restarts loses the rest of its block, but smaller blocks would mean more requests. */
 const producerIdCount = 1000

@@ -14,7 +14,7 @@ import { changedPartition } from '../../metadata/delta/apply.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
 import { rejectStaleBroker } from '../cluster/heartbeat.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
-import { decided } from '../../term/machine.ts'
+import { decided } from '../../state-machine/state-machine.ts'
 import { isEligible, type ImagePartition } from './eligibility.ts'
 import { planChange } from './plan-change.ts'
 

@@ -14,12 +14,12 @@
 import { type NodeId } from '../../../base/id.ts'
 import { minInsyncReplicas } from '../../config/effective-config.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
-import { originalReplicas } from '../../metadata/image/move.ts'
+import { originalReplicas } from '../../metadata/image/reassignment.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { type ClusterView } from '../decision.ts'
-import { electionContextOf } from '../election/ballot.ts'
+import { electionContextOf } from '../election/election-context.ts'
 import { elect, type ElectionResult } from '../election/election.ts'
-import { completeReassignment, type Assignment } from '../moves/completion.ts'
+import { completeReassignment, type Assignment } from '../reassignment/completion.ts'
 import { isEligible, registrationAt, type ImagePartition } from './eligibility.ts'
 
 /** What the caller wants changed. An absent field requests nothing. */

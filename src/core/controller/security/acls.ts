@@ -11,9 +11,9 @@ import {
 import { supportsSecurity } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { aclKey, matchesFilter } from '../../security/acl.ts'
-import { decided } from '../../term/machine.ts'
+import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
-import { validateAcl } from './check-entry.ts'
+import { validateAcl } from './validate-acl.ts'
 
 export function decideDescribeAcls(
   view: ClusterView,

@@ -10,7 +10,7 @@ import {
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { iterationsMax, iterationsMin, scramMechanisms } from '../../security/scram.ts'
 import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
-import { decided } from '../../term/machine.ts'
+import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { requireSecurityLevel } from './acls.ts'
 

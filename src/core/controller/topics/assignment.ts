@@ -7,10 +7,10 @@ import { present } from '../../../base/assert.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { isCordoned, minInsyncReplicas } from '../../config/effective-config.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
-import { countHosts } from '../../metadata/machines.ts'
+import { countHosts } from '../../metadata/hosts.ts'
 import { type PartitionRecord } from '../../metadata/records/partition.ts'
 import { type DirectoryPlacement } from '../placement/directories.ts'
-import { placeReplicas } from '../placement/place.ts'
+import { placeReplicas } from '../placement/replica-placer.ts'
 import { isActive } from '../replication/eligibility.ts'
 
 /** The new partitions of one topic. */

@@ -3,7 +3,7 @@
  * nodes may be running.
  */
 import { reject, type Rejection } from '../../api/error-code.ts'
-import { validationKeys } from '../../config/schema-settings.ts'
+import { validationKeys } from '../../config/settings/schema-settings.ts'
 import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isRegistryTopic, takeoverOf } from '../../metadata/schemas-topic.ts'

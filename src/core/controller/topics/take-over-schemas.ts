@@ -6,12 +6,12 @@ import { topicResource } from '../../config/effective-config.ts'
 import { requireExtensions } from '../../metadata/features.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { schemasTopicOf, takeoverKey, takeoverOf } from '../../metadata/schemas-topic.ts'
-import { decided } from '../../term/machine.ts'
+import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
-import { type SoftState } from '../soft-facts.ts'
+import { type SoftState } from '../soft-state.ts'
 import { decideCreateTopics } from './create.ts'
 import { compacted } from './schema-rules.ts'
-import { countHosts } from '../../metadata/machines.ts'
+import { countHosts } from '../../metadata/hosts.ts'
 
 const resource = topicResource(schemasTopic)
 

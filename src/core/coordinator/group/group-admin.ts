@@ -12,12 +12,12 @@ import {
   type ListGroupsRequest,
   type ListGroupsResponse,
 } from '../../api/consumer-groups.ts'
-import { decided } from '../../term/machine.ts'
-import { preferredAssignor } from './consumer-draft.ts'
-import { type ConsumerGroup, consumerGroupState } from './consumer-group.ts'
+import { decided } from '../../state-machine/state-machine.ts'
+import { preferredAssignor } from './consumer/consumer-draft.ts'
+import { type ConsumerGroup, consumerGroupState } from './consumer/consumer-group.ts'
 import { describeStreams } from '../streams/describe.ts'
 import { streamsGroupState } from '../streams/streams-group.ts'
-import { type PersistedClassicGroup, type Group } from './groups.ts'
+import { type PersistedClassicGroup, type Group } from './group-state-machine.ts'
 import { type GroupRecord, type StoredClassicGroup } from './records.ts'
 import { noPartitions, toList } from './topic-partitions.ts'
 import { type GroupDecision, type GroupsView, hasGroup, hasMembers } from './view.ts'

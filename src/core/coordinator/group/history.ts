@@ -6,13 +6,13 @@ import { MalformedBytesError } from '../../../base/bytes.ts'
 import { counted } from '../../../base/counted.ts'
 import { decodeVersioned } from '../../wire/versioned.ts'
 import { consumerAssignment } from '../../wire/schemas/consumer-protocol.ts'
-import { type ConsumerMember } from './consumer-group.ts'
-import { type Group } from './groups.ts'
+import { type ConsumerMember } from './consumer/consumer-group.ts'
+import { type Group } from './group-state-machine.ts'
 import { type StoredClassicMember } from './records.ts'
 import { type StreamsMember } from '../streams/streams-group.ts'
 import { taskName, tasksIn, roleKey } from '../streams/tasks.ts'
 import { noPartitions } from './topic-partitions.ts'
-import { type SubscriptionResolver } from './topics.ts'
+import { type SubscriptionResolver } from './subscription-resolver.ts'
 
 /** One event in a group's history, without its timestamp. */
 export interface GroupChange {

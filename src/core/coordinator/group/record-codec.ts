@@ -3,7 +3,7 @@
  * writes.
  */
 import { epoch, offset, partitionIndex, topicId } from '../../../base/id.ts'
-import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
+import { type KeyedRecord, type RecordCodec } from '../../state-machine/state-machine.ts'
 import {
   type CoordinatorRecord,
   decodeRecord,

@@ -1,11 +1,11 @@
 /** The read-only view of a coordinator shard that every group decision takes as input. */
 import { type GroupRecord } from './records.ts'
-import { type Decision } from '../../term/machine.ts'
+import { type Decision } from '../../state-machine/state-machine.ts'
 import { type StoreReports } from '../streams/store-reports.ts'
-import { type ClassicGroup } from './classic-group.ts'
-import { type GroupStateMachine } from './groups.ts'
+import { type ClassicGroup } from './classic/classic-group.ts'
+import { type GroupStateMachine } from './group-state-machine.ts'
 import { type GroupSettings } from './settings.ts'
-import { type SubscriptionResolver } from './topics.ts'
+import { type SubscriptionResolver } from './subscription-resolver.ts'
 
 /** A shard's replicated and in-memory state at one instant. */
 export interface GroupsView {

@@ -15,9 +15,9 @@ import {
   type ShareGroupHeartbeatRequest,
   type ShareGroupHeartbeatResponse,
 } from '../../api/share-groups.ts'
-import { decided } from '../../term/machine.ts'
-import { type Caller, unknownMember } from '../group/consumer-heartbeat.ts'
-import { type SubscriptionResolver } from '../group/topics.ts'
+import { decided } from '../../state-machine/state-machine.ts'
+import { type Caller, unknownMember } from '../group/consumer/consumer-heartbeat.ts'
+import { type SubscriptionResolver } from '../group/subscription-resolver.ts'
 import { type GroupDecision, type GroupsView, hasGroup } from '../group/view.ts'
 import {
   newShareGroup,

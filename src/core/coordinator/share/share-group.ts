@@ -3,7 +3,7 @@
  * partitions of its topics, so no assignment is stored, and a slow member cannot hold up a partition.
  */
 import { PersistentMap } from '../../../base/persistent-map.ts'
-import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
+import { type KeyedRecord, type RecordCodec } from '../../state-machine/state-machine.ts'
 import { decodeRecord, encodeRecord } from '../../wire/records.ts'
 import { shareGroupRecords as schemas } from '../../wire/schemas/share-group-records.ts'
 

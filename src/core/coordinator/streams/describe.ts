@@ -10,7 +10,7 @@ import {
 } from '../../api/consumer-groups.ts'
 import { partitionIndex } from '../../../base/id.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
-import { type SubscriptionResolver } from '../group/topics.ts'
+import { type SubscriptionResolver } from '../group/subscription-resolver.ts'
 import { noPartitions } from '../group/topic-partitions.ts'
 import { type GroupsView } from '../group/view.ts'
 import { sourceTopicsOf } from './plan-topology.ts'

@@ -12,7 +12,7 @@ import {
 } from '../../api/streams-groups.ts'
 import { planPartitions } from '../../topology/partitions.ts'
 import { TopologyError } from '../../topology/topology-error.ts'
-import { type SubscriptionResolver } from '../group/topics.ts'
+import { type SubscriptionResolver } from '../group/subscription-resolver.ts'
 import { type TaskSource } from './task-assignor.ts'
 
 /** An internal topic that does not exist yet. */

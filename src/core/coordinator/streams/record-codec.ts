@@ -1,5 +1,5 @@
 /** Encodes and decodes the records of streams groups in `__consumer_offsets`, using Kafka's schemas. */
-import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
+import { type KeyedRecord, type RecordCodec } from '../../state-machine/state-machine.ts'
 import { topologyFromWire, topologyToWire } from '../../wire/apis/streams-topology.ts'
 import {
   type CoordinatorRecord,

@@ -10,9 +10,13 @@ import {
   type StreamsStatus,
   type TopologySpec,
 } from '../../api/streams-groups.ts'
-import { decided } from '../../term/machine.ts'
+import { decided } from '../../state-machine/state-machine.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
-import { type Caller, validateMemberEpoch, unknownMember } from '../group/consumer-heartbeat.ts'
+import {
+  type Caller,
+  validateMemberEpoch,
+  unknownMember,
+} from '../group/consumer/consumer-heartbeat.ts'
 import { groupTombstones } from '../group/group-admin.ts'
 import { areSamePartitions, noPartitions } from '../group/topic-partitions.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from '../group/view.ts'

@@ -5,7 +5,7 @@
  */
 import { type TopologySpec } from '../../api/streams-groups.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
-import { joiningProgress } from '../group/consumer-group.ts'
+import { joiningProgress } from '../group/consumer/consumer-group.ts'
 import { isSameProgress, reconcile } from '../group/reconcile.ts'
 import { type MemberProgress } from '../group/member-progress.ts'
 import { areSamePartitions, noPartitions } from '../group/topic-partitions.ts'

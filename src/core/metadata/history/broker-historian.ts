@@ -6,7 +6,7 @@ import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type PastEvent } from '../../api/explain.ts'
 import { type PartitionChangeRecord } from '../records/partition.ts'
 import { BrokerCauses } from './broker-causes.ts'
-import { type Historian, type LogEntry } from './entry.ts'
+import { type Historian, type LogEntry } from './historian.ts'
 
 export class BrokerHistorian implements Historian {
   readonly #id: NodeId

@@ -6,7 +6,7 @@ import { type NodeId } from '../../../base/id.ts'
 import { type PastEvent } from '../../api/explain.ts'
 import { isRecoveryEpoch } from '../../raft/recovery.ts'
 import { BrokerCauses } from './broker-causes.ts'
-import { type Historian, type LogEntry } from './entry.ts'
+import { type Historian, type LogEntry } from './historian.ts'
 
 /** If the previous controller's process is gone, the new controller fences its broker within this time. */
 const fencingWindowMs = 15_000

@@ -4,7 +4,7 @@ import { type PastEvent } from '../../api/explain.ts'
 import { type PartitionChangeRecord, type PartitionRecord } from '../records/partition.ts'
 import { type MetadataRecord } from '../records/record.ts'
 import { BrokerCauses } from './broker-causes.ts'
-import { type Historian, type LogEntry } from './entry.ts'
+import { type Historian, type LogEntry } from './historian.ts'
 
 interface KnownPartition {
   readonly replicas: readonly NodeId[]

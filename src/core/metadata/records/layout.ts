@@ -29,7 +29,7 @@ import {
   type Shape,
   type Value,
 } from '../../api/shape.ts'
-import { nameOfCode } from '../../security/numbers.ts'
+import { nameOfCode } from '../../security/wire-codes.ts'
 
 /** The encoder and decoder for one kind of value. */
 interface Layout {

@@ -6,7 +6,7 @@ import {
   patternTypeNumbers,
   permissionNumbers,
   resourceTypeNumbers,
-} from '../../security/numbers.ts'
+} from '../../security/wire-codes.ts'
 import { numbered, record, times } from './layout.ts'
 
 const acl = {

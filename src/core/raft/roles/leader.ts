@@ -22,7 +22,7 @@ import {
 } from '../../api/quorum.ts'
 import { type VoterChange } from '../event.ts'
 import { planHighWatermark } from '../high-watermark.ts'
-import { FetchPurgatory } from '../parked-fetch.ts'
+import { FetchPurgatory } from '../fetch-purgatory.ts'
 import { type QuorumState } from '../quorum-state.ts'
 import { planVoterChange } from '../voter-change.ts'
 import { isSameReplica, type VoterSet } from '../voter-set.ts'

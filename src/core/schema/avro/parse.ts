@@ -1,5 +1,5 @@
 /** Parses and validates an Avro schema, following "Schema Declaration" and "Names" in the Avro 1.12 specification. */
-import { type StepBudget, quoted, SchemaError } from '../bounds.ts'
+import { type StepBudget, quoted, SchemaError } from '../limits.ts'
 import { type SchemaSource } from '../format.ts'
 import {
   isList,

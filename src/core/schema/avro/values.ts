@@ -7,8 +7,8 @@
  * accepted as input.
  */
 import { ByteReader, ByteWriter, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
-import { loneSurrogateMessage, isWellFormed } from '../../../base/whole-text.ts'
-import { StepBudget, quoted, SchemaError, stepsOfName } from '../bounds.ts'
+import { loneSurrogateMessage, isWellFormed } from '../../../base/well-formed.ts'
+import { StepBudget, quoted, SchemaError, stepsOfName } from '../limits.ts'
 import { isList, isObject, type Json, JsonNumber, formatJson } from '../json-value.ts'
 import { isIntegerOf, notFinite } from './parse.ts'
 import { type AvroRecord, type AvroType, branchName, formatType } from './types.ts'

@@ -3,7 +3,7 @@
  * undecidable in general, so this file implements the rules that Confluent documents for its registry and reports any
  * other change as undetermined. Like Confluent, it treats `oneOf` as `anyOf` and `format` as an annotation.
  */
-import { type StepBudget } from '../bounds.ts'
+import { type StepBudget } from '../limits.ts'
 import { type Incompatibility } from '../format.ts'
 import {
   isList,

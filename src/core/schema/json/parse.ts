@@ -2,7 +2,7 @@
  * Parses JSON Schema drafts 4 to 2020-12, to the extent that the compatibility check needs. A `$ref` resolves within
  * the same document or to a schema in the references. It is never fetched from its URL.
  */
-import { quoted, SchemaError } from '../bounds.ts'
+import { quoted, SchemaError } from '../limits.ts'
 import { type SchemaForms, type SchemaSource } from '../format.ts'
 import {
   isList,

@@ -2,7 +2,7 @@
  * Resolves the type names in a .proto file and validates its fields. Like `protoc`, it searches from the innermost
  * scope outwards.
  */
-import { quoted, SchemaError } from '../bounds.ts'
+import { quoted, SchemaError } from '../limits.ts'
 import { type SchemaSource } from '../format.ts'
 import {
   isBuiltIn,

@@ -1,5 +1,5 @@
 /** Parses the text of a proto2 or proto3 file. `link.ts` then checks that its types exist. */
-import { depthMax } from '../bounds.ts'
+import { depthMax } from '../limits.ts'
 import {
   type ProtoEnum,
   type ProtoField,

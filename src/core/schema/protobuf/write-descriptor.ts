@@ -2,7 +2,7 @@
  * Builds the `FileDescriptorProto` of a .proto file, for libraries that cannot parse the text. It contains everything
  * that records depend on, and the common options.
  */
-import { SchemaError } from '../bounds.ts'
+import { SchemaError } from '../limits.ts'
 import { type SchemaSource } from '../format.ts'
 import {
   camelCase,

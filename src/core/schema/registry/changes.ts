@@ -5,8 +5,8 @@
 import { type Apis } from '../../api/apis.ts'
 import { type Outcome, reject } from '../../api/error-code.ts'
 import { latestVersion } from '../../api/schemas.ts'
-import { decided, type Decision } from '../../term/machine.ts'
-import { quoted } from '../bounds.ts'
+import { decided, type Decision } from '../../state-machine/state-machine.ts'
+import { quoted } from '../limits.ts'
 import { referringTo, versionIn, versionsIn } from './reads.ts'
 import { type RegistryRecord, type StoredVersion } from './records.ts'
 import {

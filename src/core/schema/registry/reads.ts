@@ -8,8 +8,8 @@ import {
   type SchemaText,
   type SubjectVersion,
 } from '../../api/schemas.ts'
-import { importCountMax, quoted } from '../bounds.ts'
-import { type TypedSource } from '../question.ts'
+import { importCountMax, quoted } from '../limits.ts'
+import { type TypedSource } from '../check-request.ts'
 import { type StoredVersion } from './records.ts'
 import { type Registry } from './registry.ts'
 

@@ -14,7 +14,7 @@ import {
   schemaTypes,
   type SubjectVersion,
 } from '../../api/schemas.ts'
-import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
+import { type KeyedRecord, type RecordCodec } from '../../state-machine/state-machine.ts'
 
 type JsonFields = Readonly<Record<string, unknown>>
 

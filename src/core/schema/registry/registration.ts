@@ -15,10 +15,10 @@ import {
   type SchemaText,
   type SubjectVersion,
 } from '../../api/schemas.ts'
-import { decided, type Decision } from '../../term/machine.ts'
-import { importCountMax, quoted, schemaBytesMax } from '../bounds.ts'
+import { decided, type Decision } from '../../state-machine/state-machine.ts'
+import { importCountMax, quoted, schemaBytesMax } from '../limits.ts'
 import { type SchemaForms } from '../format.ts'
-import { type EarlierVersion, type CheckRequest } from '../question.ts'
+import { type EarlierVersion, type CheckRequest } from '../check-request.ts'
 import { hasSameReferences, isAmbiguous, toSubjectVersion, sourceOf, versionIn } from './reads.ts'
 import { type RegistryRecord, type StoredVersion } from './records.ts'
 import { type Registry } from './registry.ts'

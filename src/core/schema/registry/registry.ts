@@ -9,7 +9,7 @@
  */
 import { type Offset } from '../../../base/id.ts'
 import { type SchemaMode, type SchemaSettings } from '../../api/schemas.ts'
-import { type StateMachine } from '../../term/machine.ts'
+import { type StateMachine } from '../../state-machine/state-machine.ts'
 import { keyOf, type RegistryRecord, type StoredVersion } from './records.ts'
 
 type Subject = string | undefined

@@ -2,22 +2,22 @@
  * Adds a stream aggregation to the graph: the operator, its state store and, if an upstream operator changed the key, a
  * repartition topic.
  */
-import { copyWith } from '../../../base/copy-of.ts'
+import { copyWith } from '../../../base/deep-copy.ts'
 import { windowedSerde, type Serde, type Windowed } from '../../../base/serde.ts'
 import { storeNameOf, type GraphNode } from '../graph.ts'
 import { type Operator } from '../operator.ts'
 import { aggregate, type Aggregation } from '../operators/aggregate.ts'
-import { aggregateSessions } from '../operators/sessions.ts'
+import { aggregateSessions } from '../operators/session-windows.ts'
 import { aggregateSliding } from '../operators/sliding-windows.ts'
 import { type WindowSource } from '../operators/suppress.ts'
 import { changeOutput, materializablePlan, type MaterializationPlan } from '../operators/table.ts'
-import { aggregateWindows } from '../operators/windows.ts'
+import { aggregateWindows } from '../operators/time-windows.ts'
 import { type Change } from '../record.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { tableStore } from '../stores/table-store.ts'
 import { windowStore, type WindowStore } from '../stores/window-store.ts'
 import { TopologyError } from '../topology-error.ts'
-import { type Emit, type DslFactory, type KTable, type WindowStored } from './faces.ts'
+import { type Emit, type DslFactory, type KTable, type WindowStored } from './dsl.ts'
 import { requireSerde, presenceSerde, addRepartition, type KStreamPlan } from './plans.ts'
 import { type SessionWindow, type TimeWindow } from './windows.ts'
 

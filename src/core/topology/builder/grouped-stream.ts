@@ -18,7 +18,7 @@ import {
   type WindowedCogroup,
   type WindowedKStream,
   type WindowStored,
-} from './faces.ts'
+} from './dsl.ts'
 import { aggregateInputs, type AggregationInput } from './aggregations.ts'
 import { type KStreamPlan } from './plans.ts'
 import { checkWindow, type SessionWindow, type TimeWindow } from './windows.ts'

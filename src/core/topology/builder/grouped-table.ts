@@ -13,7 +13,7 @@ import {
   type KTable,
   type StateStored,
   type Stored,
-} from './faces.ts'
+} from './dsl.ts'
 import { requireSerde, presenceSerde, addRepartition } from './plans.ts'
 
 interface GroupedRows<K, V> {

@@ -7,7 +7,7 @@ import { type Graph, type GraphNode } from '../graph.ts'
 import { type Present } from '../record.ts'
 import { type WindowSource } from '../operators/suppress.ts'
 import { type MaterializationPlan, type ValueGetterSupplier } from '../operators/table.ts'
-import { readTopic, writeTopic } from '../operators/topics.ts'
+import { readTopic, writeTopic } from '../operators/source-sink.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { TopologyError } from '../topology-error.ts'
 

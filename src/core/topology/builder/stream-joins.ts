@@ -2,7 +2,7 @@
  * Adds stream-stream, stream-table and stream-global-table joins to the graph, with their stores and repartition
  * topics.
  */
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { checkName, type GraphNode, storeNameOf } from '../graph.ts'
 import { joinStore, joinStreams, type JoinWindow } from '../operators/stream-join.ts'
@@ -10,7 +10,7 @@ import { joinStreamTable, recordBuffer } from '../operators/stream-table-join.ts
 import { passThrough } from '../operators/stateless.ts'
 import { keyOrNone } from '../record.ts'
 import { requireSync, TopologyError } from '../topology-error.ts'
-import { type ChosenKey, type MadeValue, type TableLookup } from './faces.ts'
+import { type ChosenKey, type MadeValue, type TableLookup } from './dsl.ts'
 import {
   checkOtherSide,
   type GlobalKTablePlan,

@@ -1,5 +1,5 @@
 /** Implements `KStream`. Each method adds an operator to the graph and returns the resulting stream or table. */
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { checkName } from '../graph.ts'
 import { type Operator } from '../operator.ts'
@@ -7,7 +7,7 @@ import { type Present } from '../record.ts'
 import { process, type Processor } from '../operators/processor.ts'
 import * as stateless from '../operators/stateless.ts'
 import { materializablePlan, tableSource } from '../operators/table.ts'
-import { writeTopic, type TopicSink } from '../operators/topics.ts'
+import { writeTopic, type TopicSink } from '../operators/source-sink.ts'
 import { type StoreSpec } from '../stores/store.ts'
 import { tableStore } from '../stores/table-store.ts'
 import { requireSync, TopologyError } from '../topology-error.ts'
@@ -19,7 +19,7 @@ import {
   type MadeValue,
   type Named,
   type NewSerdes,
-} from './faces.ts'
+} from './dsl.ts'
 import {
   checkOtherSide,
   checkTopic,

@@ -13,7 +13,7 @@ import {
   type TimestampOf,
   type Topic,
   type TopicSink,
-} from '../operators/topics.ts'
+} from '../operators/source-sink.ts'
 import { type Present } from '../record.ts'
 import { keyValueStore } from '../stores/key-value-store.ts'
 import { tableStore } from '../stores/table-store.ts'
@@ -21,13 +21,7 @@ import { type StoreSpec } from '../stores/store.ts'
 import { versionedStore } from '../stores/versioned-store.ts'
 import { TopologyError } from '../topology-error.ts'
 import { Topology } from '../topology.ts'
-import {
-  type DslFactory,
-  type GlobalKTable,
-  type KStream,
-  type KTable,
-  type Named,
-} from './faces.ts'
+import { type DslFactory, type GlobalKTable, type KStream, type KTable, type Named } from './dsl.ts'
 import { GroupedStream } from './grouped-stream.ts'
 import { checkTopic, requireSerde } from './plans.ts'
 import { Stream } from './stream.ts'

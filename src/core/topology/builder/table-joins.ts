@@ -16,9 +16,9 @@ import {
 import { joinedWindows } from '../operators/suppress.ts'
 import { joinedPlan, joinedTable, joinTable, type JoinSide } from '../operators/table-join.ts'
 import { materializablePlan, tableSource, storesOf } from '../operators/table.ts'
-import { writeTopic, type TopicSink } from '../operators/topics.ts'
+import { writeTopic, type TopicSink } from '../operators/source-sink.ts'
 import { tableStore } from '../stores/table-store.ts'
-import { type DslFactory, type ForeignKey, type KTable, type MaybeStored } from './faces.ts'
+import { type DslFactory, type ForeignKey, type KTable, type MaybeStored } from './dsl.ts'
 import { checkOtherSide, requireSerde, addInternalSource, type KTablePlan } from './plans.ts'
 
 type JoinKind = 'join' | 'leftJoin' | 'outerJoin'

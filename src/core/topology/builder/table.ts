@@ -1,5 +1,5 @@
 /** Implements `KTable`. Each method adds an operator to the graph and returns the resulting table or stream. */
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { checkName, storeNameOf } from '../graph.ts'
 import { selectKey } from '../operators/stateless.ts'
@@ -18,7 +18,7 @@ import {
   type Named,
   type NewSerdes,
   type Stored,
-} from './faces.ts'
+} from './dsl.ts'
 import { GroupedTable } from './grouped-table.ts'
 import { requireSerde, type KTablePlan } from './plans.ts'
 import { joinTables } from './table-joins.ts'

@@ -2,7 +2,7 @@
  * The unwindowed aggregation operator (`KStreamAggregate` in Kafka Streams), and the types that all aggregations share.
  * Each key has one row, which holds its aggregate.
  */
-import { copyOf, copyWith } from '../../../base/copy-of.ts'
+import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
 import { type Change, type Present } from '../record.ts'

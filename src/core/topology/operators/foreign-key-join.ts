@@ -7,13 +7,13 @@
  * response is stale and is dropped, because a newer one will follow.
  */
 import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
-import { copyOf, defensiveSerde } from '../../../base/copy-of.ts'
+import { copyOf, defensiveSerde } from '../../../base/deep-copy.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { registerWrapper, type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
 import { type Change, keyOrNone } from '../record.ts'
-import { storeFormat } from '../stores/held-data.ts'
-import { textFromBytes } from '../stores/order-text.ts'
+import { storeFormat } from '../stores/store-format.ts'
+import { textFromBytes } from '../stores/sort-key.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, identityOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'

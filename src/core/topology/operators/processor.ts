@@ -2,7 +2,7 @@
  * The Processor API: runs a user-defined processor, which can use state stores, schedule punctuations and forward
  * records to chosen children.
  */
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { type Operator, type Punctuation, type TaskTime } from '../operator.ts'
 import { noHeaders, type RecordHeader, type StreamRecord } from '../record.ts'
 import { type KeyValueStore } from '../stores/key-value-store.ts'

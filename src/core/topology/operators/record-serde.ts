@@ -1,6 +1,6 @@
 /** A serde for complete records (timestamp, key, value and headers), used by the stores that buffer records. */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
-import { defensiveSerde } from '../../../base/copy-of.ts'
+import { defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type RecordHeader, type StreamRecord } from '../record.ts'
 

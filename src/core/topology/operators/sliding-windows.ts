@@ -10,13 +10,13 @@
  * For example, with d = 10, a record at 20 creates `[10, 20]`. A second record at 25 creates `[15, 25]`, which contains
  * both, and `[21, 31]`, which contains only the second.
  */
-import { copyOf, copyWith } from '../../../base/copy-of.ts'
+import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { type Operator } from '../operator.ts'
 import { type Change, type StreamRecord } from '../record.ts'
 import { type TimeEntry } from '../stores/time-rows.ts'
 import { type Windowed } from '../../../base/serde.ts'
 import { aggregateOutput } from './aggregate.ts'
-import { finalResults, type WindowConfig } from './windows.ts'
+import { finalResults, type WindowConfig } from './time-windows.ts'
 
 interface RecordWithKey<K, V> extends StreamRecord<K, V> {
   readonly key: K

@@ -2,7 +2,7 @@
  * The stateless operators, such as `filter`, `map` and `split`. Each handles one record at a time and needs no store.
  * User functions take the value first.
  */
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { type Operator } from '../operator.ts'
 import { requireSync, requirePair } from '../topology-error.ts'
 

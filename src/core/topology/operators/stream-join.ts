@@ -5,12 +5,12 @@
  * Left and outer joins also emit unmatched records, once no match can arrive: when the stream time, which both sides
  * share, has passed the record's window plus the grace period. A record that arrives later than that is dropped.
  */
-import { copyOf, defensiveSerde } from '../../../base/copy-of.ts'
+import { copyOf, defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext } from '../operator.ts'
 import { type RecordHeader } from '../record.ts'
-import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from '../stores/order-text.ts'
-import { storeFormat } from '../stores/held-data.ts'
+import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from '../stores/sort-key.ts'
+import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'

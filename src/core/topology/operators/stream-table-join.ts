@@ -2,12 +2,12 @@
  * The stream-table join operator (`KStreamKTableJoin` in Kafka Streams) and its grace period buffer (KIP-923). Each
  * stream record looks up a table row. Table updates emit nothing.
  */
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type StreamRecord } from '../record.ts'
-import { textFromBytes, timeSortKey } from '../stores/order-text.ts'
-import { storeFormat } from '../stores/held-data.ts'
+import { textFromBytes, timeSortKey } from '../stores/sort-key.ts'
+import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf } from '../stores/row-cache.ts'
 import { type StoreSpec } from '../stores/store.ts'

@@ -3,12 +3,12 @@
  * emits only the final result, or applies a time limit. With a time limit, a row's latest change is emitted once stream
  * time is that far past its first buffered change, or earlier if the buffer holds too many rows.
  */
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type Change, type StreamRecord } from '../record.ts'
-import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from '../stores/order-text.ts'
-import { storeFormat } from '../stores/held-data.ts'
+import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from '../stores/sort-key.ts'
+import { storeFormat } from '../stores/store-format.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, RowCache } from '../stores/row-cache.ts'
 import { type Store, type StoreSpec } from '../stores/store.ts'

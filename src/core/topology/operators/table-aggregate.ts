@@ -2,7 +2,7 @@
  * The operators that aggregate a regrouped table (`KTableRepartitionMap` and `KTableAggregate` in Kafka Streams). When
  * a row changes, its old value is subtracted from its group and its new value is added.
  */
-import { copyOf, copyWith } from '../../../base/copy-of.ts'
+import { copyOf, copyWith } from '../../../base/deep-copy.ts'
 import { registerWrapper, type Serde } from '../../../base/serde.ts'
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
 import { type Operator } from '../operator.ts'

@@ -2,7 +2,7 @@
  * The primary-key table-table join. When a row of one table changes, the operator looks up the row of the other table
  * and emits the change to the joined row.
  */
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type Change, type ValueAndTimestamp } from '../record.ts'

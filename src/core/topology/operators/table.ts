@@ -4,7 +4,7 @@
  * A table is materialized only if it has a store name, or if a downstream join or grouping needs lookups or old values.
  * `MaterializationPlan` collects those needs while the topology is built, and the operators read it when a task starts.
  */
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type Operator, type OperatorContext, type RecordHandler } from '../operator.ts'
 import { type Change, type ValueAndTimestamp, type StreamRecord } from '../record.ts'

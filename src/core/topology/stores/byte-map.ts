@@ -5,7 +5,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { compareBytes } from '../../../base/bytes.ts'
-import { pooledBytes } from '../../../base/copy-of.ts'
+import { pooledBytes } from '../../../base/deep-copy.ts'
 
 const blockBytes = 1 << 20
 /** An entry's address has 32 bits: 15 for the block index and 17 for the offset in the block, in units of 8 bytes. */

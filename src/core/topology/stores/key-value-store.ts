@@ -1,8 +1,8 @@
 /** The key-value store that user-defined processors use. It is backed by `OrderedRows`, so it supports range scans. */
-import { copyWith, defensiveSerde } from '../../../base/copy-of.ts'
+import { copyWith, defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { storeFormat } from './held-data.ts'
-import { bytesFromText, textFromBytes } from './order-text.ts'
+import { storeFormat } from './store-format.ts'
+import { bytesFromText, textFromBytes } from './sort-key.ts'
 import { OrderedRows } from './ordered-rows.ts'
 import { bytesOf } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'

@@ -11,7 +11,7 @@
  */
 import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { bytesFromText, textFromBytes } from './order-text.ts'
+import { bytesFromText, textFromBytes } from './sort-key.ts'
 import { type StoreBacking } from './time-rows.ts'
 import { RowSerializationError } from './rows.ts'
 

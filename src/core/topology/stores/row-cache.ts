@@ -4,9 +4,9 @@
  * since the previous rotation are evicted.
  */
 import { concatBytes } from '../../../base/bytes.ts'
-import { copyOf } from '../../../base/copy-of.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
 import { isReader, type Serde } from '../../../base/serde.ts'
-import { textFromBytes } from './order-text.ts'
+import { textFromBytes } from './sort-key.ts'
 import { RowSerializationError, type Rows } from './rows.ts'
 
 /** Serializes and deserializes the content of a row. */

@@ -3,7 +3,7 @@
  * the changed ones on commit. The runtime stores the rows in LevelDB or in memory, and copies every write unchanged to
  * the store's changelog. Restoring a store replays those writes.
  */
-import { copyOfBytes } from '../../../base/copy-of.ts'
+import { copyOfBytes } from '../../../base/deep-copy.ts'
 import { ByteMap } from './byte-map.ts'
 
 /** The rows of one store of one task. Neither side may modify an array after passing it to the other. */

@@ -2,11 +2,11 @@
  * The store that materializes a table: one value and timestamp per key, like `TimestampedKeyValueStore` in Kafka
  * Streams.
  */
-import { copyWith, defensiveSerde } from '../../../base/copy-of.ts'
-import { int64At, setInt64 } from '../../../base/fields.ts'
+import { copyWith, defensiveSerde } from '../../../base/deep-copy.ts'
+import { int64At, setInt64 } from '../../../base/big-endian.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type ValueAndTimestamp } from '../record.ts'
-import { storeFormat } from './held-data.ts'
+import { storeFormat } from './store-format.ts'
 import { RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { type StoreBacking } from './time-rows.ts'

@@ -4,9 +4,9 @@
  * buckets are dropped as a unit, like segments in Kafka Streams.
  */
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts'
-import { defensiveSerde } from '../../../base/copy-of.ts'
+import { defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
-import { bytesFromText, timeOfSortKey, timeSortKey, textFromBytes } from './order-text.ts'
+import { bytesFromText, timeOfSortKey, timeSortKey, textFromBytes } from './sort-key.ts'
 import { RowCache, type RowCodec } from './row-cache.ts'
 import { type Rows } from './rows.ts'
 

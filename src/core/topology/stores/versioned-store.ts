@@ -2,10 +2,10 @@
  * The store of a versioned table (KIP-889). It keeps the latest value of each key, and older versions with their
  * validity intervals, so that a join can look up a row as of a record's timestamp.
  */
-import { copyWith, defensiveSerde } from '../../../base/copy-of.ts'
+import { copyWith, defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { type ValueAndTimestamp } from '../record.ts'
-import { storeFormat } from './held-data.ts'
+import { storeFormat } from './store-format.ts'
 import { RowCache, type RowCodec } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec } from './store.ts'
 import { timestampedCodec } from './table-store.ts'

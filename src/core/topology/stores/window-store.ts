@@ -4,10 +4,10 @@
  * indexes the open windows in the order in which they will close.
  */
 import { concatBytes } from '../../../base/bytes.ts'
-import { copyOf, copyWith, defensiveSerde } from '../../../base/copy-of.ts'
+import { copyOf, copyWith, defensiveSerde } from '../../../base/deep-copy.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
-import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from './order-text.ts'
-import { storeFormat } from './held-data.ts'
+import { bytesFromText, textFromBytes, timeOfSortKey, timeSortKey } from './sort-key.ts'
+import { storeFormat } from './store-format.ts'
 import { OrderedRows } from './ordered-rows.ts'
 import { bytesOf } from './row-cache.ts'
 import { storeSerdes, type StoreRow, type StoreSpec, type TimeRange } from './store.ts'

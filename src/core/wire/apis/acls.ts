@@ -7,11 +7,11 @@ import {
   permissionNumbers,
   resourceTypeNumbers,
   nameOfCode,
-} from '../../security/numbers.ts'
+} from '../../security/wire-codes.ts'
 import { type Read } from '../schema.ts'
 import { createAclsApi, deleteAclsApi, describeAclsApi } from '../schemas/security.ts'
-import { mapItems } from './by-item.ts'
-import { errorFields, kafkaApi } from './step.ts'
+import { mapItems } from './item-mapping.ts'
+import { errorFields, kafkaApi } from './plan.ts'
 
 type FilterFields = Read<typeof describeAclsApi.request>
 type Creation = Read<typeof createAclsApi.request>['creations'][number]

@@ -4,7 +4,7 @@
  */
 import { apiVersionsApi } from '../schemas/cluster.ts'
 import { fixedFeatures, toKafkaLevel } from './feature-levels.ts'
-import { kafkaApi } from './step.ts'
+import { kafkaApi } from './plan.ts'
 
 /** The first version that includes feature levels. */
 const featuresFrom = 3

@@ -4,7 +4,7 @@
  */
 import { type TopicNames } from '../../api/topic-names.ts'
 import { type RequestOperation, type Resource, type ResourceType } from '../../security/acl.ts'
-import { operationNumbers } from '../../security/numbers.ts'
+import { operationNumbers } from '../../security/wire-codes.ts'
 
 /** The operations that Kafka supports for each resource type. */
 const operationsOf: Readonly<Record<ResourceType, readonly RequestOperation[]>> = {

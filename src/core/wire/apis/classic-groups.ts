@@ -5,7 +5,7 @@
 import { type LeaveGroupRequest } from '../../api/classic-groups.ts'
 import { heartbeatApi, joinGroupApi, leaveGroupApi, syncGroupApi } from '../schemas/groups.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
-import { kafkaApi } from './step.ts'
+import { kafkaApi } from './plan.ts'
 
 /** The first version in which a new member must rejoin with a broker-assigned ID (KIP-394). */
 const memberIdRequiredFrom = 4

@@ -6,8 +6,8 @@ import { type ItemError, type Outcome, reject, type Rejection } from '../../api/
 import { type ConfigResource, type DescribeConfigsResponse } from '../../api/cluster-admin.ts'
 import { type Read, type Written } from '../schema.ts'
 import { alterClientQuotasApi, describeClientQuotasApi } from '../schemas/configs.ts'
-import { mapItems } from './by-item.ts'
-import { errorFields, kafkaApi } from './step.ts'
+import { mapItems } from './item-mapping.ts'
+import { errorFields, kafkaApi } from './plan.ts'
 
 type Entity = Read<typeof alterClientQuotasApi.request>['entries'][number]['entity']
 type Filter = Read<typeof describeClientQuotasApi.request>

@@ -12,7 +12,7 @@ import { isInternalTopic } from '../../api/internal-topics.ts'
 import { errorNumbers } from '../error-numbers.ts'
 import { describeClusterApi, describeTopicPartitionsApi, metadataApi } from '../schemas/cluster.ts'
 import { authorizedOperations } from './authorized-operations.ts'
-import { errorFields, errorNumber, kafkaApi, noTopicId, topLevelErrorOf } from './step.ts'
+import { errorFields, errorNumber, kafkaApi, noTopicId, topLevelErrorOf } from './plan.ts'
 
 export const metadata = kafkaApi(metadataApi, {
   needs: ['metadata'],

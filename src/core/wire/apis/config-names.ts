@@ -6,7 +6,7 @@
 import { ownEntry } from '../../../base/own-entry.ts'
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { type Setting } from '../../config/define.ts'
-import { groupSettings } from '../../config/group-settings.ts'
+import { groupSettings } from '../../config/settings/group-settings.ts'
 import { namesOf } from '../../config/kafka-names.ts'
 import { settings } from '../../config/settings.ts'
 import {
@@ -14,7 +14,7 @@ import {
   isSettingKey,
   isTopicSettingKey,
   topicSettings,
-} from '../../config/topic-settings.ts'
+} from '../../config/settings/topic-settings.ts'
 import { isSecret } from '../../config/value.ts'
 
 type ResourceType = ConfigResource['type']

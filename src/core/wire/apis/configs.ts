@@ -16,9 +16,9 @@ import {
   listConfigResourcesApi,
 } from '../schemas/configs.ts'
 import { hidden } from '../../config/value.ts'
-import { mapItems } from './by-item.ts'
+import { mapItems } from './item-mapping.ts'
 import { isList, isShown, toKafka, typeOf } from './config-names.ts'
-import { errorFields, errorNumber, kafkaApi, type Step } from './step.ts'
+import { errorFields, errorNumber, kafkaApi, type Step } from './plan.ts'
 
 interface NamedResource {
   readonly resourceType: number

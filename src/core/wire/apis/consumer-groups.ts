@@ -2,7 +2,7 @@
 import { topicId } from '../../../base/id.ts'
 import { consumerGroupHeartbeatApi } from '../schemas/groups.ts'
 import { coordinatorErrorOf } from './coordinator-error.ts'
-import { kafkaApi, toPartitionIndex } from './step.ts'
+import { kafkaApi, toPartitionIndex } from './plan.ts'
 
 export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
   needs: ['consumer-group-heartbeat'],

@@ -1,6 +1,6 @@
 /** Maps errors from coordinators to the Kafka error numbers that clients expect from a coordinator. */
 import { type ErrorCode, isRetriable, type Outcome } from '../../api/error-code.ts'
-import { errorNumber, topLevelErrorOf } from './step.ts'
+import { errorNumber, topLevelErrorOf } from './plan.ts'
 
 /** The retriable errors that Kafka's coordinators return. */
 const coordinatorCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([

@@ -5,7 +5,7 @@ import { type MetadataResponse } from '../../api/metadata.ts'
 import { findCoordinatorApi } from '../schemas/groups.ts'
 import { brokerFields } from './cluster.ts'
 import { coordinatorErrorNumber } from './coordinator-error.ts'
-import { errorFields, kafkaApi, topLevelErrorOf } from './step.ts'
+import { errorFields, kafkaApi, topLevelErrorOf } from './plan.ts'
 
 const types = ['group', 'transaction'] as const
 

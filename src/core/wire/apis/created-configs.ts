@@ -10,11 +10,11 @@ import {
 } from '../../api/cluster-admin.ts'
 import { type Outcome } from '../../api/error-code.ts'
 import { clusterResource, minInsyncReplicas, topicResource } from '../../config/effective-config.ts'
-import { topicSettingKeys, topicSettings } from '../../config/topic-settings.ts'
+import { topicSettingKeys, topicSettings } from '../../config/settings/topic-settings.ts'
 import { type Written } from '../schema.ts'
 import { type createTopicsApi } from '../schemas/topics.ts'
 import { byName, entryFields } from './configs.ts'
-import { errorNumber } from './step.ts'
+import { errorNumber } from './plan.ts'
 import { isShown } from './config-names.ts'
 
 type CreatedTopic = CreateTopicsResponse['topics'][number]

@@ -3,8 +3,8 @@ import { offset } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
 import { type DeleteRecordsRequest } from '../../api/delete-records.ts'
 import { deleteRecordsApi } from '../schemas/log.ts'
-import { mapPartitions } from './by-partition.ts'
-import { errorNumber, kafkaApi, noTopicId } from './step.ts'
+import { mapPartitions } from './partition-mapping.ts'
+import { errorNumber, kafkaApi, noTopicId } from './plan.ts'
 
 type Deletion = DeleteRecordsRequest['partitions'][number]
 

@@ -1,7 +1,7 @@
 /** Code shared by the APIs that describe groups. Kafka has a separate describe API for each group type. */
 import { type DescribedGroup, type GroupType } from '../../api/consumer-groups.ts'
 import { type Outcome } from '../../api/error-code.ts'
-import { topLevelErrorOf } from './step.ts'
+import { topLevelErrorOf } from './plan.ts'
 
 interface GroupResult {
   readonly groupId: string

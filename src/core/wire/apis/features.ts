@@ -7,7 +7,7 @@ import { type Rejection, reject } from '../../api/error-code.ts'
 import { type Read, type Written } from '../schema.ts'
 import { updateFeaturesApi } from '../schemas/cluster.ts'
 import { fixedLevelOf, fromKafkaLevel } from './feature-levels.ts'
-import { errorFields, kafkaApi } from './step.ts'
+import { errorFields, kafkaApi } from './plan.ts'
 
 type KafkaFeaturesResponse = Written<typeof updateFeaturesApi.response>
 type FeatureUpdate = Read<typeof updateFeaturesApi.request>['featureUpdates'][number]

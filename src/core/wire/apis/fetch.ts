@@ -4,7 +4,7 @@ import { type ItemError } from '../../api/error-code.ts'
 import { type PartitionFetch, type PartitionFetched } from '../../api/fetch.ts'
 import { type Written } from '../schema.ts'
 import { fetchApi } from '../schemas/log.ts'
-import { errorForClient, unknownTopic } from './by-partition.ts'
+import { errorForClient, unknownTopic } from './partition-mapping.ts'
 import { type FetchContext, type SessionPartition } from './fetch-sessions.ts'
 import {
   errorNumber,
@@ -14,7 +14,7 @@ import {
   type Step,
   type PlanContext,
   topicIdOf,
-} from './step.ts'
+} from './plan.ts'
 
 type KafkaFetchResponse = Written<typeof fetchApi.response>
 type PartitionResponse = KafkaFetchResponse['responses'][number]['partitions'][number]

@@ -21,7 +21,7 @@ import {
 import { authorizedOperations } from './authorized-operations.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { clientHostOf, groupsOfType } from './described-groups.ts'
-import { kafkaApi, topLevelErrorOf } from './step.ts'
+import { kafkaApi, topLevelErrorOf } from './plan.ts'
 
 const groupTypes: readonly GroupType[] = ['consumer', 'classic', 'streams', 'share']
 

@@ -3,7 +3,7 @@
  * send topic names except in the latest versions.
  */
 import { epoch, offset } from '../../../base/id.ts'
-import { rejectIds } from '../../api/entry-check.ts'
+import { rejectIds } from '../../api/entry-limits.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import {
   type FetchedOffset,
@@ -13,10 +13,10 @@ import {
 import { type TopicNames } from '../../api/topic-names.ts'
 import { type Read, type Written } from '../schema.ts'
 import { offsetCommitApi, offsetDeleteApi, offsetFetchApi } from '../schemas/offsets.ts'
-import { type PartitionMapping, mapPartitions } from './by-partition.ts'
+import { type PartitionMapping, mapPartitions } from './partition-mapping.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { errorNumber, kafkaApi, noTopicId, topLevelErrorOf, type Step } from './step.ts'
+import { errorNumber, kafkaApi, noTopicId, topLevelErrorOf, type Step } from './plan.ts'
 
 /** Kafka's sentinel for the earliest offset of a log. */
 const startOfLog = -2

@@ -2,8 +2,8 @@
 import { epoch } from '../../../base/id.ts'
 import { type OffsetQuestion } from '../../api/list-offsets.ts'
 import { listOffsetsApi } from '../schemas/log.ts'
-import { mapPartitions } from './by-partition.ts'
-import { errorNumber, kafkaApi, noTopicId } from './step.ts'
+import { mapPartitions } from './partition-mapping.ts'
+import { errorNumber, kafkaApi, noTopicId } from './plan.ts'
 
 /** The local log start offset, excluding tiered storage (KIP-405). */
 const earliestLocal = -4

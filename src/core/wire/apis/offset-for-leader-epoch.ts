@@ -3,8 +3,8 @@ import { epoch } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
 import { type OffsetForLeaderEpochRequest } from '../../api/offset-for-leader-epoch.ts'
 import { offsetForLeaderEpochApi } from '../schemas/log.ts'
-import { mapPartitions } from './by-partition.ts'
-import { errorNumber, kafkaApi, noTopicId } from './step.ts'
+import { mapPartitions } from './partition-mapping.ts'
+import { errorNumber, kafkaApi, noTopicId } from './plan.ts'
 
 type EpochQuery = OffsetForLeaderEpochRequest['partitions'][number]
 

@@ -2,8 +2,8 @@
 import { type ItemError } from '../../api/error-code.ts'
 import { type Acks, type PartitionProduce } from '../../api/produce.ts'
 import { produceApi } from '../schemas/log.ts'
-import { mapPartitions } from './by-partition.ts'
-import { errorFields, kafkaApi } from './step.ts'
+import { mapPartitions } from './partition-mapping.ts'
+import { errorFields, kafkaApi } from './plan.ts'
 
 const acksByNumber = new Map<number, Acks>([
   [0, 0],

@@ -2,7 +2,7 @@
 import { isRetriable } from '../../api/error-code.ts'
 import { initProducerIdApi } from '../schemas/transactions.ts'
 import { producerErrorOf } from './coordinator-error.ts'
-import { errorNumber, kafkaApi } from './step.ts'
+import { errorNumber, kafkaApi } from './plan.ts'
 
 /** The first version whose clients understand PRODUCER_FENCED. */
 const fencedFrom = 4

@@ -4,7 +4,7 @@
  */
 import { type QuorumReplica } from '../../api/quorum.ts'
 import { describeQuorumApi } from '../schemas/cluster.ts'
-import { errorFields, kafkaApi } from './step.ts'
+import { errorFields, kafkaApi } from './plan.ts'
 
 const metadataTopic = '__cluster_metadata'
 

@@ -5,9 +5,9 @@
 import { nodeId, type PartitionIndex } from '../../../base/id.ts'
 import { alterPartitionReassignmentsApi, listPartitionReassignmentsApi } from '../schemas/topics.ts'
 import { unregisterBrokerApi } from '../schemas/cluster.ts'
-import { mapItems } from './by-item.ts'
+import { mapItems } from './item-mapping.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { errorFields, kafkaApi, toPartitionIndex } from './step.ts'
+import { errorFields, kafkaApi, toPartitionIndex } from './plan.ts'
 
 export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsApi, {
   needs: ['alter-reassignments'],

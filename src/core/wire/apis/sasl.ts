@@ -1,10 +1,10 @@
 /**
  * Fallbacks for SaslHandshake and SaslAuthenticate, which always return ILLEGAL_SASL_STATE. On a SASL listener the
- * connection handles these requests itself (`edge/kafka/login.ts`). These plans run only on other listeners, or after
+ * connection handles these requests itself (`edge/kafka/kafka-authenticator.ts`). These plans run only on other listeners, or after
  * the client has authenticated.
  */
 import { saslAuthenticateApi, saslHandshakeApi } from '../schemas/security.ts'
-import { errorFields, errorNumber, kafkaApi } from './step.ts'
+import { errorFields, errorNumber, kafkaApi } from './plan.ts'
 
 export const saslHandshake = kafkaApi(saslHandshakeApi, {
   needs: [],

@@ -20,7 +20,7 @@ import {
   type SessionError,
   type ShareTopicPartition,
 } from './share-sessions.ts'
-import { errorFields, kafkaApi, toPartitionIndex, type Step, type PlanContext } from './step.ts'
+import { errorFields, kafkaApi, toPartitionIndex, type Step, type PlanContext } from './plan.ts'
 
 type AcknowledgeMessage = Read<typeof shareAcknowledgeApi.request>
 type Batch =

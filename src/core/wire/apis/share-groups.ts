@@ -1,5 +1,5 @@
 /** ShareGroupHeartbeat, ShareGroupDescribe and the three APIs that manage share group offsets (KIP-932, KIP-1226). */
-import { rejectIds } from '../../api/entry-check.ts'
+import { rejectIds } from '../../api/entry-limits.ts'
 import { offset, partitionIndex as partitionOf } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { type DescribeShareOffsetsResponse, type ShareProgress } from '../../api/share-groups.ts'
@@ -12,12 +12,12 @@ import {
   shareGroupDescribeApi,
   shareGroupHeartbeatApi,
 } from '../schemas/share-groups.ts'
-import { mapPartitions, unknownTopic } from './by-partition.ts'
+import { mapPartitions, unknownTopic } from './partition-mapping.ts'
 import { coordinatorErrorNumber } from './coordinator-error.ts'
 import { groupsOfType } from './described-groups.ts'
 import { memberFields, operationsOn } from './group-admin.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { errorFields, kafkaApi, noTopicId, topLevelErrorOf, type Step } from './step.ts'
+import { errorFields, kafkaApi, noTopicId, topLevelErrorOf, type Step } from './plan.ts'
 
 function groupErrorFields(error: ItemError | undefined): ReturnType<typeof errorFields> {
   return { ...errorFields(error), errorCode: coordinatorErrorNumber(error?.code) }

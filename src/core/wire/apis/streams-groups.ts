@@ -16,7 +16,7 @@ import { type Read, type Written } from '../schema.ts'
 import { streamsGroupDescribeApi, streamsGroupHeartbeatApi } from '../schemas/streams-groups.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { clientHostOf, groupsOfType } from './described-groups.ts'
-import { kafkaApi, toPartitionIndex } from './step.ts'
+import { kafkaApi, toPartitionIndex } from './plan.ts'
 import { topicToWire, topologyFromWire } from './streams-topology.ts'
 
 type HeartbeatMessage = Read<typeof streamsGroupHeartbeatApi.request>

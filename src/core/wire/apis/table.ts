@@ -39,7 +39,7 @@ import {
   shareGroupDescribe,
   shareGroupHeartbeat,
 } from './share-groups.ts'
-import { type KafkaApi } from './step.ts'
+import { type KafkaApi } from './plan.ts'
 import { streamsGroupDescribe, streamsGroupHeartbeat } from './streams-groups.ts'
 import {
   describeProducers,

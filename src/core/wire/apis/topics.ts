@@ -17,8 +17,8 @@ import {
   deleteTopicsApi,
   electLeadersApi,
 } from '../schemas/topics.ts'
-import { mapItems } from './by-item.ts'
-import { unknownTopic } from './by-partition.ts'
+import { mapItems } from './item-mapping.ts'
+import { unknownTopic } from './partition-mapping.ts'
 import { createdConfigs } from './created-configs.ts'
 import { groupByTopic } from './group-by-topic.ts'
 import {
@@ -28,7 +28,7 @@ import {
   noTopicId,
   toPartitionIndex,
   type Step,
-} from './step.ts'
+} from './plan.ts'
 
 type RequestedTopic = Read<typeof createTopicsApi.request>['topics'][number]
 

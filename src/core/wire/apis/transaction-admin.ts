@@ -11,9 +11,9 @@ import {
   listTransactionsApi,
   writeTxnMarkersApi,
 } from '../schemas/transactions.ts'
-import { mapPartitions } from './by-partition.ts'
+import { mapPartitions } from './partition-mapping.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
-import { errorFields, errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './step.ts'
+import { errorFields, errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './plan.ts'
 
 /** Converts a state to Kafka's spelling: `prepare-commit` becomes `PrepareCommit`. */
 function nameOf(state: TransactionState): string {

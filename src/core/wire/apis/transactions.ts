@@ -12,9 +12,9 @@ import {
   endTxnApi,
   txnOffsetCommitApi,
 } from '../schemas/transactions.ts'
-import { mapPartitions } from './by-partition.ts'
+import { mapPartitions } from './partition-mapping.ts'
 import { coordinatorErrorNumber, producerErrorOf } from './coordinator-error.ts'
-import { errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './step.ts'
+import { errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './plan.ts'
 
 /** The first version of these APIs whose clients understand PRODUCER_FENCED. */
 const fencedFrom = 2

@@ -4,13 +4,13 @@
  */
 import { type ItemError } from '../../api/error-code.ts'
 import { type AlterUsersRequest } from '../../api/security.ts'
-import { mechanismNumbers, nameOfCode } from '../../security/numbers.ts'
+import { mechanismNumbers, nameOfCode } from '../../security/wire-codes.ts'
 import { credentialOf } from '../../security/scram.ts'
 import {
   alterUserScramCredentialsApi,
   describeUserScramCredentialsApi,
 } from '../schemas/security.ts'
-import { errorFields, kafkaApi } from './step.ts'
+import { errorFields, kafkaApi } from './plan.ts'
 
 export const describeUserScramCredentials = kafkaApi(describeUserScramCredentialsApi, {
   needs: ['describe-users'],

@@ -15,8 +15,8 @@ import {
   type SpecificFields,
   readFetched,
   readFetchedList,
-} from './fetched-codec.ts'
-import { readEpoch, readOffset, readPartition, readTopicId } from './named.ts'
+} from './fetch-response-codec.ts'
+import { readEpoch, readOffset, readPartition, readTopicId } from './branded-values.ts'
 import {
   bytesSize,
   intSize,
@@ -25,7 +25,7 @@ import {
   SizedMessage,
   type WireMessage,
   ProtobufReader,
-} from './wire-bytes.ts'
+} from './protobuf.ts'
 
 const isolations: readonly Isolation[] = ['committed', 'uncommitted']
 

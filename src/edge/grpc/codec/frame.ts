@@ -10,14 +10,8 @@ import { smallRequestBytesMax } from '../limits.ts'
 import type { Mapping } from '../mapping/mapping.ts'
 import { shapeCodec } from '../mapping/shape-codec.ts'
 import { type ServiceFile } from '../proto.ts'
-import { readRejection, rejectionMessage } from './refusal-codec.ts'
-import {
-  intSize,
-  messageSize,
-  SizedMessage,
-  type WireMessage,
-  ProtobufReader,
-} from './wire-bytes.ts'
+import { readRejection, rejectionMessage } from './error-codec.ts'
+import { intSize, messageSize, SizedMessage, type WireMessage, ProtobufReader } from './protobuf.ts'
 
 /** The body of a client frame. A request stays encoded until it is admitted. `malformed` carries the decoding error. */
 type CallBody =

@@ -11,8 +11,8 @@ import type {
 } from '../../../core/api/produce.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
-import { readItemError, rejectionMessage } from './refusal-codec.ts'
-import { readOffset, readPartition, readTopicId } from './named.ts'
+import { readItemError, rejectionMessage } from './error-codec.ts'
+import { readOffset, readPartition, readTopicId } from './branded-values.ts'
 import {
   bytesSize,
   intSize,
@@ -21,7 +21,7 @@ import {
   SizedMessage,
   type WireMessage,
   ProtobufReader,
-} from './wire-bytes.ts'
+} from './protobuf.ts'
 
 const acksNumbers: Readonly<Record<Acks, number>> = { all: 0, 0: 1, 1: 2 }
 const acksOf: readonly Acks[] = ['all', 0, 1]

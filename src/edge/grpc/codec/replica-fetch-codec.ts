@@ -13,7 +13,7 @@ import {
   type SpecificFields,
   readFetched,
   readFetchedList,
-} from './fetched-codec.ts'
+} from './fetch-response-codec.ts'
 import {
   readBrokerEpoch,
   readEpoch,
@@ -21,7 +21,7 @@ import {
   readOffset,
   readPartition,
   readTopicId,
-} from './named.ts'
+} from './branded-values.ts'
 import {
   bytesSize,
   intSize,
@@ -30,7 +30,7 @@ import {
   SizedMessage,
   type WireMessage,
   ProtobufReader,
-} from './wire-bytes.ts'
+} from './protobuf.ts'
 
 type Forgotten = ReplicaFetchRequest['forgotten'][number]
 type Diverging = NonNullable<ReplicaFetched['diverging']>

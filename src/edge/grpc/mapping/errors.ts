@@ -1,6 +1,6 @@
 /** Converts errors between `core/api` and the generated protobuf types. */
 import { type ErrorCode, type ItemError, outcomeOf } from '../../../core/api/error-code.ts'
-import { errorNumbers } from '../codec/refusal-codec.ts'
+import { errorNumbers } from '../codec/error-codec.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 

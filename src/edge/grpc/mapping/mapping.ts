@@ -5,9 +5,9 @@
 import { type ApiName, type Apis, apis } from '../../../core/api/apis.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { type Kind } from '../../../core/api/shape.ts'
-import { type WireMessage } from '../codec/wire-bytes.ts'
+import { type WireMessage } from '../codec/protobuf.ts'
 import { fileOf, type ServiceFile } from '../proto.ts'
-import { type CountItems, itemCounterOf } from '../request-items.ts'
+import { type CountItems, itemCounterOf } from '../server/request-items.ts'
 import { shapeCodec } from './shape-codec.ts'
 
 /** The method and codecs of one operation. The readers throw `MalformedBytesError`. */

@@ -16,7 +16,7 @@ import { type ErrorCode, type ItemError } from '../../../core/api/error-code.ts'
 import { type Fields, type Kind, readId, readNumber } from '../../../core/api/shape.ts'
 import type { Refusal } from '../messages.ts'
 import { errorFromWire, errorToWire } from './errors.ts'
-import { fieldOverrides, type FieldTranslation } from './exceptions.ts'
+import { fieldOverrides, type FieldTranslation } from './field-overrides.ts'
 import type { WireField, WireTypes } from './wire-types.ts'
 
 type Converter = (value: unknown) => unknown

@@ -4,15 +4,15 @@
  * producers write to directly, so it is created here regardless of the setting.
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
-import { adminEntryCountMax } from '../../../core/api/entry-check.ts'
+import { adminEntryCountMax } from '../../../core/api/entry-limits.ts'
 import { type NewTopic } from '../../../core/api/cluster-admin.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { type MetadataRequest } from '../../../core/api/metadata.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { supportsExtensions } from '../../../core/metadata/features.ts'
-import { countHosts } from '../../../core/metadata/machines.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
+import { countHosts } from '../../../core/metadata/hosts.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 import { forward } from './forward.ts'
 
 /** How long to wait for created topics to appear in this broker's image. */

@@ -14,14 +14,14 @@ import {
 } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
-import { canCompleteFetch } from '../../../core/replica/delayed.ts'
+import { canCompleteFetch } from '../../../core/replica/delayed-operations.ts'
 import { hideAborted, withMarkers } from '../../../core/replica/hide-aborted.ts'
 import { type AbortedRange } from '../../../core/replica/transactions.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type LogRead } from '../../storage/log-query.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type RemoteQuery, type RemoteRead } from '../../partitions/old-records.ts'
+import { type RemoteQuery, type RemoteRead } from '../../partitions/remote-records.ts'
 import { notHosted } from './not-hosted.ts'
 
 /** A response with less than this fraction of its byte limit left counts as full, since few batches would fit. */

@@ -18,8 +18,8 @@ import {
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { type TopicImage } from '../../../core/metadata/image/image.ts'
-import { countHosts } from '../../../core/metadata/machines.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
+import { countHosts } from '../../../core/metadata/hosts.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 import { forward } from './forward.ts'
 
 /** Each coordinator's topic, and the prefix of its partition count and replication factor settings. */

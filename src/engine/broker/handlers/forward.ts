@@ -8,7 +8,7 @@ import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { faultOutcome, TransportFault } from '../../ports/fault.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 
 const retryMs = 100
 const responseMarginMsMax = 100

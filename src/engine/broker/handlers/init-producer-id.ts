@@ -5,7 +5,7 @@
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { type InitProducerIdResponse } from '../../../core/api/producer-ids.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 
 export async function initProducerId(
   deps: BrokerDeps,

@@ -14,10 +14,10 @@ import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { ObjectStoreFault } from '../../ports/object-store.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type TimestampAndOffset } from '../../partitions/time-lookup.ts'
-import { isHighWatermarkCurrent, checkLeadership } from './leader-refusal.ts'
+import { type TimestampAndOffset } from '../../partitions/timestamp-lookup.ts'
+import { isHighWatermarkCurrent, checkLeadership } from './leader-checks.ts'
 import { notHosted } from './not-hosted.ts'
 
 type OffsetRequest = ListOffsetsRequest['partitions'][number]

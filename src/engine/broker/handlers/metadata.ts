@@ -18,7 +18,7 @@ import {
 } from '../../../core/metadata/image/image.ts'
 import { validateTopicName } from '../../../core/controller/topics/limits.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 import { createTopics, topicsToCreate } from './auto-create.ts'
 import { hasUpToDateImage } from './not-hosted.ts'
 

@@ -3,8 +3,8 @@
  * as unknown, so only a broker with an up-to-date image returns that error.
  */
 import { type ErrorCode } from '../../../core/api/error-code.ts'
-import { type PartitionId } from '../../../core/replica/fetch-plan.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
+import { type PartitionId } from '../../../core/replica/fetch-session.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 
 type ImageDeps = Pick<BrokerDeps, 'identity' | 'metadata'>
 

@@ -8,8 +8,8 @@ import {
   type OffsetForLeaderEpochRequest,
   type OffsetForLeaderEpochResponse,
 } from '../../../core/api/offset-for-leader-epoch.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
-import { checkLeadership } from './leader-refusal.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import { checkLeadership } from './leader-checks.ts'
 import { notHosted } from './not-hosted.ts'
 
 type EpochQuery = OffsetForLeaderEpochRequest['partitions'][number]

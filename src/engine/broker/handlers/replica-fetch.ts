@@ -8,7 +8,7 @@ import {
   type ReplicaFetchResponse,
 } from '../../../core/api/replica-fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
 
 export async function replicaFetch(
   deps: BrokerDeps,

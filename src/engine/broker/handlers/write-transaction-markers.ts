@@ -14,8 +14,8 @@ import {
 } from '../../../core/api/transactions.ts'
 import { encodeMarker } from '../../../core/record/transaction-marker.ts'
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
-import { abortByOperator } from './abort-by-operator.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import { abortByOperator } from './admin/abort-by-operator.ts'
 
 export interface MarkerDeps extends BrokerDeps {
   readonly groups: Pick<GroupCoordinator, 'endTransaction'>

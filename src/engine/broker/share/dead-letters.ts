@@ -14,7 +14,10 @@ import {
 } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { localNodePrincipal } from '../../../core/api/request-context.ts'
-import { type GroupConfig, validateDeadLetterTopic } from '../../../core/config/group-settings.ts'
+import {
+  type GroupConfig,
+  validateDeadLetterTopic,
+} from '../../../core/config/settings/group-settings.ts'
 import { baseOffset, lastOffset } from '../../../core/record/batch-header.ts'
 import { headerCountMax, type RecordView } from '../../../core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../../core/record/batch-writer.ts'
@@ -22,9 +25,9 @@ import { brokerDeadLetterHeaders } from '../../../core/record/dead-letter-header
 import { type ArchivedRange } from '../../../core/replica/share/share-partition.ts'
 import { openBatch } from '../../ports/compressor.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { type LeaderLookup } from '../../term/leader-calls.ts'
-import { type BrokerDeps } from '../broker-parts.ts'
-import { type LeaderSharePartition } from './led-share.ts'
+import { type LeaderLookup } from '../../state-machine/leader-calls.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import { type LeaderSharePartition } from './leader-share-partition.ts'
 
 const timeoutMs = 10_000
 /** A failure is logged once it has lasted this long, and then at the interval. */

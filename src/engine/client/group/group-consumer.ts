@@ -3,18 +3,23 @@
  * implements `run`.
  */
 import { type Offset } from '../../../base/id.ts'
-import { type ClusterView } from '../cluster-view.ts'
-import { type ConsumedRecord, type RecordBatch } from '../consumed-record.ts'
-import { type BatchOptions, startSpecOf, type StartFrom, type TopicPartition } from '../consumer.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { type ConsumedRecord, type RecordBatch } from '../consumer/consumed-record.ts'
+import {
+  type BatchOptions,
+  startSpecOf,
+  type StartFrom,
+  type TopicPartition,
+} from '../consumer/consumer.ts'
 import { isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { FailureHandler } from '../handler/failure-handler.ts'
 import { type FailureOptions } from '../handler/options.ts'
 import { consumerPolicy } from '../handler/retry-policy.ts'
-import { instrumentHandler } from '../marked-handler.ts'
-import { rejectForeignOptions } from '../option-names.ts'
-import { type IgnoredArguments } from '../passed-over.ts'
-import { type Producer } from '../producer.ts'
-import { RecordIterator } from '../record-iteration.ts'
+import { instrumentHandler } from '../handler/instrument-handler.ts'
+import { rejectForeignOptions } from '../option-checks.ts'
+import { type IgnoredArguments } from '../ignored-arguments.ts'
+import { type Producer } from '../producer/producer.ts'
+import { RecordIterator } from '../consumer/record-iterator.ts'
 import {
   handlesOf,
   type Handles,
@@ -23,12 +28,12 @@ import {
   type NamedPlace,
   topicPartitionFrom,
 } from '../topic-handle.ts'
-import { awaitTopic, awaitCluster } from '../topic-lookup.ts'
-import { combineSignals, type CombinedSignal } from '../waiting.ts'
+import { awaitTopic, awaitCluster } from '../cluster/topic-lookup.ts'
+import { combineSignals, type CombinedSignal } from '../cluster/deadline.ts'
 import { type GroupConsumerOptions } from './group-options.ts'
 import { type GroupPartition } from './group-partition.ts'
 import { GroupSession } from './group-session.ts'
-import { RecordProcessor } from './record-work.ts'
+import { RecordProcessor } from './record-processor.ts'
 import {
   checkRun,
   type RecordHandler,
@@ -40,8 +45,8 @@ import {
   requirePermissions,
   type UsedResources,
   withMissingPermissions,
-} from '../missing-rights.ts'
-import { HandlerRun } from './run.ts'
+} from '../cluster/permissions.ts'
+import { HandlerRun } from './handler-run.ts'
 import { type TransactionalOffsets } from './transactional-offsets.ts'
 import { firstRecordCountMax, TransactionalRun } from './transactional-run.ts'
 

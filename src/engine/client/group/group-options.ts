@@ -1,5 +1,5 @@
 /** The public options and events of a group consumer. */
-import { type ConsumerOptions, type TopicPartition } from '../consumer.ts'
+import { type ConsumerOptions, type TopicPartition } from '../consumer/consumer.ts'
 
 /** A rebalance or progress event of a group consumer. */
 export type GroupEvent = {

@@ -4,9 +4,9 @@
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { CommitTracker } from '../../../core/client/commit-tracker.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
-import { Notifier, type WaitOptions } from '../../runtime/bell.ts'
-import { type RecordTracker } from '../consumed-record.ts'
-import { type StartSpec } from '../fetcher.ts'
+import { Notifier, type WaitOptions } from '../../runtime/notifier.ts'
+import { type RecordTracker } from '../consumer/consumed-record.ts'
+import { type StartSpec } from '../consumer/fetcher.ts'
 
 /**
  * - `starting`: the committed offset is being fetched.

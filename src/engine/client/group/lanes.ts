@@ -2,7 +2,7 @@
  * Orders the processing of one partition's records in `run`. Tasks in the same lane run sequentially, and lanes run
  * concurrently. A task that waits in its lane does not block other lanes.
  */
-import { Notifier } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/notifier.ts'
 
 interface LaneTask {
   readonly run: () => Promise<void>

@@ -14,9 +14,9 @@ import {
 import { isRetriable, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { type GroupMemberIdentity } from '../../../core/api/group-offsets.ts'
 import { backgroundOf, keepAlive } from '../../runtime/background.ts'
-import { Notifier } from '../../runtime/bell.ts'
-import { type ClientPorts, type ClusterView } from '../cluster-view.ts'
-import { type CoordinatorCallOptions } from '../coordinator-calls.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { type ClientPorts, type ClusterView } from '../cluster/cluster-view.ts'
+import { type CoordinatorCallOptions } from '../cluster/coordinator-client.ts'
 import { SluiceError } from '../errors.ts'
 
 /** The heartbeat fields that all protocols share. */

@@ -7,11 +7,11 @@ import {
   rejectOption,
   retryNames,
 } from '../handler/options.ts'
-import { checkNames } from '../option-names.ts'
-import { type IgnoredArguments } from '../passed-over.ts'
-import { type Producer } from '../producer.ts'
+import { checkNames } from '../option-checks.ts'
+import { type IgnoredArguments } from '../ignored-arguments.ts'
+import { type Producer } from '../producer/producer.ts'
 import { type NamedTopic } from '../topic-handle.ts'
-import { type Transaction } from '../transaction.ts'
+import { type Transaction } from '../producer/transaction.ts'
 
 /** The second argument of a record handler. */
 export interface HandlerContext {

@@ -3,7 +3,7 @@ import { isRetriable, type Rejection } from '../../../core/api/error-code.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type CoordinatorClient } from '../coordinator-calls.ts'
+import { type CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, type SluiceError } from '../errors.ts'
 
 const pauseMs = 50

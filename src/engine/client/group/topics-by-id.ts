@@ -1,10 +1,10 @@
 /** Resolves topic IDs and names for `admin.groups`, since the coordinator identifies topics by ID. */
 import { type TopicId } from '../../../base/id.ts'
-import { requestAnyBroker } from '../ask-any-broker.ts'
-import { type ClusterView } from '../cluster-view.ts'
+import { requestAnyBroker } from '../cluster/request-any-broker.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
-import { retryUnknownTopic } from '../topic-lookup.ts'
-import { type Deadline } from '../waiting.ts'
+import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
+import { type Deadline } from '../cluster/deadline.ts'
 
 export interface Topic {
   readonly id: TopicId

@@ -5,8 +5,8 @@
 import { type Offset } from '../../../base/id.ts'
 import { type TransactionIdentity } from '../../../core/api/transactions.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
-import { withDeadline, type Deadline } from '../waiting.ts'
-import { type CommitDeps, type OffsetCommitter, epochWaitMs } from './commits.ts'
+import { withDeadline, type Deadline } from '../cluster/deadline.ts'
+import { type CommitDeps, type OffsetCommitter, epochWaitMs } from './offset-committer.ts'
 import { type GroupPartition } from './group-partition.ts'
 
 export interface TransactionalDeps extends Omit<CommitDeps, 'timeoutMs'> {

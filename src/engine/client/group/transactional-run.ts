@@ -6,10 +6,14 @@
  * Invariant: an error counts against a record only if that record certainly caused it.
  */
 import { type Offset } from '../../../base/id.ts'
-import { Backoff } from '../../runtime/retry.ts'
+import { Backoff } from '../../runtime/backoff.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type ClientPorts } from '../cluster-view.ts'
-import { type ConsumedRecord, type RecordRestorer, RecordBatch } from '../consumed-record.ts'
+import { type ClientPorts } from '../cluster/cluster-view.ts'
+import {
+  type ConsumedRecord,
+  type RecordRestorer,
+  RecordBatch,
+} from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { decode, runAttempt } from '../handler/attempt.ts'
 import { reasonOf } from '../handler/dead-letter.ts'
@@ -20,11 +24,11 @@ import {
   type FinalFailure,
 } from '../handler/failure-handler.ts'
 import { delayMsOf, nextStep } from '../handler/retry-policy.ts'
-import { type LongWaits } from '../long-waits.ts'
-import { type Producer } from '../producer.ts'
-import { type FetchCollector } from '../reading.ts'
-import { type OffsetSource, type Transaction } from '../transaction.ts'
-import { isFencedPermanently } from '../transactional-identity.ts'
+import { type LongWaits } from '../cluster/long-waits.ts'
+import { type Producer } from '../producer/producer.ts'
+import { type FetchCollector } from '../consumer/fetch-collector.ts'
+import { type OffsetSource, type Transaction } from '../producer/transaction.ts'
+import { isFencedPermanently } from '../producer/transactional-identity.ts'
 import { type GroupPartition } from './group-partition.ts'
 import { type TransactionalHandler, type TransactionalRunOptions } from './run-options.ts'
 

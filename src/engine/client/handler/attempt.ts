@@ -1,5 +1,5 @@
 /** One attempt at a record: deserializes it and calls the handler. Every kind of run calls its handler through here. */
-import { type ConsumedRecord } from '../consumed-record.ts'
+import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { classifyError } from './error-classification.ts'
 import { type HandledRecord } from './options.ts'

@@ -2,9 +2,9 @@
  * Carries out the failure policy of one run: calls `onFailure`, writes dead-letter records and logs. It does not wait
  * between attempts, because each kind of run does that in its own way.
  */
-import { copyOf } from '../../../base/copy-of.ts'
-import { type ClusterView } from '../cluster-view.ts'
-import { type ConsumedRecord } from '../consumed-record.ts'
+import { copyOf } from '../../../base/deep-copy.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type ProducerRecord } from '../records.ts'
 import { nameOf } from '../topic-handle.ts'

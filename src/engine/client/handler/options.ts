@@ -1,7 +1,7 @@
 /** The types and failure options that `consumer.run` and `queue.run` share, and their validator. */
 import { type Offset, type PartitionIndex } from '../../../base/id.ts'
 import { type RecordHeader } from '../../../core/record/batch-writer.ts'
-import { type BackoffOptions } from '../../runtime/retry.ts'
+import { type BackoffOptions } from '../../runtime/backoff.ts'
 import { SluiceError } from '../errors.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 

@@ -3,7 +3,7 @@
  * functions, and differ only in their `RetryPolicy` and in how they wait.
  */
 import { type Entropy } from '../../ports/entropy.ts'
-import { Backoff, type BackoffOptions } from '../../runtime/retry.ts'
+import { Backoff, type BackoffOptions } from '../../runtime/backoff.ts'
 import { type ErrorClass } from './error-classification.ts'
 import { type FailureAction, type FailureOptions } from './options.ts'
 

@@ -5,7 +5,7 @@
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { type AcquiredRange } from '../../../core/api/share-groups.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
-import { type ClusterView } from '../cluster-view.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
 import {
   BatchIterator,
   ConsumedRecord,
@@ -13,10 +13,10 @@ import {
   type RecordRestorer,
   type RecordSource,
   restorerOf,
-} from '../consumed-record.ts'
+} from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
-import { openBatch } from '../reading.ts'
-import { ConsumerSchemas } from '../schemas/reading.ts'
+import { openBatch } from '../consumer/fetch-collector.ts'
+import { ConsumerSchemas } from '../schemas/consumer-schemas.ts'
 import { hasSchemas } from '../schemas/schema-serde.ts'
 
 /**

@@ -8,7 +8,7 @@ import {
   rejectOption,
   retryNames,
 } from '../handler/options.ts'
-import { checkIsObject, checkNames } from '../option-names.ts'
+import { checkIsObject, checkNames } from '../option-checks.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 
 /** Options of `client.queue`. */

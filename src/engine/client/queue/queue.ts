@@ -1,14 +1,14 @@
 /** The public API of a queue, which is a topic consumed by a share group. `QueueRun` implements its worker loop. */
 import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { keepAlive } from '../../runtime/background.ts'
-import { type ClusterView } from '../cluster-view.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
-import { requirePermissions } from '../missing-rights.ts'
-import { instrumentHandler } from '../marked-handler.ts'
-import { type Producer } from '../producer.ts'
+import { requirePermissions } from '../cluster/permissions.ts'
+import { instrumentHandler } from '../handler/instrument-handler.ts'
+import { type Producer } from '../producer/producer.ts'
 import { nameOf, type TopicHandle } from '../topic-handle.ts'
-import { awaitTopic, awaitCluster } from '../topic-lookup.ts'
-import { JobProcessor, needsRetryTopic } from './job-work.ts'
+import { awaitTopic, awaitCluster } from '../cluster/topic-lookup.ts'
+import { JobProcessor, needsRetryTopic } from './job-processor.ts'
 import {
   checkQueueRun,
   type QueueHandler,
@@ -19,7 +19,7 @@ import { QueueRun } from './queue-run.ts'
 import { prepareRetryTopic } from './retry-topic.ts'
 import { type SharedTopic } from './share-fetcher.ts'
 import { ShareMember } from './share-member.ts'
-import { ConsumerSchemas } from '../schemas/reading.ts'
+import { ConsumerSchemas } from '../schemas/consumer-schemas.ts'
 
 /**
  * Processes a topic as a worker in a share group (KIP-932). Each record is delivered at least once, to one worker at a

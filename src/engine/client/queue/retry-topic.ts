@@ -9,13 +9,13 @@ import { type NewTopic } from '../../../core/api/cluster-admin.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { nextOffset } from '../../../core/record/batch-header.ts'
 import { encodeBatch } from '../../../core/record/batch-writer.ts'
-import { requestAnyBroker } from '../ask-any-broker.ts'
-import { type ClusterView } from '../cluster-view.ts'
-import { BatchIterator, type ConsumedRecord } from '../consumed-record.ts'
+import { requestAnyBroker } from '../cluster/request-any-broker.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { BatchIterator, type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { type ProducerRecord } from '../records.ts'
 import { type TopicHandle } from '../topic-handle.ts'
-import { type Deadline } from '../waiting.ts'
+import { type Deadline } from '../cluster/deadline.ts'
 
 /** A record in its original form, whether it came from the queue's topic or from the retry topic. */
 export interface OriginalRecord<K, V> {

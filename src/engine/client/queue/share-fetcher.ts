@@ -14,13 +14,13 @@ import {
 } from '../../../core/api/share-groups.ts'
 import { type Timer } from '../../ports/clock.ts'
 import { TransportFault } from '../../ports/fault.ts'
-import { Notifier } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/notifier.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
-import { type ClusterView } from '../cluster-view.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { type TopicHandle } from '../topic-handle.ts'
 import { type Job, openDelivery } from './job.ts'
-import { type AckDecision } from './job-work.ts'
+import { type AckDecision } from './job-processor.ts'
 import { SharedPartition } from './shared-partition.ts'
 
 /** A topic that the worker consumes, and the start position of a new group. */

@@ -3,8 +3,8 @@
  * Membership only makes the worker visible to operators, and prevents offset resets while it runs.
  */
 import { joiningEpoch, leavingEpoch } from '../../../core/api/consumer-groups.ts'
-import { type ClusterView } from '../cluster-view.ts'
-import { CoordinatorClient } from '../coordinator-calls.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import { sleep } from '../../runtime/sleep.ts'
 

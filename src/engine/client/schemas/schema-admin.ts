@@ -14,12 +14,12 @@ import {
   schemaTypes,
   type SubjectVersion,
 } from '../../../core/api/schemas.ts'
-import { requestAnyBroker } from '../ask-any-broker.ts'
-import { type ClusterView } from '../cluster-view.ts'
+import { requestAnyBroker } from '../cluster/request-any-broker.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
-import { checkSelector } from '../option-names.ts'
+import { checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
-import { deadlineOf } from '../waiting.ts'
+import { deadlineOf } from '../cluster/deadline.ts'
 
 /** A schema to register, find or check. */
 export interface NewSchema {

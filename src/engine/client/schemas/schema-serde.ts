@@ -11,10 +11,10 @@ import {
   withInnermostSerde,
   type Serde,
 } from '../../../base/serde.ts'
-import { schemaIdAt, subjectOf } from '../../../core/schema/framing.ts'
+import { schemaIdAt, subjectOf } from '../../../core/schema/wire-format.ts'
 import { type SchemaCodec } from '../../ports/schema-codec.ts'
 import { SluiceError } from '../errors.ts'
-import { type SchemaCache } from './known-schemas.ts'
+import { type SchemaCache } from './schema-cache.ts'
 
 /** Schema registry options of a serde. */
 export interface RegistryOptions {

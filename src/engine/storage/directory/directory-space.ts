@@ -11,7 +11,7 @@ import { type Clock } from '../../ports/clock.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type FileStore } from '../../ports/file-store.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
-import { Notifier } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/notifier.ts'
 import { type StorageSettings } from '../storage-settings.ts'
 
 /** `roomy`: above the reserve. `low`: below the reserve. `full`: nothing may be appended. */

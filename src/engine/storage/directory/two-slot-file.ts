@@ -10,7 +10,7 @@
  *     16 + n      4  CRC32C of all preceding bytes
  */
 import { crc32c } from '../../../base/crc32c.ts'
-import { int64At, setInt32, setInt64, uint32At } from '../../../base/fields.ts'
+import { int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type File, type FileStore } from '../../ports/file-store.ts'
 

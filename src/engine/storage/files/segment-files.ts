@@ -18,7 +18,7 @@
  */
 import { equalBytes } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
-import { setInt32 } from '../../../base/fields.ts'
+import { setInt32 } from '../../../base/big-endian.ts'
 import {
   partitionIndex,
   topicId,
@@ -31,7 +31,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { type File, type FileStore } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
-import { closeOnFailure } from '../directory/guard.ts'
+import { closeOnFailure } from '../directory/write-guard.ts'
 
 /** The size of the header that precedes the batches. */
 export const segmentHeaderBytes = 64

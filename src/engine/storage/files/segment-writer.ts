@@ -6,7 +6,7 @@
  * written twice. A log that is checkpointed into shared files also has segments, but they get a dedicated file only
  * once the log makes a large write.
  */
-import { type IncarnationDeps } from '../directory/life-parts.ts'
+import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { type LogPolicy } from '../log-policy.ts'
 import { type LogRow } from '../table/rows.ts'
 import { segmentHeaderBytes, type Reservation, type SegmentOwner } from './segment-files.ts'

@@ -4,9 +4,9 @@
  * all dirty files are synced every `log.flush.interval.ms`.
  */
 import { type File } from '../../ports/file-store.ts'
-import { Notifier } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/notifier.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
-import { mapBounded } from '../../runtime/gate.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
 import { type SegmentHandle } from '../files/segment-files.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type Extent } from '../table/extent.ts'

@@ -22,7 +22,7 @@
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
-import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/fields.ts'
+import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { epoch, offset, type DirectoryId, type Offset } from '../../../base/id.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { type RunSummary } from '../log/run.ts'

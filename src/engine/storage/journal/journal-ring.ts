@@ -13,8 +13,8 @@ import { assert, present } from '../../../base/assert.ts'
 import { type DirectoryId } from '../../../base/id.ts'
 import { type File } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
-import { closeOnFailure } from '../directory/guard.ts'
-import { type IncarnationDeps } from '../directory/life-parts.ts'
+import { closeOnFailure } from '../directory/write-guard.ts'
+import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import {
   aligned,
   encodeGroup,

@@ -6,18 +6,18 @@
  * is set. If a check or the read fails although the log did not change meanwhile, the data is corrupt. The range is
  * then quarantined before the caller gets the error, so the log can always report it.
  */
-import { retainSlice } from '../../../base/lent-memory.ts'
+import { retainSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { ReadScheduler } from '../files/segment-reads.ts'
+import { ReadScheduler } from '../files/read-scheduler.ts'
 import { type Extent } from '../table/extent.ts'
-import { quarantine } from '../upkeep/quarantine.ts'
+import { quarantine } from '../maintenance/quarantine.ts'
 import { type CorruptRange, type LogState, logName } from './log-state.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import { extentBytesMax } from './placement.ts'
-import { Prefetcher } from './reads-ahead.ts'
-import { ExtentCache } from './recent-extents.ts'
-import { ReadCache } from './recent-reads.ts'
+import { Prefetcher } from './prefetcher.ts'
+import { ExtentCache } from './extent-cache.ts'
+import { ReadCache } from './read-cache.ts'
 import { sliceRun, maxOffset, matchesRun, minOffset } from './run.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 

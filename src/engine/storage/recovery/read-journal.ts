@@ -11,7 +11,7 @@
  */
 import { type DirectoryId } from '../../../base/id.ts'
 import { type FileStore } from '../../ports/file-store.ts'
-import { mapBounded } from '../../runtime/gate.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
 import { type RingMark } from '../directory/commit-mark.ts'
 import { ringSeed, type JournalEntry } from '../journal/journal-group.ts'
 import { type RecoveredRing, type RingFile } from '../journal/journal-ring.ts'

@@ -11,7 +11,7 @@ import {
   type KeyValueOperation,
   type KeyValueStore,
 } from '../../ports/key-value-store.ts'
-import { mapBounded } from '../../runtime/gate.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
 import { decodeExtent, type Extent } from '../table/extent.ts'
 import {
   batchNumberOf,

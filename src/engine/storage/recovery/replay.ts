@@ -11,7 +11,7 @@ import { type OpenLog } from '../log/open-log.ts'
 import { heldRun, type RingImage } from './read-journal.ts'
 import { BodyReader, type ScannedGroup } from './scan-journal.ts'
 import { type SegmentTable } from '../table/segment-table.ts'
-import { type Checkpointer } from '../upkeep/settler.ts'
+import { type Checkpointer } from '../maintenance/checkpointer.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { viewFractionMin } from '../log/tail.ts'
 

@@ -18,7 +18,7 @@
  *         58      4  CRC of the key and the preceding bytes
  */
 import { crc32c } from '../../../base/crc32c.ts'
-import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/fields.ts'
+import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { epoch, offset, type Offset } from '../../../base/id.ts'
 import { type KeyValueEntry } from '../../ports/key-value-store.ts'
 import { extentKey } from './keys.ts'

@@ -15,7 +15,7 @@
  *     t  log ID            the tail row: a log's offset range and checkpoint progress
  *     x  log ID, offset    an extent, keyed by its *last* offset so that one seek finds any offset
  */
-import { int64At, setInt32, setInt64, uint32At } from '../../../base/fields.ts'
+import { int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { offset, type Offset } from '../../../base/id.ts'
 import { type KeyRange } from '../../ports/key-value-store.ts'
 

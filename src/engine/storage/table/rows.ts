@@ -4,7 +4,7 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
-import { setInt32, uint32At } from '../../../base/fields.ts'
+import { setInt32, uint32At } from '../../../base/big-endian.ts'
 import {
   epoch,
   isUuid,

@@ -16,10 +16,10 @@ import {
   type KeyValueOperation,
   type KeyValueStore,
 } from '../../ports/key-value-store.ts'
-import { Notifier } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/notifier.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
-import { TimeSlicer } from '../../runtime/turns.ts'
-import { type IncarnationDeps } from '../directory/life-parts.ts'
+import { TimeSlicer } from '../../runtime/time-slicer.ts'
+import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { SharedTally } from '../files/shared-tally.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { run } from '../../../bench/child.ts'
 import { fetchKafka } from '../../../bench/kafka/fetch.ts'
 import { KafkaCluster } from '../../../bench/kafka/kafka-cluster.ts'
-import { cleanUpOnSignals } from '../../../bench/leftovers.ts'
+import { cleanUpOnSignals } from '../../../bench/cleanup.ts'
 
 const limitSeconds = 120
 

@@ -1,6 +1,6 @@
 /** Tests how `sluice doctor connect` diagnoses the addresses that brokers advertise. */
 import { expect, test } from 'vitest'
-import { type AdvertisedBroker, type ProbeResult } from '../../../../src/app/doctor/ask-port.ts'
+import { type AdvertisedBroker, type ProbeResult } from '../../../../src/app/doctor/probe-port.ts'
 import { checkConnection } from '../../../../src/app/doctor/check-connection.ts'
 import { type Finding } from '../../../../src/app/doctor/finding.ts'
 import { addressText } from '../../../../src/core/client/address.ts'

@@ -19,7 +19,7 @@ import {
 import { recordOf, type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { interceptedClient, startCluster, warningsTo } from '../../engine/client/start-cluster.ts'
-import { withId } from '../../engine/schemas/stage.ts'
+import { withId } from '../../engine/schemas/fixture.ts'
 
 const item = { name: 'item', type: 'string' } as const
 const first = {

@@ -7,7 +7,7 @@ import {
   minInsyncReplicas,
   topicConfig,
 } from '../../../../src/core/config/effective-config.ts'
-import { settingsWith } from '../../../golden/controller/clerk.ts'
+import { settingsWith } from '../../../golden/controller/controller-harness.ts'
 
 function layers(configs: Readonly<Record<string, Readonly<Record<string, string>>>>): {
   readonly configs: ReadonlyMap<string, Readonly<Record<string, string>>>

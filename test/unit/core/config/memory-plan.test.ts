@@ -7,7 +7,7 @@ import {
   planMemory,
 } from '../../../../src/core/config/memory-plan.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
-import { memoryLimits } from '../../../../src/edge/system/memory-limits.ts'
+import { memoryLimits } from '../../../../src/edge/system/memory/memory-limits.ts'
 
 const mib = 1024 * 1024
 

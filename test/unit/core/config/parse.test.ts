@@ -1,6 +1,6 @@
 /** Tests the parsing of settings: precedence, limits and error messages. */
 import { expect, test } from 'vitest'
-import { settingOfListener } from '../../../../src/core/config/listener-settings.ts'
+import { settingOfListener } from '../../../../src/core/config/settings/listener-settings.ts'
 import { displaySettingValue } from '../../../../src/core/config/value.ts'
 import {
   declarationOf,

@@ -3,7 +3,7 @@
  * it. This holds for config files and environment variables, with or without a listener prefix.
  */
 import { expect, test } from 'vitest'
-import { maxReauthMsOf } from '../../../../src/core/config/listener-settings.ts'
+import { maxReauthMsOf } from '../../../../src/core/config/settings/listener-settings.ts'
 import {
   environmentLayer,
   parseSettings,

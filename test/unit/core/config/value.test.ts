@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { nearestWord } from '../../../../src/core/config/nearest.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
-import { isSettingKey } from '../../../../src/core/config/topic-settings.ts'
+import { isSettingKey } from '../../../../src/core/config/settings/topic-settings.ts'
 import { parseSettingValue, printSettingValue } from '../../../../src/core/config/value.ts'
 
 test('every default is valid for its own declaration', () => {

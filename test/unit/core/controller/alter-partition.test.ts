@@ -9,7 +9,7 @@ import {
   topicId,
 } from '../../../../src/base/id.ts'
 import { type PartitionAlteration } from '../../../../src/core/api/alter-partition.ts'
-import { ControllerHarness, idOf } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, idOf } from '../../../golden/controller/controller-harness.ts'
 
 function withTopic(): ControllerHarness {
   const harness = new ControllerHarness()

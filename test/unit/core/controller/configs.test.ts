@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { type ConfigResource } from '../../../../src/core/api/cluster-admin.ts'
 import { describeQuotas, effectiveQuota } from '../../../../src/core/config/client-quotas.ts'
 import { describeTopicConfig, topicConfig } from '../../../../src/core/config/effective-config.ts'
-import { ControllerHarness, settingsWith } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, settingsWith } from '../../../golden/controller/controller-harness.ts'
 
 const topic: ConfigResource = { type: 'topic', name: 't' }
 const broker: ConfigResource = { type: 'broker', name: '1' }

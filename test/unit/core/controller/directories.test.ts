@@ -1,7 +1,7 @@
 /** Tests how the controller assigns replicas to log directories, and how it handles offline and removed directories. */
 import { expect, test } from 'vitest'
 import { directoryId, nodeId } from '../../../../src/base/id.ts'
-import { ControllerHarness, idOf } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, idOf } from '../../../golden/controller/controller-harness.ts'
 
 function directoryOf(name: string): string {
   return directoryId(idOf(name))

@@ -1,7 +1,7 @@
 /** Tests cordoning and unregistering brokers. */
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
-import { ControllerHarness } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
 
 const cordonKey = 'cordoned.log.dirs'
 

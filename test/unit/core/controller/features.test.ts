@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { directoryId, nodeId, offset } from '../../../../src/base/id.ts'
 import { type UpdateFeaturesRequest } from '../../../../src/core/api/features.ts'
 import { validateDowngradeAgainstLog } from '../../../../src/core/controller/feature/update.ts'
-import { type ControllerReplica } from '../../../../src/core/controller/soft-facts.ts'
+import { type ControllerReplica } from '../../../../src/core/controller/soft-state.ts'
 import {
   describeFeatures,
   supportsExtensions,
@@ -11,7 +11,7 @@ import {
   supportedFeatures,
 } from '../../../../src/core/metadata/features.ts'
 import { type FeatureLevels } from '../../../../src/core/metadata/image/image.ts'
-import { ControllerHarness, idOf } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, idOf } from '../../../golden/controller/controller-harness.ts'
 
 function update(harness: ControllerHarness, name: string, level: number, mayLower = false): string {
   const updates = [{ name, level, mayLower }]

@@ -4,7 +4,7 @@ import { nodeId, type NodeId } from '../../../../src/base/id.ts'
 import {
   placeReplicas,
   type PlacementBroker,
-} from '../../../../src/core/controller/placement/place.ts'
+} from '../../../../src/core/controller/placement/replica-placer.ts'
 
 function brokers(count: number, rackCount = 0): readonly PlacementBroker[] {
   return Array.from({ length: count }, (_, index) => ({

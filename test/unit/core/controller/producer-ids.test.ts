@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { brokerEpoch, nodeId } from '../../../../src/base/id.ts'
 import { present } from '../../../../src/base/assert.ts'
-import { ControllerHarness } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
 
 test('each block of producer IDs is allocated once', () => {
   const harness = new ControllerHarness()

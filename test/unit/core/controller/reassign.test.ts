@@ -1,9 +1,9 @@
 /** Tests partition reassignment (KIP-455). */
 import { expect, test } from 'vitest'
 import { minInsyncReplicas } from '../../../../src/core/config/effective-config.ts'
-import { mayHaveLeft, originalReplicas } from '../../../../src/core/metadata/image/move.ts'
+import { mayHaveLeft, originalReplicas } from '../../../../src/core/metadata/image/reassignment.ts'
 import { epoch, nodeId, partitionEpoch } from '../../../../src/base/id.ts'
-import { ControllerHarness } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
 
 function withTopic(replicas: readonly number[], ...brokers: readonly number[]): ControllerHarness {
   const harness = new ControllerHarness()

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { clusterId, incarnationId, nodeId, offset, topicId } from '../../../../src/base/id.ts'
 import { partitionIndex, epoch } from '../../../../src/base/id.ts'
 import { type RegisterBrokerRequest } from '../../../../src/core/api/register-broker.ts'
-import { ControllerHarness, idOf } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, idOf } from '../../../golden/controller/controller-harness.ts'
 
 function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerRequest {
   return {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import { type NewTopic } from '../../../../src/core/api/cluster-admin.ts'
 import { minInsyncReplicas } from '../../../../src/core/config/effective-config.ts'
-import { ControllerHarness } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
 
 function cluster(brokerCount = 3): ControllerHarness {
   const harness = new ControllerHarness()

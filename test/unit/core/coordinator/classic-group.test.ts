@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type JoinGroupRequest } from '../../../../src/core/api/classic-groups.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
-import { ClassicGroup } from '../../../../src/core/coordinator/group/classic-group.ts'
-import { groupSettings } from './group-clerk.ts'
+import { ClassicGroup } from '../../../../src/core/coordinator/group/classic/classic-group.ts'
+import { groupSettings } from './coordinator-fixture.ts'
 
 /**
  * Drives a classic group and records each member's latest response. Writes commit immediately unless `isWriteHeld` is

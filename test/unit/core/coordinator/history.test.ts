@@ -1,10 +1,10 @@
 /** Tests the text of group history events, using classic groups whose assignments are in the consumer protocol. */
 import { expect, test } from 'vitest'
-import { type Group } from '../../../../src/core/coordinator/group/groups.ts'
+import { type Group } from '../../../../src/core/coordinator/group/group-state-machine.ts'
 import { changesBetween } from '../../../../src/core/coordinator/group/history.ts'
 import { consumerAssignment } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../../../src/core/wire/versioned.ts'
-import { CoordinatorFixture } from './group-clerk.ts'
+import { CoordinatorFixture } from './coordinator-fixture.ts'
 
 const { topics } = new CoordinatorFixture().view()
 

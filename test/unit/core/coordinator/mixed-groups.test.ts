@@ -5,17 +5,17 @@ import {
   decideHeartbeatConsumerGroup,
   decideJoinConsumerGroup,
   decideSyncConsumerGroup,
-} from '../../../../src/core/coordinator/group/classic-bridge.ts'
-import { decideConsumerGroupHeartbeat } from '../../../../src/core/coordinator/group/consumer-decisions.ts'
-import { type ConsumerGroup } from '../../../../src/core/coordinator/group/consumer-group.ts'
-import { GroupStateMachine } from '../../../../src/core/coordinator/group/groups.ts'
+} from '../../../../src/core/coordinator/group/classic/classic-bridge.ts'
+import { decideConsumerGroupHeartbeat } from '../../../../src/core/coordinator/group/consumer/consumer-decisions.ts'
+import { type ConsumerGroup } from '../../../../src/core/coordinator/group/consumer/consumer-group.ts'
+import { GroupStateMachine } from '../../../../src/core/coordinator/group/group-state-machine.ts'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import {
   consumerAssignment,
   consumerSubscription,
 } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
 import { decodeVersioned, encodeVersioned } from '../../../../src/core/wire/versioned.ts'
-import { CoordinatorFixture, topicIdOf } from './group-clerk.ts'
+import { CoordinatorFixture, topicIdOf } from './coordinator-fixture.ts'
 
 const caller = { clientId: 'c', host: 'h', newMemberId: 'made' }
 

@@ -2,16 +2,16 @@
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
-import { ClassicGroup } from '../../../../src/core/coordinator/group/classic-group.ts'
+import { ClassicGroup } from '../../../../src/core/coordinator/group/classic/classic-group.ts'
 import {
   decideConsumerGroupHeartbeat,
   decideRemoveMember,
-} from '../../../../src/core/coordinator/group/consumer-decisions.ts'
+} from '../../../../src/core/coordinator/group/consumer/consumer-decisions.ts'
 import {
   decideCommitOffsets,
   decideExpireOffsets,
 } from '../../../../src/core/coordinator/group/offsets.ts'
-import { CoordinatorFixture, groupSettings, topicIdOf } from './group-clerk.ts'
+import { CoordinatorFixture, groupSettings, topicIdOf } from './coordinator-fixture.ts'
 
 const dayMs = 86_400_000
 const retentionMs = groupSettings.offsetsRetentionMs

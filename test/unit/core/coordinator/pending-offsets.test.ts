@@ -1,7 +1,7 @@
 /** Tests how transaction markers commit or discard pending offsets, including late and repeated markers. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
-import { GroupStateMachine } from '../../../../src/core/coordinator/group/groups.ts'
+import { GroupStateMachine } from '../../../../src/core/coordinator/group/group-state-machine.ts'
 import { decideCompleteTransaction } from '../../../../src/core/coordinator/group/offsets.ts'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'

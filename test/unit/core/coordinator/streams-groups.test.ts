@@ -8,10 +8,10 @@ import {
   type StreamsGroupHeartbeatResponse,
   type SubtopologySpec,
 } from '../../../../src/core/api/streams-groups.ts'
-import { decideConsumerGroupHeartbeat } from '../../../../src/core/coordinator/group/consumer-decisions.ts'
+import { decideConsumerGroupHeartbeat } from '../../../../src/core/coordinator/group/consumer/consumer-decisions.ts'
 import { planTopology } from '../../../../src/core/coordinator/streams/plan-topology.ts'
 import { decideStreamsGroupHeartbeat } from '../../../../src/core/coordinator/streams/streams-decisions.ts'
-import { CoordinatorFixture } from './group-clerk.ts'
+import { CoordinatorFixture } from './coordinator-fixture.ts'
 
 const caller = { clientId: 'c', host: 'h' }
 const noTasks = { active: [], standby: [], warmup: [] }

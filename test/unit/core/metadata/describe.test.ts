@@ -1,7 +1,7 @@
 /** Tests the tree view of the metadata image. */
 import { expect, test } from 'vitest'
 import { describeImage, findNode } from '../../../../src/core/metadata/describe.ts'
-import { ControllerHarness } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
 
 function tree(): ReturnType<typeof describeImage> {
   const harness = new ControllerHarness()

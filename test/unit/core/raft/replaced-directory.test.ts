@@ -1,7 +1,7 @@
 /** Tests `add-voter 3` while the leader still remembers an earlier directory of node 3. */
 import { expect, test } from 'vitest'
 import { directoryId } from '../../../../src/base/id.ts'
-import { deliver, elect, fetchRequest, key, startNode } from './quorum-under-test.ts'
+import { deliver, elect, fetchRequest, key, startNode } from './raft-fixture.ts'
 
 const endpoint = { listener: 'CONTROLLER', host: 'node3', port: 7093 }
 const directories = { old: key(3).directoryId, new: directoryId('newnewnewnewnewnewnewA') }

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { directoryId } from '../../../../src/base/id.ts'
 import { type VoterChange } from '../../../../src/core/raft/event.ts'
 import { planVoterChange, type ReplicaView } from '../../../../src/core/raft/voter-change.ts'
-import { key, votersUpTo } from './quorum-under-test.ts'
+import { key, votersUpTo } from './raft-fixture.ts'
 
 const newDisk = directoryId('newnewnewnewnewnewnewA')
 const endpoint = { listener: 'CONTROLLER', host: 'here', port: 1 }

@@ -9,7 +9,7 @@ import {
   encodeBatch,
   recordBytesMax,
 } from '../../../../src/core/record/batch-writer.ts'
-import { validateBatches, type BatchLimits } from '../../../../src/core/record/validate.ts'
+import { validateBatches, type BatchLimits } from '../../../../src/core/record/batch-validator.ts'
 
 const nowMs = 1_700_000_000_000
 

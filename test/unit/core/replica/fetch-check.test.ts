@@ -6,7 +6,7 @@ import {
   planTruncation,
   type FetchVerdict,
 } from '../../../../src/core/replica/fetch-check.ts'
-import { firstBrokerEpoch, OffsetLog, positionOf, PartitionFixture } from './stage.ts'
+import { firstBrokerEpoch, OffsetLog, positionOf, PartitionFixture } from './partition-fixture.ts'
 
 /** Broker 1 leads epoch 7. Its log has epoch 3 from offset 0 and epoch 5 from offset 100, and ends at 150. */
 function leading(): PartitionFixture {

@@ -2,7 +2,12 @@
 import { expect, test } from 'vitest'
 import { brokerEpoch, nodeId, offset } from '../../../../src/base/id.ts'
 import { present } from '../../../../src/base/assert.ts'
-import { brokerInfoOf, firstBrokerEpoch, registered, PartitionFixture } from './stage.ts'
+import {
+  brokerInfoOf,
+  firstBrokerEpoch,
+  registered,
+  PartitionFixture,
+} from './partition-fixture.ts'
 
 function leading(isr: readonly number[] = [1, 2, 3]): PartitionFixture {
   const fixture = new PartitionFixture()

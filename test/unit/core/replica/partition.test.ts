@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { Defect } from '../../../../src/base/assert.ts'
-import { PartitionFixture } from './stage.ts'
+import { PartitionFixture } from './partition-fixture.ts'
 
 test('a replica is leader, follower or idle according to the metadata', () => {
   const fixture = new PartitionFixture()

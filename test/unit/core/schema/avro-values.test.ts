@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { parseAvro } from '../../../../src/core/schema/avro/parse.ts'
 import { type AvroType } from '../../../../src/core/schema/avro/types.ts'
 import { avroFromJson, avroToJson } from '../../../../src/core/schema/avro/values.ts'
-import { StepBudget } from '../../../../src/core/schema/bounds.ts'
+import { StepBudget } from '../../../../src/core/schema/limits.ts'
 import { parseJson, printJson } from '../../../../src/core/schema/json-value.ts'
 
 const parsed = (schema: unknown): AvroType =>

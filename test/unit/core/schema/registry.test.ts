@@ -12,7 +12,10 @@ import { listVersions } from '../../../../src/core/schema/registry/reads.ts'
 import { registryCodec, type RegistryRecord } from '../../../../src/core/schema/registry/records.ts'
 import { decideRegister, schemaMatcher } from '../../../../src/core/schema/registry/registration.ts'
 import { Registry } from '../../../../src/core/schema/registry/registry.ts'
-import { type Decision, type KeyedRecord } from '../../../../src/core/term/machine.ts'
+import {
+  type Decision,
+  type KeyedRecord,
+} from '../../../../src/core/state-machine/state-machine.ts'
 
 function replayed(log: readonly KeyedRecord[]): Registry {
   const registry = new Registry()

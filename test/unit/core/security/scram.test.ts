@@ -12,7 +12,7 @@ import {
   scramMechanisms,
   ScramServer,
 } from '../../../../src/core/security/scram.ts'
-import { systemPasswords } from '../../../../src/edge/system/system-passwords.ts'
+import { systemPasswords } from '../../../../src/edge/system/security/system-passwords.ts'
 
 async function credential(
   mechanism: ScramMechanism,

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { authorizedOperations } from '../../../../src/core/wire/apis/authorized-operations.ts'
 import { describeCluster, metadata } from '../../../../src/core/wire/apis/cluster.ts'
 import { type RequestOperation } from '../../../../src/core/security/acl.ts'
-import { runPlan } from './planned.ts'
+import { runPlan } from './run-plan.ts'
 
 /** Returns the operation codes that are set in a bit field. */
 function numbersIn(bits: number): readonly number[] {

@@ -5,7 +5,7 @@ import {
   alterClientQuotas,
   describeClientQuotas,
 } from '../../../../src/core/wire/apis/client-quotas.ts'
-import { runPlan } from './planned.ts'
+import { runPlan } from './run-plan.ts'
 
 const all = 2
 const set = { key: 'producer_byte_rate', value: 1, remove: false }

@@ -9,8 +9,8 @@ import { checkConfig } from '../../../../src/core/controller/config/check.ts'
 import { createdConfigs } from '../../../../src/core/wire/apis/created-configs.ts'
 import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
 import { describeConfigs, incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
-import { settingsWith } from '../../../golden/controller/clerk.ts'
-import { runPlan } from './planned.ts'
+import { settingsWith } from '../../../golden/controller/controller-harness.ts'
+import { runPlan } from './run-plan.ts'
 
 const [boolean, text, int, long, double, list] = [1, 2, 3, 5, 6, 7]
 const longMax = '9223372036854775807'

@@ -1,7 +1,7 @@
 /** Tests UpdateFeatures as `kafka-features.sh upgrade --release-version` sends it. */
 import { expect, test } from 'vitest'
 import { updateFeatures } from '../../../../src/core/wire/apis/features.ts'
-import { runPlan } from './planned.ts'
+import { runPlan } from './run-plan.ts'
 
 const done = { ok: true, value: { changedCount: 0 } } as const
 

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { fetch } from '../../../../src/core/wire/apis/fetch.ts'
-import { topicIdOf } from '../coordinator/group-clerk.ts'
-import { runPlan } from './planned.ts'
+import { topicIdOf } from '../coordinator/coordinator-fixture.ts'
+import { runPlan } from './run-plan.ts'
 
 test('an empty fetch returns the log start offset, the high watermark and the last stable offset', () => {
   const partitions = [

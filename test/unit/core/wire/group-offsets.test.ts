@@ -11,8 +11,8 @@ import {
 } from '../../../../src/core/coordinator/group/offsets.ts'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { offsetCommit, offsetFetch } from '../../../../src/core/wire/apis/group-offsets.ts'
-import { CoordinatorFixture, topicIdOf } from '../coordinator/group-clerk.ts'
-import { runPlan } from './planned.ts'
+import { CoordinatorFixture, topicIdOf } from '../coordinator/coordinator-fixture.ts'
+import { runPlan } from './run-plan.ts'
 
 const topics = {
   idOf: (name: string) => (name === 'a' ? topicIdOf('a') : undefined),

@@ -1,7 +1,7 @@
 /** Tests of DescribeQuorum. */
 import { expect, test } from 'vitest'
 import { describeQuorum } from '../../../../src/core/wire/apis/quorum.ts'
-import { runPlan } from './planned.ts'
+import { runPlan } from './run-plan.ts'
 
 test('DescribeQuorum returns the voters, the observers and the voters’ endpoints', () => {
   const replica = { directoryId: 'd', logEndOffset: 9, lagMs: 0, lastFetchMs: 0 }

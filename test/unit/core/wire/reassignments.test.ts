@@ -5,7 +5,7 @@ import {
   alterPartitionReassignments,
   listPartitionReassignments,
 } from '../../../../src/core/wire/apis/reassignments.ts'
-import { runPlan } from './planned.ts'
+import { runPlan } from './run-plan.ts'
 
 test('null replicas cancel a reassignment, and each partition has its own result', () => {
   const partitions = [

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { createAcls, deleteAcls, describeAcls } from '../../../../src/core/wire/apis/acls.ts'
 import { alterUserScramCredentials } from '../../../../src/core/wire/apis/users.ts'
-import { runPlan } from './planned.ts'
+import { runPlan } from './run-plan.ts'
 
 const acl = {
   resourceType: 'topic',

@@ -4,7 +4,7 @@ import { topicId as topicIdOf } from '../../../../src/base/id.ts'
 import { type ErrorCode, errorCodes, isRetriable } from '../../../../src/core/api/error-code.ts'
 import { shareAcknowledge, shareFetch } from '../../../../src/core/wire/apis/share-fetch.ts'
 import { ShareSessions } from '../../../../src/core/wire/apis/share-sessions.ts'
-import { runPlan } from './planned.ts'
+import { runPlan } from './run-plan.ts'
 
 const topicId = topicIdOf('B'.repeat(21) + 'A')
 const emptyResult = { lost: [], acquired: [], records: [] }

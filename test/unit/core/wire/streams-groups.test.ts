@@ -9,7 +9,7 @@ import {
   type StreamsGroupHeartbeatRequest,
   type TaskSets,
 } from '../../../../src/core/api/streams-groups.ts'
-import { type OperationSteps, type Step } from '../../../../src/core/wire/apis/step.ts'
+import { type OperationSteps, type Step } from '../../../../src/core/wire/apis/plan.ts'
 import { streamsGroupHeartbeat } from '../../../../src/core/wire/apis/streams-groups.ts'
 
 const topic = { partitions: 0, replicationFactor: 0, topicConfigs: [] }

@@ -7,7 +7,7 @@ import {
   describeTransactions,
   listTransactions,
 } from '../../../../src/core/wire/apis/transaction-admin.ts'
-import { runPlan } from './planned.ts'
+import { runPlan } from './run-plan.ts'
 
 const topic = topicId('BBBBBBBBBBBBBBBBBBBBBB')
 const open = { transactionalId: 'ledger', producerId: 7, producerEpoch: 2 }

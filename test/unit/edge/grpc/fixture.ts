@@ -10,16 +10,19 @@ import { clusterId, nodeId, offset, partitionIndex, topicId } from '../../../../
 import { nativeCompressor } from '../../../../src/edge/compression/codecs.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { systemEntropy } from '../../../../src/edge/system/system-entropy.ts'
-import { partitionLeaders } from '../../../../src/engine/client/door-client.ts'
-import { type PubSubOptions } from '../../../../src/edge/grpc/plain/door.ts'
-import { type ClientAuthenticator } from '../../../../src/edge/grpc/login/caller-login.ts'
+import { partitionLeaders } from '../../../../src/engine/node-client/partition-leader-client.ts'
+import { type PubSubOptions } from '../../../../src/edge/grpc/pubsub/pubsub-server.ts'
+import { type ClientAuthenticator } from '../../../../src/edge/grpc/auth/client-authenticator.ts'
 import { SocketListeners } from '../../../../src/edge/listener/listeners.ts'
-import { GrpcTransport, type GrpcTransportOptions } from '../../../../src/edge/grpc/transport.ts'
+import {
+  GrpcTransport,
+  type GrpcTransportOptions,
+} from '../../../../src/edge/grpc/client/transport.ts'
 import { apiNames } from '../../../../src/core/api/operations.ts'
-import { type ClientTls } from '../../../../src/edge/tls/caller.ts'
-import { type ServerTls } from '../../../../src/edge/tls/entrance.ts'
+import { type ClientTls } from '../../../../src/edge/tls/client-handshake.ts'
+import { type ServerTls } from '../../../../src/edge/tls/tls-acceptor.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
-import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
+import { type Authenticator } from '../../../../src/engine/ports/security/authenticator.ts'
 import { type Telemetry } from '../../../../src/engine/ports/telemetry.ts'
 import {
   type Channel,

@@ -2,10 +2,10 @@
 import { request } from 'node:http'
 import { afterAll, expect, test } from 'vitest'
 import { debugRoutes } from '../../../../src/edge/http/debug.ts'
-import { openHttpListener } from '../../../../src/edge/http/health-server.ts'
+import { openHttpListener } from '../../../../src/edge/http/http-listener.ts'
 import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
-import { WebServer } from '../../../../src/edge/http/web-door.ts'
-import { WebAuthenticator } from '../../../../src/edge/http/web-logins.ts'
+import { WebServer } from '../../../../src/edge/http/web-server.ts'
+import { WebAuthenticator } from '../../../../src/edge/http/web-authenticator.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 
 const server = new WebServer({

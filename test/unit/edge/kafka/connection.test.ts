@@ -5,8 +5,8 @@ import { offset } from '../../../../src/base/id.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { apiVersionsApi, metadataApi } from '../../../../src/core/wire/schemas/cluster.ts'
 import { fetchApi, produceApi } from '../../../../src/core/wire/schemas/log.ts'
-import { FrameDecoder } from '../../../../src/edge/kafka/frames.ts'
-import { RejectionLog } from '../../../../src/edge/listener/refusals.ts'
+import { FrameDecoder } from '../../../../src/edge/kafka/frame-decoder.ts'
+import { RejectionLog } from '../../../../src/edge/listener/rejection-log.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import {
   type Handlers,
@@ -17,7 +17,7 @@ import {
   serve,
   topic,
 } from '../grpc/fixture.ts'
-import { TestKafkaClient } from './kafka-peer.ts'
+import { TestKafkaClient } from './test-kafka-client.ts'
 
 const topics = {
   idOf: (name: string) => (name === 'orders' ? topic : undefined),

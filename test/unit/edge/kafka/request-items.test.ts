@@ -12,7 +12,7 @@ import { decodeRequest } from '../../../../src/edge/kafka/decode-request.ts'
 import { ServedApis } from '../../../../src/edge/kafka/served-apis.ts'
 import { kafkaFrame, kafkaLists, kafkaRequest } from '../../../limits/large-requests.ts'
 import { deferred, waitTimeoutMs, serve } from '../grpc/fixture.ts'
-import { TestKafkaClient } from './kafka-peer.ts'
+import { TestKafkaClient } from './test-kafka-client.ts'
 
 const topics = { idOf: () => undefined, nameOf: () => undefined }
 const served = new ServedApis(apiNames, topics)

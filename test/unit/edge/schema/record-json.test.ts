@@ -1,7 +1,7 @@
 /** The limit on the values that the console builds when it decodes a record. */
 import { expect, test } from 'vitest'
 import { type SchemaType } from '../../../../src/core/api/schemas.ts'
-import { StepBudget } from '../../../../src/core/schema/bounds.ts'
+import { StepBudget } from '../../../../src/core/schema/limits.ts'
 import { descriptorOf } from '../../../../src/core/schema/protobuf/write-descriptor.ts'
 import { recordJson } from '../../../../src/edge/schema/record-json.ts'
 import { protobufField } from '../../../limits/large-requests.ts'

@@ -5,7 +5,7 @@ import fs from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { systemFileStore } from '../../../../src/edge/system/system-file-store.ts'
+import { systemFileStore } from '../../../../src/edge/system/files/system-file-store.ts'
 
 let root = ''
 const files = systemFileStore()
@@ -20,7 +20,8 @@ afterAll(async () => {
 
 /** Spawns a process that locks the directory and then waits indefinitely. */
 async function holderOf(directory: string): Promise<ChildProcess> {
-  const store = new URL('../../../../src/edge/system/system-file-store.ts', import.meta.url).href
+  const store = new URL('../../../../src/edge/system/files/system-file-store.ts', import.meta.url)
+    .href
   const program = `
     import { systemFileStore } from ${JSON.stringify(store)}
     await systemFileStore().lock(${JSON.stringify(directory)})

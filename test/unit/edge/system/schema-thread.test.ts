@@ -1,6 +1,6 @@
 /** The worker thread in which a node checks schemas. */
 import { expect, test } from 'vitest'
-import { threadSchemaChecker } from '../../../../src/edge/system/schema-thread.ts'
+import { threadSchemaChecker } from '../../../../src/edge/system/threads/schema-thread.ts'
 
 test('a runaway check is terminated without blocking the event loop, and the next check succeeds', async () => {
   const checker = threadSchemaChecker(

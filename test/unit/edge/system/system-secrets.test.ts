@@ -6,7 +6,7 @@ import { afterAll, expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
 import { parseSecretReference } from '../../../../src/core/security/secret-reference.ts'
-import { systemSecrets } from '../../../../src/edge/system/system-secrets.ts'
+import { systemSecrets } from '../../../../src/edge/system/security/system-secrets.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'sluice-secrets-'))
 const allowed = join(dir, 'allowed')

@@ -1,6 +1,6 @@
 /** A disaster recovery fixture: two consecutive simulated clusters that share only a bucket. */
 import { expect } from 'vitest'
-import { withTieredCluster, type TieredFixture } from '../tiered/tiered-stage.ts'
+import { withTieredCluster, type TieredFixture } from '../tiered/tiered-fixture.ts'
 
 /** Runs `write` on one cluster, then `read` on an empty cluster that has only the first one's bucket. */
 export async function afterDisaster(

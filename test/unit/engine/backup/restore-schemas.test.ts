@@ -2,12 +2,12 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
-import { decodeRegistrySnapshot } from '../../../../src/core/schema/registry/copy.ts'
-import { BackupReader } from '../../../../src/engine/backup/backups.ts'
+import { decodeRegistrySnapshot } from '../../../../src/core/schema/registry/snapshot.ts'
+import { BackupReader } from '../../../../src/engine/backup/backup-reader.ts'
 import { restoreSchemas } from '../../../../src/engine/backup/restore-schemas.ts'
 import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
-import { recordOf } from '../schemas/stage.ts'
-import { withTieredCluster, type TieredFixture } from '../tiered/tiered-stage.ts'
+import { recordOf } from '../schemas/fixture.ts'
+import { withTieredCluster, type TieredFixture } from '../tiered/tiered-fixture.ts'
 
 const clusterId = 'old'
 const key = `${clusterId}/schemas/${'A'.repeat(21)}Q.jsonl`

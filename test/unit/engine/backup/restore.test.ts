@@ -3,13 +3,13 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
-import { type BackupLoss } from '../../../../src/engine/backup/backups.ts'
+import { type BackupLoss } from '../../../../src/engine/backup/backup-reader.ts'
 import {
   type RestoredTopic,
   type RestoreOptions,
   restoreTopic,
 } from '../../../../src/engine/backup/restore.ts'
-import { numbers, withTieredCluster, type TieredFixture } from '../tiered/tiered-stage.ts'
+import { numbers, withTieredCluster, type TieredFixture } from '../tiered/tiered-fixture.ts'
 import { afterDisaster } from './after-disaster.ts'
 
 async function restore(

@@ -8,8 +8,8 @@ import { endOf } from '../../../../src/core/tiered/manifest.ts'
 import { chooseBackups } from '../../../../src/engine/backup/choose-backups.ts'
 import { clusterDifferences, topicDifferences } from '../../../../src/engine/backup/not-restored.ts'
 import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
-import { CoordinatorClient } from '../../../../src/engine/client/coordinator-calls.ts'
-import { withTieredCluster, tiered, type TieredFixture } from '../tiered/tiered-stage.ts'
+import { CoordinatorClient } from '../../../../src/engine/client/cluster/coordinator-client.ts'
+import { withTieredCluster, tiered, type TieredFixture } from '../tiered/tiered-fixture.ts'
 import { afterDisaster } from './after-disaster.ts'
 
 const partitionCount = 3

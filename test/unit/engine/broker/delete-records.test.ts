@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { type DeletedRecords, type DeletionBound } from '../../../../src/core/api/delete-records.ts'
-import { offsetsOf, withBrokers, type BrokerFixture } from './stage.ts'
+import { offsetsOf, withBrokers, type BrokerFixture } from './broker-fixture.ts'
 
 async function deleted(
   fixture: BrokerFixture,

@@ -9,8 +9,8 @@ import {
   batchHeaderBytes,
   withCompressedRecords,
 } from '../../../../src/core/record/batch-header.ts'
-import { simCompressor } from '../../../../src/sim/sim-compressor.ts'
-import { batchOf, offsetsOf, withBrokers } from './stage.ts'
+import { simCompressor } from '../../../../src/sim/runtime/sim-compressor.ts'
+import { batchOf, offsetsOf, withBrokers } from './broker-fixture.ts'
 
 test('a delayed fetch completes as soon as records are committed', async () => {
   await withBrokers(3, async (fixture) => {

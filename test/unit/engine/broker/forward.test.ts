@@ -1,6 +1,6 @@
 /** Tests forwarding admin requests to the controller. */
 import { expect, test } from 'vitest'
-import { withBrokers } from './stage.ts'
+import { withBrokers } from './broker-fixture.ts'
 
 test('a forwarded read is retried on the next controller if the first one crashes', async () => {
   await withBrokers(3, async (fixture) => {

@@ -4,7 +4,7 @@ import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type PartitionProduced } from '../../../../src/core/api/produce.ts'
 import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
-import { offsetsOf, withBrokers } from './stage.ts'
+import { offsetsOf, withBrokers } from './broker-fixture.ts'
 
 /** A batch of `count` empty records, starting at `baseSequence`. */
 function numbered(baseSequence: number, count = 1, epoch = 0, id = 5): Uint8Array {

@@ -1,7 +1,7 @@
 /** Tests the protection and on-demand creation of internal topics. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { withBrokers } from './stage.ts'
+import { withBrokers } from './broker-fixture.ts'
 
 test('clients can neither produce to nor delete a coordinator’s topic', async () => {
   await withBrokers(1, async (fixture) => {

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type Hello } from '../../../../src/core/api/hello.ts'
 import { type RegisterBrokerRequest } from '../../../../src/core/api/register-broker.ts'
-import { type ServedRequest } from '../../../../src/sim/sim-connection.ts'
-import { withBrokers } from './stage.ts'
+import { type ServedRequest } from '../../../../src/sim/network/sim-connection.ts'
+import { withBrokers } from './broker-fixture.ts'
 
 type Registration = Omit<ServedRequest, 'request'> & { readonly request: RegisterBrokerRequest }
 

@@ -1,6 +1,6 @@
 /** Tests that a broker's work is proportional to what changes, not to how many partitions it hosts. */
 import { expect, test } from 'vitest'
-import { alter, type BrokerFixture, withBrokers } from './stage.ts'
+import { alter, type BrokerFixture, withBrokers } from './broker-fixture.ts'
 
 const partitionCount = 40
 

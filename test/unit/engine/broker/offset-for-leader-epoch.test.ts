@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { epoch, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { type LeaderEpochEnd } from '../../../../src/core/api/offset-for-leader-epoch.ts'
-import { withBrokers, type BrokerFixture } from './stage.ts'
+import { withBrokers, type BrokerFixture } from './broker-fixture.ts'
 
 async function endsOf(
   fixture: BrokerFixture,

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
-import { batchOf, offsetsOf, withBrokers } from './stage.ts'
+import { batchOf, offsetsOf, withBrokers } from './broker-fixture.ts'
 
 test('an acks=all produce completes after one round trip and one fsync, and is then readable', async () => {
   await withBrokers(3, async (fixture) => {

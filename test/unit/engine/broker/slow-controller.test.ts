@@ -1,6 +1,6 @@
 /** Tests broker heartbeats over a slow network. */
 import { expect, test } from 'vitest'
-import { onCluster } from '../client/cluster.ts'
+import { onCluster } from '../client/cluster-fixture.ts'
 
 test('brokers stay unfenced while each controller response takes more than a second', async () => {
   const longTimeouts = {

@@ -9,7 +9,7 @@ import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
-import { type ClusterFixture } from './cluster.ts'
+import { type ClusterFixture } from './cluster-fixture.ts'
 
 /** Starts a cluster that detects a dead broker quickly, and whose offsets topic has two partitions. */
 export async function startCluster(

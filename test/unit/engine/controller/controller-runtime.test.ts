@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { type CreateTopicsRequest } from '../../../../src/core/api/cluster-admin.ts'
-import { ControllerFixture } from './stage.ts'
+import { ControllerFixture } from './controller-fixture.ts'
 
 function topic(name: string): CreateTopicsRequest {
   return {

@@ -5,7 +5,7 @@ import { epoch, incarnationId, nodeId, offset, partitionIndex } from '../../../.
 import { offsetsTopic, transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/broker-fixture.ts'
 import { interceptedClient, startCluster } from '../client/start-cluster.ts'
 
 test.each([

@@ -1,7 +1,7 @@
 /** Tests that the coordinator detects reordered heartbeats even before the member has a session. */
 import { expect, test } from 'vitest'
 import { offsetsTopic } from '../../../../src/core/api/internal-topics.ts'
-import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/broker-fixture.ts'
 
 /** Creates the topic `shared`, and returns the coordinator of group `g`. */
 async function findCoordinator(fixture: BrokerFixture): Promise<number> {

@@ -5,7 +5,7 @@ import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { offsetsTopic, transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type TransactionIdentity } from '../../../../src/core/api/transactions.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { type BrokerFixture, withBrokers } from '../broker/stage.ts'
+import { type BrokerFixture, withBrokers } from '../broker/broker-fixture.ts'
 
 const transactionalId = 'transfers'
 const partition = partitionIndex(0)

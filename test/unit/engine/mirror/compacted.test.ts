@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { offset } from '../../../../src/base/id.ts'
-import { offsetsOf } from '../broker/stage.ts'
-import { withKafkaSource, type MirrorFixture } from './stage.ts'
+import { offsetsOf } from '../broker/broker-fixture.ts'
+import { withKafkaSource, type MirrorFixture } from './mirror-fixture.ts'
 
 test('Kafka clients see an aborted transaction only while its marker exists, so that they do not skip the producer’s next one', async () => {
   await withKafkaSource(

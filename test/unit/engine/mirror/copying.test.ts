@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { describeImage, type MetadataNode } from '../../../../src/core/metadata/describe.ts'
 import { type Acl } from '../../../../src/core/security/acl.ts'
-import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
-import { withKafkaSource, type MirrorFixture } from './stage.ts'
+import { replicasOf } from '../../../../src/sim/mirror/mirror-checker.ts'
+import { withKafkaSource, type MirrorFixture } from './mirror-fixture.ts'
 
 test.each([
   ['Kafka 4.3', false],

@@ -4,7 +4,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { type Channel } from '../../../../src/engine/ports/transport.ts'
-import { withKafkaSource, type MirrorFixture } from './stage.ts'
+import { withKafkaSource, type MirrorFixture } from './mirror-fixture.ts'
 
 /** At least one of these groups has its coordinator on another broker, so its commits cross the network. */
 const groups = ['a', 'b', 'c']

@@ -3,7 +3,7 @@
  * returns a shorter list without an error to other users.
  */
 import { expect, test } from 'vitest'
-import { withKafkaSource } from './stage.ts'
+import { withKafkaSource } from './mirror-fixture.ts'
 
 test.each([
   { mirror: { copiesAcls: true }, isClusterDenied: true, isReported: true },

@@ -6,8 +6,8 @@ import { expect, test } from 'vitest'
 import { promotionLines } from '../../../../src/app/cli/commands/migration/mirror-report.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { type Acl } from '../../../../src/core/security/acl.ts'
-import { type SimTopic } from '../../../../src/sim/mirror/kafka-answers.ts'
-import { withKafkaSource, type MirrorFixture } from './stage.ts'
+import { type SimTopic } from '../../../../src/sim/mirror/kafka-handlers.ts'
+import { withKafkaSource, type MirrorFixture } from './mirror-fixture.ts'
 
 const settings = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',

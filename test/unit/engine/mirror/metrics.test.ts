@@ -1,6 +1,6 @@
 /** Tests the `sluice_mirror_*` metrics. */
 import { expect, test } from 'vitest'
-import { withKafkaSource } from './stage.ts'
+import { withKafkaSource } from './mirror-fixture.ts'
 
 test('metrics show a mirror partition’s lag and whether it is waiting or stopped, and a promoted topic has none', async () => {
   await withKafkaSource(1, async (stage) => {

@@ -1,7 +1,7 @@
 /** Tests the report of differences that a promotion returns. */
 import { expect, test } from 'vitest'
 import { promotionLines } from '../../../../src/app/cli/commands/migration/mirror-report.ts'
-import { withKafkaSource } from './stage.ts'
+import { withKafkaSource } from './mirror-fixture.ts'
 
 test('a promotion without differences reports that nothing was left behind, and omits resolved problems', async () => {
   await withKafkaSource(1, async (stage) => {

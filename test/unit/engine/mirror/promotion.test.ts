@@ -6,9 +6,9 @@ import { offset } from '../../../../src/base/id.ts'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { decodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
-import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
-import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
-import { withKafkaSource } from './stage.ts'
+import { replicasOf } from '../../../../src/sim/mirror/mirror-checker.ts'
+import { storeSettings, tiered } from '../tiered/tiered-fixture.ts'
+import { withKafkaSource } from './mirror-fixture.ts'
 
 test('a new producer that reuses a source producer ID loses no record, under any leader and after a restart', async () => {
   await withKafkaSource(3, async (stage) => {

@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { onCluster } from '../client/cluster.ts'
+import { onCluster } from '../client/cluster-fixture.ts'
 
 test.each([
   { how: 'kill', isSplit: false },

@@ -13,7 +13,7 @@ import { type MetadataImage } from '../../../../src/core/metadata/image/image.ts
 import { type Acl, aclKey } from '../../../../src/core/security/acl.ts'
 import { Authorizer } from '../../../../src/core/access/authorizer.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
-import { authorized } from '../../../../src/engine/node/authorized-handler.ts'
+import { authorized } from '../../../../src/engine/node/listeners/authorized-handler.ts'
 
 const ids = {
   orders: topicId('AAECAwQFBgcICQoLDA0ODw'),

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import { CatchUpTracker } from '../../../../src/engine/node/catch-up.ts'
-import { ControllerHarness } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
 
 test('a restarted broker is ready once it is in the ISR of every partition that has a leader, or after ten minutes', () => {
   let nowMs = 0

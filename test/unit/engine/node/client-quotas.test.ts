@@ -4,9 +4,9 @@ import { type RequestContext } from '../../../../src/core/api/request-context.ts
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { type ConfigResource } from '../../../../src/core/api/cluster-admin.ts'
-import { ClientQuotas } from '../../../../src/engine/node/client-quotas.ts'
+import { ClientQuotas } from '../../../../src/engine/node/listeners/client-quotas.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
-import { ControllerHarness, settingsWith } from '../../../golden/controller/clerk.ts'
+import { ControllerHarness, settingsWith } from '../../../golden/controller/controller-harness.ts'
 
 const second = 1000
 const user = (name: string, clientId?: string): ConfigResource => ({

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { formatLost, recoverOnBest } from '../../../../src/sim/recovery/operator.ts'
-import { onCluster, type ClusterFixture } from '../client/cluster.ts'
+import { onCluster, type ClusterFixture } from '../client/cluster-fixture.ts'
 
 class Outage {
   readonly client: ClusterClient

@@ -6,7 +6,7 @@ import { type ApiName, apis } from '../../../../src/core/api/apis.ts'
 import { apisOfBrokers, operationOf } from '../../../../src/core/api/operations.ts'
 import { rejectStrings } from '../../../../src/core/api/string-check.ts'
 import { shapePaths, shapeValue } from '../../../limits/large-requests.ts'
-import { withBrokers } from '../broker/stage.ts'
+import { withBrokers } from '../broker/broker-fixture.ts'
 
 /** 32,768 bytes in fewer than 32,767 characters. */
 const tooLong = 'é'.repeat(16_384)

@@ -3,10 +3,14 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { addressText, parseAddresses } from '../../../../src/core/client/address.ts'
-import { settingOfListener } from '../../../../src/core/config/listener-settings.ts'
+import { settingOfListener } from '../../../../src/core/config/settings/listener-settings.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { type Settings } from '../../../../src/core/config/settings.ts'
-import { advertise, planListeners, rolesOf } from '../../../../src/engine/node/listener-plan.ts'
+import {
+  advertise,
+  planListeners,
+  rolesOf,
+} from '../../../../src/engine/node/listeners/listener-plan.ts'
 
 function settingsWith(values: Readonly<Record<string, string>>): Settings {
   const parsed = parseSettings([{ source: 'file', where: 'a test', values }])

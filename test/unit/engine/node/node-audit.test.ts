@@ -6,15 +6,15 @@ import { Suggestions } from '../../../../src/core/access/suggestions.ts'
 import { type RequestContext } from '../../../../src/core/api/request-context.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
 import { type Acl } from '../../../../src/core/security/acl.ts'
-import { unknownTopic } from '../../../../src/core/wire/apis/by-partition.ts'
-import { noTopicId } from '../../../../src/core/wire/apis/step.ts'
+import { unknownTopic } from '../../../../src/core/wire/apis/partition-mapping.ts'
+import { noTopicId } from '../../../../src/core/wire/apis/plan.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import {
   authorized,
   type AuthorizationState,
   topicsVisibleTo,
-} from '../../../../src/engine/node/authorized-handler.ts'
-import { NodeAudit } from '../../../../src/engine/node/node-audit.ts'
+} from '../../../../src/engine/node/listeners/authorized-handler.ts'
+import { NodeAudit } from '../../../../src/engine/node/security/node-audit.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
 
 const broker = {

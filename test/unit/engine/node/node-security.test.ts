@@ -1,9 +1,9 @@
 /** Tests the validation of a node's security settings at startup. */
 import { expect, test } from 'vitest'
 import { type Settings } from '../../../../src/core/config/settings.ts'
-import { nodeSecurity } from '../../../../src/engine/node/node-security.ts'
+import { nodeSecurity } from '../../../../src/engine/node/security/node-security.ts'
 import { MetadataPublisher } from '../../../../src/engine/quorum/metadata-publisher.ts'
-import { settingsWith } from '../../../golden/controller/clerk.ts'
+import { settingsWith } from '../../../golden/controller/controller-harness.ts'
 
 const authorizer = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { recoverQuorum, type SurvivingLog } from '../../../../src/engine/node/recover-quorum.ts'
 import { type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
-import { onCluster, type ClusterFixture } from '../client/cluster.ts'
+import { onCluster, type ClusterFixture } from '../client/cluster-fixture.ts'
 
 /** Recovers the quorum from the disk of a stopped node. */
 async function recover(

@@ -17,8 +17,8 @@ import {
   readAll,
   smallStorage,
   StorageFixture,
-} from '../../../../src/sim/storage/storage-world.ts'
-import { settingsWith } from '../../../golden/controller/clerk.ts'
+} from '../../../../src/sim/storage/storage-fixture.ts'
+import { settingsWith } from '../../../golden/controller/controller-harness.ts'
 
 /** Moves a log with one record from `/a` to `/b`. `meanwhile` runs once, after the record has been copied. */
 async function moveWith(

@@ -4,7 +4,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { type ChangeVotersResponse } from '../../../../src/core/api/quorum.ts'
-import { QuorumFixture } from './quorum-stage.ts'
+import { QuorumFixture } from './quorum-fixture.ts'
 
 /** Sends a voter change to the leader, retrying while it returns OPERATION_NOT_ATTEMPTED. */
 async function change(

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch } from '../../../../src/base/id.ts'
-import { QuorumFixture } from './quorum-stage.ts'
+import { QuorumFixture } from './quorum-fixture.ts'
 
 test('three voters elect a leader, and its proposals commit on every node', async () => {
   const fixture = new QuorumFixture({ voters: 3, observers: 1 })

@@ -4,10 +4,10 @@ import { present } from '../../../../src/base/assert.ts'
 import { type Offset } from '../../../../src/base/id.ts'
 import { type SnapshotId } from '../../../../src/core/api/quorum.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
-import { encodeSnapshot } from '../../../../src/core/metadata/snapshot/snapshot-bytes.ts'
+import { encodeSnapshot } from '../../../../src/core/metadata/snapshot/snapshot-codec.ts'
 import { SnapshotReceiver } from '../../../../src/engine/quorum/snapshot-receiver.ts'
-import { SimMachine } from '../../../../src/sim/sim-machine.ts'
-import { QuorumFixture, type FixtureNode } from './quorum-stage.ts'
+import { SimMachine } from '../../../../src/sim/runtime/sim-machine.ts'
+import { QuorumFixture, type FixtureNode } from './quorum-fixture.ts'
 
 /** Writes a snapshot at a node's high watermark, as `SnapshotGenerator` would. */
 async function snapshot(node: FixtureNode): Promise<SnapshotId> {

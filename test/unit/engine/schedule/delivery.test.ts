@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { partitionOfKey } from '../../../../src/core/client/murmur2.ts'
-import { onSchedule, type ScheduleFixture } from './on-schedule.ts'
+import { onSchedule, type ScheduleFixture } from './schedule-fixture.ts'
 
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs

@@ -4,8 +4,8 @@
  */
 import { expect, test } from 'vitest'
 import { startCluster } from '../client/start-cluster.ts'
-import { withKafkaSource } from '../mirror/stage.ts'
-import { recordOf, withId } from '../schemas/stage.ts'
+import { withKafkaSource } from '../mirror/mirror-fixture.ts'
+import { recordOf, withId } from '../schemas/fixture.ts'
 
 const validating = { partitions: 1, config: { 'sluice.schema.validation': 'true' } }
 

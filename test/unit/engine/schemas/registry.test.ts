@@ -6,12 +6,12 @@ import { expect, test } from 'vitest'
 import { type Client, serde, topic } from '../../../../src/app/sdk/index.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
 import { startCluster } from '../client/start-cluster.ts'
-import { requestBroker, recordOf, withId } from './stage.ts'
+import { requestBroker, recordOf, withId } from './fixture.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset as offsetOf } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { withKafkaSource } from '../mirror/stage.ts'
+import { withKafkaSource } from '../mirror/mirror-fixture.ts'
 
 const log = topic('_schemas', { key: serde.string, value: serde.nullable(serde.string) })
 const failing = (code: string, message = ''): object => ({

@@ -12,7 +12,7 @@ import {
   createLog,
   readAll,
   StorageFixture,
-} from '../../../../src/sim/storage/storage-world.ts'
+} from '../../../../src/sim/storage/storage-fixture.ts'
 
 const host = openSimHost()
 

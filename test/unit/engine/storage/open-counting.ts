@@ -1,6 +1,6 @@
 /** Opens a directory and counts the calls to its table. Each scan may read the disk, and each batch syncs it. */
 import { type LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
-import { type StorageFixture } from '../../../../src/sim/storage/storage-world.ts'
+import { type StorageFixture } from '../../../../src/sim/storage/storage-fixture.ts'
 
 /** Opens the directory of a `StorageFixture`. The caller may reset the counters. */
 export async function openCounting(world: StorageFixture): Promise<{

@@ -15,8 +15,8 @@ import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { type KeyValueStores } from '../../../../src/engine/ports/key-value-store.ts'
-import { openDiskState } from '../../../../src/engine/streams/disk-state.ts'
-import { type TaskState } from '../../../../src/engine/streams/task-state.ts'
+import { openDiskState } from '../../../../src/engine/streams/state/disk-state.ts'
+import { type TaskState } from '../../../../src/engine/streams/state/task-state.ts'
 
 const store = tableStore('s', serde.string, serde.string)
 const id = topicId('AAAAAAAAAAAAAAAAAAAAAA')

@@ -10,7 +10,7 @@ import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { OperatorError } from '../../../../src/core/topology/topology-error.ts'
-import { DroppedRecordLog } from '../../../../src/engine/streams/left-out.ts'
+import { DroppedRecordLog } from '../../../../src/engine/streams/tasks/dropped-record-log.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { startCluster } from '../client/start-cluster.ts'
 

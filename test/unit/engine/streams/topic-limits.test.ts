@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { fetchLimits } from '../../../../src/engine/streams/topic-limits.ts'
+import { fetchLimits } from '../../../../src/engine/streams/plan/topic-limits.ts'
 
 test.each([
   ['CreateTime', 1000],

@@ -5,7 +5,7 @@ import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import {
   TransactionalWriter,
   TransactionUndone,
-} from '../../../../src/engine/streams/transactional-writer.ts'
+} from '../../../../src/engine/streams/producer/transactional-writer.ts'
 import { interceptedClient, startCluster } from '../client/start-cluster.ts'
 
 // Regression test for seed 179830492992485 of the streams scenario, in which no later transaction ever began.

@@ -2,7 +2,10 @@
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { type Topology } from '../../../../src/core/topology/topology.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
-import { type Consumer, type ConsumerOptions } from '../../../../src/engine/client/consumer.ts'
+import {
+  type Consumer,
+  type ConsumerOptions,
+} from '../../../../src/engine/client/consumer/consumer.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 

@@ -7,10 +7,10 @@ import { nodeId, offset } from '../../../../src/base/id.ts'
 import { objectName } from '../../../../src/core/tiered/keys.ts'
 import { referencedNames } from '../../../../src/core/tiered/manifest.ts'
 import { Node } from '../../../../src/engine/node/node.ts'
-import { Semaphore } from '../../../../src/engine/runtime/gate.ts'
+import { Semaphore } from '../../../../src/engine/runtime/semaphore.ts'
 import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
 import { Sweeper } from '../../../../src/engine/tiered/sweeper.ts'
-import { numbers, withTieredCluster, type TieredFixture } from './tiered-stage.ts'
+import { numbers, withTieredCluster, type TieredFixture } from './tiered-fixture.ts'
 
 async function doctor(stage: TieredFixture): Promise<ReturnType<typeof checkObjectStore>> {
   return checkObjectStore(

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
-import { batchOf, offsetsOf, withBrokers } from '../broker/stage.ts'
-import { numbers, withTieredCluster, storeSettings, tiered } from './tiered-stage.ts'
+import { batchOf, offsetsOf, withBrokers } from '../broker/broker-fixture.ts'
+import { numbers, withTieredCluster, storeSettings, tiered } from './tiered-fixture.ts'
 
 test('clients see the log start offset, not the local start offset, and can read everything from there', async () => {
   await withBrokers(

@@ -1,7 +1,7 @@
 /** Tests enabling and disabling tiered storage on a topic, and deleting tiered topics. */
 import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
-import { numbers, withTieredCluster, tiered } from './tiered-stage.ts'
+import { numbers, withTieredCluster, tiered } from './tiered-fixture.ts'
 
 test('a topic without remote.storage.enable sends no store request, and ignores local.retention', async () => {
   await withTieredCluster(1, async (stage) => {

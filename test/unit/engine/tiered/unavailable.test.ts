@@ -6,14 +6,14 @@
 import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
-import { SimObjectStore } from '../../../../src/sim/sim-object-store.ts'
+import { SimObjectStore } from '../../../../src/sim/network/sim-object-store.ts'
 import {
   numbers,
   withTieredCluster,
   storeSettings,
   tiered,
   type TieredFixture,
-} from './tiered-stage.ts'
+} from './tiered-fixture.ts'
 
 const recordCount = 6
 const topics = ['t', 'other']

@@ -8,8 +8,8 @@ import {
   brokersSelectedBy,
   type HostedBroker,
   processIndexOf,
-} from '../../../../core/metadata/machines.ts'
-import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
+} from '../../../../core/metadata/hosts.ts'
+import { type PartitionMove } from '../../../../engine/client/admin/reassignment-admin.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { noteBlockingBrokers } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'

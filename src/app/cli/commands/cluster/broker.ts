@@ -5,7 +5,7 @@
 import { type Command } from 'commander'
 import { type BrokerDescription, type MetadataResponse } from '../../../../core/api/metadata.ts'
 import { addressText } from '../../../../core/client/address.ts'
-import { hostIdOf } from '../../../../core/metadata/machines.ts'
+import { hostIdOf } from '../../../../core/metadata/hosts.ts'
 import { checkStop } from '../../../doctor/check-stop.ts'
 import { gatherStop } from '../../../doctor/gather-stop.ts'
 import { addDrainCommands } from './broker-drain.ts'

@@ -76,7 +76,7 @@ async function connect(address: string | undefined, _: object, command: Command)
   const parsed = parseAddresses(address ?? shell.options.bootstrap)
   if (!parsed.ok) throw new CommandError('USAGE', parsed.message)
   const { checkConnection } = await import('../../../doctor/check-connection.ts')
-  const { probePort: askPort } = await import('../../../doctor/ask-port.ts')
+  const { probePort: askPort } = await import('../../../doctor/probe-port.ts')
   const { callerTlsOf } = await import('../../../sdk/client-tls.ts')
   const deps = { clock: systemClock(), telemetry: { log: () => undefined } }
   const tls = callerTlsOf(clientTls(shell.options.tls), deps)

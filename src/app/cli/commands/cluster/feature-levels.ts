@@ -3,7 +3,7 @@
  * older version does not know that a newer level exists.
  */
 import { type FeatureDescription } from '../../../../core/api/features.ts'
-import { requestAnyBroker } from '../../../../engine/client/ask-any-broker.ts'
+import { requestAnyBroker } from '../../../../engine/client/cluster/request-any-broker.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type Client } from '../../../sdk/client.ts'
 

@@ -6,9 +6,9 @@ import {
   planEvenOut,
   planLeave,
   type PlacedReplicas,
-} from '../../../../core/controller/placement/even-out.ts'
-import { countHosts } from '../../../../core/metadata/machines.ts'
-import { type PartitionMove } from '../../../../engine/client/reassignment-admin.ts'
+} from '../../../../core/controller/placement/balance.ts'
+import { countHosts } from '../../../../core/metadata/hosts.ts'
+import { type PartitionMove } from '../../../../engine/client/admin/reassignment-admin.ts'
 import { decodeLeniently, decodeText } from '../../../../base/encoding.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { areDown, brokersDown } from '../../unavailable-nodes.ts'

@@ -1,6 +1,6 @@
 /** Computes the progress of ongoing partition reassignments for `sluice reassign status`. */
 import { type MetadataResponse } from '../../../../core/api/metadata.ts'
-import { originalReplicas, targetReplicas } from '../../../../core/metadata/image/move.ts'
+import { originalReplicas, targetReplicas } from '../../../../core/metadata/image/reassignment.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { isUnreachable } from '../../../operations/failure.ts'
 import { throttlesOf } from './reassign-throttle.ts'

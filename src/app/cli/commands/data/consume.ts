@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
 import { type Command } from 'commander'
 import { type Client } from '../../../sdk/client.ts'
-import { type RecordBatch } from '../../../../engine/client/consumed-record.ts'
+import { type RecordBatch } from '../../../../engine/client/consumer/consumed-record.ts'
 import { withMissingAcls, withClient } from '../../connect.ts'
 import { consumeAsMember } from '../../records/consume-group.ts'
 import {

@@ -3,7 +3,7 @@ import { type Command } from 'commander'
 import {
   type GroupDetail,
   type GroupProgress,
-} from '../../../../engine/client/group/group-admin.ts'
+} from '../../../../engine/client/admin/group-admin.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { UnresponsiveBrokers, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'

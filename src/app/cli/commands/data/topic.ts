@@ -1,7 +1,10 @@
 /** `sluice topic …`: creates, lists, describes, alters and deletes topics, and deletes records. */
 import { type Command } from 'commander'
-import { type PartitionDetail, type TopicDetail } from '../../../../engine/client/admin-shapes.ts'
-import { mapBounded } from '../../../../engine/runtime/gate.ts'
+import {
+  type PartitionDetail,
+  type TopicDetail,
+} from '../../../../engine/client/admin/admin-types.ts'
+import { mapBounded } from '../../../../engine/runtime/semaphore.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
 import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'
 import {

@@ -8,7 +8,7 @@ import {
   type BackupLoss,
   type BackupListing,
   type TopicBackup,
-} from '../../../../engine/backup/backups.ts'
+} from '../../../../engine/backup/backup-reader.ts'
 import { chooseBackups, describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
 import {
   clusterDifferences,
@@ -25,7 +25,7 @@ import { restoreSchemas } from '../../../../engine/backup/restore-schemas.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
-import { formatBytes } from '../../../doctor/roughly.ts'
+import { formatBytes } from '../../../doctor/format-units.ts'
 import { type Client } from '../../../sdk/client.ts'
 import {
   defaultTimeoutMs,

@@ -10,7 +10,7 @@ import {
   type BackupLoss,
   type BackupListing,
   type TopicBackup,
-} from '../../../../engine/backup/backups.ts'
+} from '../../../../engine/backup/backup-reader.ts'
 import { describeDamage } from '../../../../engine/backup/restore.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { Bucket } from '../../../../engine/tiered/bucket.ts'

@@ -3,11 +3,11 @@
  * store directly, not through a broker.
  */
 import { type Command } from 'commander'
-import { restoreKey } from '../../../../core/config/remote-settings.ts'
+import { restoreKey } from '../../../../core/config/settings/remote-settings.ts'
 import { bytesOf, endOf } from '../../../../core/tiered/manifest.ts'
-import { type TopicBackup } from '../../../../engine/backup/backups.ts'
+import { type TopicBackup } from '../../../../engine/backup/backup-reader.ts'
 import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
-import { formatBytes, formatDuration } from '../../../doctor/roughly.ts'
+import { formatBytes, formatDuration } from '../../../doctor/format-units.ts'
 import { restore } from './backup-restore.ts'
 import {
   expiredBytes,

@@ -4,7 +4,7 @@
  */
 import { type Command } from 'commander'
 import { literalSecretsOf } from '../../../../core/mirror/secret-references.ts'
-import { type MirrorChoice } from '../../../../engine/client/mirror-admin.ts'
+import { type MirrorChoice } from '../../../../engine/client/admin/mirror-admin.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'

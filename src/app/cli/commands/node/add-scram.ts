@@ -1,7 +1,7 @@
 /** Parses the `--add-scram` option of `sluice format`, which has the syntax of kafka-storage.sh. */
 import { type UserScramCredentialRecord } from '../../../../core/metadata/records/security.ts'
 import { iterationsMax, iterationsMin, scramMechanisms } from '../../../../core/security/scram.ts'
-import { newCredential } from '../../../../engine/client/security-admin.ts'
+import { newCredential } from '../../../../engine/client/admin/security-admin.ts'
 import { CommandError } from '../../../operations/failure.ts'
 
 /**
@@ -12,7 +12,7 @@ export async function initialUsers(
   texts: readonly string[],
   note: (text: string) => void,
 ): Promise<readonly UserScramCredentialRecord[]> {
-  const { systemPasswords } = await import('../../../../edge/system/system-passwords.ts')
+  const { systemPasswords } = await import('../../../../edge/system/security/system-passwords.ts')
   return Promise.all(
     texts.map(async (text): Promise<UserScramCredentialRecord> => {
       const { mechanism, name, password, iterations } = parseScramUser(text, note)

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import { type Command } from 'commander'
 import { commandLine } from '../../../../core/web/command-line.ts'
-import { fullDisks } from '../../../local-cluster/disk-room.ts'
+import { fullDisks } from '../../../local-cluster/full-disks.ts'
 import { LocalCluster, type LocalClusterStatus } from '../../../local-cluster/local-cluster.ts'
 import { logFileOf } from '../../../local-cluster/node-process.ts'
 import { type Readiness, readinessOf } from '../../../local-cluster/readiness.ts'

@@ -77,7 +77,7 @@ async function selectRows(
   { topic, partition, metadata }: DumpOptions & { readonly metadata: string },
 ): Promise<readonly DumpedRow[]> {
   if (topic === undefined && partition === undefined) return rows
-  const { selectLogs: chooseLogs } = await import('../../../inspect/choose-logs.ts')
+  const { selectLogs: chooseLogs } = await import('../../../inspect/select-logs.ts')
   const index =
     partition === undefined ? undefined : parseInteger(partition, { what: '--partition' })
   const logs = await chooseLogs(metadata, rows, { topic, partition: index })

@@ -5,7 +5,7 @@ import { present } from '../../../../../src/base/assert.ts'
 import { matchPath } from '../../../../../src/core/web/path-pattern.ts'
 import { HttpError } from '../../../../../src/edge/http/routes.ts'
 import { startCluster } from '../../../engine/client/start-cluster.ts'
-import { recordOf } from '../../../engine/schemas/stage.ts'
+import { recordOf } from '../../../engine/schemas/fixture.ts'
 
 /** A request, its body, and the expected response: the JSON, or the status and code of the error. */
 type Step = readonly [request: string, body: unknown, answer: unknown]

@@ -1,7 +1,7 @@
 /** Tests the candidate role. */
 import { expect, test } from 'vitest'
 import { epoch } from '../../../../../src/base/id.ts'
-import { deliver, beginRequest, key, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, beginRequest, key, startNode, voteRequest } from '../raft-fixture.ts'
 
 function candidate(): ReturnType<typeof startNode> {
   const node = startNode(1)

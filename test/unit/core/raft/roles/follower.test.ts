@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { epoch, nodeId, offset } from '../../../../../src/base/id.ts'
 import { type QuorumFetchResult } from '../../../../../src/core/raft/event.ts'
-import { deliver, beginRequest, rangeOf, startNode, votersUpTo } from '../quorum-under-test.ts'
+import { deliver, beginRequest, rangeOf, startNode, votersUpTo } from '../raft-fixture.ts'
 
 const endpoint = { listener: 'CONTROLLER', host: 'node1', port: 7093 }
 

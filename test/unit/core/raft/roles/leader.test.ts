@@ -1,7 +1,7 @@
 /** Tests the leader role: the commit rule, fetch handling and check quorum. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../../src/base/id.ts'
-import { deliver, elect, fetchRequest, key, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, elect, fetchRequest, key, startNode, voteRequest } from '../raft-fixture.ts'
 
 function leader(voterCount = 3): ReturnType<typeof startNode> {
   const node = startNode(1, { voterCount })

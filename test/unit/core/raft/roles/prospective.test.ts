@@ -1,7 +1,7 @@
 /** Tests the prospective role (pre-vote, KIP-996). */
 import { expect, test } from 'vitest'
 import { epoch } from '../../../../../src/base/id.ts'
-import { deliver, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, startNode, voteRequest } from '../raft-fixture.ts'
 
 function rejection(of: number): {
   api: 'vote'

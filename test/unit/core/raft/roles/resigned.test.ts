@@ -1,7 +1,7 @@
 /** Tests the resigned role. */
 import { expect, test } from 'vitest'
 import { epoch } from '../../../../../src/base/id.ts'
-import { deliver, elect, fetchRequest, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, elect, fetchRequest, startNode, voteRequest } from '../raft-fixture.ts'
 
 function resigned(): ReturnType<typeof startNode> {
   const node = startNode(1)

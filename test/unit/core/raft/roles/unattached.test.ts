@@ -1,7 +1,7 @@
 /** Tests the unattached role, and the validation of requests for the wrong cluster or voter. */
 import { expect, test } from 'vitest'
 import { clusterId, directoryId, epoch, nodeId, offset } from '../../../../../src/base/id.ts'
-import { deliver, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, startNode, voteRequest } from '../raft-fixture.ts'
 
 test('an observer never starts an election, and retries leader discovery after a backoff', () => {
   const observer = startNode(9)

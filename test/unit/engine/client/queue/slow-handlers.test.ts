@@ -3,7 +3,7 @@ import { getEventListeners } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type ShareFetchRequest } from '../../../../../src/core/api/share-groups.ts'
 import { SluiceError } from '../../../../../src/engine/client/errors.ts'
-import { Notifier } from '../../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../../src/engine/runtime/notifier.ts'
 import { interceptedClient, startCluster, warningsTo } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 

@@ -1,0 +1,232 @@
+/**
+ * Runs a node's additional brokers (`broker.processes`), each in a child process, and restarts any that exits. One
+ * JavaScript thread has limited throughput, and a separate process is an ordinary broker to replica placement and to
+ * clients. The node's HTTP port reports health and metrics for all of them.
+ */
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { assert } from '../../base/assert.ts'
+import { type ClusterId } from '../../base/id.ts'
+import { addressText } from '../../core/client/address.ts'
+import { type Settings } from '../../core/config/settings.ts'
+import { supportsExtensions, requireExtensions } from '../../core/metadata/features.ts'
+import { StartFailure } from '../../engine/node/start-failure.ts'
+import { type Metric, type Telemetry } from '../../engine/ports/telemetry.ts'
+import { Lifecycle } from '../../engine/runtime/lifecycle.ts'
+import { type BrokerCommand, type BrokerReport } from './additional-broker.ts'
+import { planAdditionalBrokers } from './additional-broker-settings.ts'
+import { HangDetector, heartbeatMs } from './hang-detector.ts'
+import { type SystemNode } from './system-node.ts'
+
+const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
+const program = fileURLToPath(new URL(`../server/main.${extension}`, import.meta.url))
+
+/** The restart backoff doubles from `first` to `last`, and resets once a process has run for `last`. */
+const backoffMs = { first: 500, last: 30_000 } as const
+const metricsTimeoutMs = 2000
+
+/** Supervises the additional brokers of one node. There are none with `broker.processes=1`. */
+export class BrokerSupervisor {
+  readonly #planned: readonly Settings[]
+  readonly #telemetry: Telemetry
+  /** The heap limit of each process. */
+  readonly #heapMib: number
+  readonly #lifecycle: Lifecycle
+  /** The latest process of each broker, by broker ID. */
+  readonly #processes = new Map<number, BrokerProcess>()
+
+  /** Throws `StartFailure` for invalid settings. */
+  constructor(settings: Settings, telemetry: Telemetry, heapMib: number) {
+    this.#heapMib = heapMib
+    this.#planned = planAdditionalBrokers(settings)
+    this.#telemetry = telemetry
+    this.#lifecycle = new Lifecycle(telemetry)
+  }
+
+  /**
+   * Starts the brokers once the node itself is ready, and resolves when they are ready too. Throws the `StartFailure`
+   * of a broker that cannot start. At an older `metadata.version`, controllers would treat them as separate hosts, so
+   * this resolves immediately and starts them after the upgrade.
+   */
+  async start(first: SystemNode): Promise<void> {
+    const { metadata } = first.node.internals()
+    if (this.#planned.length === 0) return
+    const rejection = requireExtensions(metadata.current(), 'Setting broker.processes')
+    if (rejection === undefined) return this.#startAll(first)
+    this.#telemetry.log('warn', 'further-brokers-wait', { reason: rejection.message })
+    this.#lifecycle.spawn('further-brokers', async (signal) => {
+      await metadata.published.until(() => supportsExtensions(metadata.current()), { signal })
+      // The node is already serving and continues to. A broker that cannot start is logged and retried.
+      if (!signal.aborted) await this.#startAll(first).catch(() => undefined)
+    })
+  }
+
+  /** Why one of the brokers is not serving, or undefined if all are. */
+  whyNotServing(): string | undefined {
+    for (const [id, { isResponsive, whyNot }] of this.#processes) {
+      if (whyNot !== undefined) return `Broker ${id} of this node: ${whyNot}`
+      if (!isResponsive) return `Broker ${id} of this node: Its process does not respond.`
+    }
+    return undefined
+  }
+
+  /** The brokers' metrics, each sample with a `process` label. A broker that does not respond in time is omitted. */
+  async metrics(): Promise<readonly Metric[]> {
+    const each = Array.from(this.#processes, async ([id, broker]) =>
+      (await broker.metrics()).map((metric) => ({
+        ...metric,
+        samples: metric.samples.map((sample) => ({
+          ...sample,
+          labels: { ...sample.labels, process: String(id) },
+        })),
+      })),
+    )
+    const up: Metric = {
+      name: 'sluice_broker_process_up',
+      samples: Array.from(this.#processes, ([id, { isResponsive }]) => ({
+        labels: { process: String(id) },
+        value: Number(isResponsive),
+      })),
+    }
+    return [...(await Promise.all(each)).flat(), ...(up.samples.length > 0 ? [up] : [])]
+  }
+
+  /**
+   * Performs a controlled shutdown of the brokers. That needs a controller, which may be this node, so the node stops
+   * last.
+   */
+  async stop(): Promise<void> {
+    const closing = this.#lifecycle.close()
+    for (const broker of this.#processes.values()) broker.send({ type: 'stop' })
+    await closing
+  }
+
+  async #startAll({ node, settings }: SystemNode): Promise<void> {
+    if (this.#lifecycle.isClosing) return
+    const key = 'controller.quorum.bootstrap.servers'
+    // A controller does not need this setting, so it may list no live node. Add this node's own controller listener.
+    const own = node
+      .endpoints()
+      .filter(({ listener }) => listener === settings['controller.listener.names'][0])
+    const servers = [...new Set([...own.map(addressText), ...settings[key]])]
+    const started = this.#planned.map(async (planned) =>
+      this.#supervise({ ...planned, [key]: servers }, node.status().clusterId),
+    )
+    await Promise.all(started)
+  }
+
+  /**
+   * Keeps one broker running until the node stops. Resolves when its first process is ready, and rejects if that
+   * process exits earlier.
+   */
+  async #supervise(settings: Settings, formatFor: ClusterId): Promise<void> {
+    const id = settings['node.id']
+    let broker = new BrokerProcess({ type: 'start', settings, formatFor }, this.#heapMib)
+    this.#processes.set(id, broker)
+    const { ready } = broker
+    this.#lifecycle.spawn(`broker-${id}`, async (signal) => {
+      const isStopping = (): boolean => signal.aborted
+      for (
+        let pauseMs: number = backoffMs.first;
+        ;
+        pauseMs = Math.min(2 * pauseMs, backoffMs.last)
+      ) {
+        const sinceMs = performance.now()
+        await broker.ended
+        if (isStopping()) return
+        if (performance.now() - sinceMs > backoffMs.last) pauseMs = backoffMs.first
+        const reason = broker.whyNot
+        this.#telemetry.log('error', 'further-broker-ended', { broker: id, reason, pauseMs })
+        await pause(pauseMs, undefined, { signal }).catch(() => undefined)
+        if (isStopping()) return
+        broker = new BrokerProcess({ type: 'start', settings }, this.#heapMib)
+        this.#processes.set(id, broker)
+      }
+    })
+    const failure = await ready
+    if (failure !== undefined && !this.#lifecycle.isClosing)
+      throw new StartFailure(failure.code, `Broker ${id} of this node: ${failure.message}`)
+  }
+}
+
+type StartError = Pick<StartFailure, 'code' | 'message'>
+
+/** One incarnation of an additional broker. */
+class BrokerProcess {
+  /** Resolves to undefined when the broker is ready, or to the failure if it exits earlier. */
+  readonly ready: Promise<StartError | undefined>
+  readonly ended: Promise<void>
+  /** Whether its heartbeats are arriving. */
+  isResponsive = false
+  whyNot: string | undefined = 'It starts.'
+  readonly #child: ChildProcess
+  readonly #scrapes = new Set<(metrics: readonly Metric[]) => void>()
+
+  constructor(start: BrokerCommand, heapMib: number) {
+    // Settings may contain passwords, so they are sent over IPC. Only the node prints a READY line.
+    this.#child = fork(program, ['--further-broker'], {
+      // An operator's limit in NODE_OPTIONS is inherited, and a flag here would override it.
+      execArgv: /--max.old.space.size/.test(process.env['NODE_OPTIONS'] ?? '')
+        ? []
+        : [`--max-old-space-size=${heapMib}`],
+      serialization: 'advanced',
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    })
+    let rejection: StartError | undefined
+    let resolveReady: (rejection: StartError | undefined) => void
+    this.ready = new Promise((resolve) => (resolveReady = resolve))
+    assert(start.type === 'start', 'the first command starts the broker')
+    const detector = new HangDetector(start.settings['broker.processes.hang.timeout.ms'])
+    const watch = setInterval(() => {
+      detector.tick()
+      if (detector.liveness() !== 'responsive') this.isResponsive = false
+      if (detector.liveness() !== 'hung') return
+      const message =
+        'Its process was killed because it was hung (broker.processes.hang.timeout.ms).'
+      rejection ??= { code: 'TIMED_OUT', message }
+      this.#child.kill('SIGKILL')
+    }, heartbeatMs)
+    this.#child.on('message', (report: BrokerReport) => {
+      this.isResponsive = true
+      detector.onMessage(report.type === 'ready')
+      if (report.type === 'ready') resolveReady(undefined)
+      else if (report.type === 'refused') rejection = report
+      else if (report.type === 'serving') this.whyNot = report.whyNot
+      else if (report.type === 'metrics') for (const finish of this.#scrapes) finish(report.metrics)
+    })
+    const exitMessage = once(this.#child, 'close').then(
+      ([status, signal]: readonly unknown[]) =>
+        `Its process exited with ${typeof signal === 'string' ? signal : `status ${String(status)}`}.`,
+      (cause: unknown) => `Its process cannot be started: ${String(cause)}.`,
+    )
+    this.ended = exitMessage.then((message) => {
+      clearInterval(watch)
+      this.isResponsive = false
+      rejection ??= { code: 'CLOSED', message }
+      this.whyNot = rejection.message
+      resolveReady(rejection)
+    })
+    this.send(start)
+  }
+
+  /** A command to a process that has exited is dropped. */
+  send(command: BrokerCommand): void {
+    if (this.#child.connected) this.#child.send(command, () => undefined)
+  }
+
+  async metrics(): Promise<readonly Metric[]> {
+    if (!this.#child.connected) return []
+    return new Promise((resolve) => {
+      const finish = (metrics: readonly Metric[]): void => {
+        clearTimeout(timer)
+        this.#scrapes.delete(finish)
+        resolve(metrics)
+      }
+      const timer = setTimeout(finish, metricsTimeoutMs, [])
+      this.#scrapes.add(finish)
+      this.send({ type: 'metrics' })
+    })
+  }
+}

@@ -1,0 +1,267 @@
+/**
+ * Gives HTTP routes access to the cluster on behalf of their caller, through an SDK client that lives for one request.
+ * This node's request handler authorizes every call. It serves what it can and forwards the rest to other brokers, over
+ * connections that all requests share.
+ */
+import { present } from '../../base/assert.ts'
+import { type NodeId } from '../../base/id.ts'
+import { type ApiName, type Apis } from '../../core/api/apis.ts'
+import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
+import { operationOf } from '../../core/api/operations.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
+import { type ChangeScheduledRequest } from '../../core/api/scheduled.ts'
+import { addressText } from '../../core/client/address.ts'
+import { clusterName, type ResourceType } from '../../core/security/acl.ts'
+import { HttpError, type WebCaller, type WebRequest } from '../../edge/http/routes.ts'
+import { type AdmissionRules } from '../../core/web/admission.ts'
+import { type WebAuthenticator } from '../../edge/http/web-authenticator.ts'
+import { partitionLeaders } from '../../engine/node-client/partition-leader-client.ts'
+import { errorOfRejection, rejectionOf } from '../../engine/client/errors.ts'
+import { type PartitionLeaders } from '../../engine/ports/partition-leaders.ts'
+import { type RequestHandler } from '../../engine/ports/request-handler.ts'
+import { localAddress, localTransport } from '../../engine/node-client/local-transport.ts'
+import { type Channel, type ListenOptions, type Transport } from '../../engine/ports/transport.ts'
+import { Client } from '../sdk/client.ts'
+import { type SystemNode } from '../server/system-node.ts'
+
+/** The default timeout of a route's calls. */
+const requestTimeoutMs = 10_000
+/** A placeholder for this node in a bootstrap list. It is never resolved. */
+const ownHost = 'own-node.invalid'
+
+interface WebService {
+  readonly close: () => Promise<void>
+}
+
+/** The connections and services that all HTTP requests of a node share. */
+export class WebContext {
+  /** Creates and ends console sessions. */
+  readonly logins: WebAuthenticator
+  readonly rules: AdmissionRules
+  /** The kind of secret that the heap of this process may contain, if any. */
+  readonly secretInHeap: () => string | undefined
+  readonly started: SystemNode
+  /** The inter-broker listener, or the first listener of a controller-only node. */
+  readonly listen: ListenOptions
+  readonly transport: Transport
+  /** Routes produce and fetch requests to partition leaders, as in the Publish/Subscribe API. */
+  readonly leaders: PartitionLeaders
+  readonly #channels = new Map<string, Channel>()
+  readonly #services = new Map<unknown, WebService>()
+
+  constructor(started: SystemNode, deps: Pick<WebContext, 'logins' | 'rules' | 'secretInHeap'>) {
+    this.logins = deps.logins
+    this.rules = deps.rules
+    this.secretInHeap = deps.secretInHeap
+    const { listeners, ports } = started
+    const all = listeners.map(({ listen }) => listen)
+    const listen = all.find((each) => each.endpoint.listener === each.interBrokerListener) ?? all[0]
+    this.started = started
+    this.listen = present(listen, 'a listener of a started node')
+    const connect: Transport['connect'] = (options) => {
+      const key = addressText(options)
+      const channel = this.#channels.get(key) ?? ports.transport.connect(options)
+      this.#channels.set(key, channel)
+      return {
+        request: async (api, request, requestOptions) =>
+          channel.request(api, request, requestOptions),
+        peer: () => channel.peer(),
+        close: async () => Promise.resolve(),
+      }
+    }
+    const transport = {
+      probe: async (...call: Parameters<Transport['probe']>) => ports.transport.probe(...call),
+      connect,
+    }
+    this.transport = localTransport(this.listen, { transport, clock: ports.clock })
+    this.leaders = partitionLeaders({ ...ports, transport })(this.listen)
+  }
+
+  /**
+   * Returns the node's single instance of a service class. It is created on first use and closed with the HTTP port.
+   */
+  service<P extends WebService>(Service: new (shared: WebContext) => P): P {
+    const known = this.#services.get(Service)
+    if (known instanceof Service) return known
+    const service = new Service(this)
+    this.#services.set(Service, service)
+    return service
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(Array.from(this.#services.values(), async (service) => service.close()))
+    await this.leaders.close()
+    await Promise.all(Array.from(this.#channels.values(), async (channel) => channel.close()))
+  }
+}
+
+export class ClusterAccess {
+  readonly shared: WebContext
+  /** The value of `http.changes.enable`. */
+  readonly allowsChanges: boolean
+  readonly #caller: WebCaller
+  readonly #signal: AbortSignal
+  #client: Client | undefined
+
+  constructor(shared: WebContext, { caller, signal }: Pick<WebRequest, 'caller' | 'signal'>) {
+    this.shared = shared
+    this.allowsChanges = shared.started.settings['http.changes.enable']
+    this.#caller = caller
+    this.#signal = signal
+  }
+
+  /**
+   * A client with the caller's permissions, closed when the request ends. Throws `HttpError` on a controller-only
+   * node.
+   */
+  client(): Client {
+    const { ports } = this.shared.started
+    this.requireBroker()
+    if (this.#client !== undefined) return this.#client
+    this.#signal.throwIfAborted()
+    const { clientId } = this.#caller
+    const ignore = (): void => undefined // errors are reported in the HTTP response
+    const logger = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+    const client = new Client(
+      { bootstrap: ownHost, clientId, requestTimeoutMs, logger },
+      { ...ports, transport: this.#transport() },
+    )
+    this.#signal.addEventListener('abort', () => {
+      client.close({ timeoutMs: 1 }).catch(ignore)
+    })
+    this.#client = client
+    return client
+  }
+
+  /** Sends a request to this node's own handler, as a connected client would. */
+  async request<A extends ApiName>(
+    api: A,
+    request: Apis[A]['request'],
+    timeoutMs = requestTimeoutMs,
+  ): Promise<Outcome<Apis[A]['response']>> {
+    const { apis, handler } = this.shared.listen
+    if (!apis.includes(api)) return reject('INVALID_REQUEST', `${api} is not served here`)
+    return handler.handle(api, request, this.context(timeoutMs))
+  }
+
+  /** Sends a request to one broker, without retries. A timeout is returned as a rejection. */
+  async requestBroker<A extends ApiName>(
+    id: NodeId,
+    call: { readonly api: A; readonly request: Apis[A]['request'] },
+    timeoutMs: number,
+  ): Promise<Outcome<Apis[A]['response']>> {
+    const cluster = this.client().connection()
+    try {
+      if (!cluster.cache.brokers.some((broker) => broker.id === id))
+        await cluster.refresh({ atMs: cluster.ports.clock.nowMs() + timeoutMs })
+      return await cluster.request(id, call.api, call.request, { timeoutMs })
+    } catch (cause) {
+      if (!cluster.isClosed) cluster.refreshSoon()
+      return rejectionOf(cause, `broker ${id}`)
+    }
+  }
+
+  /**
+   * Whether a listing may include the resource. Unlike `check-rights`, this logs no denial in the audit log, because
+   * the caller did not request the omitted items. Call it only after this node has served a request: a starting node
+   * has not loaded its ACLs yet.
+   */
+  canDescribe(type: ResourceType, name: string): boolean {
+    this.requireBroker()
+    const permissions = this.shared.listen.topicsSeenBy?.(this.#caller)
+    return permissions?.rejectionTo?.('describe', { type, name }) === undefined
+  }
+
+  /** Whether no ACL applies to the caller: it is a super user, or authorization is off. */
+  isUnrestricted(): boolean {
+    return this.shared.listen.topicsSeenBy?.(this.#caller).rejectionTo === undefined
+  }
+
+  /** Throws `SluiceError` unless the caller may alter the cluster. Unlike `requirePermission`, it also works on a controller-only node. */
+  async requireOperator(): Promise<void> {
+    // The guard responds to `check-rights` itself, so this handler is reached only for an unrestricted caller.
+    const allowed: RequestHandler = {
+      handle: async () => Promise.resolve({ ok: true, value: { results: [] } as never }),
+    }
+    const handler = this.shared.listen.guard?.(allowed) ?? allowed
+    const rights = [{ operation: 'alter', resourceType: 'cluster', name: clusterName }] as const
+    const outcome = await handler.handle('check-rights', { rights }, this.context())
+    if (!outcome.ok) throw errorOfRejection(outcome)
+    const error = outcome.value.results[0]?.error
+    if (error !== undefined) throw errorOfRejection(reject(error.code, error.message))
+  }
+
+  secretInHeap(): string | undefined {
+    return this.shared.secretInHeap()
+  }
+
+  /** Throws `HttpError` on a node that is only a controller. */
+  requireBroker(): void {
+    if (this.shared.listen.topics !== undefined) return
+    const message = `Node ${this.shared.listen.nodeId} is only a controller: use the HTTP port of a broker.`
+    throw new HttpError(421, 'NOT_A_BROKER', message)
+  }
+
+  /** The request context for a call on behalf of the caller. */
+  context(timeoutMs = requestTimeoutMs): RequestContext {
+    return {
+      ...this.#caller,
+      listener: this.shared.listen.endpoint.listener,
+      deadlineAtMs: this.shared.started.ports.clock.nowMs() + timeoutMs,
+      signal: this.#signal,
+    }
+  }
+
+  /**
+   * The leader of `__scheduled` authorizes each record itself, but for a forwarded request it would check this node's
+   * permissions. So require here the permissions that changing another user's records needs.
+   */
+  async #authorizeScheduledChange({
+    topic: name,
+    action,
+  }: ChangeScheduledRequest): Promise<Rejection | undefined> {
+    if (name === undefined) return reject('INVALID_REQUEST', 'Specify the topic of the records.')
+    const operations = action === 'retry' ? (['delete', 'write'] as const) : (['delete'] as const)
+    const rights = operations.map((operation) => ({
+      operation,
+      resourceType: 'topic' as const,
+      name,
+    }))
+    const outcome = await this.request('check-rights', { rights })
+    if (!outcome.ok) return outcome
+    const error = outcome.value.results.find((result) => result.error !== undefined)?.error
+    return error && reject(error.code, error.message)
+  }
+
+  /**
+   * Attaches the caller to every request. Without one, the node would treat the request as its own and allow
+   * everything.
+   */
+  #transport(): Transport {
+    const { transport } = this.shared
+    return {
+      probe: transport.probe,
+      connect: (options) => {
+        const own = transport.connect({ ...options, ...localAddress })
+        const channel = options.host === ownHost ? own : transport.connect(options)
+        return {
+          ...channel,
+          request: async (api, request, requestOptions) => {
+            const rejection =
+              api === 'change-scheduled'
+                ? await this.#authorizeScheduledChange(request as ChangeScheduledRequest)
+                : undefined
+            if (rejection !== undefined) return rejection
+            // Forward controller requests through this node, whose audit log and quotas know the caller.
+            const target = operationOf(api).viaBrokers === true ? own : channel
+            return target.request(api, request, {
+              signal: this.#signal,
+              ...requestOptions,
+              caller: this.#caller,
+            })
+          },
+        }
+      },
+    }
+  }
+}

@@ -1,0 +1,61 @@
+/** The result types of a cluster status poll. */
+import { type NodeId, type TopicId } from '../../../base/id.ts'
+import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
+import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
+import { type SharedProgress } from '../../../engine/client/admin/group-admin.ts'
+
+/** Offsets are undefined if the leader did not respond. */
+export interface PolledPartition {
+  readonly start: number | undefined
+  readonly end: number | undefined
+  readonly stable: number | undefined
+  /** The size of the largest replica. */
+  bytes: number | undefined
+}
+
+export interface PolledTopic {
+  readonly name: string
+  readonly partitions: readonly PolledPartition[]
+  /** Records per second since the previous poll. Undefined in the first poll. */
+  readonly rate: number | undefined
+}
+
+/** A group's progress in a partition that has a committed offset or is assigned to a member. */
+export interface GroupPosition {
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly committed: number | undefined
+  /** The next offset that the group has to process. */
+  readonly offset: number
+  readonly lag: number | undefined
+  /** The lag contains no record to consume, so the group is not stuck. */
+  readonly hasOnlyMarkers?: true
+  readonly memberId: string | undefined
+  /** Since when the group has been at this offset with records waiting. */
+  readonly stillSinceMs: number
+  /** Set only for share groups, whose `committed` is the share-partition start offset. */
+  readonly shared?: SharedProgress | undefined
+}
+
+export interface PolledGroup {
+  readonly described: DescribedGroup
+  readonly places: readonly GroupPosition[]
+  /** Set if the entry was carried over from an earlier poll, because its coordinator may be unavailable. */
+  readonly isOld?: true
+}
+
+export interface ClusterStatus {
+  /** When the poll started, on the monotonic clock. */
+  readonly atMs: number
+  readonly topics: ReadonlyMap<TopicId, PolledTopic>
+  readonly groups: ReadonlyMap<string, PolledGroup>
+  /** Brokers whose groups are missing or stale: they did not respond, or are down and cannot be failed over. */
+  readonly unheardBrokers: readonly NodeId[]
+  /** The cache of `findTrailingMarkers`: whether a group's lag in a partition contains no records. */
+  readonly markers: ReadonlyMap<string, boolean>
+  /** The log directories of the brokers that responded. */
+  readonly directories: ReadonlyMap<
+    NodeId,
+    readonly (Omit<DescribedLogDir, 'logs'> & { readonly bytes: number })[]
+  >
+}

@@ -1,0 +1,260 @@
+/**
+ * Polls the status of the whole cluster: the offsets of every partition, disk usage, and the progress of every group.
+ * This takes a few requests per broker and one per group. Write rates and stuck groups are derived by comparison with
+ * the previous poll.
+ */
+import { type NodeId, type TopicId } from '../../../base/id.ts'
+import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
+import { type Outcome } from '../../../core/api/error-code.ts'
+import { offsetsTopic } from '../../../core/api/internal-topics.ts'
+import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
+import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
+import { mapBounded } from '../../../engine/runtime/semaphore.ts'
+import { clusterOf, partitionLeadersOf, type VisibleTopic } from '../visible-topics.ts'
+import { brokerTimeoutMs, offsetsAt } from '../partition-offsets.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
+import { consumerLag } from '../../../core/coordinator/lag.ts'
+import {
+  type GroupPosition,
+  type ClusterStatus,
+  type PolledGroup,
+  type PolledPartition,
+  type PolledTopic,
+} from './cluster-status.ts'
+import { findTrailingMarkers, skipTrailingMarkers } from './trailing-markers.ts'
+
+type FetchedOffset = Pick<GroupPosition, 'topicId' | 'partition' | 'committed' | 'shared'> &
+  Partial<Pick<GroupPosition, 'lag'>>
+
+interface FetchedGroup {
+  readonly described: DescribedGroup
+  readonly offsets: readonly FetchedOffset[]
+}
+
+/** The groups that one broker coordinates. */
+interface BrokerGroups {
+  readonly groups: readonly FetchedGroup[]
+  /**
+   * Brokers that leaderless `__consumer_offsets` partitions are waiting for. No broker lists the groups in those
+   * partitions.
+   */
+  readonly awaitedBrokers: readonly NodeId[]
+}
+
+/** Maximum number of concurrent offset requests to one broker. */
+const concurrencyMax = 32
+
+export async function pollStatus(
+  access: ClusterAccess,
+  atMs: number,
+  previous: ClusterStatus | undefined,
+): Promise<ClusterStatus> {
+  const cluster = await clusterOf(access)
+  const live = cluster.brokers.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
+  // Fetch group offsets first. An offset committed after the end offsets were listed could lie beyond them.
+  const found = await Promise.all(live.map(async (id) => groupsAt(access, id)))
+  const [topics, disks] = await Promise.all([
+    pollTopics(access, cluster.topics, { atMs, before: previous }),
+    Promise.all(
+      live.map(async (id) => {
+        const outcome = await access.requestBroker(
+          id,
+          { api: 'describe-log-dirs', request: {} },
+          brokerTimeoutMs,
+        )
+        return outcome.ok ? [[id, outcome.value.directories] as const] : []
+      }),
+    ),
+  ])
+  const byName = new Map(Array.from(topics.values(), (topic) => [topic.name, topic]))
+  const sized = ({ logs, ...directory }: DescribedLogDir): typeof directory & { bytes: number } => {
+    for (const { topic, partition, bytes } of logs) {
+      const polled = byName.get(topic)?.partitions[partition]
+      if (polled !== undefined) polled.bytes = Math.max(polled.bytes ?? 0, bytes)
+    }
+    return { ...directory, bytes: logs.reduce((sum, { bytes }) => sum + bytes, 0) }
+  }
+  const directories = new Map(disks.flat().map(([id, own]) => [id, own.map(sized)]))
+  const groups = new Map<string, PolledGroup>()
+  const unresponsive = new Set(live.flatMap((id, index) => found[index]?.awaitedBrokers ?? id))
+  const isAnyUnresponsive = found.includes(undefined)
+  // Keep only the old groups whose coordinator may be missing. A broker can be down for days, and deleted groups of
+  // other coordinators must still disappear.
+  const offsets = cluster.topics.find(({ name }) => name === offsetsTopic)
+  for (const [name, group] of previous?.groups ?? [])
+    if (isAnyUnresponsive || lacksCoordinator(name, offsets))
+      groups.set(name, { ...group, isOld: true })
+  for (const group of found.flatMap((each) => each?.groups ?? [])) {
+    const { groupId } = group.described
+    const positions = positionsOf(group, topics, { atMs, before: previous?.groups.get(groupId) })
+    groups.set(groupId, { described: group.described, places: positions })
+  }
+  const markers = await findTrailingMarkers(access, {
+    topics: cluster.topics,
+    groups,
+    atMs,
+    before: previous?.markers,
+  })
+  return {
+    atMs,
+    topics,
+    groups: skipTrailingMarkers(groups, markers),
+    unheardBrokers: [...unresponsive].toSorted((one, other) => one - other),
+    directories,
+    markers,
+  }
+}
+
+/** Whether the group's `__consumer_offsets` partition has no leader. */
+function lacksCoordinator(group: string, offsets: VisibleTopic | undefined): boolean {
+  const partitions = offsets?.partitions ?? []
+  if (partitions.length === 0) return false
+  return partitions[coordinatorPartition(group, partitions.length)]?.leader === undefined
+}
+
+async function pollTopics(
+  access: ClusterAccess,
+  topics: readonly VisibleTopic[],
+  { atMs, before: previous }: { readonly atMs: number; readonly before: ClusterStatus | undefined },
+): Promise<ReadonlyMap<TopicId, PolledTopic>> {
+  const positions = topics.flatMap(partitionLeadersOf)
+  // List the end offsets first. A lower last stable offset then means an open transaction, not records that arrived in
+  // between.
+  const ends = await offsetsAt(access, positions, { type: 'latest' })
+  const [starts, stables] = await Promise.all([
+    offsetsAt(access, positions, { type: 'earliest' }),
+    offsetsAt(access, positions, { type: 'latest' }, 'committed'),
+  ])
+  const known = (outcome: Outcome<number> | undefined): number | undefined =>
+    outcome?.ok === true ? outcome.value : undefined
+  let index = -1
+  const polled = topics.map(({ id, name, partitions: all }) => {
+    const partitions = all.map((): PolledPartition => {
+      index += 1
+      return {
+        start: known(starts[index]),
+        stable: known(stables[index]),
+        end: known(ends[index]),
+        bytes: undefined,
+      }
+    })
+    const earlier = previous?.topics.get(id)?.partitions
+    // A new partition counts from its start offset. One that was leaderless in the previous poll counts from now.
+    const written = partitions.reduce((sum, { start, end = 0 }, at) => {
+      const was = earlier?.[at] === undefined ? start : earlier[at].end
+      return sum + Math.max(0, end - (was ?? end))
+    }, 0)
+    const rate = previous && (written * 1000) / Math.max(1, atMs - previous.atMs)
+    return [id, { name, partitions, rate }] as const
+  })
+  return new Map(polled)
+}
+
+/** The groups that a broker coordinates, or undefined if a request fails. */
+async function groupsAt(access: ClusterAccess, id: NodeId): Promise<BrokerGroups | undefined> {
+  const listed = await access.requestBroker(
+    id,
+    { api: 'list-groups', request: { knowsShareGroups: true } },
+    brokerTimeoutMs,
+  )
+  if (!listed.ok) return undefined
+  const { awaitedBrokers = [] } = listed.value
+  const groupIds = listed.value.groups.map(({ groupId }) => groupId)
+  if (groupIds.length === 0) return { groups: [], awaitedBrokers }
+  const described = await access.requestBroker(
+    id,
+    { api: 'describe-groups', request: { groupIds } },
+    brokerTimeoutMs,
+  )
+  if (!described.ok) return undefined
+  const failures: unknown[] = []
+  const groups = described.value.groups.filter(({ error }) => error === undefined)
+  const found = await mapBounded(concurrencyMax, groups, async (group): Promise<FetchedGroup> => {
+    const outcome = failures.length > 0 ? undefined : await offsetsOf(access, id, group)
+    if (outcome?.ok === false && outcome.code !== 'GROUP_ID_NOT_FOUND') failures.push(outcome)
+    return { described: group, offsets: outcome?.ok === true ? outcome.value : [] }
+  })
+  return failures.length > 0 ? undefined : { groups: found, awaitedBrokers }
+}
+
+async function offsetsOf(
+  access: ClusterAccess,
+  id: NodeId,
+  { groupId, type }: DescribedGroup,
+): Promise<Outcome<readonly FetchedOffset[]>> {
+  if (type === 'share') {
+    const outcome = await access.requestBroker(
+      id,
+      { api: 'describe-share-offsets', request: { groupId } },
+      brokerTimeoutMs,
+    )
+    if (!outcome.ok) return outcome
+    const value = outcome.value.partitions.map(
+      ({ topicId, partition, startOffset: committed, lag, ...counts }) => {
+        const shared = {
+          inFlight: counts.inFlightCount,
+          retrying: counts.retryCount,
+          dead: counts.deadCount,
+        }
+        return { topicId, partition, committed, lag, shared }
+      },
+    )
+    return { ok: true, value }
+  }
+  const request = { groupId, partitions: 'all', isStableRequired: false } as const
+  const outcome = await access.requestBroker(id, { api: 'fetch-offsets', request }, brokerTimeoutMs)
+  if (!outcome.ok) return outcome
+  const value = outcome.value.partitions.map(({ topicId, partition, committed }) => ({
+    topicId,
+    partition,
+    committed: committed?.offset,
+  }))
+  return { ok: true, value }
+}
+
+function positionsOf(
+  { described, offsets }: FetchedGroup,
+  topics: ClusterStatus['topics'],
+  { atMs, before: previous }: { readonly atMs: number; readonly before: PolledGroup | undefined },
+): readonly GroupPosition[] {
+  const keyOf = (position: Pick<GroupPosition, 'topicId' | 'partition'>): string =>
+    `${position.topicId}${position.partition}`
+  // Members of a share group do not own partitions.
+  const owned = (described.type === 'share' ? [] : described.members).flatMap(
+    ({ memberId, assignment }) =>
+      assignment.flatMap(({ topicId, partitions }) =>
+        partitions.map((partition) => ({ topicId, partition, memberId, committed: undefined })),
+      ),
+  )
+  const owners = new Map(owned.map((position) => [keyOf(position), position.memberId]))
+  const earlier = new Map(previous?.places.map((position) => [keyOf(position), position]))
+  const all = new Map<string, FetchedOffset>(
+    [...owned, ...offsets].map((position) => [keyOf(position), position]),
+  )
+  return [...all].flatMap(([key, { topicId, partition, committed, shared, lag: shareLag }]) => {
+    const polled = topics.get(topicId)?.partitions[partition]
+    if (polled === undefined) return []
+    const { start = 0, end } = polled
+    const offset = Math.max(committed ?? 0, start)
+    const lag =
+      end === undefined
+        ? undefined
+        : (shareLag ?? consumerLag({ committed, logStart: start, highWatermark: end }))
+    const was = earlier.get(key)
+    const hadBacklog = was !== undefined && (was.lag ?? 0) > 0 && was.hasOnlyMarkers !== true
+    const isUnchanged = hadBacklog && was.committed === committed && lag !== 0
+    // A share group can make progress past an unacknowledged record, so a fixed start offset does not mean that it is
+    // stuck.
+    const stillSinceMs = isUnchanged && shared === undefined ? was.stillSinceMs : atMs
+    return {
+      topicId,
+      partition,
+      committed,
+      offset,
+      lag,
+      memberId: owners.get(key),
+      stillSinceMs,
+      shared,
+    }
+  })
+}

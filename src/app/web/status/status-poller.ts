@@ -1,0 +1,203 @@
+/**
+ * Polls the cluster status on one broker, one poll at a time and with the node's own permissions. It polls periodically
+ * for the history, and on demand for API requests. All callers share the result, so many open pages cost no more than
+ * one. `VisibleStatus` filters it for each caller.
+ */
+import { isInternalTopic } from '../../../core/api/internal-topics.ts'
+import { localNodePrincipal } from '../../../core/api/request-context.ts'
+import { DayHistory } from '../../../core/web/day-history.ts'
+import { pollIntervalMs, pollIntervalMsMin } from '../../../core/web/poll-interval.ts'
+import { type Clock } from '../../../engine/ports/clock.ts'
+import { backgroundOf } from '../../../engine/runtime/background.ts'
+import { Lifecycle } from '../../../engine/runtime/lifecycle.ts'
+import { sleep } from '../../../engine/runtime/sleep.ts'
+import { type WebContext, ClusterAccess } from '../cluster-access.ts'
+import { pollStatus } from './poll-status.ts'
+import { type ClusterStatus } from './cluster-status.ts'
+
+/**
+ * A result is fresh for this long, or for five times the poll's duration, so that polling takes at most a fifth of the
+ * time.
+ */
+const freshMsMin = 1500
+const freshnessFactor = 5
+/** How long a caller waits for a new poll before it gets the previous result. */
+const waitMsMax = 400
+/** A result older than this is never returned. */
+const staleMs = 2 * pollIntervalMsMin
+
+/**
+ * The name of a history series. Plain `rate` and `lag` are cluster-wide. A group has one series per topic, so that a
+ * caller can be shown the sum over only the topics that it may describe.
+ */
+export function seriesName(
+  what: 'rate' | 'lag',
+  of: { readonly topic?: string; readonly group?: string },
+): string {
+  if (of.topic === undefined) return what
+  return of.group === undefined ? `${what} ${of.topic}` : `${what} ${of.topic} ${of.group}`
+}
+
+/** The inverse of `seriesName`. A topic name contains no spaces, but a group ID may. */
+export function subjectOfSeries(name: string): {
+  readonly what: string
+  readonly topic: string | undefined
+  readonly group: string | undefined
+} {
+  const [what = '', topic, ...rest] = name.split(' ')
+  return { what, topic, group: rest.length === 0 ? undefined : rest.join(' ') }
+}
+
+export class StatusPoller {
+  readonly history = new DayHistory()
+  readonly #shared: WebContext
+  readonly #clock: Clock
+  readonly #lifecycle: Lifecycle
+  #last: ClusterStatus | undefined
+  #tookMs = 0
+  #isDue = false
+  #running: Promise<ClusterStatus> | undefined
+  /** The time of the last change through this node. Polls that started earlier do not reflect it. */
+  #changedAtMs = -Infinity
+  #requestedAtMs = -Infinity
+
+  constructor(shared: WebContext) {
+    const { clock, telemetry } = shared.started.ports
+    this.#shared = shared
+    this.#clock = clock
+    this.#lifecycle = new Lifecycle(telemetry)
+    this.#lifecycle.spawn('survey', async (signal) => {
+      const startedAtMs = clock.nowMs() - pollIntervalMsMin
+      while (!signal.aborted) {
+        const pausedMs = clock.nowMs() - (this.#last?.atMs ?? startedAtMs)
+        if (pausedMs >= this.#pauseMs()) await this.#pollInBackground()
+        await sleep(backgroundOf(clock), pollIntervalMsMin, signal)
+      }
+    })
+  }
+
+  /**
+   * A status from the last few seconds, or an older one if polling is slow. Rejects with `SluiceError` if the node is
+   * not ready.
+   */
+  async recent(): Promise<ClusterStatus> {
+    const last = this.#last
+    this.#requestedAtMs = this.#clock.nowMs()
+    const oldestAtMs = Math.max(this.#changedAtMs, this.#requestedAtMs - staleMs)
+    if (last === undefined || last.atMs < oldestAtMs) {
+      const status = await this.#poll()
+      return status.atMs < this.#changedAtMs ? this.#poll() : status
+    }
+    if (this.#clock.nowMs() - last.atMs < Math.max(freshMsMin, this.#tookMs * freshnessFactor))
+      return last
+    // On a large cluster the poll would not finish in time, and would delay the other requests of a page that is
+    // loading.
+    if (this.#tookMs > waitMsMax / 2) {
+      this.#pollSoon()
+      return last
+    }
+    return Promise.race([this.#poll(), sleep(this.#clock, waitMsMax).then(() => last)])
+  }
+
+  /** The topics that the group consumed in the last poll. */
+  topicsOf(group: string): readonly string[] {
+    const positions = this.#last?.groups.get(group)?.places ?? []
+    const ids = new Set(positions.map(({ topicId }) => topicId))
+    return [...ids].flatMap((id) => this.#last?.topics.get(id)?.name ?? [])
+  }
+
+  /** The brokers whose groups are missing from the last poll. */
+  unheardBrokers(): ClusterStatus['unheardBrokers'] {
+    return this.#last?.unheardBrokers ?? []
+  }
+
+  /** Makes the next caller wait for a new poll, after a change to the cluster. */
+  invalidate(): void {
+    this.#changedAtMs = this.#clock.nowMs()
+  }
+
+  async close(): Promise<void> {
+    await this.#lifecycle.close()
+  }
+
+  #pauseMs(): number {
+    const { brokers, topics } = this.#shared.started.node.internals().metadata.current()
+    let itemCount = this.#last?.groups.size ?? 0
+    for (const { partitions } of topics.values()) itemCount += partitions.length
+    return pollIntervalMs({
+      brokerCount: brokers.size,
+      itemCount,
+      durationMs: this.#tookMs,
+      unwatchedMs: this.#clock.nowMs() - this.#requestedAtMs,
+    })
+  }
+
+  #pollSoon(): void {
+    if (this.#isDue || this.#running !== undefined) return
+    this.#isDue = true
+    this.#lifecycle.spawn('survey-soon', async (signal) => {
+      await sleep(this.#clock, waitMsMax, signal)
+      if (!signal.aborted) await this.#pollInBackground()
+      this.#isDue = false
+    })
+  }
+
+  /** Polls in the background, and only logs a failure. */
+  async #pollInBackground(): Promise<void> {
+    await this.#poll().catch((cause: unknown) => {
+      this.#shared.started.ports.telemetry.log('debug', 'survey-failed', { cause })
+    })
+  }
+
+  async #poll(): Promise<ClusterStatus> {
+    this.#running ??= this.#pollOnce().finally(() => {
+      this.#running = undefined
+    })
+    return this.#running
+  }
+
+  async #pollOnce(): Promise<ClusterStatus> {
+    const done = new AbortController()
+    const caller = { principal: localNodePrincipal, clientId: 'console', peer: 'this node:0' }
+    // A node that is stopping does not wait for unresponsive brokers.
+    const signal = AbortSignal.any([done.signal, this.#lifecycle.signal])
+    const access = new ClusterAccess(this.#shared, { caller, signal })
+    const before = this.#last
+    try {
+      const status = await pollStatus(access, this.#clock.nowMs(), before)
+      this.#last = status
+      this.#tookMs = this.#clock.nowMs() - status.atMs
+      if (before !== undefined) this.history.add(before.atMs, status.atMs, valuesOf(status))
+      return status
+    } finally {
+      done.abort()
+    }
+  }
+}
+
+/**
+ * The history values of a poll, in priority order: cluster, topics, groups. Later series are dropped if the history is
+ * full.
+ */
+function valuesOf({ topics, groups }: ClusterStatus): ReadonlyMap<string, number> {
+  // A series of zeros gets no slot in the history, so use a tiny value to reserve the cluster-wide ones.
+  const values = new Map([
+    ['rate', Number.MIN_VALUE],
+    ['lag', Number.MIN_VALUE],
+  ])
+  const add = (name: string, value = 0): void => {
+    values.set(name, (values.get(name) ?? 0) + value)
+  }
+  for (const { name: topic, rate } of topics.values()) {
+    add(seriesName('rate', { topic }), rate)
+    if (!isInternalTopic(topic)) add('rate', rate)
+  }
+  for (const [group, { places: positions }] of groups)
+    for (const { topicId, lag = 0 } of positions) {
+      const topic = topics.get(topicId)?.name
+      if (topic === undefined || lag === 0) continue
+      add(seriesName('lag', { group, topic }), lag)
+      add('lag', lag)
+    }
+  return values
+}

@@ -1,0 +1,272 @@
+/**
+ * Filters the polled cluster status for one caller, and converts it to the API's views. The poll runs with the node's
+ * own unrestricted access, so its data must leave only through this module. The caller gets the topics and groups that
+ * it may describe, and disk usage only if it may describe the cluster.
+ */
+import { type TopicId } from '../../../base/id.ts'
+import { isInternalTopic } from '../../../core/api/internal-topics.ts'
+import {
+  type RequestOperation,
+  clusterName,
+  type ResourceType,
+} from '../../../core/security/acl.ts'
+import { type DayHistory } from '../../../core/web/day-history.ts'
+import { type PartitionProgress, diagnoseStuckGroup } from '../../../core/web/stuck-group.ts'
+import {
+  type BrokerView,
+  type GroupRow,
+  type GroupView,
+  type TopicRow,
+  type TopicView,
+} from '../../../core/web/views.ts'
+import { tasksOf } from '../../../engine/client/admin/group-admin.ts'
+import { clusterOf, type VisibleTopic, unwrap } from '../visible-topics.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
+import { brokerStateOf } from '../../operations/node-status.ts'
+import { type GroupPosition, type ClusterStatus, type PolledGroup } from './cluster-status.ts'
+import { seriesName, StatusPoller } from './status-poller.ts'
+
+/** Throws `SluiceError` unless the caller may perform the operation on every named resource. A denial is audited. */
+export async function requirePermission(
+  access: ClusterAccess,
+  operation: RequestOperation,
+  resourceType: ResourceType,
+  names: readonly string[] = [clusterName],
+): Promise<void> {
+  access.requireBroker()
+  const rights = names.map((name) => ({ operation, resourceType, name }))
+  const { results } = unwrap(await access.request('check-rights', { rights }))
+  for (const { error } of results) if (error !== undefined) unwrap({ ok: false, ...error })
+}
+
+type Cluster = Awaited<ReturnType<typeof clusterOf>>
+
+export class VisibleStatus {
+  readonly cluster: Cluster
+  /** The groups that the caller may describe, sorted by name. */
+  readonly groups: readonly PolledGroup[]
+  readonly #status: ClusterStatus
+  readonly #canSeeDisks: boolean
+  readonly #history: DayHistory
+  readonly #names: ReadonlyMap<TopicId, string>
+  #readers: Map<TopicId, Map<string, number>> | undefined
+
+  private constructor(
+    cluster: Cluster,
+    status: ClusterStatus,
+    groups: readonly PolledGroup[],
+    { seesDisks, history }: { readonly seesDisks: boolean; readonly history: DayHistory },
+  ) {
+    this.#history = history
+    this.cluster = cluster
+    this.groups = groups
+    this.#status = status
+    this.#canSeeDisks = seesDisks
+    this.#names = new Map(cluster.topics.map(({ id, name }) => [id, name]))
+  }
+
+  static async of(access: ClusterAccess): Promise<VisibleStatus> {
+    access.requireBroker()
+    const poller = access.shared.service(StatusPoller)
+    const status = await poller.recent()
+    const cluster = await clusterOf(access)
+    const groups = [...status.groups.keys()]
+      .filter((name) => access.canDescribe('group', name))
+      .toSorted()
+      .flatMap((name) => status.groups.get(name) ?? [])
+    return new VisibleStatus(cluster, status, groups, {
+      seesDisks: access.canDescribe('cluster', clusterName),
+      history: poller.history,
+    })
+  }
+
+  brokers(): readonly BrokerView[] {
+    const { brokers, topics, controllerId } = this.cluster
+    const partitions = topics.flatMap((topic) => topic.partitions)
+    return brokers.map((broker) => {
+      const { id, epoch, rack = null, endpoints } = broker
+      const directories =
+        this.#canSeeDisks && !broker.isFenced ? this.#status.directories.get(id) : undefined
+      return {
+        id,
+        state: brokerStateOf(broker),
+        epoch,
+        rack,
+        endpoints,
+        isController: controllerId === id,
+        leaderCount: partitions.filter(({ leader }) => leader === id).length,
+        replicaCount: partitions.filter(({ replicas }) => replicas.includes(id)).length,
+        directories:
+          directories?.map(({ path, state, bytes, disk }) => ({
+            path,
+            state,
+            bytes,
+            freeBytes: disk?.freeBytes ?? null,
+            totalBytes: disk?.totalBytes ?? null,
+          })) ?? null,
+      }
+    })
+  }
+
+  topicRow(topic: VisibleTopic): TopicRow {
+    const { partitions } = topic
+    return {
+      ...this.#topicSummary(topic),
+      partitions: partitions.length,
+      trend: this.#history.trend([seriesName('rate', { topic: topic.name })], this.#status.atMs),
+      leaderlessCount: partitions.filter(({ leader }) => leader === undefined).length,
+      outOfSyncCount: partitions.filter(({ isr, replicas }) => isr.length < replicas.length).length,
+    }
+  }
+
+  topic(topic: VisibleTopic): TopicView {
+    const polled = this.#status.topics.get(topic.id)?.partitions
+    const partitions = topic.partitions.map((described) => {
+      const { partition, leader = null, leaderEpoch, replicas, isr, elr } = described
+      const { start = null, end = null, stable = null, bytes = null } = polled?.[partition] ?? {}
+      return {
+        partition,
+        leader,
+        leaderEpoch,
+        replicas,
+        isr,
+        elr,
+        addingReplicas: described.addingReplicas ?? [],
+        removingReplicas: described.removingReplicas ?? [],
+        startOffset: start,
+        highWatermark: end,
+        lastStableOffset: stable === null ? null : Math.min(stable, end ?? stable),
+        bytes: this.#canSeeDisks ? bytes : null,
+      }
+    })
+    return { ...this.#topicSummary(topic), partitions }
+  }
+
+  groupRow(group: PolledGroup): GroupRow {
+    const { groupId, protocolType, members } = group.described
+    const topics = new Set(group.places.flatMap(({ topicId }) => this.#names.get(topicId) ?? []))
+    const names = [...topics].map((topic) => seriesName('lag', { group: groupId, topic }))
+    const trend = this.#history.trend(names, this.#status.atMs)
+    return {
+      ...this.#groupSummary(group),
+      protocolType,
+      memberCount: members.length,
+      trend,
+      topics: [...topics].toSorted(),
+    }
+  }
+
+  group(group: PolledGroup): GroupView {
+    const { assignor: protocol, members, topology } = group.described
+    const partitions = this.#progressOf(group).map(
+      ({ topic, partition, place, end = null, stillMs }) => {
+        const { committed = null, lag = null, memberId: member = null, shared = null } = place
+        return { topic, partition, committed, end, lag, member, stillMs, shared }
+      },
+    )
+    const visibleNames = new Set(this.#names.values())
+    const named = (topics: readonly (string | { readonly name: string })[]): readonly string[] =>
+      topics
+        .map((each) => (typeof each === 'string' ? each : each.name))
+        .filter((name) => visibleNames.has(name))
+    return {
+      ...this.#groupSummary(group),
+      protocol,
+      members: members.map(({ memberId: id, clientId, host, assignment, streams }) => ({
+        id,
+        clientId,
+        host,
+        assignment: assignment.flatMap(({ topicId, partitions: own }) => {
+          const topic = this.#names.get(topicId)
+          return topic === undefined ? [] : own.map((partition) => ({ topic, partition }))
+        }),
+        tasks: streams === undefined ? [] : tasksOf(streams.tasks),
+      })),
+      partitions: partitions.toSorted((one, other) =>
+        one.topic === other.topic
+          ? one.partition - other.partition
+          : one.topic.localeCompare(other.topic),
+      ),
+      topology: (topology?.subtopologies ?? []).map((part) => ({
+        id: part.id,
+        reads: [
+          ...named([...part.sourceTopics, ...part.repartitionSourceTopics]),
+          ...part.sourcePatterns,
+        ],
+        writes: named(part.repartitionSinkTopics),
+        changelogs: named(part.changelogTopics),
+      })),
+    }
+  }
+
+  #topicSummary({ id, name, partitions }: VisibleTopic): Omit<TopicView, 'partitions'> {
+    const polled = this.#status.topics.get(id)
+    const sumOf = (values: readonly (number | undefined)[] = [undefined]): number | null =>
+      values.includes(undefined) ? null : values.reduce<number>((sum, value = 0) => sum + value, 0)
+    return {
+      name,
+      id,
+      isInternal: isInternalTopic(name),
+      replicationFactor: partitions[0]?.replicas.length ?? 0,
+      recordCount: sumOf(
+        polled?.partitions.map(({ start = 0, end }) => (end === undefined ? end : end - start)),
+      ),
+      bytes: this.#canSeeDisks ? sumOf(polled?.partitions.map(({ bytes }) => bytes)) : null,
+      rate: polled?.rate ?? null,
+      readers: Array.from(this.#readersByTopic().get(id) ?? [], ([group, lag]) => ({ group, lag })),
+    }
+  }
+
+  #readersByTopic(): ReadonlyMap<TopicId, ReadonlyMap<string, number>> {
+    if (this.#readers !== undefined) return this.#readers
+    this.#readers = new Map()
+    for (const { described, places: positions } of this.groups)
+      for (const { topicId, lag = 0 } of positions) {
+        const lags = this.#readers.get(topicId) ?? new Map<string, number>()
+        this.#readers.set(
+          topicId,
+          lags.set(described.groupId, (lags.get(described.groupId) ?? 0) + lag),
+        )
+      }
+    return this.#readers
+  }
+
+  #groupSummary(
+    group: PolledGroup,
+  ): Pick<GroupView, 'group' | 'type' | 'state' | 'lag' | 'standstill' | 'shared'> {
+    const { groupId, type, state, members } = group.described
+    const progress = this.#progressOf(group)
+    const sumOf = (count: (place: GroupPosition) => number | undefined): number =>
+      progress.reduce((sum, { place }) => sum + (count(place) ?? 0), 0)
+    const shared =
+      type === 'share'
+        ? {
+            inFlight: sumOf((place) => place.shared?.inFlight),
+            retrying: sumOf((place) => place.shared?.retrying),
+            dead: sumOf((place) => place.shared?.dead),
+          }
+        : null
+    const summary = { group: groupId, type, lag: sumOf((place) => place.lag), shared }
+    if (group.isOld === true) return { ...summary, state: 'Unknown', standstill: null }
+    const standstill = diagnoseStuckGroup({ state, memberCount: members.length }, progress) ?? null
+    return { ...summary, state, standstill }
+  }
+
+  #progressOf({
+    described,
+    places: positions,
+  }: PolledGroup): readonly (PartitionProgress & { readonly place: GroupPosition })[] {
+    const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
+    return positions.flatMap((place) => {
+      const { topicId, partition, offset, memberId = '', stillSinceMs } = place
+      const topic = this.#names.get(topicId)
+      const { end, stable: lastStableOffset } =
+        this.#status.topics.get(topicId)?.partitions[partition] ?? {}
+      const stillMs = Math.round(this.#status.atMs - stillSinceMs)
+      const owner = clients.get(memberId)
+      return topic === undefined
+        ? []
+        : { topic, partition, offset, end, lastStableOffset, owner, stillMs, place }
+    })
+  }
+}

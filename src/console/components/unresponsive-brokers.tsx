@@ -1,0 +1,29 @@
+/** Notes for pages that list groups, shown when the status poll lacks the groups of unresponsive brokers. */
+import type { ComponentChildren, VNode } from 'preact'
+import { useQuery } from '../use-query.ts'
+import { Note } from './basics.tsx'
+
+function useUnresponsiveBrokers(): readonly number[] {
+  return useQuery('GET /node').value?.unheardBrokers ?? []
+}
+
+/** Names the unresponsive brokers. Renders nothing if there are none. */
+export function UnresponsiveBrokers(): VNode | null {
+  const ids = useUnresponsiveBrokers()
+  if (ids.length === 0) return null
+  return (
+    <Note tone="warn">
+      {ids.length === 1 ? `Broker ${ids.join()} is` : `Brokers ${ids.join(' and ')} are`} not
+      responding, so groups may be missing or stale.
+    </Note>
+  )
+}
+
+/** The text of an empty list. It is replaced if an unresponsive broker may have items for the list. */
+export function EmptyText({ children }: { readonly children: ComponentChildren }): VNode {
+  return (
+    <>
+      {useUnresponsiveBrokers().length === 0 ? children : 'None found on the responding brokers.'}
+    </>
+  )
+}

@@ -1,0 +1,62 @@
+/** The login page. If logging in cannot help, it shows why access is denied and what to do. */
+import { useSignal } from '@preact/signals'
+import type { ComponentChildren, VNode } from 'preact'
+import { type ApiError, logIn } from '../api.ts'
+import { Choice, Note, Message } from '../components/basics.tsx'
+import { Input } from '../components/change.tsx'
+
+export function Login({
+  error,
+  children,
+}: {
+  readonly error: ApiError
+  readonly children: ComponentChildren
+}): VNode {
+  const method = useSignal<'password' | 'token'>('password')
+  const [name, secret] = [useSignal(''), useSignal('')]
+  const submit = (event: Event): void => {
+    event.preventDefault()
+    const basic = btoa(
+      String.fromCharCode(...new TextEncoder().encode(`${name.value}:${secret.value}`)),
+    )
+    // A failure sets `accessError`, which this page shows.
+    logIn(method.value === 'token' ? `Bearer ${secret.value.trim()}` : `Basic ${basic}`).catch(
+      () => undefined,
+    )
+  }
+  return (
+    <main class="entrance">
+      <h1>{children}</h1>
+      {error.status === 401 && (
+        <form onSubmit={submit}>
+          <Choice
+            label="Login method"
+            options={{ password: 'Password', token: 'Access token' }}
+            value={method.value}
+            choose={(value) => (method.value = value)}
+          />
+          {method.value === 'password' && (
+            <Input
+              field={{ label: 'User' }}
+              value={name.value}
+              set={(text) => (name.value = text)}
+            />
+          )}
+          <Input
+            field={{ label: method.value === 'password' ? 'Password' : 'Token', is: 'password' }}
+            value={secret.value}
+            set={(text) => (secret.value = text)}
+          />
+          <button type="submit" class="main">
+            Log in
+          </button>
+        </form>
+      )}
+      {error.code !== 'LOGIN_REQUIRED' && (
+        <Note tone={error.status === 403 ? 'warn' : 'bad'}>
+          <Message text={error.message} />
+        </Note>
+      )}
+    </main>
+  )
+}

@@ -1,0 +1,66 @@
+/** SASL authentication and authorization settings, under Kafka's keys. */
+import { boolean, choice, int, list, secret, text } from '../define.ts'
+
+export const accessSettings = {
+  'sasl.enabled.mechanisms': list(
+    'static',
+    ['SCRAM-SHA-256', 'SCRAM-SHA-512'],
+    'SASL mechanisms that clients may use: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER.',
+  ),
+  'sasl.jaas.config': secret(
+    'static',
+    'Credentials with which this node authenticates to other nodes, in Kafka’s JAAS syntax: …ScramLoginModule required username="admin" password="…";',
+  ),
+  'sasl.oauthbearer.jwks.endpoint.url': text(
+    'static',
+    '',
+    'URL of the token issuer’s JSON Web Key Set: https://… or file://….',
+  ),
+  'sasl.oauthbearer.expected.audience': list(
+    'static',
+    [],
+    'Accepted audiences (aud) of access tokens. If empty, tokens that the issuer made for any other application are accepted too.',
+  ),
+  'sasl.oauthbearer.expected.issuer': text(
+    'static',
+    '',
+    'Required issuer (iss) of access tokens. If empty, the issuer is not checked.',
+  ),
+  'sasl.oauthbearer.sub.claim.name': text('static', 'sub', 'Token claim that holds the user name.'),
+  'sasl.oauthbearer.clock.skew.seconds': int(
+    'static',
+    30,
+    'Tolerated clock difference between the token issuer and this node, in seconds.',
+  ),
+  'sasl.oauthbearer.jwks.endpoint.refresh.ms': int(
+    'static',
+    3_600_000,
+    'Interval at which the issuer’s keys are fetched again, in ms.',
+  ),
+  'connections.max.reauth.ms': int(
+    'static',
+    0,
+    'Lifetime of a SASL session, in ms. A client must re-authenticate within it or is disconnected. 0 means the lifetime of the connection.',
+  ),
+  'authorizer.class.name': choice(
+    'static',
+    '',
+    ['', 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'],
+    'Set to Kafka’s StandardAuthorizer on every node to enforce ACLs. If empty, authorization is disabled.',
+  ),
+  'super.users': text(
+    'static',
+    '',
+    'Principals that bypass ACLs, separated by semicolons: User:admin;User:operator.',
+  ),
+  'audit.log.topic': text(
+    'static',
+    '',
+    'Topic that receives an audit record for every administrative change and every denied request. If empty, auditing is disabled.',
+  ),
+  'allow.everyone.if.no.acl.found': boolean(
+    'static',
+    false,
+    'Whether any user may access a resource that has no ACL.',
+  ),
+} as const

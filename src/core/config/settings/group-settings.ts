@@ -1,0 +1,188 @@
+/**
+ * Per-group configs, under Kafka's names. They are stored as config records of the resource `group/NAME` and can be set
+ * before the group exists. Some take their default from a node setting.
+ */
+import { boolean, choice, int, type Setting, text, type ValuesOf } from '../define.ts'
+import {
+  type ConfigLayers,
+  type NodeConfigContext,
+  dynamicSetting,
+  type EffectiveConfig,
+  topicResource,
+} from '../effective-config.ts'
+import { shareSettings } from './share-settings.ts'
+import { parseSettingValue, printSettingValue, type SettingValue } from '../value.ts'
+
+/** The group configs of Kafka 4.3. */
+const kafka43Settings = {
+  'consumer.session.timeout.ms': int(
+    'dynamic',
+    45_000,
+    'Time without a heartbeat after which a member is removed from this consumer group or Streams group, in ms. Members of the classic protocol set their own.',
+    { min: 10_000 }, // two heartbeats at the default interval
+  ),
+  'share.assignment.interval.ms': int(
+    'dynamic',
+    1000,
+    'Accepted for compatibility with Kafka and ignored: every member reads all partitions of its topics.',
+  ),
+  'share.auto.offset.reset': text(
+    'dynamic',
+    'latest',
+    'Where Kafka share consumers start in a partition that the group has never read: earliest, latest, or by_duration:PT1H.',
+  ),
+  'share.delivery.count.limit': shareSettings['group.share.delivery.count.limit'],
+  'share.heartbeat.interval.ms': shareSettings['group.share.heartbeat.interval.ms'],
+  'share.isolation.level': choice(
+    'dynamic',
+    'read_uncommitted',
+    ['read_uncommitted', 'read_committed'],
+    'Whether Kafka share consumers receive records of open and aborted transactions.',
+  ),
+  'share.partition.max.record.locks': shareSettings['group.share.partition.max.record.locks'],
+  'share.record.lock.duration.ms': shareSettings['group.share.record.lock.duration.ms'],
+  'share.renew.acknowledge.enable': boolean(
+    'dynamic',
+    true,
+    'Whether Kafka share consumers may renew their acquisition locks.',
+  ),
+  'share.session.timeout.ms': shareSettings['group.share.session.timeout.ms'],
+} as const
+
+const backoffLimits = { max: 60_000 }
+
+/** Group configs from later Kafka releases. They are described only if the group sets them. */
+const laterKafkaSettings = {
+  'share.release.backoff.mode': choice(
+    'dynamic',
+    'none',
+    ['none', 'fixed', 'exponential'],
+    'Backoff before a record that a Kafka share consumer released is redelivered: none, fixed, or exponential (doubling).',
+  ),
+  'share.release.backoff.ms': int(
+    'dynamic',
+    1000,
+    'Initial backoff of a released record, in ms.',
+    backoffLimits,
+  ),
+  'share.release.backoff.max.ms': int(
+    'dynamic',
+    60_000,
+    'Maximum backoff of a released record, in ms.',
+    backoffLimits,
+  ),
+  'errors.deadletterqueue.topic.name': text(
+    'dynamic',
+    '',
+    'Dead-letter topic for records that Kafka share consumers rejected or that ran out of delivery attempts. The topic needs errors.deadletterqueue.group.enable=true.',
+  ),
+  'errors.deadletterqueue.copy.record.enable': boolean(
+    'dynamic',
+    false,
+    'Whether a dead-letter record includes the original key, value and headers, or only the original topic, partition and offset.',
+  ),
+} as const
+
+const declared = { ...kafka43Settings, ...laterKafkaSettings }
+
+export const groupSettings: Readonly<Record<string, Setting>> = declared
+
+/** The typed effective config of a group. */
+export type GroupConfig = ValuesOf<typeof declared>
+
+export const groupResourcePrefix = 'group/'
+
+/** The resource key of a group's configs. */
+export function groupResource(groupId: string): string {
+  return `${groupResourcePrefix}${groupId}`
+}
+
+/** The effective config of a group on this node. */
+export function groupConfig(
+  layers: ConfigLayers,
+  node: NodeConfigContext,
+  groupId: string,
+): GroupConfig {
+  const overrides = layers.configs.get(groupResource(groupId))
+  const values = Object.entries(groupSettings).map(([key, setting]) => {
+    const parsed =
+      overrides?.[key] === undefined ? undefined : parseSettingValue(setting, overrides[key])
+    return [key, parsed?.ok === true ? parsed.value : defaultOf(layers, node, [key, setting])]
+  })
+  // The settings table gives each key its type, which `Object.fromEntries` cannot express.
+  return Object.fromEntries(values) as GroupConfig
+}
+
+/** Describes the configs of a group with their sources. */
+export function describeGroupConfig(
+  layers: ConfigLayers,
+  node: NodeConfigContext,
+  groupId: string,
+): readonly EffectiveConfig[] {
+  const overrides = layers.configs.get(groupResource(groupId)) ?? {}
+  return Object.entries(groupSettings).flatMap(([key, setting]) => {
+    const given = overrides[key]
+    if (given === undefined && key in laterKafkaSettings) return []
+    const value = printSettingValue(defaultOf(layers, node, [key, setting]))
+    const defaultValue = { key, value, source: 'default' } as const
+    const effective =
+      given === undefined ? defaultValue : ({ key, value: given, source: 'group' } as const)
+    const synonyms = given === undefined ? [defaultValue] : [effective, defaultValue]
+    return { ...effective, isReadOnly: false, doc: setting.doc, synonyms }
+  })
+}
+
+function defaultOf(
+  layers: ConfigLayers,
+  node: NodeConfigContext,
+  [key, setting]: readonly [string, Setting],
+): SettingValue {
+  const nodeKey = `group.${key}`
+  const hasNodeDefault = isShareSetting(nodeKey) || nodeKey === 'group.consumer.session.timeout.ms'
+  return hasNodeDefault ? dynamicSetting(layers, node, nodeKey) : setting.default
+}
+
+function isShareSetting(key: string): key is keyof typeof shareSettings {
+  return Object.hasOwn(shareSettings, key)
+}
+
+/** Where a share group starts in a new partition: at either end of the log, or at the records of `agoMs` ago. */
+export type ShareStartRule = 'earliest' | 'latest' | { readonly agoMs: number }
+
+const duration =
+  /^by_duration:P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i
+
+/** Parses `share.auto.offset.reset`. Returns undefined if the value is invalid. */
+export function parseStartRule(value: string): ShareStartRule | undefined {
+  if (value === 'earliest' || value === 'latest') return value
+  const match = duration.exec(value)
+  if (match === null) return undefined
+  const [, days = '0', hours = '0', minutes = '0', seconds = '0'] = match
+  const allMinutes = (Number(days) * 24 + Number(hours)) * 60 + Number(minutes)
+  return { agoMs: Math.round((allMinutes * 60 + Number(seconds)) * 1000) }
+}
+
+/**
+ * The backoff before a record is redelivered, after a Kafka share consumer released it on delivery number
+ * `deliveryCount`.
+ */
+export function releaseBackoffMs(config: GroupConfig, deliveryCount: number): number {
+  const mode = config['share.release.backoff.mode']
+  if (mode === 'none') return 0
+  const factor = mode === 'fixed' ? 1 : 2 ** Math.min(deliveryCount - 1, 20)
+  return Math.min(
+    config['share.release.backoff.ms'] * factor,
+    config['share.release.backoff.max.ms'],
+  )
+}
+
+/**
+ * Returns an error message if brokers may not write a share group's dead-letter records to `topic`, otherwise
+ * undefined.
+ */
+export function validateDeadLetterTopic(layers: ConfigLayers, topic: string): string | undefined {
+  const key = 'errors.deadletterqueue.group.enable'
+  // Brokers write these records regardless of the group members' ACLs, so the topic's owner must opt in.
+  if (layers.configs.get(topicResource(topic))?.[key] === 'true') return undefined
+  return `There is no topic ${topic} that has ${key}=true.`
+}

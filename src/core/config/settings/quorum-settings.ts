@@ -1,0 +1,105 @@
+/** Settings of the metadata quorum, the metadata log, and the controller’s broker sessions and leader balancing. */
+import { boolean, int, list, number, text } from '../define.ts'
+
+const mib = 1024 * 1024
+const hour = 3_600_000
+const day = 86_400_000
+
+export const quorumSettings = {
+  'controller.quorum.bootstrap.servers': list(
+    'static',
+    ['127.0.0.1:7093'],
+    'Controller addresses, as host:port, used to discover the metadata quorum.',
+  ),
+  'metadata.log.dir': text(
+    'static',
+    '',
+    'Directory of the metadata log. Defaults to a directory named metadata beside the first of log.dirs.',
+  ),
+  'metadata.log.max.record.bytes.between.snapshots': int(
+    'static',
+    20 * mib,
+    'Bytes appended to the metadata log before a node writes a new snapshot.',
+    { min: 1 },
+  ),
+  'metadata.log.max.snapshot.interval.ms': int(
+    'static',
+    hour,
+    'Maximum time between a metadata change and the next snapshot, in ms. 0 disables the limit.',
+  ),
+  'metadata.max.retention.bytes': int(
+    'static',
+    100 * mib,
+    'Size of the metadata log, in bytes, above which the records before the second newest snapshot are deleted. -1 disables the limit.',
+    { min: 0, also: -1 },
+  ),
+  'metadata.max.retention.ms': int(
+    'static',
+    7 * day,
+    'Age, in ms, after which metadata records before the second newest snapshot are deleted. -1 disables the limit.',
+    { min: 0, also: -1 },
+  ),
+  'controller.quorum.fetch.timeout.ms': int(
+    'static',
+    1000,
+    'Time without a response from the quorum leader before a follower starts an election, in ms.',
+    { min: 50 },
+  ),
+  'controller.quorum.election.timeout.ms': int(
+    'static',
+    500,
+    'Time that a candidate waits for votes before it retries, in ms. Each node adds random jitter of up to the same amount.',
+    { min: 20 },
+  ),
+  'controller.quorum.request.timeout.ms': int(
+    'static',
+    1000,
+    'Timeout of one request between quorum members, in ms.',
+    { min: 20 },
+  ),
+  'controller.quorum.fetch.max.wait.ms': int(
+    'static',
+    500,
+    'Maximum time that the quorum leader holds a fetch while it has no new records, in ms.',
+    { min: 5 },
+  ),
+  'controller.crash.evidence.enable': boolean(
+    'static',
+    true,
+    'Whether the controller fences a broker before its session expires when its heartbeats stop and its port refuses connections. This shortens failover after a crash.',
+  ),
+  'broker.session.timeout.ms': int(
+    'static',
+    9000,
+    'Time without a heartbeat after which the controller fences a broker, in ms.',
+    { min: 100 },
+  ),
+  'broker.heartbeat.interval.ms': int(
+    'static',
+    2000,
+    'Maximum time that the controller holds a broker heartbeat before it responds, in ms. The open request shows that the broker is alive.',
+    { min: 10 },
+  ),
+  'controlled.shutdown.timeout.ms': int(
+    'static',
+    10_000,
+    'Maximum time that a stopping broker waits to transfer its leaderships, in ms.',
+  ),
+  'auto.leader.rebalance.enable': boolean(
+    'dynamic',
+    true,
+    'Whether leadership moves back to preferred replicas automatically.',
+  ),
+  'leader.imbalance.check.interval.ms': int(
+    'static',
+    1000,
+    'Interval between checks for partitions that are not led by their preferred replica, in ms.',
+    { min: 50 },
+  ),
+  'leader.imbalance.per.broker.percentage': number(
+    'static',
+    0,
+    'Percentage of a broker’s preferred partitions that other brokers may lead before leadership is moved back.',
+    { min: 0, max: 100 },
+  ),
+} as const

@@ -1,0 +1,45 @@
+/** Settings of partition replication. */
+import { boolean, int } from '../define.ts'
+
+const kib = 1024
+const mib = 1024 * 1024
+
+export const replicationSettings = {
+  'default.replication.factor': int(
+    'dynamic',
+    -1,
+    'Default replication factor of a new topic. -1 means 3, or the number of brokers if that is smaller.',
+    { min: 1, max: 1000, also: -1 },
+  ),
+  'min.insync.replicas': int(
+    'topic',
+    -1,
+    'Minimum number of in-sync replicas for a write with acks=all to succeed. -1 means 2 for a replication factor of 3 or more, otherwise 1.',
+    { min: 1, max: 1000, also: -1 },
+  ),
+  'unclean.leader.election.enable': boolean(
+    'topic',
+    false,
+    'Whether a replica outside the ISR and the ELR may become leader when no other replica can. This can lose acknowledged records.',
+  ),
+  'replica.fetch.wait.max.ms': int(
+    'static',
+    2000,
+    'Maximum time that a leader holds a follower’s fetch while it has no new records, in ms.',
+    {
+      min: 5,
+    },
+  ),
+  'replica.fetch.response.max.bytes': int(
+    'static',
+    mib,
+    'Maximum size of a fetch response to a follower, in bytes.',
+    { min: kib },
+  ),
+  'replica.lag.time.max.ms': int(
+    'static',
+    10_000,
+    'Time after which a follower that has not caught up is removed from the ISR, in ms.',
+    { min: 100 },
+  ),
+} as const

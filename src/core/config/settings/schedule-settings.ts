@@ -1,0 +1,28 @@
+/**
+ * Settings of scheduled records (`deliverAtMs`, `delayMs`), which are stored in the topic `__scheduled` until they are
+ * due.
+ */
+import { int } from '../define.ts'
+
+const dayMs = 86_400_000
+
+export const scheduleSettings = {
+  'scheduled.delay.max.ms': int(
+    'dynamic',
+    366 * dayMs,
+    'Maximum delay of a scheduled record, in ms.',
+    { min: 0, max: 36_600 * dayMs },
+  ),
+  'scheduled.topic.num.partitions': int(
+    'static',
+    4,
+    'Number of partitions of __scheduled, which stores scheduled records. Applies only when the topic is created.',
+    { min: 1, max: 64 },
+  ),
+  'scheduled.topic.replication.factor': int(
+    'static',
+    3,
+    'Replication factor of __scheduled, limited to the number of brokers.',
+    { min: 1, max: 32_767 },
+  ),
+} as const

@@ -1,0 +1,159 @@
+/**
+ * Handles ElectLeaders requests (preferred and unclean), and the automatic leader rebalance that runs some time after a
+ * broker returns. A preferred replica is elected only if it is in the ISR.
+ */
+import { present } from '../../../base/assert.ts'
+import { partitionIndex, type NodeId } from '../../../base/id.ts'
+import { type ElectLeadersRequest, type ElectLeadersResponse } from '../../api/cluster-admin.ts'
+import { type ErrorCode } from '../../api/error-code.ts'
+import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
+import { type ClusterView, type Decision, Draft } from '../decision.ts'
+import { decided } from '../../state-machine/state-machine.ts'
+import { isEligible, registrationAt, type ImagePartition } from '../replication/eligibility.ts'
+import { partitionsWhere } from '../replication/partitions.ts'
+import { type ChangeIntent, planChange } from '../replication/plan-change.ts'
+import { type SoftState } from '../soft-state.ts'
+import { electionContextOf } from './election-context.ts'
+import { candidatesOf, obstacleOf } from './unclean.ts'
+
+type PartitionResult = ElectLeadersResponse['partitions'][number]
+
+/** Limits the leader changes of one automatic step, to keep its batch small. */
+const movedCountMax = 1000
+
+/**
+ * Elects leaders for the listed partitions. Without a list, covers every partition that needs the election: those not
+ * led by their preferred replica or, for an unclean election, those without a leader.
+ */
+export function decideElectLeaders(
+  view: ClusterView,
+  request: ElectLeadersRequest,
+): Decision<ElectLeadersResponse> {
+  const isUnclean = request.isUnclean === true
+  const isForced = request.isForced === true
+  const draft = new Draft(view)
+  const hasDesiredLeader = ({ leader, replicas }: PartitionRegistration): boolean =>
+    isUnclean ? leader !== undefined : leader === replicas[0]
+  const requested =
+    request.partitions ??
+    partitionsWhere(view.image, (partition) => !hasDesiredLeader(partition)).map(
+      ({ topic, partition }) => ({
+        topic: topic.name,
+        partition,
+      }),
+    )
+  const places: ImagePartition[] = []
+  const partitions = requested.map((one): PartitionResult => {
+    const id = view.image.topicIds.get(one.topic)
+    const topic = id === undefined ? undefined : view.image.topics.get(id)
+    const known = topic?.partitions[one.partition]
+    if (topic === undefined || known === undefined)
+      return failed(one, 'UNKNOWN_TOPIC_OR_PARTITION', 'There is no such partition.')
+    if (hasDesiredLeader(known)) {
+      const message = isUnclean
+        ? 'The partition already has a leader.'
+        : 'The preferred replica is already the leader.'
+      return failed(one, 'ELECTION_NOT_NEEDED', message)
+    }
+    const place = { topic, partition: partitionIndex(one.partition) }
+    const obstacle = isUnclean ? describeObstacle(view, place, isForced) : undefined
+    if (obstacle !== undefined) return failed(one, 'LEADER_NOT_AVAILABLE', obstacle)
+    if (!isUnclean && !canElectPreferred(view.image, known)) {
+      const message = `The preferred replica, broker ${known.replicas[0] ?? ''}, is not in the ISR.`
+      return failed(one, 'PREFERRED_LEADER_NOT_AVAILABLE', message)
+    }
+    places.push(place)
+    return { topic: one.topic, partition: one.partition }
+  })
+  electAll(draft, places, isUnclean ? { mayBeUnclean: true, isForced } : { wantsPreferred: true })
+  return decided(draft.records(), { partitions })
+}
+
+/** Explains why an unclean election cannot run now, or returns undefined if it can. */
+function describeObstacle(
+  view: ClusterView,
+  place: ImagePartition,
+  isForced: boolean,
+): string | undefined {
+  const candidates = candidatesOf(
+    electionContextOf(view, { place, partition: registrationAt(place) }, {}),
+  )
+  const obstacle = obstacleOf(candidates)
+  const [offline, pending] = [candidates.offline.join(', '), candidates.pending.join(', ')]
+  if (obstacle === 'offline') return `None of its replicas is online. Start broker ${offline}.`
+  if (obstacle === undefined || isForced) return undefined
+  if (obstacle === 'pending') return `Broker ${pending} has not reported its log yet. Try again.`
+  return `Its online replicas are empty because they are new or their disks were replaced, and electing one would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${place.topic.name} --force`
+}
+
+function failed(
+  requested: Pick<PartitionResult, 'topic' | 'partition'>,
+  code: ErrorCode,
+  message: string,
+): PartitionResult {
+  return { topic: requested.topic, partition: requested.partition, error: { code, message } }
+}
+
+/** Runs one step of the automatic rebalance. `movedCount` is 0 once no leadership can be moved. */
+export function decideRebalance(
+  view: ClusterView,
+  context: Pick<SoftState, 'isStable'>,
+): Decision<{ readonly movedCount: number; readonly waitingCount: number }> {
+  const misplaced = notLedByPreferred(view.image)
+  if (misplaced.length === 0) return decided([], { movedCount: 0, waitingCount: 0 })
+  const counts = preferredCounts(view.image)
+  const misplacedCounts = new Map<NodeId, number>()
+  for (const id of misplaced.map(preferredOf))
+    misplacedCounts.set(id, (misplacedCounts.get(id) ?? 0) + 1)
+  const imbalanceMax = view.viewer.settings['leader.imbalance.per.broker.percentage'] / 100
+  const isImbalanced = (id: NodeId): boolean =>
+    (misplacedCounts.get(id) ?? 0) / (counts.get(id) ?? 1) > imbalanceMax
+  const imbalanced = new Set([...counts.keys()].filter(isImbalanced))
+  const due = misplaced.filter((place) => imbalanced.has(preferredOf(place)))
+  const stable = due.filter((place) => context.isStable(preferredOf(place)))
+  const moved = stable.slice(0, movedCountMax)
+  const draft = new Draft(view)
+  electAll(draft, moved, { wantsPreferred: true })
+  return decided(draft.records(), {
+    movedCount: moved.length,
+    waitingCount: due.length - moved.length,
+  })
+}
+
+function preferredOf(place: ImagePartition): NodeId {
+  return present(registrationAt(place).replicas[0], 'a preferred replica')
+}
+
+function preferredCounts(image: MetadataImage): ReadonlyMap<NodeId, number> {
+  const counts = new Map<NodeId, number>()
+  for (const { partitions } of image.topics.values()) {
+    for (const { replicas } of partitions) {
+      const [preferred] = replicas
+      if (preferred !== undefined) counts.set(preferred, (counts.get(preferred) ?? 0) + 1)
+    }
+  }
+  return counts
+}
+
+function notLedByPreferred(image: MetadataImage): readonly ImagePartition[] {
+  return partitionsWhere(
+    image,
+    (partition) =>
+      partition.leader !== partition.replicas[0] && canElectPreferred(image, partition),
+  )
+}
+
+function canElectPreferred(image: MetadataImage, partition: PartitionRegistration): boolean {
+  const [preferred] = partition.replicas
+  return (
+    preferred !== undefined &&
+    partition.isr.includes(preferred) &&
+    isEligible(image, partition, preferred)
+  )
+}
+
+function electAll(draft: Draft, places: readonly ImagePartition[], intent: ChangeIntent): void {
+  const view = draft.view()
+  const changes = places.map((place) => planChange(view, place, intent))
+  draft.add(changes.filter((change) => change !== undefined))
+}

@@ -1,0 +1,41 @@
+/** Completes a partition reassignment as soon as the new replicas are in sync. */
+import { type NodeId } from '../../../base/id.ts'
+import { type PartitionRegistration } from '../../metadata/image/image.ts'
+import {
+  isReassigning,
+  originalReplicas,
+  targetReplicas,
+} from '../../metadata/image/reassignment.ts'
+
+/** The fields of a partition that describe its replica assignment. */
+export type Assignment = Pick<
+  PartitionRegistration,
+  'replicas' | 'directories' | 'addingReplicas' | 'removingReplicas'
+>
+
+/**
+ * Returns the final assignment, or undefined while the reassignment must continue. It completes when every target
+ * replica is in sync. If none of the original replicas is being removed, it waits only for the new replicas and for min
+ * ISR, so that a cancellation completes even if an original replica is down.
+ */
+export function completeReassignment(
+  partition: Assignment,
+  isr: readonly NodeId[],
+  minIsrOf: (replicaCount: number) => number,
+): Assignment | undefined {
+  if (!isReassigning(partition)) return undefined
+  const { replicas, directories, addingReplicas, removingReplicas } = partition
+  const target = targetReplicas(partition)
+  const missing = target.filter((id) => !isr.includes(id))
+  const isFullyInSync = missing.length === 0
+  const keepsAll = originalReplicas(partition).every((id) => target.includes(id))
+  const hasNew = !missing.some((id) => addingReplicas.includes(id))
+  const hasEnough = target.length - missing.length >= minIsrOf(target.length)
+  if (!isFullyInSync && !(keepsAll && hasNew && hasEnough)) return undefined
+  return {
+    replicas: target,
+    directories: directories.filter((_, at) => !removingReplicas.some((id) => id === replicas[at])),
+    addingReplicas: [],
+    removingReplicas: [],
+  }
+}

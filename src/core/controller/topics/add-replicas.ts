@@ -1,0 +1,155 @@
+/**
+ * Raises the replication factor of internal topics as brokers join. Such a topic is created with the brokers available
+ * at first use, so a cluster that starts node by node would otherwise lose its groups when the first broker fails.
+ *
+ * A partition gains one replica at a time, and only while all its replicas are in sync and it is not being reassigned.
+ * Writes therefore continue even at a `metadata.version` without adding replicas: the default `min.insync.replicas` is
+ * 1 for two replicas and 2 for three, and that many are already in sync.
+ */
+import { type DirectoryId, type NodeId, partitionIndex } from '../../../base/id.ts'
+import {
+  offsetsTopic,
+  scheduledTopic,
+  shareStateTopic,
+  transactionsTopic,
+} from '../../api/internal-topics.ts'
+import { type Settings } from '../../config/settings.ts'
+import { supportsReassignment } from '../../metadata/features.ts'
+import {
+  type BrokerRegistration,
+  type MetadataImage,
+  type TopicImage,
+} from '../../metadata/image/image.ts'
+import { isReassigning } from '../../metadata/image/reassignment.ts'
+import { hostIdOf } from '../../metadata/hosts.ts'
+import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
+import { decided } from '../../state-machine/state-machine.ts'
+import { type ClusterView, type Decision } from '../decision.ts'
+import { DirectoryPlacement } from '../placement/directories.ts'
+import { isActive } from '../replication/eligibility.ts'
+import { type SoftState } from '../soft-state.ts'
+import { brokersToPlaceOn } from './assignment.ts'
+import { schemasTopic } from '../../api/schemas.ts'
+import { takeoverOf } from '../../metadata/schemas-topic.ts'
+
+const factorKeys = {
+  [offsetsTopic]: 'offsets.topic.replication.factor',
+  [shareStateTopic]: 'share.coordinator.state.topic.replication.factor',
+  [transactionsTopic]: 'transaction.state.log.replication.factor',
+  [schemasTopic]: 'offsets.topic.replication.factor',
+  [scheduledTopic]: 'scheduled.topic.replication.factor',
+} as const satisfies Readonly<Record<string, keyof Settings>>
+
+/** Adds missing replicas. `isWaiting` means that a broker has only just joined and may receive replicas soon. */
+export function decideAddReplicas(
+  view: ClusterView,
+  { isStable }: Pick<SoftState, 'isStable'>,
+): Decision<{ readonly addedCount: number; readonly isWaiting: boolean }> {
+  const { image, viewer } = view
+  const directories = new DirectoryPlacement(image)
+  const active = brokersToPlaceOn(image).filter(isActive)
+  const brokers = active
+    .filter(({ id }) => isStable(id))
+    .toSorted((left, right) => left.id - right.id)
+  const records = Object.entries(factorKeys).flatMap(([name, key]) => {
+    const id = image.topicIds.get(name)
+    const topic = id === undefined ? undefined : image.topics.get(id)
+    if (topic === undefined || (name === schemasTopic && takeoverOf(image) === undefined)) return []
+    const replicationFactor = viewer.settings[key]
+    return grow(topic, {
+      image,
+      brokers,
+      directories,
+      replicationFactor,
+      isReassignment: supportsReassignment(image),
+    })
+  })
+  const isWaiting = active.some(({ id }) => !isStable(id))
+  return decided(records, { addedCount: records.length, isWaiting })
+}
+
+function grow(
+  topic: TopicImage,
+  by: {
+    readonly image: MetadataImage
+    readonly brokers: readonly BrokerRegistration[]
+    readonly directories: DirectoryPlacement
+    readonly replicationFactor: number
+    /** Whether a new replica is listed in `addingReplicas` until it is in sync. */
+    readonly isReassignment: boolean
+  },
+): readonly PartitionChangeRecord[] {
+  const { image, brokers, directories, replicationFactor, isReassignment } = by
+  const load = new Load(topic)
+  const records: PartitionChangeRecord[] = []
+  for (const [index, partition] of topic.partitions.entries()) {
+    const { replicas, isr } = partition
+    if (replicas.length >= replicationFactor || isr.length < replicas.length) continue
+    if (isReassigning(partition)) continue
+    const hosts = new Set(replicas.map((id) => hostIdOf(image.brokers.get(id) ?? { id })))
+    const isHostAvailable = (broker: BrokerRegistration): boolean =>
+      replicas.includes(broker.id) || !hosts.has(hostIdOf(broker))
+    const added = load.leastUsed(brokers.filter(isHostAvailable), replicas)
+    const directoryId = added && directories.take(added.id)
+    if (added === undefined || directoryId === undefined) continue
+    const isFirst = load.shouldLead(added.id, replicas[0])
+    const put = <T extends NodeId | DirectoryId>(list: readonly T[], one: T): readonly T[] =>
+      isFirst ? [one, ...list] : [...list, one]
+    load.add(added.id, isFirst ? replicas[0] : undefined)
+    records.push({
+      type: 'partition-change',
+      topicId: topic.id,
+      partition: partitionIndex(index),
+      replicas: put(replicas, added.id),
+      directories: put(partition.directories, directoryId),
+      ...(isReassignment && { addingReplicas: [added.id] }),
+    })
+  }
+  return records
+}
+
+/** Counts each broker's replicas and preferred leaderships in one topic. */
+class Load {
+  readonly #replicaCounts = new Map<NodeId, number>()
+  readonly #leaderCounts = new Map<NodeId, number>()
+
+  constructor({ partitions }: TopicImage) {
+    for (const { replicas } of partitions) {
+      for (const id of replicas) count(this.#replicaCounts, id, 1)
+      const [preferred] = replicas
+      if (preferred !== undefined) count(this.#leaderCounts, preferred, 1)
+    }
+  }
+
+  /** Picks the broker for one more replica, preferring an unused rack and then the fewest replicas. */
+  leastUsed(
+    brokers: readonly BrokerRegistration[],
+    replicas: readonly NodeId[],
+  ): BrokerRegistration | undefined {
+    const racks = new Set(brokers.filter(({ id }) => replicas.includes(id)).map(({ rack }) => rack))
+    const costOf = ({ id, rack }: BrokerRegistration): number =>
+      (rack !== undefined && racks.has(rack) ? 1_000_000 : 0) + (this.#replicaCounts.get(id) ?? 0)
+    const others = brokers.filter(({ id }) => !replicas.includes(id))
+    return others.toSorted((left, right) => costOf(left) - costOf(right))[0]
+  }
+
+  /** Whether leaders are better balanced if this broker replaces the current preferred leader. */
+  shouldLead(id: NodeId, preferred: NodeId | undefined): boolean {
+    return (
+      (this.#leaderCounts.get(id) ?? 0) + 1 <
+      (preferred === undefined ? 0 : (this.#leaderCounts.get(preferred) ?? 0))
+    )
+  }
+
+  /** Counts one more replica on a broker, and its leadership if it replaces `before` as preferred leader. */
+  add(id: NodeId, before: NodeId | undefined): void {
+    count(this.#replicaCounts, id, 1)
+    if (before === undefined) return
+    count(this.#leaderCounts, id, 1)
+    count(this.#leaderCounts, before, -1)
+  }
+}
+
+function count(counts: Map<NodeId, number>, id: NodeId, by: number): void {
+  counts.set(id, (counts.get(id) ?? 0) + by)
+}

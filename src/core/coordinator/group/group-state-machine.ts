@@ -1,0 +1,155 @@
+/**
+ * The replicated state machine of one `__consumer_offsets` partition: its groups and their committed offsets. Delayed
+ * requests and member sessions are not in the log. `engine/coordinator` keeps them in memory, and a new coordinator
+ * starts without them.
+ */
+import { type PartitionIndex } from '../../../base/id.ts'
+import { type StateMachine } from '../../state-machine/state-machine.ts'
+import { type ConsumerGroup, newConsumerGroup, replayConsumer } from './consumer/consumer-group.ts'
+import { isStreamsRecord } from '../streams/records.ts'
+import { newStreamsGroup, replayStreams, type StreamsGroup } from '../streams/streams-group.ts'
+import {
+  type GroupRecord,
+  type PendingOffsetRecord,
+  type StoredClassicGroup,
+  type StoredOffset,
+} from './records.ts'
+import { isShareRecord, newShareGroup, replayShare, type ShareGroup } from '../share/share-group.ts'
+
+/** A classic group as of its latest record. */
+export interface PersistedClassicGroup extends StoredClassicGroup {
+  readonly type: 'classic'
+  readonly id: string
+}
+
+/** A group of any type. The type is the protocol that the group currently uses. */
+export type Group = ConsumerGroup | StreamsGroup | ShareGroup | PersistedClassicGroup
+
+/** A committed offset with its topic-partition. */
+export interface PartitionOffset extends StoredOffset {
+  readonly topic: string
+  readonly partition: PartitionIndex
+}
+
+type GroupOffsets = Map<string, Map<PartitionIndex, StoredOffset>>
+
+export class GroupStateMachine implements StateMachine<GroupRecord> {
+  readonly #groups = new Map<string, Group>()
+  readonly #offsets = new Map<string, GroupOffsets>()
+  /** Offsets that open transactions will commit, by producer ID. */
+  readonly #pending = new Map<number, Map<string, PendingOffsetRecord>>()
+
+  replay(record: GroupRecord): void {
+    if (record.type === 'offset') this.#replayOffset(record)
+    else if (record.type === 'pending-offset') this.#replayPending(record)
+    else this.#replayGroup(record)
+  }
+
+  /** Returns undefined for a group ID that has only committed offsets. */
+  group(groupId: string): Group | undefined {
+    return this.#groups.get(groupId)
+  }
+
+  /** Whether the ID has a group or committed offsets. */
+  has(groupId: string): boolean {
+    return this.#groups.has(groupId) || this.#offsets.has(groupId)
+  }
+
+  /** Returns every ID that has a group or committed offsets. */
+  ids(): ReadonlySet<string> {
+    return new Set([...this.#groups.keys(), ...this.#offsets.keys()])
+  }
+
+  offset(groupId: string, topic: string, partition: PartitionIndex): StoredOffset | undefined {
+    return this.#offsets.get(groupId)?.get(topic)?.get(partition)
+  }
+
+  *offsets(groupId: string): Generator<PartitionOffset> {
+    for (const [topic, partitions] of this.#offsets.get(groupId) ?? []) {
+      for (const [partition, stored] of partitions) yield { topic, partition, ...stored }
+    }
+  }
+
+  /** Returns the offsets that the producer's open transaction will commit. */
+  pendingOfProducer(producerId: number): readonly PendingOffsetRecord[] {
+    return [...(this.#pending.get(producerId)?.values() ?? [])]
+  }
+
+  /** Returns a group's pending transactional offsets, one record per partition. */
+  pendingOfGroup(groupId: string): readonly PendingOffsetRecord[] {
+    const byKey = new Map<string, PendingOffsetRecord>()
+    for (const records of this.#pending.values())
+      for (const [key, record] of records) if (record.groupId === groupId) byKey.set(key, record)
+    return [...byKey.values()]
+  }
+
+  /** Whether an open transaction has a pending commit for this offset. */
+  isPending(groupId: string, topic: string, partition: PartitionIndex): boolean {
+    if (this.#pending.size === 0) return false
+    const key = offsetKey({ groupId, topic, partition })
+    return [...this.#pending.values()].some((records) => records.has(key))
+  }
+
+  #replayPending(record: PendingOffsetRecord): void {
+    const { producerId, value } = record
+    const records = this.#pending.get(producerId) ?? new Map<string, PendingOffsetRecord>()
+    if (value === undefined) records.delete(offsetKey(record))
+    else records.set(offsetKey(record), record)
+    if (records.size === 0) this.#pending.delete(producerId)
+    else this.#pending.set(producerId, records)
+  }
+
+  #replayGroup(record: GroupMetadataRecord): void {
+    const { groupId } = record
+    const after = applyGroupRecord(this.#groups.get(groupId), record)
+    if (after === undefined) this.#groups.delete(groupId)
+    else this.#groups.set(groupId, after)
+  }
+
+  #replayOffset(record: GroupRecord & { readonly type: 'offset' }): void {
+    const { groupId, topic, partition, value } = record
+    const topics: GroupOffsets =
+      this.#offsets.get(groupId) ?? new Map<string, Map<PartitionIndex, StoredOffset>>()
+    const partitions = topics.get(topic) ?? new Map<PartitionIndex, StoredOffset>()
+    if (value !== undefined) {
+      this.#offsets.set(groupId, topics)
+      topics.set(topic, partitions)
+      partitions.set(partition, value)
+      return
+    }
+    partitions.delete(partition)
+    if (partitions.size === 0) topics.delete(topic)
+    if (topics.size === 0) this.#offsets.delete(groupId)
+  }
+}
+
+type GroupMetadataRecord = Exclude<GroupRecord, { readonly type: 'offset' | 'pending-offset' }>
+
+/**
+ * Applies a record to a group. One batch may delete a group and create one of another type with the same ID. A
+ * tombstone therefore never affects a group of another type, and a record with a value replaces such a group.
+ */
+function applyGroupRecord(
+  before: Group | undefined,
+  record: GroupMetadataRecord,
+): Group | undefined {
+  const { groupId, value } = record
+  if (record.type === 'classic-group') {
+    if (record.value !== undefined) return { type: 'classic', id: groupId, ...record.value }
+    return before?.type === 'classic' ? undefined : before
+  }
+  if (isStreamsRecord(record)) {
+    if (before?.type === 'streams') return replayStreams(before, record)
+    return value === undefined ? before : replayStreams(newStreamsGroup(groupId), record)
+  }
+  if (isShareRecord(record)) {
+    if (before?.type === 'share') return replayShare(before, record)
+    return value === undefined ? before : replayShare(newShareGroup(groupId), record)
+  }
+  if (before?.type === 'consumer') return replayConsumer(before, record)
+  return value === undefined ? before : replayConsumer(newConsumerGroup(groupId), record)
+}
+
+function offsetKey(of: Pick<PendingOffsetRecord, 'groupId' | 'topic' | 'partition'>): string {
+  return JSON.stringify([of.groupId, of.topic, of.partition])
+}

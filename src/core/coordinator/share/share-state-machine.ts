@@ -1,0 +1,268 @@
+/**
+ * The replicated state machine of one `__share_group_state` partition, the counterpart of Kafka's
+ * `ShareCoordinatorShard`. It holds the delivery state of each share-partition. A partition leader first claims a
+ * state, which fences earlier leaders, and then saves updates to it. The group coordinator resets it.
+ *
+ * Invariants:
+ * - A state is saved only under its latest claim, and an earlier leader never takes a claim from a later one.
+ * - Under one claim, a save never replaces a later one.
+ *
+ * Decisions assert these invariants. `replay` does not, because a stored log must load whatever it contains.
+ */
+import { assert } from '../../../base/assert.ts'
+import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
+import {
+  epoch,
+  type Epoch,
+  partitionIndex,
+  type PartitionIndex,
+  topicId,
+  type TopicId,
+} from '../../../base/id.ts'
+import { type ItemError, reject } from '../../api/error-code.ts'
+import {
+  type ClaimShareStateRequest,
+  type ClaimShareStateResponse,
+  type ResetShareStateRequest,
+  type ResetShareStateResponse,
+  type SaveShareStateRequest,
+  type SaveShareStateResponse,
+} from '../../api/share-groups.ts'
+import { partitionKey } from '../../replica/fetch-session.ts'
+import { decodeShare, encodeShare, initialShare } from '../../replica/share/saved-share.ts'
+import {
+  decided,
+  type Decision,
+  type StateMachine,
+  type RecordCodec,
+} from '../../state-machine/state-machine.ts'
+
+interface StoredState {
+  readonly leaderEpoch: Epoch
+  /** Identifies the leader that owns the state. Empty after a reset. */
+  readonly claimId: string
+  readonly sequence: number
+  /** The topic's partition count when the group started on this partition, or 0 if an operator set the start offset. */
+  readonly partitionCount: number
+  readonly state: Uint8Array
+}
+
+/** The complete state of one share-partition. A record without a value is a tombstone. */
+export interface ShareStateRecord {
+  readonly groupId: string
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+  readonly value?: StoredState
+}
+
+type StoredRecord = Required<ShareStateRecord>
+type StateDecision<T> = Decision<ShareStateRecord, T>
+
+const fenced: ItemError = {
+  code: 'FENCED_LEADER_EPOCH',
+  message: 'The partition leader has changed, or the offsets of the group were reset.',
+}
+
+export class ShareStateMachine implements StateMachine<ShareStateRecord> {
+  readonly #groups = new Map<string, Map<string, StoredRecord>>()
+  readonly #revisions = new Map<string, number>()
+  #replayedCount = 0
+  /** The revision shared by all groups that have no state. */
+  #emptyRevision = 0
+
+  /** Returns a number that changes whenever one of the group's states is written. */
+  revisionOf(groupId: string): number {
+    return this.#revisions.get(groupId) ?? this.#emptyRevision
+  }
+
+  replay({ value, ...key }: ShareStateRecord): void {
+    const states = this.#groups.get(key.groupId) ?? new Map<string, StoredRecord>()
+    if (value === undefined) states.delete(partitionKey(key))
+    else states.set(partitionKey(key), { ...key, value })
+    if (states.size === 0) this.#groups.delete(key.groupId)
+    else this.#groups.set(key.groupId, states)
+    this.#replayedCount += 1
+    if (states.size > 0) this.#revisions.set(key.groupId, this.#replayedCount)
+    else {
+      this.#revisions.delete(key.groupId)
+      this.#emptyRevision = this.#replayedCount
+    }
+  }
+
+  decideClaim(request: ClaimShareStateRequest): StateDecision<ClaimShareStateResponse> {
+    const { groupId, claimId } = request
+    if (claimId === '') return reject('INVALID_REQUEST', 'The claim ID is missing.')
+    const records: ShareStateRecord[] = []
+    let counts: ReadonlyMap<TopicId, number> | undefined
+    const firstCountOf = (id: TopicId): number | undefined =>
+      (counts ??= this.#firstPartitionCounts(groupId)).get(id)
+    const partitions = request.partitions.map((requested) => {
+      const { leaderEpoch } = requested
+      const topicPartition = { topicId: requested.topicId, partition: requested.partition }
+      const stored = this.#find(groupId, topicPartition)
+      if (stored !== undefined && stored.leaderEpoch > leaderEpoch)
+        return { ...topicPartition, error: fenced, state: new Uint8Array(0) }
+      const { partitionCount, state } =
+        stored ?? initialState(requested, firstCountOf(requested.topicId))
+      const value = { leaderEpoch, claimId, sequence: 0, partitionCount, state }
+      records.push({ groupId, ...topicPartition, value })
+      return { ...topicPartition, state }
+    })
+    return this.#write('claim', records, { partitions })
+  }
+
+  decideSave(request: SaveShareStateRequest): StateDecision<SaveShareStateResponse> {
+    const { groupId } = request
+    if (!request.partitions.every(({ state }) => isValidState(state)))
+      return reject('INVALID_REQUEST', 'The share group state cannot be decoded.')
+    const records: ShareStateRecord[] = []
+    const partitions = request.partitions.map(({ claimId, sequence, state, ...topicPartition }) => {
+      const stored = this.#find(groupId, topicPartition)
+      if (claimId === '') return { ...topicPartition, error: fenced }
+      if (stored?.claimId !== claimId) return { ...topicPartition, error: fenced }
+      if (sequence > stored.sequence)
+        records.push({ groupId, ...topicPartition, value: { ...stored, sequence, state } })
+      return topicPartition
+    })
+    return this.#write('save', records, { partitions })
+  }
+
+  decideReset(request: ResetShareStateRequest): StateDecision<ResetShareStateResponse> {
+    const { groupId, forgetsAll } = request
+    const before = [...(this.#groups.get(groupId)?.values() ?? [])]
+    const records = request.partitions.map(
+      ({ startOffset, ...topicPartition }): ShareStateRecord => {
+        if (startOffset === undefined) return { groupId, ...topicPartition }
+        const { leaderEpoch = epoch(0), partitionCount = 0 } =
+          this.#find(groupId, topicPartition) ?? {}
+        const state = encodeShare(initialShare(startOffset))
+        const value = { leaderEpoch, claimId: '', sequence: 0, partitionCount, state }
+        return { groupId, ...topicPartition, value }
+      },
+    )
+    const partitions = before.map(({ topicId: id, partition, value: { leaderEpoch, state } }) => {
+      return { topicId: id, partition, leaderEpoch, state }
+    })
+    return this.#write('reset', forgetsAll === true ? before.map(tombstoneOf) : records, {
+      partitions,
+    })
+  }
+
+  /** Deletes the states of deleted topics. */
+  decideSweep(isDeleted: (id: TopicId) => boolean): StateDecision<undefined> {
+    const all = [...this.#groups.values()].flatMap((states) => [...states.values()])
+    return decided(all.filter((stored) => isDeleted(stored.topicId)).map(tombstoneOf), undefined)
+  }
+
+  #find(
+    groupId: string,
+    topicPartition: Parameters<typeof partitionKey>[0],
+  ): StoredState | undefined {
+    return this.#groups.get(groupId)?.get(partitionKey(topicPartition))?.value
+  }
+
+  /** Returns, for each topic, the smallest partition count recorded when the group started on one of its partitions. */
+  #firstPartitionCounts(groupId: string): ReadonlyMap<TopicId, number> {
+    const counts = new Map<TopicId, number>()
+    for (const { topicId: id, value } of this.#groups.get(groupId)?.values() ?? [])
+      if (value.partitionCount > 0)
+        counts.set(id, Math.min(value.partitionCount, counts.get(id) ?? Infinity))
+    return counts
+  }
+
+  /** The decision to write these records, each of which must be a valid successor of the stored state. */
+  #write<T>(
+    kind: 'claim' | 'save' | 'reset',
+    records: readonly ShareStateRecord[],
+    reply: T,
+  ): StateDecision<T> {
+    for (const record of records) {
+      const [before, after] = [this.#find(record.groupId, record), record.value]
+      if (after === undefined) {
+        assert(kind === 'reset', 'a claim or save never deletes a share state')
+        continue
+      }
+      assert(
+        after.leaderEpoch >= (before?.leaderEpoch ?? after.leaderEpoch),
+        'the leader epoch of a share state never decreases',
+      )
+      assert(
+        (after.claimId === '') === (kind === 'reset'),
+        'only a reset leaves a share state unclaimed',
+      )
+      if (kind === 'claim')
+        assert(
+          before === undefined || before.state === after.state,
+          'a claim keeps the share state',
+        )
+      if (kind !== 'save') continue
+      assert(before?.claimId === after.claimId, 'a share state is saved under its newest claim')
+      assert(after.sequence > before.sequence, 'a save never replaces a later one')
+    }
+    return decided(records, reply)
+  }
+}
+
+/**
+ * A partition that was added while the group was consuming the topic starts at its log start offset. Starting at the
+ * end would skip the records produced before a member discovered the partition.
+ */
+function initialState(
+  requested: ClaimShareStateRequest['partitions'][number],
+  firstPartitionCount = Infinity,
+): Pick<StoredState, 'partitionCount' | 'state'> {
+  const { partitionCount, startOffset, logStartOffset } = requested
+  const isAdded = firstPartitionCount <= requested.partition
+  return {
+    partitionCount,
+    state: encodeShare(initialShare(isAdded ? logStartOffset : startOffset)),
+  }
+}
+
+function tombstoneOf({ groupId, topicId: id, partition }: StoredRecord): ShareStateRecord {
+  return { groupId, topicId: id, partition }
+}
+
+function isValidState(bytes: Uint8Array): boolean {
+  try {
+    decodeShare(bytes)
+    return true
+  } catch (cause) {
+    if (cause instanceof MalformedBytesError) return false
+    throw cause
+  }
+}
+
+/** The prefix of every key. Kafka's own records in this topic have types 0 and 1, so its tools skip these. */
+const recordType = 1100
+
+export const shareStateCodec: RecordCodec<ShareStateRecord> = {
+  encode: ({ groupId, topicId: id, partition, value }) => {
+    const key = new ByteWriter().int16(recordType).text(groupId).text(id).varint(partition).finish()
+    if (value === undefined) return { key }
+    const to = new ByteWriter(64 + value.state.length).varint(value.leaderEpoch).text(value.claimId)
+    to.varint(value.sequence).varint(value.partitionCount).bytes(value.state)
+    return { key, value: to.finish() }
+  },
+  decode: ({ key, value }) => {
+    if (key === undefined) return undefined
+    const keyReader = new ByteReader(key)
+    if (keyReader.int16() !== recordType) return undefined
+    const topicPartition = {
+      groupId: keyReader.text(),
+      topicId: topicId(keyReader.text()),
+      partition: partitionIndex(keyReader.varint()),
+    }
+    if (value === undefined) return topicPartition
+    const from = new ByteReader(value)
+    const stored = {
+      leaderEpoch: epoch(from.varint()),
+      claimId: from.text(),
+      sequence: from.varint(),
+      partitionCount: from.varint(),
+      // Copy the bytes, because a view would keep the whole read buffer alive.
+      state: Uint8Array.from(from.bytes(from.remaining)),
+    }
+    return { ...topicPartition, value: stored }
+  },
+}

@@ -1,0 +1,165 @@
+/**
+ * Validates and authorizes scheduled records against one metadata image. The leader checks a record when it is produced
+ * and again when it is due, because topics, configuration and ACLs can change in between. It also authorizes
+ * cancellations and retries.
+ */
+import { partitionIndex } from '../../base/id.ts'
+import { type Authorizer } from '../access/authorizer.ts'
+import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
+import { isInternalTopic } from '../api/internal-topics.ts'
+import { partitionOfKey } from '../client/murmur2.ts'
+import { dynamicSetting, topicConfig, type NodeConfigContext } from '../config/effective-config.ts'
+import { validationKeys } from '../config/settings/schema-settings.ts'
+import { isCompacted, type TopicConfig } from '../config/settings/topic-settings.ts'
+import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
+import { rejectMirrorWrite } from '../metadata/image/read-only.ts'
+import { isRegistryTopic } from '../metadata/schemas-topic.ts'
+import { batchHeaderBytes } from '../record/batch-header.ts'
+import { recordBytesMax } from '../record/batch-writer.ts'
+import { schemaIdAt } from '../schema/wire-format.ts'
+import { type RequestOperation } from '../security/acl.ts'
+import { isInDoubt, markInDoubt, type Entry, type Sender } from './entry.ts'
+
+export interface ValidationContext {
+  readonly image: MetadataImage
+  readonly viewer: NodeConfigContext
+  /** Undefined if authorization is disabled. */
+  readonly authorizer: Authorizer | undefined
+}
+
+export class EntryValidator {
+  readonly image: MetadataImage
+  readonly #context: ValidationContext
+  readonly #configs = new Map<string, TopicConfig>()
+
+  constructor(context: ValidationContext) {
+    this.image = context.image
+    this.#context = context
+  }
+
+  delayMsMax(): number {
+    return dynamicSetting(this.image, this.#context.viewer, 'scheduled.delay.max.ms')
+  }
+
+  config(topic: string): TopicConfig {
+    const config = this.#configs.get(topic) ?? topicConfig(this.image, this.#context.viewer, topic)
+    this.#configs.set(topic, config)
+    return config
+  }
+
+  /** Returns the denial if the caller lacks this permission on the topic. */
+  authorize(caller: Sender, operation: RequestOperation, topic: string): Rejection | undefined {
+    const access = this.#context.authorizer?.accessOf(caller.principal, caller.peer)
+    if (access === undefined) return undefined
+    const id = this.image.topicIds.get(topic)
+    if (id !== undefined) return access.denialByTopicId(operation, id)
+    return access.denial(operation, { type: 'topic', name: topic })
+  }
+
+  /** Resolves a topic name, provided that the caller may write to the topic. */
+  writable(caller: Sender, name: string): Outcome<TopicImage> {
+    const rejection = this.authorize(caller, 'write', name)
+    if (rejection !== undefined) return rejection
+    if (isInternalTopic(name) || isRegistryTopic(this.image, name))
+      return reject('INVALID_RECORD', `${name} is an internal topic that only brokers can write to`)
+    const id = this.image.topicIds.get(name)
+    const topic = id === undefined ? undefined : this.image.topics.get(id)
+    if (topic === undefined)
+      return reject('INVALID_RECORD', `there is no topic ${name}: create it first`)
+    // A mirror topic that is being promoted will accept records shortly, and the delivery waits for that.
+    const mirrorRejection = rejectMirrorWrite(this.image, topic.id)
+    if (mirrorRejection?.code === 'POLICY_VIOLATION')
+      return reject('INVALID_RECORD', mirrorRejection.message)
+    return { ok: true, value: topic }
+  }
+
+  /**
+   * Returns the reason that the entry's topic would reject its record at the wall-clock time `atMs`, if there is one.
+   */
+  validateRecord(entry: Entry, atMs: number): Rejection | undefined {
+    const { topic, key, timestampMs } = entry
+    const config = this.config(topic)
+    const bytesMax = config['max.message.bytes']
+    if (batchHeaderBytes + recordBytesMax(key, entry.value, entry.headers) > bytesMax) {
+      const message = `a record for ${topic} exceeds its max.message.bytes, ${bytesMax}, before compression: send a smaller record or raise the limit`
+      return reject('MESSAGE_TOO_LARGE', message)
+    }
+    if (key === undefined && isCompacted(config))
+      return reject('INVALID_RECORD', `${topic} is compacted and requires a key in every record`)
+    const side = sideWithoutSchema(entry, config)
+    if (side !== undefined) {
+      const message = `a record for ${topic} has a ${side} without a schema ID, which the topic requires (${validationKeys[side]})`
+      return reject('INVALID_RECORD', message)
+    }
+    if (timestampMs === -1 || config['message.timestamp.type'] === 'LogAppendTime') return undefined
+    const behindMs = config['message.timestamp.before.max.ms']
+    const isOld = behindMs !== -1 && timestampMs < atMs - behindMs
+    if (!isOld && timestampMs <= atMs + config['message.timestamp.after.max.ms']) return undefined
+    const setting = `message.timestamp.${isOld ? 'before' : 'after'}.max.ms`
+    const message = `the timestamp of a record is too far from its delivery time for ${topic}: omit the timestamp, or raise ${setting}`
+    return reject('INVALID_TIMESTAMP', message)
+  }
+
+  /** Returns the reason to dead-letter a due entry, or undefined if it can be delivered. */
+  deadLetterReason(entry: Entry, timeOfDayMs: number): string | undefined {
+    if (!this.image.topics.has(entry.topicId)) return topicDeletedReason(this.image, entry.topic)
+    const rejection =
+      this.authorize(entry, 'write', entry.topic) ?? this.validateRecord(entry, timeOfDayMs)
+    return rejection?.message
+  }
+
+  /**
+   * Authorizes a cancellation or retry. It is allowed for the entry's sender and for any principal that may delete
+   * records from the topic.
+   */
+  authorizeChange(caller: Sender, entry: Entry): Rejection | undefined {
+    if (caller.principal === entry.principal) return undefined
+    const rejection = this.authorize(caller, 'delete', entry.topic)
+    if (rejection === undefined || this.authorize(caller, 'describe', entry.topic) === undefined)
+      return rejection
+    // Do not name the topic: entry IDs are easy to guess, and the caller may not be allowed to know that it exists.
+    return reject(
+      rejection.code,
+      `${caller.principal} has no permissions on the topic of this record`,
+    )
+  }
+
+  /**
+   * Returns the entry rewritten for a retry: sent by the caller, due now, and addressed to the topic that currently has
+   * its topic name.
+   */
+  retried(caller: Sender, entry: Entry, timeOfDayMs: number): Outcome<Entry> {
+    const found = this.writable(caller, entry.topic)
+    if (!found.ok) return found
+    const rejection = this.validateRecord(entry, timeOfDayMs)
+    if (rejection !== undefined) return rejection
+    const { id: topicId, partitions } = found.value
+    const { key } = entry
+    // A recreated topic may have a different partition count.
+    const partition =
+      topicId !== entry.topicId && key !== undefined
+        ? partitionOfKey(key, partitions.length)
+        : entry.partition % partitions.length
+    const { principal, peer } = caller
+    const target = { topicId, partition: partitionIndex(partition) }
+    const reason = markInDoubt('', isInDoubt(entry))
+    const due = { kind: 'at', dueMs: timeOfDayMs, reason } as const
+    return { ok: true, value: { ...entry, ...target, ...due, principal, peer } }
+  }
+}
+
+/**
+ * Checks only that a schema ID is present. Matching it to the topic's subject needs the registry, so the target does
+ * that on delivery.
+ */
+function sideWithoutSchema(entry: Entry, config: TopicConfig): 'key' | 'value' | undefined {
+  const lacksId = (bytes: Uint8Array | undefined): boolean =>
+    bytes !== undefined && schemaIdAt(bytes) === undefined
+  if (config[validationKeys.key] && lacksId(entry.key)) return 'key'
+  return config[validationKeys.value] && lacksId(entry.value) ? 'value' : undefined
+}
+
+/** The dead-letter reason for entries whose topic was deleted. */
+export function topicDeletedReason(image: MetadataImage, topic: string): string {
+  return `the topic ${topic} was deleted${image.topicIds.has(topic) ? ' and recreated' : ''}`
+}

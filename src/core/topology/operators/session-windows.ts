@@ -1,0 +1,101 @@
+/**
+ * The session window aggregation operator (`KStreamSessionWindowAggregate` in Kafka Streams). Records of a key belong
+ * to one session while they are at most the inactivity gap apart. A record within the gap of several sessions merges
+ * them. A session accepts records until stream time exceeds its end plus the gap plus the grace period.
+ */
+import { copyOf, copyWith } from '../../../base/deep-copy.ts'
+import { type Serde, type Windowed } from '../../../base/serde.ts'
+import { type Operator } from '../operator.ts'
+import { noHeaders, type Change, type RecordHeader } from '../record.ts'
+import { type StoreSpec } from '../stores/store.ts'
+import { type TimeEntry } from '../stores/time-rows.ts'
+import { type WindowStore } from '../stores/window-store.ts'
+import { aggregateOutput, type AggregateConfig } from './aggregate.ts'
+
+export interface SessionConfig<K, V, A> extends AggregateConfig<
+  K,
+  V,
+  A,
+  StoreSpec<WindowStore<K, A>>
+> {
+  readonly window: { readonly gapMs: number; readonly graceMs: number }
+  readonly isFinal: boolean
+  readonly windowed: Serde<Windowed<K>>
+}
+
+export function aggregateSessions<K, V, A>(
+  config: SessionConfig<K, V, A>,
+): Operator<K | undefined, V, Windowed<K>, Change<A>> {
+  const { gapMs, graceMs } = config.window
+  const { isFinal, aggregation } = config
+  return (context) => {
+    const store = context.open(config.store)
+    const output = aggregateOutput(context, config, isFinal ? undefined : config.windowed)
+    const input = isFinal ? 0 : config.input
+    const send = (key: Windowed<K>, value: A | undefined, old: A | undefined): void => {
+      if (isFinal) return
+      const window = { ...key, key: copyOf(key.key) }
+      const change = { value, old: output.needsOld ? old : undefined, isLatest: true }
+      output.send({ key: window, value: change, timestampMs: key.endMs, headers: noHeaders })
+    }
+    const sendFinal = (toMs: number, headers: readonly RecordHeader[]): void => {
+      for (const { key, row } of store.takeClosed(toMs)) {
+        const { timeMs: endMs, secondaryMs: startMs } = row
+        const value = { value: copyWith(config.value, row.value), old: undefined, isLatest: true }
+        context.forward({ key: { key, startMs, endMs }, value, timestampMs: endMs, headers })
+      }
+    }
+    return ({ key, value, timestampMs, headers }) => {
+      if (key === undefined) {
+        context.drop('they have no key')
+        return
+      }
+      const closedMs = store.rows.advance(timestampMs, input) - graceMs - gapMs
+      if (isFinal) sendFinal(closedMs - 1, headers)
+      const merging = sessionsToMerge(store, key, { timestampMs, gapMs, closedMs })
+      let startMs = timestampMs
+      let endMs = timestampMs
+      let state: A | undefined
+      for (const session of merging) {
+        startMs = Math.min(startMs, session.secondaryMs)
+        endMs = Math.max(endMs, session.timeMs)
+        state = aggregation.merge(state, copyWith(config.value, session.value), key)
+      }
+      if (endMs < closedMs) {
+        context.drop('they arrived too late')
+        return
+      }
+      if (startMs !== endMs) {
+        for (const session of merging) {
+          store.put(key, session.timeMs, undefined, 0)
+          const window = { key, startMs: session.secondaryMs, endMs: session.timeMs }
+          send(window, undefined, session.value)
+        }
+      }
+      const result = aggregation.add(state, value, key)
+      store.put(key, endMs, result, startMs)
+      if (isFinal) store.trackOpen(key, endMs, startMs)
+      send({ key, startMs, endMs }, output.forEmit(result), undefined)
+    }
+  }
+}
+
+/**
+ * Returns the sessions within the gap of a record, oldest first. A late record is first compared with the open sessions
+ * only, which avoids a search of the whole history.
+ */
+function sessionsToMerge<K, A>(
+  store: WindowStore<K, A>,
+  key: K,
+  at: {
+    readonly timestampMs: number
+    readonly gapMs: number
+    readonly closedMs: number
+  },
+): readonly TimeEntry<A>[] {
+  const { timestampMs, gapMs, closedMs } = at
+  const { lastMs } = store.rows // other inputs may be ahead, as may sessions that survived a crash
+  const isWithinGap = (session: TimeEntry<A>): boolean => session.secondaryMs <= timestampMs + gapMs
+  if (timestampMs < closedMs && !store.range(key, closedMs, lastMs).some(isWithinGap)) return []
+  return store.range(key, timestampMs - gapMs, lastMs).filter(isWithinGap)
+}

@@ -1,0 +1,152 @@
+/**
+ * The source and sink operators. They deserialize the records that a task reads from topics, and serialize those that
+ * it writes.
+ */
+import { copyOf, copyOfBytes } from '../../../base/deep-copy.ts'
+import { isReader, type Serde } from '../../../base/serde.ts'
+import { type Operator } from '../operator.ts'
+import { type BytesRecord, keyOrNone, type Present, type StreamRecord } from '../record.ts'
+import { toOperatorError } from '../topology-error.ts'
+
+/** A topic name with its key and value serdes. The SDK's topic handles have this type. */
+export interface Topic<K, V> {
+  /** The topic name. */
+  readonly name: string
+  /** The key serde. */
+  readonly key: Serde<K>
+  /** The value serde. */
+  readonly value: Serde<V>
+}
+
+/** An output topic, which needs only serializers. */
+export interface TopicSink<K, V> {
+  /** The topic name. */
+  readonly name: string
+  /** The key serializer. */
+  readonly key: Pick<Serde<K>, 'serialize'>
+  /** The value serializer. */
+  readonly value: Pick<Serde<V>, 'serialize'>
+}
+
+/** A timestamp extractor: returns the event time to use instead of the record's timestamp. */
+export type TimestampOf<K, V> = (value: V, record: StreamRecord<K | undefined, V>) => number
+
+/**
+ * The source operator. The serde never sees a null key. It does see a null value, unless `isTable` is set: the record
+ * is then a tombstone.
+ */
+export function readTopic<K, V>(
+  name: string,
+  topic: Topic<K, V>,
+  options: { readonly isTable: boolean; readonly timestamp?: TimestampOf<K, V> | undefined },
+): Operator<Uint8Array | undefined, Uint8Array | undefined, K | undefined, V> {
+  const { isTable, timestamp } = options
+  const decode = decoderOf(topic, isTable)
+  const isReadOnlySerde = isReader(topic.key) && isReader(topic.value)
+  return ({ forward, advance, drop, isForgiving: continuesAfterError, isTooFarAhead }) =>
+    (bytes) => {
+      let record: StreamRecord<K | undefined, V>
+      try {
+        // A failed record may be dead-lettered, so its bytes must survive a serde that modifies its input.
+        record = decode(continuesAfterError && !isReadOnlySerde ? copyOfRecord(bytes) : bytes)
+        record = timestamp === undefined ? record : withEventTime(record, timestamp)
+      } catch (error) {
+        throw toOperatorError(name, 'read', error)
+      }
+      if (timestamp !== undefined && isTooFarAhead(record.timestampMs)) {
+        drop('their timestamp is too far in the future')
+        return
+      }
+      advance(record.timestampMs)
+      forward(record)
+    }
+}
+
+/** Returns a function that extracts a record's event time, so that the runtime can order inputs before processing. */
+export function timestampExtractorOf<K, V>(
+  topic: Topic<K, V>,
+  options: { readonly isTable: boolean; readonly timestamp?: TimestampOf<K, V> | undefined },
+): ((record: BytesRecord) => number) | undefined {
+  const { isTable, timestamp } = options
+  if (timestamp === undefined) return undefined
+  const decode = decoderOf(topic, isTable)
+  return (record) => {
+    try {
+      return withEventTime(decode(copyOfRecord(record)), timestamp).timestampMs
+    } catch {
+      return record.timestampMs // the error is reported when the record is processed
+    }
+  }
+}
+
+function decoderOf<K, V>(
+  topic: Topic<K, V>,
+  isTable: boolean,
+): (record: BytesRecord) => StreamRecord<K | undefined, V> {
+  return ({ key, value, timestampMs, headers }) => ({
+    key: key === undefined ? undefined : topic.key.deserialize(key),
+    value: isTable && value === undefined ? (value as V) : topic.value.deserialize(value),
+    timestampMs,
+    headers,
+  })
+}
+
+function copyOfRecord(record: BytesRecord): BytesRecord {
+  const { key, value } = record
+  return { ...record, key: key && copyOfBytes(key), value: value && copyOfBytes(value) }
+}
+
+/**
+ * Returns the record with its extracted event time. A tombstone has no value to extract from, and keeps its timestamp.
+ */
+function withEventTime<K, V>(
+  record: StreamRecord<K | undefined, V>,
+  timestamp: TimestampOf<K, V>,
+): StreamRecord<K | undefined, V> {
+  if (record.value === undefined) return record
+  const own = copyOf(record)
+  const timestampMs = timestamp(own.value, own)
+  if (Number.isSafeInteger(timestampMs) && timestampMs >= 0) return { ...record, timestampMs }
+  throw new RangeError(
+    `its timestamp function returned ${String(timestampMs)}, which is not an integer in milliseconds`,
+  )
+}
+
+/**
+ * The sink operator. It writes each record to the topic that `topicOf` returns. Undefined keys and values are written
+ * as null.
+ */
+export function writeTopic<K, V>(
+  name: string,
+  topicOf: (value: V, key: K) => TopicSink<Present<K>, Present<V>>,
+  options: {
+    /** If true, records without a key are dropped. */
+    readonly needsKey?: boolean
+    /** Chooses the partition of a record. By default, the key determines it. */
+    readonly partitionOf?: ((value: V) => number) | undefined
+  } = {},
+): Operator<K, V, never, never> {
+  const { needsKey = false, partitionOf } = options
+  return ({ emit, drop }) =>
+    ({ key, value, timestampMs, headers }) => {
+      try {
+        const topic = topicOf(value, key)
+        const own = keyOrNone(topic.key, key as Present<K> | undefined)
+        if (needsKey && own === undefined) {
+          drop('they have no key')
+          return
+        }
+        emit({
+          topic: topic.name,
+          serdes: topic,
+          key: own === undefined ? undefined : topic.key.serialize(own),
+          value: value === undefined ? undefined : topic.value.serialize(value as Present<V>),
+          timestampMs,
+          headers,
+          partition: partitionOf?.(value),
+        })
+      } catch (error) {
+        throw toOperatorError(name, 'write', error)
+      }
+    }
+}

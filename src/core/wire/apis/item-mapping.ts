@@ -1,0 +1,51 @@
+/**
+ * Maps the items of a Kafka request to the entries of one operation, and maps the results back to the items. An invalid
+ * item gets its error immediately and is left out of the operation.
+ */
+import { type ItemError, type Outcome } from '../../api/error-code.ts'
+import { topLevelErrorOf } from './plan.ts'
+
+/** The entries to send, and the function that maps the results back. */
+export interface ItemMapping<T, E> {
+  readonly entries: readonly E[]
+  /**
+   * Calls `toResponse` for each original item with its error, its result or both, and returns the values in request
+   * order.
+   */
+  readonly mapResults: <V, A extends { readonly error?: ItemError }, R>(
+    outcome: Outcome<V>,
+    resultsIn: (value: V) => readonly A[],
+    toResponse: (item: T, error: ItemError | undefined, result: A | undefined) => R,
+  ) => readonly R[]
+}
+
+/** Builds the entries. `entryOf` rejects an item by returning an error. */
+export function mapItems<T, E extends object>(
+  items: readonly T[],
+  entryOf: (item: T) => E,
+): ItemMapping<T, Exclude<E, ItemError>> {
+  const entries: Exclude<E, ItemError>[] = []
+  const slots = items.map((item) => {
+    const entry = entryOf(item)
+    if (isEntry(entry)) return { item, asked: entries.push(entry) - 1 }
+    return { item, asked: entry as unknown as ItemError }
+  })
+  return {
+    entries,
+    mapResults: (outcome, resultsIn, toResponse) => {
+      const results = outcome.ok ? resultsIn(outcome.value) : []
+      return slots.map(({ item, asked: indexOrError }) => {
+        if (typeof indexOrError !== 'number') return toResponse(item, indexOrError, undefined)
+        return toResponse(
+          item,
+          topLevelErrorOf(outcome) ?? results[indexOrError]?.error,
+          results[indexOrError],
+        )
+      })
+    },
+  }
+}
+
+function isEntry<E extends object>(entry: E): entry is Exclude<E, ItemError> {
+  return !('code' in entry)
+}

@@ -1,0 +1,117 @@
+/**
+ * Flattens the topics and partitions of a Kafka request into the entries of one operation, and maps the results back to
+ * the request's structure. An invalid or unknown partition gets its error immediately and is left out of the operation.
+ */
+import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
+import { type ItemError, type Outcome } from '../../api/error-code.ts'
+import { type TopicNames } from '../../api/topic-names.ts'
+import { noTopicId, toPartitionIndex, topLevelErrorOf, topicIdOf } from './plan.ts'
+
+/** A topic in a request, identified by name or, in later versions, by ID. */
+interface NamedTopic<P = unknown> {
+  readonly name: string | null
+  readonly topicId: string
+  readonly partitions: readonly P[]
+}
+
+type PartitionOf<T extends NamedTopic> = T['partitions'][number]
+
+interface PartitionSlot<P> {
+  readonly partition: P
+  /** Index of the partition's entry, or the error that prevented one. */
+  readonly indexOrError: number | ItemError
+}
+
+interface PartitionResults<A> {
+  readonly partitions: readonly A[]
+}
+
+/** The entries to send, and the function that maps the results back. */
+export interface PartitionMapping<T extends NamedTopic, E> {
+  readonly entries: readonly E[]
+  /**
+   * Calls `toResponse` for each original partition with its error, its result or both, and returns the values grouped
+   * by topic.
+   */
+  readonly mapResults: <A extends { readonly error?: ItemError }, R>(
+    outcome: Outcome<PartitionResults<A>>,
+    toResponse: (
+      partition: PartitionOf<T>,
+      error: ItemError | undefined,
+      result: A | undefined,
+    ) => R,
+  ) => readonly { readonly topic: T; readonly results: readonly R[] }[]
+}
+
+/** Builds the entries. `entryOf` rejects a partition by returning an error. */
+export function mapPartitions<T extends NamedTopic, E extends object>(
+  names: TopicNames,
+  topics: readonly T[],
+  entryOf: (id: TopicId, index: PartitionIndex, partition: PartitionOf<T>) => E,
+  indexOf: (partition: PartitionOf<T>) => number,
+): PartitionMapping<T, Exclude<E, ItemError>> {
+  const entries: Exclude<E, ItemError>[] = []
+  const slotFor = (
+    topic: T,
+    id: TopicId | undefined,
+    partition: PartitionOf<T>,
+  ): PartitionSlot<PartitionOf<T>> => {
+    const index = toPartitionIndex(indexOf(partition))
+    if (id === undefined || index === undefined)
+      return { partition, indexOrError: unknownTopic(names, topic) }
+    const entry = entryOf(id, index, partition)
+    if (isEntry(entry)) return { partition, indexOrError: entries.push(entry) - 1 }
+    return { partition, indexOrError: entry as unknown as ItemError }
+  }
+  const slotsByTopic = topics.map((topic) => {
+    const id = topicIdOf(names, topic)
+    return { topic, places: topic.partitions.map((partition) => slotFor(topic, id, partition)) }
+  })
+  return {
+    entries,
+    mapResults: (outcome, toResponse) =>
+      slotsByTopic.map(({ topic, places: slots }) => ({
+        topic,
+        results: slots.map(({ partition, indexOrError }) => {
+          if (typeof indexOrError !== 'number')
+            return toResponse(partition, indexOrError, undefined)
+          const result = outcome.ok ? outcome.value.partitions[indexOrError] : undefined
+          const error = topLevelErrorOf(outcome) ?? result?.error
+          return toResponse(partition, error && errorForClient(topic, error), result)
+        }),
+      })),
+  }
+}
+
+/**
+ * Converts topic ID errors to UNKNOWN_TOPIC_OR_PARTITION for a client that identified the topic by name, and so does
+ * not expect them.
+ */
+export function errorForClient(
+  { name, topicId }: Omit<NamedTopic, 'partitions'>,
+  error: ItemError,
+): ItemError {
+  const isTopicIdError = error.code === 'UNKNOWN_TOPIC_ID' || error.code === 'INCONSISTENT_TOPIC_ID'
+  if (!isTopicIdError || topicId !== noTopicId) return error
+  return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `topic ${name ?? ''} no longer exists` }
+}
+
+function isEntry<E extends object>(entry: E): entry is Exclude<E, ItemError> {
+  return !('code' in entry)
+}
+
+/**
+ * Returns the error for a topic that does not exist: UNKNOWN_TOPIC_ID if it was requested by ID. A caller that may not
+ * describe the name gets an authorization error instead.
+ */
+export function unknownTopic(
+  names: TopicNames,
+  { name, topicId }: Omit<NamedTopic<never>, 'partitions'>,
+): ItemError {
+  if (topicId !== noTopicId && (name === null || name === ''))
+    return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the ID ${topicId}` }
+  const message = `there is no topic ${name ?? ''}`
+  const rejection = names.rejectionTo?.('describe', { type: 'topic', name: name ?? '' })
+  if (rejection !== undefined) names.onDenied?.(rejection)
+  return rejection ?? { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
+}

@@ -1,0 +1,186 @@
+/**
+ * The client side of one bidirectional gRPC stream. It sends a Hello, then requests in order; responses may arrive in
+ * any order. The `Connection` that owns the stream is notified once when it ends.
+ *
+ * Invariants:
+ * - Every request settles exactly once: by a response, a timeout, an abort or the end of the stream.
+ * - The bytes not yet written to the socket are limited. Beyond the limit, requests fail with `overloaded`.
+ */
+import { type ClientDuplexStream, status, type StatusObject } from '@grpc/grpc-js'
+import { type ApiName, type Apis } from '../../../core/api/apis.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
+import { type HelloAnswer } from '../../../core/api/hello.ts'
+import type { Clock } from '../../../engine/ports/clock.ts'
+import { TransportFault } from '../../../engine/ports/fault.ts'
+import type { RequestOptions } from '../../../engine/ports/transport.ts'
+import { type ResponseFrame, cancelFrame, requestFrame } from '../codec/frame.ts'
+import { type WireMessage } from '../codec/protobuf.ts'
+import { Deadlines } from '../deadlines.ts'
+import { clientRequestCountMax, clientUnsentBytesMax, frameBytesMax } from '../limits.ts'
+import type { Mapping } from '../mapping/mapping.ts'
+import type { FramePool } from '../buffers/frame-pool.ts'
+import { type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
+
+/** Callbacks from a stream to the connection that owns it. */
+export interface StreamOwner {
+  /** Called for every received frame, which shows that the peer is alive. */
+  readonly onReceived: (response: HelloAnswer | undefined) => void
+  /** Called when the stream ends. `code` is its gRPC status, or undefined if the peer rejected the Hello. */
+  readonly onEnded: (fault: TransportFault, code: status | undefined) => void
+  /** Called when a request times out. */
+  readonly onTimeout: () => void
+}
+
+interface SentRequest<R> {
+  readonly deadlineAtMs: number
+  readonly frameBytes: number
+  readonly settle: (outcome: Outcome<R> | TransportFault) => void
+}
+
+export interface ClientStreamOptions<A extends ApiName> {
+  readonly mapping: Mapping<A>
+  readonly call: ClientDuplexStream<WireMessage, ResponseFrame<A>>
+  readonly hello: WireMessage
+  readonly clock: Clock
+  readonly frames: FramePool
+  readonly target: CallTarget
+  readonly owner: StreamOwner
+}
+
+export class ClientStream<A extends ApiName> {
+  readonly #options: ClientStreamOptions<A>
+  readonly #inFlight: Deadlines<SentRequest<Apis[A]['response']>>
+  #lastId = 0
+  #unsentBytes = 0
+  #fault: TransportFault | undefined
+
+  constructor(options: ClientStreamOptions<A>) {
+    this.#options = options
+    this.#inFlight = new Deadlines(options.clock, (id, pending) => {
+      this.#expire(id, pending)
+    })
+    const { call } = options
+    call.on('data', (response: ResponseFrame<A>) => {
+      this.#receive(response)
+    })
+    // The status event has the same information. Without a listener, the error event would throw.
+    call.on('error', () => undefined)
+    call.on('status', (endStatus: StatusObject) => {
+      this.#end(endStatus)
+    })
+    this.#write(options.hello)
+  }
+
+  /** Sends a request and waits for its response. */
+  async request(
+    request: Apis[A]['request'],
+    options: RequestOptions,
+  ): Promise<Outcome<Apis[A]['response']>> {
+    if (this.#fault !== undefined) throw this.#fault
+    const { mapping, clock } = this.#options
+    const correlationId = this.#lastId + 1
+    const { timeoutMs, signal } = options
+    const frame = requestFrame(mapping, { correlationId, timeoutMs, request })
+    if (frame.length > frameBytesMax) {
+      const message = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
+      return reject('MESSAGE_TOO_LARGE', message)
+    }
+    if (!this.#hasCapacity(frame.length)) throw this.#overloaded()
+    this.#lastId = correlationId
+    return new Promise((resolve, reject) => {
+      const abort = (): void => {
+        this.#abort(correlationId)
+      }
+      const settle = (outcome: Outcome<Apis[A]['response']> | TransportFault): void => {
+        signal?.removeEventListener('abort', abort)
+        if (outcome instanceof TransportFault) reject(outcome)
+        else resolve(outcome)
+      }
+      const deadlineAtMs = clock.nowMs() + timeoutMs
+      this.#inFlight.add(correlationId, { deadlineAtMs, frameBytes: frame.length, settle })
+      signal?.addEventListener('abort', abort, { once: true })
+      this.#write(frame)
+    })
+  }
+
+  /** Cancels the stream. All in-flight requests reject with `fault`. */
+  close(fault: TransportFault): void {
+    if (this.#fault !== undefined) return
+    this.#fault = fault
+    this.#options.call.cancel()
+    this.#rejectAll(fault)
+  }
+
+  #hasCapacity(frameBytes: number): boolean {
+    if (this.#inFlight.size >= clientRequestCountMax) return false
+    return this.#unsentBytes === 0 || this.#unsentBytes + frameBytes <= clientUnsentBytesMax
+  }
+
+  #overloaded(): TransportFault {
+    const { host, port } = this.#options.target
+    const held = `${this.#inFlight.size} requests and ${this.#unsentBytes} unsent bytes`
+    return new TransportFault(
+      'overloaded',
+      `${host}:${port} is not keeping up: ${held} are pending.`,
+    )
+  }
+
+  #write(frame: WireMessage): void {
+    this.#unsentBytes += frame.length
+    this.#options.call.write(frame, () => {
+      this.#unsentBytes -= frame.length
+      // If the stream has ended, the socket may still reference part of the frame, so its slab cannot be reused.
+      if (this.#fault === undefined) this.#options.frames.release(frame)
+    })
+  }
+
+  #receive({ correlationId, body }: ResponseFrame<A>): void {
+    const { owner, target } = this.#options
+    owner.onReceived(body.type === 'hello' ? body.hello : undefined)
+    if (body.type === 'hello') return
+    if (correlationId === 0) {
+      const message = body.outcome.ok ? 'a response without a request' : body.outcome.message
+      const fault = new TransportFault('rejected', `${target.host}:${target.port}: ${message}`)
+      this.close(fault)
+      owner.onEnded(fault, undefined)
+      return
+    }
+    this.#inFlight.take(correlationId)?.settle(body.outcome)
+  }
+
+  #expire(id: number, pending: SentRequest<Apis[A]['response']>): void {
+    const { host, port } = this.#options.target
+    pending.settle(new TransportFault('timeout', `${host}:${port} did not respond in time.`))
+    this.#write(cancelFrame(id))
+    this.#options.owner.onTimeout()
+  }
+
+  #abort(id: number): void {
+    const pending = this.#inFlight.take(id)
+    if (pending === undefined) return
+    pending.settle(new TransportFault('cancelled', 'The request was cancelled.'))
+    this.#write(cancelFrame(id))
+  }
+
+  #end(endStatus: StatusObject): void {
+    if (this.#fault !== undefined) return
+    const { target, owner, mapping } = this.#options
+    const fault = faultOf(endStatus, target)
+    this.#fault = fault
+    const oversizedBytes = oversizedFrameBytes(endStatus)
+    for (const pending of this.#inFlight.takeAll()) {
+      if (endStatus.code === status.UNIMPLEMENTED) {
+        const message = `${target.host}:${target.port} does not serve ${mapping.service}.${mapping.method}.`
+        pending.settle(reject('UNSUPPORTED_VERSION', message))
+      } else if (pending.frameBytes === oversizedBytes) {
+        const message = `The request has ${oversizedBytes} bytes, more than ${target.host}:${target.port} accepts.`
+        pending.settle(reject('MESSAGE_TOO_LARGE', message))
+      } else pending.settle(fault)
+    }
+    owner.onEnded(fault, endStatus.code)
+  }
+
+  #rejectAll(fault: TransportFault): void {
+    for (const pending of this.#inFlight.takeAll()) pending.settle(fault)
+  }
+}

@@ -1,0 +1,382 @@
+/**
+ * One outgoing TCP connection: a dedicated grpc-js client with its streams and unary calls. A failed connection is
+ * never reused, because grpc-js would back off between reconnect attempts. The channel creates a new connection for its
+ * next request instead.
+ *
+ * Invariant: after the first connection fault nothing more is sent, and all in-flight requests reject with that fault.
+ */
+import {
+  type CallOptions,
+  type ChannelOptions,
+  Client,
+  type ClientUnaryCall,
+  connectivityState,
+  Metadata,
+  type ServiceError,
+  status,
+} from '@grpc/grpc-js'
+import { type ApiName, type Apis } from '../../../core/api/apis.ts'
+import { type Outcome, type Rejection, reject } from '../../../core/api/error-code.ts'
+import { type HelloAnswer } from '../../../core/api/hello.ts'
+import { type Clock } from '../../../engine/ports/clock.ts'
+import { TransportFault } from '../../../engine/ports/fault.ts'
+import type { ConnectOptions, RequestOptions } from '../../../engine/ports/transport.ts'
+import { backgroundOf, keepAlive } from '../../../engine/runtime/background.ts'
+import { type ClientTls } from '../../tls/client-handshake.ts'
+import { ClientStream, type StreamOwner } from './client-stream.ts'
+import {
+  helloBytes,
+  helloFrame,
+  readResponseFrame,
+  readHelloResponse,
+  readOutcome,
+} from '../codec/frame.ts'
+import { asBuffer, type WireMessage } from '../codec/protobuf.ts'
+import { clientRequestCountMax, frameBytesMax, unaryTimeoutMsMax } from '../limits.ts'
+import { type Mapping } from '../mapping/mapping.ts'
+import { mappings } from '../mapping/table.ts'
+import type { ClientAuthenticator, Exchange } from '../auth/client-authenticator.ts'
+import { AuthenticationGate } from '../auth/authentication-gate.ts'
+import {
+  authenticatePath,
+  loginService,
+  readSaslResult,
+  writeSaslMessage,
+} from '../auth/sasl-messages.ts'
+import { helloResponseKey, helloKey, helloRejectionKey, sessionKey } from '../metadata-keys.ts'
+import { unbufferedWriteOptions, type FramePool } from '../buffers/frame-pool.ts'
+import { createChannelCredentials } from './channel-credentials.ts'
+import { breaksConnection, type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
+import { clientWindowOptions } from '../http2-internals.ts'
+
+export interface GrpcConnectionOptions {
+  readonly connect: ConnectOptions
+  readonly clock: Clock
+  readonly frames: FramePool
+  readonly onResponse?: ((bytes: number) => void) | undefined
+  /** Absent for a plaintext connection. */
+  readonly tls?: ClientTls | undefined
+  /** Authenticates before the first request. Absent if the client does not use SASL. */
+  readonly authenticator?: ClientAuthenticator | undefined
+  /** Called once, when the connection fails or is closed. */
+  readonly onClosed: (fault: TransportFault) => void
+}
+
+/** The TCP connection is established by the first request. */
+export class Connection {
+  readonly #options: GrpcConnectionOptions
+  readonly #client: Client
+  readonly #target: CallTarget
+  readonly #streams = new Map<ApiName, Pick<ClientStream<ApiName>, 'close'>>()
+  /** APIs for which the peer has no streaming method. */
+  readonly #unsupportedStreams = new Set<ApiName>()
+  readonly #calls = new Set<ClientUnaryCall>()
+  #hello: { readonly metadata: Metadata; readonly frame: WireMessage } | undefined
+  #peer: HelloAnswer | undefined
+  #hasResponded = false
+  /** The error message of a failed TLS handshake. */
+  #tlsFailure: string | undefined
+  #fault: TransportFault | undefined
+  /** Absent if the client does not use SASL. */
+  readonly #gate: AuthenticationGate | undefined
+
+  constructor(options: GrpcConnectionOptions) {
+    this.#options = options
+    const { host, port, role } = options.connect
+    const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+    let suspectedTlsFailure: string | undefined
+    const tlsFailure = ({ code }: TransportFault): string | undefined =>
+      this.#hasResponded
+        ? undefined
+        : (this.#tlsFailure ?? (code === 'refused' ? suspectedTlsFailure : undefined))
+    this.#target = { host, port, tlsFailure }
+    const onFailure = (message: string): void => {
+      this.#tlsFailure ??= message
+    }
+    const onPossibleFailure = (message: string): void => {
+      suspectedTlsFailure = message
+    }
+    const tls = options.tls && { ...options.tls, host, port, onFailure, onPossibleFailure }
+    const credentials = createChannelCredentials({ unrefsSockets: role === 'client', tls })
+    this.#client = new Client(`dns:${address}`, credentials, clientOptions(role))
+    options.frames.install(this.#client)
+    const { authenticator } = options
+    this.#gate =
+      authenticator &&
+      new AuthenticationGate(options.clock, async (timeoutMs, session) =>
+        authenticator.authenticate(
+          async (message) => this.#authenticate(message, timeoutMs),
+          session,
+        ),
+      )
+  }
+
+  /** Returns the peer's response to the latest Hello. */
+  peer(): HelloAnswer | undefined {
+    return this.#peer
+  }
+
+  /**
+   * True if the server closed this authenticated connection while it was idle. On the next call grpc-js would silently
+   * open a new connection, which would be unauthenticated.
+   */
+  get isClosedByServer(): boolean {
+    if (this.#gate?.session === undefined) return false
+    return this.#client.getChannel().getConnectivityState(false) === connectivityState.IDLE
+  }
+
+  /** Sends a request on the API's stream or as a unary call, and authenticates first if necessary. */
+  async request<A extends ApiName>(
+    api: A,
+    request: Apis[A]['request'],
+    options: RequestOptions,
+  ): Promise<Outcome<Apis[A]['response']>> {
+    const gate = this.#gate
+    if (gate === undefined || gate.isOpen) return this.#send(api, request, options)
+    return gate.enqueue(async () => this.#send(api, request, options), options.timeoutMs)
+  }
+
+  async #authenticate(message: Parameters<Exchange>[0], timeoutMs: number): ReturnType<Exchange> {
+    const options: CallOptions = { deadline: Date.now() + Math.min(timeoutMs, unaryTimeoutMsMax) }
+    return new Promise((resolve, reject) => {
+      const keepAliveTimer = keepAlive(this.#options.clock)
+      const call = this.#client.makeUnaryRequest(
+        authenticatePath,
+        writeSaslMessage,
+        readSaslResult,
+        message,
+        options,
+        (error, outcome) => {
+          keepAliveTimer?.cancel()
+          this.#calls.delete(call)
+          if (error === null && outcome !== undefined) {
+            this.#onReceived(undefined)
+            resolve(outcome)
+          } else
+            this.#fail({ service: loginService, method: 'Authenticate' }, error, 0, {
+              resolve,
+              reject,
+            })
+        },
+      )
+      this.#calls.add(call)
+    })
+  }
+
+  async #send<A extends ApiName>(
+    api: A,
+    request: Apis[A]['request'],
+    options: RequestOptions,
+  ): Promise<Outcome<Apis[A]['response']>> {
+    if (options.signal?.aborted === true) {
+      throw new TransportFault('cancelled', 'The request was cancelled.')
+    }
+    const mapping: Mapping<A> = mappings[api]
+    if (mapping.kind === 'stream') return this.#streamOf(api).request(request, options)
+    if (mapping.streamMethod === undefined || this.#unsupportedStreams.has(api))
+      return this.#unary(mapping, request, options)
+    const keepAliveTimer = keepAlive(this.#options.clock) // Keeps the process alive, as a unary call does.
+    try {
+      const outcome = await this.#streamOf(api).request(request, options)
+      if (!this.#unsupportedStreams.has(api)) return outcome
+    } finally {
+      keepAliveTimer?.cancel()
+    }
+    if (this.#fault !== undefined) throw this.#fault
+    return this.#send(api, request, options)
+  }
+
+  #streamOf<A extends ApiName>(api: A): ClientStream<A> {
+    // The map holds the stream of each API under its name, which TypeScript cannot express.
+    const stream = this.#streams.get(api) as ClientStream<A> | undefined
+    return stream ?? this.#open(api, mappings[api])
+  }
+
+  /** Closes the connection. All in-flight requests reject with `fault`. */
+  close(fault: TransportFault): void {
+    if (this.#fault !== undefined) return
+    this.#fault = fault
+    this.#options.onClosed(fault)
+    for (const stream of this.#streams.values()) stream.close(fault)
+    for (const call of this.#calls) call.cancel()
+    this.#client.close()
+  }
+
+  #open<A extends ApiName>(api: A, mapping: Mapping<A>): ClientStream<A> {
+    const path = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
+    const read = (bytes: Buffer): ReturnType<typeof readResponseFrame<A>> => {
+      this.#options.onResponse?.(bytes.length)
+      return readResponseFrame(mapping, bytes)
+    }
+    const metadata = this.#withSession(new Metadata())
+    const call = this.#client.makeBidiStreamRequest(path, asBuffer, read, metadata)
+    const owner: StreamOwner = {
+      onReceived: (response) => {
+        this.#onReceived(response)
+      },
+      onEnded: (fault, code) => {
+        if (code === status.UNIMPLEMENTED) this.#unsupportedStreams.add(api)
+        if (code === undefined || breaksConnection(code)) this.close(fault)
+        else if (this.#streams.get(api) === stream) this.#streams.delete(api)
+      },
+      onTimeout: () => {
+        this.#onTimeout()
+      },
+    }
+    const { connect: options, frames } = this.#options
+    const target = this.#target
+    // The timers of an SDK client's stream do not keep the process alive. A pending send or a wait for the next record
+    // does.
+    const clock =
+      options.role === 'client' ? backgroundOf(this.#options.clock) : this.#options.clock
+    const hello = this.#encodedHello(mapping).frame
+    const stream = new ClientStream({ mapping, call, hello, clock, frames, target, owner })
+    this.#streams.set(api, stream)
+    return stream
+  }
+
+  async #unary<A extends ApiName>(
+    mapping: Mapping<A>,
+    request: Apis[A]['request'],
+    { timeoutMs, signal }: RequestOptions,
+  ): Promise<Outcome<Apis[A]['response']>> {
+    if (this.#calls.size >= clientRequestCountMax) {
+      throw new TransportFault(
+        'overloaded',
+        `${this.#calls.size} calls are already waiting for a response.`,
+      )
+    }
+    const message = mapping.requestMessage(request)
+    const path = `/${mapping.service}/${mapping.method}`
+    const { metadata } = this.#encodedHello(mapping)
+    const options: CallOptions = { deadline: Date.now() + Math.min(timeoutMs, unaryTimeoutMsMax) }
+    return new Promise((resolve, reject) => {
+      let pendingFault: TransportFault | undefined
+      const keepAliveTimer = keepAlive(this.#options.clock)
+      const call = this.#client.makeUnaryRequest(
+        path,
+        asBuffer,
+        (bytes: Buffer) => readOutcome(mapping, bytes),
+        message,
+        metadata,
+        options,
+        (error, outcome) => {
+          keepAliveTimer?.cancel()
+          signal?.removeEventListener('abort', abort)
+          this.#calls.delete(call)
+          if (pendingFault !== undefined) reject(pendingFault)
+          else if (error === null && outcome !== undefined) resolve(outcome)
+          else this.#fail(mapping, error, message.length, { resolve, reject })
+        },
+      )
+      const abort = (): void => {
+        pendingFault = new TransportFault('cancelled', 'The request was cancelled.')
+        call.cancel()
+      }
+      this.#calls.add(call)
+      call.on('metadata', (response: Metadata) => {
+        pendingFault ??= this.#readHelloMetadata(mapping, response)
+      })
+      signal?.addEventListener('abort', abort, { once: true })
+    })
+  }
+
+  /** Settles a unary call that ended with an error status. */
+  #fail(
+    mapping: Pick<Mapping<ApiName>, 'service' | 'method'>,
+    error: ServiceError | null,
+    requestBytes: number,
+    promise: {
+      readonly resolve: (rejection: Rejection) => void
+      readonly reject: (fault: TransportFault) => void
+    },
+  ): void {
+    const target = this.#target
+    const address = `${target.host}:${target.port}`
+    const ended = error ?? { code: status.INTERNAL, details: 'no response' }
+    if (this.#fault !== undefined) {
+      promise.reject(this.#fault)
+    } else if (ended.code === status.UNIMPLEMENTED) {
+      const message = `${address} does not serve ${mapping.service}.${mapping.method}.`
+      promise.resolve(reject('UNSUPPORTED_VERSION', message))
+    } else if (oversizedFrameBytes(ended) === requestBytes) {
+      const message = `The request has ${requestBytes} bytes, more than ${address} accepts.`
+      promise.resolve(reject('MESSAGE_TOO_LARGE', message))
+    } else {
+      const fault = faultOf(ended, target)
+      promise.reject(fault)
+      if (breaksConnection(ended.code)) this.close(fault)
+      else if (fault.code === 'timeout') this.#onTimeout()
+    }
+  }
+
+  /** Returns the Hello, which is encoded once because its bytes are the same for every service. */
+  #encodedHello(mapping: Pick<Mapping<ApiName>, 'file'>): {
+    readonly metadata: Metadata
+    readonly frame: WireMessage
+  } {
+    if (this.#hello !== undefined) return this.#hello
+    const { hello } = this.#options.connect
+    const metadata = this.#withSession(new Metadata())
+    metadata.set(helloKey, helloBytes(mapping.file, hello))
+    this.#hello = { metadata, frame: helloFrame(mapping.file, hello) }
+    return this.#hello
+  }
+
+  #withSession(metadata: Metadata): Metadata {
+    const session = this.#gate?.session
+    if (session !== undefined) metadata.set(sessionKey, session)
+    return metadata
+  }
+
+  #readHelloMetadata(
+    mapping: Pick<Mapping<ApiName>, 'file'>,
+    metadata: Metadata,
+  ): TransportFault | undefined {
+    const response = metadata.get(helloResponseKey)[0]
+    const rejection = metadata.get(helloRejectionKey)[0]
+    const { host, port } = this.#options.connect
+    if (Buffer.isBuffer(response)) this.#onReceived(readHelloResponse(mapping.file, response))
+    else this.#onReceived(undefined)
+    if (rejection === undefined) return undefined
+    return new TransportFault('rejected', `${host}:${port}: ${rejection.toString()}`)
+  }
+
+  #onReceived(response: HelloAnswer | undefined): void {
+    this.#hasResponded = true
+    this.#peer = response ?? this.#peer
+  }
+
+  /**
+   * Closes the connection if the peer has never responded on it: it may be dead, so the next request should open a new
+   * one.
+   */
+  #onTimeout(): void {
+    if (this.#hasResponded) return
+    const { host, port } = this.#options.connect
+    this.close(new TransportFault('timeout', `${host}:${port} does not respond.`))
+  }
+}
+
+const second = 1000
+
+/**
+ * The grpc-js options: a dedicated connection, no retries (they would buffer every message), and no DNS lookups other
+ * than the host name. Keepalive pings detect a dead peer within 5 s between brokers, and within 25 s for clients.
+ */
+function clientOptions(role: ConnectOptions['role']): ChannelOptions {
+  return {
+    ...clientWindowOptions,
+    ...unbufferedWriteOptions,
+    'grpc.use_local_subchannel_pool': 1,
+    'grpc.enable_retries': 0,
+    'grpc.enable_channelz': 0,
+    'grpc.enable_http_proxy': 0,
+    'grpc.service_config_disable_resolution': 1,
+    'grpc.max_receive_message_length': frameBytesMax,
+    'grpc.max_send_message_length': -1,
+    'grpc.keepalive_time_ms': role === 'broker' ? 3 * second : 20 * second,
+    'grpc.keepalive_timeout_ms': role === 'broker' ? 2 * second : 5 * second,
+    'grpc.primary_user_agent': 'sluice',
+  }
+}

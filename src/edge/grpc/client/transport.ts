@@ -1,0 +1,161 @@
+/**
+ * Implements the `Transport` port over gRPC, for brokers, controllers, the SDK and the CLI. A channel connects on its
+ * first request, and reconnects on the first request after a failure. Backoff is the caller's responsibility.
+ */
+import { createConnection } from 'node:net'
+import { RecentMap } from '../../../base/recent-map.ts'
+import { type ApiName, type Apis } from '../../../core/api/apis.ts'
+import { type Outcome } from '../../../core/api/error-code.ts'
+import { type HelloAnswer } from '../../../core/api/hello.ts'
+import { type Clock } from '../../../engine/ports/clock.ts'
+import { TransportFault } from '../../../engine/ports/fault.ts'
+import type { LogLevel, Telemetry } from '../../../engine/ports/telemetry.ts'
+import type {
+  Channel,
+  ConnectOptions,
+  ProbeResult,
+  RequestOptions,
+  Transport,
+} from '../../../engine/ports/transport.ts'
+import { type ClientTls } from '../../tls/client-handshake.ts'
+import { Connection } from './connection.ts'
+import type { ClientAuthenticator } from '../auth/client-authenticator.ts'
+import { FramePool } from '../buffers/frame-pool.ts'
+import { freeClientReadBuffers } from '../buffers/read-buffers.ts'
+import { warnOfUntestedGrpc } from '../buffers/grpc-version.ts'
+
+export interface GrpcTransportOptions {
+  readonly clock: Clock
+  readonly telemetry: Telemetry
+  /** Returns the authenticator for the named listener of another node. If absent or undefined, SASL is not used. */
+  readonly authenticatorFor?: (listener: string | undefined) => ClientAuthenticator | undefined
+  /**
+   * Returns the TLS options for the named listener of another node. If absent or undefined, the connection is
+   * plaintext.
+   */
+  readonly tlsFor?: (listener: string | undefined) => ClientTls | undefined
+  /** Called with the size of each response received on a stream. */
+  readonly onResponse?: (bytes: number) => void
+}
+
+const tlsWarningIntervalMs = 600_000
+
+/** Opens channels over gRPC. */
+export class GrpcTransport implements Transport {
+  readonly #options: GrpcTransportOptions
+  readonly #frames = new FramePool()
+  /**
+   * When each TLS error was last logged as a warning. An untrusted node is retried constantly, so warnings are rate
+   * limited.
+   */
+  readonly #warnedAtMs = new RecentMap<string, number>(100)
+
+  constructor(options: GrpcTransportOptions) {
+    this.#options = options
+    warnOfUntestedGrpc(options.telemetry)
+    freeClientReadBuffers()
+  }
+
+  /** Creates a channel to one endpoint. It does not connect until its first request. */
+  connect(options: ConnectOptions): Channel {
+    return new GrpcChannel(options, {
+      ...this.#options,
+      frames: this.#frames,
+      levelOf: (fault) => (options.role === 'broker' ? this.#levelOf(fault) : 'debug'),
+    })
+  }
+
+  #levelOf({ code, message }: TransportFault): LogLevel {
+    if (code !== 'untrusted') return 'debug'
+    const nowMs = this.#options.clock.nowMs()
+    if (nowMs - (this.#warnedAtMs.get(message) ?? -Infinity) < tlsWarningIntervalMs) return 'debug'
+    this.#warnedAtMs.set(message, nowMs)
+    return 'warn'
+  }
+
+  /** Checks whether a port accepts connections, by opening and closing one TCP connection. */
+  async probe(host: string, port: number, timeoutMs: number): Promise<ProbeResult> {
+    return new Promise((resolve) => {
+      const socket = createConnection({ host, port })
+      const finish = (result: ProbeResult): void => {
+        timer.cancel()
+        socket.destroy()
+        resolve(result)
+      }
+      const timer = this.#options.clock.after(timeoutMs, () => {
+        finish('silent')
+      })
+      socket.on('connect', () => {
+        finish('accepted')
+      })
+      socket.on('error', (cause: NodeJS.ErrnoException) => {
+        finish(cause.code === 'ECONNREFUSED' ? 'refused' : 'silent')
+      })
+    })
+  }
+}
+
+interface ChannelDeps extends GrpcTransportOptions {
+  readonly frames: FramePool
+  /** Returns the log level for a connection that ended with this fault. */
+  readonly levelOf: (fault: TransportFault) => LogLevel
+}
+
+class GrpcChannel implements Channel {
+  readonly #options: ConnectOptions
+  readonly #deps: ChannelDeps
+  #connection: Connection | undefined
+  #peer: HelloAnswer | undefined
+  #isClosed = false
+
+  constructor(options: ConnectOptions, deps: ChannelDeps) {
+    this.#options = options
+    this.#deps = deps
+  }
+
+  async request<A extends ApiName>(
+    api: A,
+    request: Apis[A]['request'],
+    options: RequestOptions,
+  ): Promise<Outcome<Apis[A]['response']>> {
+    if (this.#isClosed) throw closedFault()
+    if (this.#connection?.isClosedByServer === true)
+      this.#connection.close(new TransportFault('disconnected', 'The connection was idle.'))
+    this.#connection ??= this.#connect()
+    return this.#connection.request(api, request, options)
+  }
+
+  peer(): HelloAnswer | undefined {
+    return this.#connection?.peer() ?? this.#peer
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#connection?.close(closedFault())
+    return Promise.resolve()
+  }
+
+  #connect(): Connection {
+    const { clock, telemetry, frames, tlsFor, authenticatorFor, levelOf } = this.#deps
+    const { host, port } = this.#options
+    const connection = new Connection({
+      connect: this.#options,
+      clock,
+      frames,
+      onResponse: this.#deps.onResponse,
+      tls: tlsFor?.(this.#options.listener),
+      authenticator: authenticatorFor?.(this.#options.listener),
+      onClosed: (fault) => {
+        const { code, message } = fault
+        telemetry.log(levelOf(fault), 'connection-ended', { host, port, code, message })
+        this.#peer = connection.peer() ?? this.#peer
+        if (this.#connection === connection) this.#connection = undefined
+      },
+    })
+    return connection
+  }
+}
+
+function closedFault(): TransportFault {
+  return new TransportFault('closed', 'The channel is closed.')
+}

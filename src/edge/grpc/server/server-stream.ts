@@ -1,0 +1,298 @@
+/**
+ * The server side of one bidirectional gRPC stream. It validates the Hello, passes requests to the handler in arrival
+ * order, and sends responses in any order.
+ *
+ * Invariants:
+ * - A request gets at most one response, and none after a Cancel.
+ * - The stream is paused while it or its connection (`memory-pool.ts`) holds too many requests, request bytes or unsent
+ *   responses. The peer's HTTP/2 window then fills, which applies backpressure.
+ * - The stream is reset if the peer reads no response for a long time, so that responses are not held indefinitely.
+ */
+import { type ServerDuplexStream } from '@grpc/grpc-js'
+import { type ApiName, type Apis } from '../../../core/api/apis.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
+import { type Hello } from '../../../core/api/hello.ts'
+import type { Timer } from '../../../engine/ports/clock.ts'
+import { admitRequest } from './admission.ts'
+import { responseFrame, type CallFrame, helloResponseFrame } from '../codec/frame.ts'
+import { type WireMessage } from '../codec/protobuf.ts'
+import { Deadlines } from '../deadlines.ts'
+import { dispatch, notServed } from '../../listener/dispatch.ts'
+import type { GrpcListenerService } from './listener-service.ts'
+import { defaultWindowBytes } from './flow-control.ts'
+import { acceptHello } from './hello.ts'
+import {
+  responseBytesOf,
+  responseBytesPerMsMin,
+  responseStallMsMax,
+  defaultTimeoutMs,
+  streamRequestBytesMax,
+  streamRequestCountMax,
+  streamUnsentBytesMax,
+} from '../limits.ts'
+import type { ConnectionMemory } from '../../listener/memory-pool.ts'
+import type { AuthenticationFailure } from '../auth/sasl-sessions.ts'
+import type { Mapping } from '../mapping/mapping.ts'
+import { ServerRequestContext } from '../../listener/request-context.ts'
+import { writeResponse } from '../buffers/response-buffers.ts'
+import { sessionExpiredStatus } from '../status.ts'
+import { limitReadAhead, resetStream } from '../http2-internals.ts'
+
+interface RunningRequest {
+  readonly context: ServerRequestContext
+  readonly deadlineAtMs: number
+  readonly frameBytes: number
+  /** The expected maximum size of the response. */
+  readonly responseBytes: number
+}
+
+export interface ServerStreamOptions<A extends ApiName> {
+  readonly api: A
+  readonly mapping: Mapping<A>
+  readonly call: ServerDuplexStream<CallFrame, WireMessage>
+  readonly service: GrpcListenerService
+  /** Called once, when the stream has ended. */
+  readonly onEnded: () => void
+}
+
+export class ServerStream<A extends ApiName> {
+  readonly #options: ServerStreamOptions<A>
+  readonly #running: Deadlines<RunningRequest>
+  readonly #memory: ConnectionMemory
+  readonly #unwatch: () => void
+  /** Releases the stream's large flow control window. */
+  #releaseWindow: (() => void) | undefined
+  #hello: Hello | undefined
+  #requestBytes = 0
+  #unsentBytes = 0
+  /** When the socket last took a response, or when a response was queued with none pending. */
+  #writtenAtMs = 0
+  #stallTimer: Timer | undefined
+  #isPaused = false
+  #isDraining = false
+  #isFinished = false
+
+  constructor(options: ServerStreamOptions<A>) {
+    this.#options = options
+    this.#running = new Deadlines(options.service.clock, (id, running) => {
+      this.#expire(id, running)
+    })
+    const { call, service } = options
+    this.#memory = service.memoryOf(call.getPeer())
+    this.#unwatch = this.#memory.watch(() => {
+      this.#updateBackpressure()
+    })
+    limitReadAhead(call)
+    call.on('data', (frame: CallFrame) => {
+      this.#receive(frame)
+    })
+    call.on('end', () => {
+      this.drain()
+    })
+    call.on('finish', () => {
+      this.#finish()
+    })
+    call.on('cancelled', () => {
+      this.#finish()
+    })
+    call.on('error', () => {
+      this.#finish()
+    })
+  }
+
+  /** Ignores further requests, and ends the stream once the in-flight requests have completed. */
+  drain(): void {
+    this.#isDraining = true
+    this.#endWhenIdle()
+  }
+
+  #receive({ correlationId, timeoutMs, body, frameBytes }: CallFrame): void {
+    if (this.#isDraining || this.#isFinished) return
+    if (body.type === 'hello') {
+      this.#onHello(body.hello)
+    } else if (body.type === 'cancel') {
+      this.#cancel(correlationId)
+    } else if (this.#hello === undefined) {
+      this.#rejectAndDrain(
+        reject('INVALID_REQUEST', 'The first frame of a stream must be a Hello.'),
+      )
+    } else if (correlationId === 0 || this.#running.has(correlationId)) {
+      this.#rejectAndDrain(
+        reject('INVALID_REQUEST', `Correlation ID ${correlationId} is already in use.`),
+      )
+    } else if (body.type === 'malformed') {
+      this.#respond(correlationId, reject('INVALID_REQUEST', `Not a request: ${body.message}.`))
+    } else {
+      const call = { correlationId, timeoutMs, bytes: body.bytes, frameBytes }
+      this.#run(this.#hello, call)
+    }
+  }
+
+  #onHello(hello: Hello): void {
+    const { service, mapping, api, call } = this.#options
+    if (this.#hello !== undefined) {
+      this.#rejectAndDrain(reject('INVALID_REQUEST', 'A stream accepts only one Hello.'))
+      return
+    }
+    const response = acceptHello(hello, service.listen)
+    const identity = service.saslSessions.identify(call.getPeer(), call.metadata)
+    const rejection = notServed(service, api)
+    if (!response.ok) this.#rejectAndDrain(response)
+    else if (rejection !== undefined) this.#rejectAndDrain(rejection)
+    else if (!identity.ok) this.#rejectUnauthenticated(identity)
+    if (!response.ok || !identity.ok || rejection !== undefined) return
+    this.#hello = hello
+    this.#write(helloResponseFrame(mapping.file, response.value))
+  }
+
+  #run(
+    hello: Hello,
+    call: {
+      readonly correlationId: number
+      readonly timeoutMs: number
+      readonly bytes: Buffer
+      readonly frameBytes: number
+    },
+  ): void {
+    const { service, api, mapping, call: stream } = this.#options
+    const { correlationId, bytes, frameBytes } = call
+    const timeoutMs = call.timeoutMs === 0 ? defaultTimeoutMs : call.timeoutMs
+    const deadlineAtMs = service.clock.nowMs() + timeoutMs
+    const peer = stream.getPeer()
+    // Checked for every request, because the SASL session may have expired.
+    const identity = service.saslSessions.identify(peer, stream.metadata)
+    if (!identity.ok) {
+      this.#rejectUnauthenticated(identity)
+      return
+    }
+    const admitted = admitRequest(service.itemBudget, this.#memory, mapping, bytes)
+    if (!admitted.ok) {
+      this.#respond(correlationId, admitted)
+      this.#updateBackpressure()
+      return
+    }
+    const { request, release } = admitted.value
+    const { listener } = service.listen.endpoint
+    const caller = { listener, peer, principal: identity.principal, hello, memory: this.#memory }
+    const context = new ServerRequestContext(caller, deadlineAtMs)
+    const responseBytes = responseBytesOf(request)
+    this.#running.add(correlationId, { context, deadlineAtMs, frameBytes, responseBytes })
+    this.#requestBytes += frameBytes
+    if (api === 'produce' && this.#requestBytes > defaultWindowBytes / 2)
+      this.#releaseWindow ??= service.widen(stream.getPeer())
+    this.#memory.expect(responseBytes)
+    const releaseBytes = this.#memory.holdForHandler(frameBytes)
+    dispatch(service, { api, request, context }, (outcome) => {
+      releaseBytes()
+      release()
+      const running = this.#running.take(correlationId)
+      if (running === undefined) return
+      this.#respond(correlationId, outcome)
+      this.#onSettled(running)
+    })
+    this.#updateBackpressure()
+  }
+
+  #cancel(correlationId: number): void {
+    const running = this.#running.take(correlationId)
+    if (running === undefined) return
+    running.context.abort()
+    this.#onSettled(running)
+  }
+
+  #expire(correlationId: number, running: RunningRequest): void {
+    running.context.abort()
+    const message = `The request timed out on node ${this.#options.service.listen.nodeId}.`
+    this.#respond(correlationId, reject('REQUEST_TIMED_OUT', message))
+    this.#onSettled(running)
+  }
+
+  #onSettled(running: RunningRequest): void {
+    this.#releaseRequest(running)
+    this.#updateBackpressure()
+    this.#endWhenIdle()
+  }
+
+  #releaseRequest({ frameBytes, responseBytes }: RunningRequest): void {
+    this.#requestBytes -= frameBytes
+    this.#memory.expect(-responseBytes)
+  }
+
+  #respond(correlationId: number, outcome: Outcome<Apis[A]['response']>): void {
+    this.#write(responseFrame(this.#options.mapping, correlationId, outcome))
+  }
+
+  #write(frame: WireMessage): void {
+    if (this.#isFinished) return
+    const { clock } = this.#options.service
+    if (this.#unsentBytes === 0) this.#writtenAtMs = clock.nowMs()
+    this.#unsentBytes += frame.length
+    this.#memory.add(frame.length)
+    this.#watchForStall(responseStallMsMax)
+    writeResponse(this.#options.call, frame, () => {
+      if (this.#isFinished) return
+      this.#writtenAtMs = clock.nowMs()
+      this.#unsentBytes -= frame.length
+      this.#memory.add(-frame.length)
+      this.#updateBackpressure()
+    })
+  }
+
+  /**
+   * Resets the stream if the peer stops reading responses. There is one timer, which is re-armed only after it fires.
+   */
+  #watchForStall(delayMs: number): void {
+    const { call, service } = this.#options
+    this.#stallTimer ??= service.clock.after(delayMs, () => {
+      this.#stallTimer = undefined
+      if (this.#unsentBytes === 0) return
+      const timeoutMs = responseStallMsMax + this.#unsentBytes / responseBytesPerMsMin
+      const leftMs = this.#writtenAtMs + timeoutMs - service.clock.nowMs()
+      if (leftMs > 0) this.#watchForStall(leftMs)
+      else resetStream(call)
+    })
+  }
+
+  #updateBackpressure(): void {
+    const isFull =
+      this.#running.size >= streamRequestCountMax ||
+      this.#requestBytes >= streamRequestBytesMax ||
+      this.#unsentBytes >= streamUnsentBytesMax ||
+      this.#memory.isFull()
+    if (isFull === this.#isPaused || this.#isFinished) return
+    this.#isPaused = isFull
+    if (isFull) this.#options.call.pause()
+    else this.#options.call.resume()
+  }
+
+  /** Reports a stream-level error under correlation ID 0, and ends the stream. */
+  #rejectAndDrain(rejection: Outcome<never>): void {
+    this.#respond(0, rejection)
+    this.drain()
+  }
+
+  #rejectUnauthenticated(failure: AuthenticationFailure): void {
+    if (failure.isOver === true) this.#options.call.emit('error', sessionExpiredStatus(failure))
+    else this.#rejectAndDrain(failure)
+  }
+
+  #endWhenIdle(): void {
+    if (!this.#isDraining || this.#isFinished || this.#running.size > 0) return
+    this.#options.call.end() // `finish` fires once the peer has read all responses.
+  }
+
+  #finish(): void {
+    if (this.#isFinished) return
+    this.#isFinished = true
+    this.#unwatch()
+    this.#releaseWindow?.()
+    this.#stallTimer?.cancel()
+    for (const running of this.#running.takeAll()) {
+      running.context.abort()
+      this.#releaseRequest(running)
+    }
+    this.#memory.add(-this.#unsentBytes)
+    this.#running.close()
+    this.#options.onEnded()
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * Authenticates HTTP requests by their `Authorization` header. Besides the standard `Basic` and `Bearer` schemes, it
+ * accepts `Key` with the one-time key that the node printed, and `Session` with a token that stands for one of the
+ * other three.
+ *
+ * The console keeps its session token in origin-scoped storage and sends it explicitly. A cookie would be sent to every
+ * port of the host, and with requests from other pages. The credentials behind a session are verified on every request,
+ * so a session ends when its password changes, its user is deleted or its access token expires.
+ */
+import { createHash, randomBytes } from 'node:crypto'
+import { anonymous } from '../../core/api/request-context.ts'
+import { bearerMessage } from '../../core/security/bearer.ts'
+import { type Clock } from '../../engine/ports/clock.ts'
+import { type Authenticator } from '../../engine/ports/security/authenticator.ts'
+import { HttpError } from './routes.ts'
+
+export interface WebAuthenticatorOptions {
+  readonly clock: Clock
+  /** Absent if the cluster does not use SASL. */
+  readonly logins: Authenticator | undefined
+  /** Returns true if `key` is the printed key. The key is valid only once. */
+  readonly consumeKey: (key: string) => boolean
+}
+
+interface Session {
+  /** The `Authorization` header that created the session. */
+  readonly authorization: string
+  usedAtMs: number
+}
+
+const sessionCountMax = 1000
+const idleMsMax = 12 * 3_600_000
+
+export class WebAuthenticator {
+  readonly #options: WebAuthenticatorOptions
+  /**
+   * Sessions in least recently used order. They are keyed by token hash, so that lookup timing reveals nothing about a
+   * token.
+   */
+  readonly #sessions = new Map<string, Session>()
+
+  constructor(options: WebAuthenticatorOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Returns true if the header has the printed key, which this call consumes, or a valid session, such as one created
+   * with that key.
+   */
+  hasKeyAccess(authorization: string): boolean {
+    const { scheme, value } = parseAuthorization(authorization)
+    if (scheme === 'key') return this.#options.consumeKey(value)
+    return scheme === 'session' && this.#session(value) !== undefined
+  }
+
+  /** Whether a request claims an identity. An expired session does, so that it fails instead of continuing anonymously. */
+  hasCredentials(authorization: string): boolean {
+    const { scheme, value } = parseAuthorization(authorization)
+    if (scheme !== 'session') return authorization !== '' && scheme !== 'key'
+    const session = this.#session(value)
+    return session === undefined || this.hasCredentials(session.authorization)
+  }
+
+  /** Returns the client's principal. Throws `HttpError`. */
+  async identify(authorization: string, peer: string): Promise<string> {
+    const { logins } = this.#options
+    if (logins === undefined) return anonymous
+    const given = parseAuthorization(authorization)
+    const { scheme, value } =
+      given.scheme === 'session'
+        ? parseAuthorization(this.#session(given.value)?.authorization ?? '')
+        : given
+    const exchange =
+      scheme === 'basic'
+        ? logins.beginByPassword?.(peer)
+        : scheme === 'bearer'
+          ? logins.begin('OAUTHBEARER', peer)
+          : undefined
+    if (exchange === undefined) {
+      const token = logins.mechanisms.includes('OAUTHBEARER') ? ', or an access token (Bearer)' : ''
+      const message = `This cluster requires authentication: send a user name and password (Basic)${token}. While a running cluster is being secured, http.anonymous.enable=true accepts requests without credentials.`
+      throw HttpError.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
+    }
+    const outcome = await exchange.evaluate(
+      scheme === 'basic' ? saslPlainMessage(value) : bearerMessage(value),
+    )
+    if (outcome.ok) return outcome.value.principal ?? anonymous
+    const status = outcome.code === 'SASL_AUTHENTICATION_FAILED' ? 401 : 503
+    throw new HttpError(status, outcome.code, outcome.message)
+  }
+
+  /**
+   * Creates a session for a client that was admitted with this header, and returns its token. An existing session is
+   * replaced by the new one, so a link that contains a token works only once.
+   */
+  createSession(header: string): string {
+    const { scheme, value } = parseAuthorization(header)
+    const authorization =
+      scheme === 'session' ? (this.#session(value)?.authorization ?? '') : header
+    this.endSession(header)
+    const token = randomBytes(24).toString('base64url')
+    this.#sessions.set(hashOf(token), { authorization, usedAtMs: this.#options.clock.nowMs() })
+    const [oldest = ''] = this.#sessions.keys()
+    if (this.#sessions.size > sessionCountMax) this.#sessions.delete(oldest)
+    return token
+  }
+
+  endSession(authorization: string): void {
+    this.#sessions.delete(hashOf(parseAuthorization(authorization).value))
+  }
+
+  #session(token: string): Session | undefined {
+    const hash = hashOf(token)
+    const session = this.#sessions.get(hash)
+    const nowMs = this.#options.clock.nowMs()
+    this.#sessions.delete(hash)
+    if (session === undefined || nowMs - session.usedAtMs > idleMsMax) return undefined
+    session.usedAtMs = nowMs
+    this.#sessions.set(hash, session)
+    return session
+  }
+}
+
+function parseAuthorization(authorization: string): {
+  readonly scheme: string
+  readonly value: string
+} {
+  const [, scheme = '', value = ''] = /^(\w+) +(\S+)$/.exec(authorization) ?? []
+  return { scheme: scheme.toLowerCase(), value }
+}
+
+/** Converts base64 `name:password` to a SASL/PLAIN message. */
+function saslPlainMessage(basic: string): Uint8Array {
+  return Buffer.from(`\0${Buffer.from(basic, 'base64').toString().replace(':', '\0')}`)
+}
+
+function hashOf(token: string): string {
+  return createHash('sha256').update(token).digest('base64')
+}

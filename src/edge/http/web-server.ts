@@ -1,0 +1,283 @@
+/**
+ * Dispatches HTTP requests to their routes. It checks the request's origin, the client's network location and its
+ * credentials, in that order, and only then reads the body. Concurrent requests and streams are limited, so that
+ * connections remain available for health checks and metrics.
+ */
+import { type IncomingMessage, type ServerResponse } from 'node:http'
+import { TLSSocket } from 'node:tls'
+import { anonymous } from '../../core/api/request-context.ts'
+import {
+  anonymousRules,
+  type AdmissionRules,
+  checkCaller,
+  checkOrigin,
+  checkLocalOnly,
+  type RequestInfo,
+  type WebRejection,
+} from '../../core/web/admission.ts'
+import { isLocalCaller } from '../../core/web/local-caller.ts'
+import { matchPath } from '../../core/web/path-pattern.ts'
+import { type Telemetry } from '../../engine/ports/telemetry.ts'
+import { type ListenOptions } from '../../engine/ports/transport.ts'
+import { type ItemBudget } from '../listener/item-budget.ts'
+import { peerOf, principalOf } from '../tls/tls-acceptor.ts'
+import { beginEvents, writeStream, writeBuffered } from './responses.ts'
+import { jsonOf, withBody } from './request-body.ts'
+import {
+  HttpError,
+  type Route,
+  type RouteFamily,
+  type WebResponse,
+  type WebCaller,
+  type WebRequest,
+} from './routes.ts'
+import { type WebAuthenticator } from './web-authenticator.ts'
+
+export interface WebServerOptions<Context> {
+  readonly rules: AdmissionRules
+  readonly logins: WebAuthenticator
+  readonly telemetry: Telemetry
+  /** Limits the large bodies that are in memory together. */
+  readonly bodyBudget: ItemBudget
+  /** Returns the route family that serves a path. */
+  readonly familyOf: (path: string) => Promise<RouteFamily<Context>>
+  /** Creates the context of a route. It is valid until the request's signal aborts. */
+  readonly contextOf: (request: WebRequest) => Context
+  /** Maps an application error to an HTTP error. Returns undefined for a bug. */
+  readonly rejectionOf: (cause: unknown) => WebRejection | undefined
+  readonly onDenied?: ListenOptions['onHttpDenied']
+}
+
+const requestCountMax = 128
+/**
+ * Authentication has its own limit and does not occupy a request slot, because the response to a wrong password is
+ * delayed.
+ */
+const authenticationCountMax = 768
+const streamCountMax = 64
+const bodyBytesMax = 1024 * 1024
+/**
+ * At this interval an event stream's credentials are verified again, and an SSE comment is sent so that proxies keep it
+ * open.
+ */
+const recheckMs = 10_000
+
+/** The state of one request while it is being handled. */
+interface HttpExchange<Context> {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly family: RouteFamily<Context>
+  readonly abort: AbortController
+}
+
+export class WebServer<Context> {
+  readonly #options: WebServerOptions<Context>
+  readonly #authentications = new ConcurrencyLimit(authenticationCountMax, 'logins')
+  readonly #requests = new ConcurrencyLimit(requestCountMax, 'requests')
+  #streamCount = 0
+
+  constructor(options: WebServerOptions<Context>) {
+    this.#options = options
+  }
+
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const abort = new AbortController()
+    response.once('close', () => {
+      abort.abort()
+    })
+    const [path = ''] = (request.url ?? '').split('?')
+    const family = await this.#options.familyOf(path)
+    const exchange = { request, response, family, abort }
+    let principal = anonymous
+    try {
+      principal = await this.#authentications.run(async () => this.#admit(request, family))
+      const result = await this.#requests.run(async () => this.#call(exchange, path, principal))
+      if ('events' in result) await this.#stream(exchange, result.events)
+      else if ('stream' in result) await writeStream(response, result, family.contentType)
+      else await writeBuffered(response, result, family.contentType)
+    } catch (cause) {
+      if (cause instanceof HttpError && cause.isDenial) {
+        const route = `${request.method ?? ''} ${path.slice(0, 200)}`
+        this.#options.onDenied?.(callerOf(request, principal), { route, reason: cause.message })
+      }
+      if (!abort.signal.aborted) await this.#sendError(exchange, this.#refusalOf(cause, path))
+    }
+  }
+
+  async #call(
+    exchange: HttpExchange<Context>,
+    path: string,
+    principal: string,
+  ): Promise<WebResponse> {
+    const { request, response, family, abort } = exchange
+    const { route, params } = routeOf(family.routes, request.method ?? '', path, response)
+    const call = async (body: Uint8Array): Promise<WebResponse> => {
+      abort.signal.throwIfAborted()
+      const webRequest: WebRequest = {
+        params,
+        query: new URLSearchParams((request.url ?? '').slice(path.length)),
+        header: (name) => headerOf(request, name),
+        body,
+        json: () => jsonOf(body, this.#options.bodyBudget.requestCountMax),
+        caller: callerOf(request, principal),
+        signal: abort.signal,
+      }
+      return route.handle(webRequest, this.#options.contextOf(webRequest))
+    }
+    // Pages need no authentication, so any client could hold request slots with a body that never comes.
+    if (family.audience === 'page') return call(new Uint8Array(0))
+    const bytesMax = route.bodyBytesMax ?? bodyBytesMax
+    return withBody(
+      request,
+      { bytesMax, budget: this.#options.bodyBudget, signal: abort.signal },
+      call,
+    )
+  }
+
+  /** Runs the access checks and returns the client's principal. Throws `HttpError`. */
+  async #admit(request: IncomingMessage, { audience }: RouteFamily<Context>): Promise<string> {
+    const { logins: authenticator } = this.#options
+    const requestInfo = requestInfoOf(request)
+    const authorization = headerOf(request, 'authorization')
+    const rules = authenticator.hasCredentials(authorization)
+      ? this.#options.rules
+      : anonymousRules(this.#options.rules)
+    throwIf(checkOrigin(rules, requestInfo, audience === 'page'))
+    if (audience === 'page') return anonymous
+    if (audience === 'local') throwIf(checkLocalOnly(requestInfo))
+    throwIf(
+      checkCaller(
+        rules,
+        requestInfo,
+        audience === 'all' || authenticator.hasKeyAccess(authorization),
+      ),
+    )
+    if (!rules.requiresCredentials) return principalOf(request.socket) ?? anonymous
+    return authenticator.identify(authorization, peerOf(request.socket))
+  }
+
+  async #stream(
+    { request, response, family, abort }: HttpExchange<Context>,
+    events: Extract<WebResponse, { readonly events: unknown }>['events'],
+  ): Promise<void> {
+    if (this.#streamCount >= streamCountMax) throw busy(`${streamCountMax} streams`)
+    this.#streamCount += 1
+    const send = beginEvents(response, abort.signal)
+    const end = (cause: unknown): void => {
+      if (abort.signal.aborted) return
+      const json = JSON.stringify(family.errorBody(this.#refusalOf(cause, 'a stream')))
+      response.write(`event: error\ndata: ${json}\n\n`)
+      abort.abort()
+    }
+    const timer = setInterval(() => {
+      response.write(':\n\n')
+      this.#admit(request, family).catch(end)
+    }, recheckMs)
+    await events(send).catch(end)
+    clearInterval(timer)
+    abort.abort()
+    this.#streamCount -= 1
+    response.end()
+  }
+
+  async #sendError(
+    { request, response, family }: HttpExchange<Context>,
+    rejection: WebRejection,
+  ): Promise<void> {
+    const { status } = rejection
+    // No challenge is sent to the console, because the browser would show its own dialog over the login form.
+    const isChallenge = status === 401 && headerOf(request, 'x-requested-with') === ''
+    const headers = {
+      ...(isChallenge && { 'www-authenticate': 'Basic realm="sluice", charset="UTF-8"' }),
+      ...((status === 429 || status === 503) && { 'retry-after': '1' }),
+    }
+    // Discard the rest of the body instead of closing the connection. A client whose connection closes while it is
+    // writing may never read the response.
+    request.resume()
+    const result = { status, headers, json: family.errorBody(rejection) }
+    await writeBuffered(response, result, family.contentType)
+  }
+
+  #refusalOf(cause: unknown, path: string): WebRejection {
+    const known = cause instanceof HttpError ? cause : this.#options.rejectionOf(cause)
+    if (known !== undefined)
+      return { status: known.status, code: known.code, message: known.message }
+    this.#options.telemetry.log('error', 'http-request-failed', { path, cause })
+    const message = 'Internal error: see http-request-failed in the log of the node.'
+    return { status: 500, code: 'UNKNOWN_SERVER_ERROR', message }
+  }
+}
+
+/** Limits the concurrent requests of one kind. Requests beyond `countMax` are rejected with 429. */
+class ConcurrencyLimit {
+  readonly #countMax: number
+  readonly #kind: string
+  #count = 0
+
+  constructor(countMax: number, kind: string) {
+    this.#countMax = countMax
+    this.#kind = kind
+  }
+
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#count >= this.#countMax) throw busy(`${this.#countMax} ${this.#kind}`)
+    this.#count += 1
+    try {
+      return await work()
+    } finally {
+      this.#count -= 1
+    }
+  }
+}
+
+function routeOf<Context>(
+  routes: readonly Route<Context>[],
+  method: string,
+  path: string,
+  response: ServerResponse,
+): { readonly route: Route<Context>; readonly params: WebRequest['params'] } {
+  const methods = new Set<string>()
+  for (const route of routes) {
+    const params = matchPath(route.path, path)
+    if (params === undefined) continue
+    if (route.method === method) return { route, params }
+    methods.add(route.method)
+  }
+  const shortPath = path.slice(0, 200)
+  if (methods.size === 0) throw new HttpError(404, 'NOT_FOUND', `There is nothing at ${shortPath}.`)
+  const allowed = [...methods].join(', ')
+  response.setHeader('allow', allowed)
+  throw new HttpError(405, 'METHOD_NOT_ALLOWED', `${shortPath} accepts ${allowed}, not ${method}.`)
+}
+
+function requestInfoOf(request: IncomingMessage): RequestInfo {
+  const { socket } = request
+  const { remoteAddress = '', localAddress = '', localPort = 0 } = socket
+  const host = headerOf(request, 'host')
+  const headerNames = Object.keys(request.headers)
+  return {
+    host,
+    origin: headerOf(request, 'origin'),
+    fetchSite: headerOf(request, 'sec-fetch-site'),
+    fetchDest: headerOf(request, 'sec-fetch-dest'),
+    isLocal: isLocalCaller({ remoteAddress, localAddress, localPort, headerNames, host }),
+    isEncrypted: socket instanceof TLSSocket,
+    hasCertificate: principalOf(socket) !== undefined,
+  }
+}
+
+function callerOf({ socket }: IncomingMessage, principal: string): WebCaller {
+  return { principal, clientId: 'http', peer: peerOf(socket) }
+}
+
+function headerOf({ headers }: IncomingMessage, name: string): string {
+  return String(headers[name] ?? '')
+}
+
+function throwIf(rejection: WebRejection | undefined): void {
+  if (rejection !== undefined) throw HttpError.denial(rejection)
+}
+
+function busy(what: string): HttpError {
+  return new HttpError(429, 'THROTTLED', `This node serves ${what} already: try again.`)
+}

@@ -1,0 +1,201 @@
+/**
+ * An object store in a local directory, where each key is a path. Several processes can use it concurrently. An object
+ * is written to a temporary file, synced and renamed, so it appears atomically. Conditional writes of a key are
+ * serialized by a directory lock.
+ */
+import { createHash, randomUUID } from 'node:crypto'
+import fs from 'node:fs/promises'
+import path from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { StorageFault } from '../../engine/ports/fault.ts'
+import { type DirectoryLock } from '../../engine/ports/file-store.ts'
+import {
+  type ByteRange,
+  type ObjectStore,
+  ObjectStoreFault,
+  type VersionedObject,
+} from '../../engine/ports/object-store.ts'
+import { lockDirectory } from '../system/files/directory-lock.ts'
+import { systemCodeOf } from '../system/files/file-fault.ts'
+import { systemFileStore } from '../system/files/system-file-store.ts'
+
+/** Holds temporary files and locks. No key starts with a dot. */
+const internalDirectory = '.sluice'
+/** A temporary file of this age was left behind by a process that crashed. */
+const tempFileAgeMsMax = 3_600_000
+const lockRetryMs = 2
+
+export class DirectoryStore implements ObjectStore {
+  readonly url: string
+  readonly #root: string
+  readonly #files = systemFileStore()
+  #cleanedAtMs = -Infinity
+
+  constructor(url: string, root: string) {
+    this.url = url
+    this.#root = path.resolve(root)
+  }
+
+  async get(key: string): Promise<VersionedObject | undefined> {
+    const bytes = await this.#wrapErrors(`reading ${key}`, async () =>
+      orAbsent(fs.readFile(this.#pathOf(key))),
+    )
+    return bytes && { bytes, version: versionOf(bytes) }
+  }
+
+  async read(key: string, { position, length }: ByteRange): Promise<Uint8Array | undefined> {
+    return this.#wrapErrors(`reading ${key}`, async () => {
+      const file = await orAbsent(this.#files.open(this.#pathOf(key), { mode: 'read' }))
+      if (file === undefined) return undefined
+      try {
+        const bytes = await file.read(position, length)
+        if (bytes.length === length) return bytes
+      } finally {
+        await file.close()
+      }
+      throw new ObjectStoreFault(`${key} in ${this.url} is shorter than it was`, 'damaged')
+    })
+  }
+
+  async put(key: string, slices: readonly Uint8Array[]): Promise<void> {
+    await this.#wrapErrors(`writing ${key}`, async () => this.#write(key, slices))
+  }
+
+  async swap(
+    key: string,
+    { bytes, version }: { readonly bytes: Uint8Array; readonly version: string | undefined },
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    return this.#wrapErrors(`writing ${key}`, async () => {
+      const lock = await this.#lock(key, signal)
+      try {
+        if ((await this.get(key))?.version !== version) return undefined
+        await this.#write(key, [bytes])
+        return versionOf(bytes)
+      } finally {
+        await lock.release()
+      }
+    })
+  }
+
+  async remove(key: string): Promise<void> {
+    await this.#wrapErrors(`removing ${key}`, async () => fs.rm(this.#pathOf(key), { force: true }))
+    // Remove empty parent directories, because a prefix without keys does not exist. A later write recreates them.
+    for (
+      let directory = path.posix.dirname(key);
+      directory !== '.';
+      directory = path.posix.dirname(directory)
+    )
+      if (
+        !(await fs.rmdir(this.#pathOf(directory)).then(
+          () => true,
+          () => false,
+        ))
+      )
+        return
+  }
+
+  async list(prefix: string): Promise<readonly string[]> {
+    const entries = await this.#wrapErrors(`listing /${prefix}`, async () =>
+      orAbsent(fs.readdir(this.#pathOf(prefix), { withFileTypes: true })),
+    )
+    return (entries ?? [])
+      .filter(({ name }) => !name.startsWith('.'))
+      .map((entry) => (entry.isDirectory() ? `${entry.name}/` : entry.name))
+      .toSorted()
+  }
+
+  async #write(key: string, slices: readonly Uint8Array[]): Promise<void> {
+    const tempDirectory = path.join(this.#root, internalDirectory, 'drafts')
+    const [tempFile, target] = [path.join(tempDirectory, randomUUID()), this.#pathOf(key)]
+    await this.#files.makeDirectory(tempDirectory)
+    await this.#removeStaleTempFiles(tempDirectory)
+    try {
+      const file = await this.#files.open(tempFile, { mode: 'create' })
+      try {
+        await file.write(0, slices)
+        await file.sync()
+      } finally {
+        await file.close()
+      }
+      await this.#moveIntoPlace(tempFile, target)
+    } catch (cause) {
+      await fs.rm(tempFile, { force: true })
+      throw cause
+    }
+  }
+
+  async #moveIntoPlace(tempFile: string, target: string): Promise<void> {
+    const directory = path.dirname(target)
+    // A concurrent `remove` may delete the empty directory before the rename.
+    for (let attemptsLeft = 3; ; attemptsLeft--)
+      try {
+        await this.#files.makeDirectory(directory)
+        await this.#files.rename(tempFile, target)
+        break
+      } catch (cause) {
+        if (!isAbsent(cause) || attemptsLeft === 0) throw cause
+      }
+    await this.#files.syncDirectory(directory)
+  }
+
+  async #removeStaleTempFiles(tempDirectory: string): Promise<void> {
+    if (performance.now() - this.#cleanedAtMs < tempFileAgeMsMax) return
+    this.#cleanedAtMs = performance.now()
+    for (const name of await fs.readdir(tempDirectory)) {
+      const found = await orAbsent(fs.stat(path.join(tempDirectory, name)))
+      if (found !== undefined && Date.now() - found.mtimeMs > tempFileAgeMsMax)
+        await fs.rm(path.join(tempDirectory, name), { force: true })
+    }
+  }
+
+  /** Keys are hashed onto 256 locks, so lock directories never need to be cleaned up. */
+  async #lock(key: string, signal: AbortSignal): Promise<DirectoryLock> {
+    const name = versionOf(Buffer.from(key)).slice(0, 2)
+    const directory = path.join(this.#root, internalDirectory, 'locks', name)
+    await this.#files.makeDirectory(directory)
+    for (;;)
+      try {
+        return await lockDirectory(directory)
+      } catch (cause) {
+        if (!(cause instanceof StorageFault) || cause.code !== 'locked' || signal.aborted)
+          throw cause
+        await delay(lockRetryMs)
+      }
+  }
+
+  #pathOf(key: string): string {
+    return path.join(this.#root, key)
+  }
+
+  async #wrapErrors<T>(operation: string, work: () => Promise<T>): Promise<T> {
+    try {
+      return await work()
+    } catch (cause) {
+      if (
+        !(cause instanceof Error) ||
+        systemCodeOf(cause) === '' ||
+        cause instanceof ObjectStoreFault
+      )
+        throw cause
+      throw new ObjectStoreFault(`${operation} in ${this.url} failed: ${cause.message}`)
+    }
+  }
+}
+
+function versionOf(bytes: Uint8Array): string {
+  return createHash('sha256').update(bytes).digest('hex')
+}
+
+function isAbsent(cause: unknown): boolean {
+  return ['ENOENT', 'not-found'].includes(systemCodeOf(cause))
+}
+
+async function orAbsent<T>(work: Promise<T>): Promise<T | undefined> {
+  try {
+    return await work
+  } catch (cause) {
+    if (isAbsent(cause)) return undefined
+    throw cause
+  }
+}

@@ -1,0 +1,126 @@
+/**
+ * Implements the `FileStore` port on the host's file system. It neither caches nor retries: every failure is a
+ * `StorageFault`, and the owner of the file decides how to handle it.
+ */
+import { constants, type Stats } from 'node:fs'
+import fs from 'node:fs/promises'
+import os from 'node:os'
+import path from 'node:path'
+import { StorageFault } from '../../../engine/ports/fault.ts'
+import { type FileStore, type OpenFileOptions } from '../../../engine/ports/file-store.ts'
+import { lockDirectory } from './directory-lock.ts'
+import { withStorageFault, systemCodeOf } from './file-fault.ts'
+import { PrivateDirectories } from './private-directories.ts'
+import { SystemFile } from './system-file.ts'
+
+/**
+ * O_DSYNC makes writes durable only on Linux: macOS stops at the drive's cache, and Windows does not have the flag. On
+ * those systems each durable write is followed by a sync, which Node carries through to the disk.
+ */
+export function systemFileStore({ hasDurableOpen = process.platform === 'linux' } = {}): FileStore {
+  const privateDirectories = new PrivateDirectories()
+  return {
+    open: async (file, options) =>
+      withStorageFault(`open ${file}`, async () => {
+        const isDurable = options.durable === true
+        const handle = await fs.open(
+          file,
+          flagsOf(options, isDurable && hasDurableOpen),
+          privateDirectories.modesAt(file).file,
+        )
+        const syncsWrites = isDurable && !hasDurableOpen
+        return new SystemFile(file, handle, { canWrite: options.mode !== 'read', syncsWrites })
+      }),
+    list: async (directory) =>
+      withStorageFault(`list ${directory}`, async () => (await fs.readdir(directory)).sort()),
+    makeDirectory: async (directory) => makeDirectory(directory, privateDirectories),
+    makePrivate: async (directory) => privateDirectories.add(directory),
+    syncDirectory,
+    truncate: async (file, length) =>
+      withStorageFault(`truncate ${file}`, async () => fs.truncate(file, length)),
+    rename: async (from, to) => withStorageFault(`rename ${from}`, async () => fs.rename(from, to)),
+    remove: async (file) =>
+      withStorageFault(`remove ${file}`, async () => fs.rm(file, { recursive: true, force: true })),
+    exists: async (file) =>
+      withStorageFault(`stat ${file}`, async () => (await stat(file)) !== undefined),
+    space: async (file) =>
+      withStorageFault(`statfs ${file}`, async () => {
+        const space = await fs.statfs(file)
+        const blockBytes = blockSizeOf(space)
+        return { freeBytes: space.bavail * blockBytes, totalBytes: space.blocks * blockBytes }
+      }),
+    lock: lockDirectory,
+    bootId,
+  }
+}
+
+/**
+ * Returns the unit of the block counts. That is `frsize`, which older Node releases do not report. `bsize` is the
+ * preferred I/O size.
+ */
+function blockSizeOf(space: { readonly bsize: number; readonly frsize?: number }): number {
+  const { bsize, frsize = 0 } = space
+  return frsize > 0 ? frsize : bsize
+}
+
+function flagsOf(options: OpenFileOptions, isDurable: boolean): number {
+  const access = options.mode === 'read' ? constants.O_RDONLY : constants.O_RDWR
+  const creation = options.mode === 'create' ? constants.O_CREAT | constants.O_EXCL : 0
+  return access | creation | (isDurable ? constants.O_DSYNC : 0)
+}
+
+async function stat(file: string): Promise<Stats | undefined> {
+  try {
+    return await fs.stat(file)
+  } catch (cause) {
+    if (systemCodeOf(cause) === 'ENOENT' || systemCodeOf(cause) === 'ENOTDIR') return undefined
+    throw cause
+  }
+}
+
+/** Creates the missing directories, outermost first, and syncs the parent of each. */
+async function makeDirectory(
+  directory: string,
+  privateDirectories: PrivateDirectories,
+): Promise<void> {
+  await withStorageFault(`create ${directory}`, async () => {
+    const missing: string[] = []
+    for (let at = directory; (await stat(at)) === undefined; at = path.dirname(at)) missing.push(at)
+    for (const each of missing.reverse()) {
+      await fs.mkdir(each, privateDirectories.modesAt(each).directory).catch((cause: unknown) => {
+        if (systemCodeOf(cause) === 'ENOTDIR') throw notADirectory(path.dirname(each))
+        if (systemCodeOf(cause) !== 'EEXIST') throw cause
+      })
+      await syncDirectory(path.dirname(each))
+    }
+    if ((await stat(directory))?.isDirectory() !== true) throw notADirectory(directory)
+  })
+}
+
+function notADirectory(file: string): StorageFault {
+  return new StorageFault('denied', `${file} is a file, not a directory`)
+}
+
+async function syncDirectory(directory: string): Promise<void> {
+  await withStorageFault(`sync ${directory}`, async () => {
+    const handle = await fs.open(directory, constants.O_RDONLY)
+    try {
+      await handle.sync()
+    } finally {
+      await handle.close()
+    }
+  })
+}
+
+/**
+ * Returns an ID for the current boot. Linux provides one. Elsewhere it is the boot time rounded to ten seconds, because
+ * that time is computed from two clocks that drift apart.
+ */
+async function bootId(): Promise<string> {
+  try {
+    return (await fs.readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim()
+  } catch {
+    const bootedAtSeconds = Date.now() / 1000 - os.uptime()
+    return `${os.hostname()}@${Math.round(bootedAtSeconds / 10)}`
+  }
+}

@@ -1,0 +1,351 @@
+/**
+ * Constructs the components of a broker in dependency order. `broker.ts` runs them, and the request handlers use them.
+ */
+import { type Offset } from '../../base/id.ts'
+import { dynamicSetting, type NodeConfigContext } from '../../core/config/effective-config.ts'
+import { type Authorizer } from '../../core/access/authorizer.ts'
+import { type Endpoint } from '../../core/api/endpoint.ts'
+import { type Settings } from '../../core/config/settings.ts'
+import { supportsExtensions } from '../../core/metadata/features.ts'
+import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
+import { Announcer } from '../partitions/announcer.ts'
+import { Appender } from '../partitions/appender.ts'
+import { LogMoveManager } from '../partitions/log-move-manager.ts'
+import { Partitions } from '../partitions/partitions.ts'
+import { ProducerMaintenance } from '../partitions/producer-maintenance.ts'
+import { Purgatory } from '../partitions/purgatory.ts'
+import { Recompressor } from '../partitions/recompressor.ts'
+import { StorageFailureHandler } from '../partitions/storage-failure-handler.ts'
+import { TransactionVerifier } from '../partitions/transaction-verifier.ts'
+import { TimestampLookup } from '../partitions/timestamp-lookup.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
+import { type Leadership, type Quorum } from '../quorum/raft-driver.ts'
+import { type Notifier } from '../runtime/notifier.ts'
+import { Lifecycle } from '../runtime/lifecycle.ts'
+import { SteadyTime } from '../runtime/steady-time.ts'
+import { TimerWheel } from '../runtime/timer-wheel.ts'
+import { type ScheduleManager } from '../schedule/schedule-manager.ts'
+import { type LogDirectories } from '../storage/log-directories.ts'
+import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
+import { LeaderCalls } from '../state-machine/leader-calls.ts'
+import { type StoreCheck } from '../tiered/store-check.ts'
+import { MissingStore } from '../tiered/missing-store.ts'
+import { type RemoteLogManager } from '../tiered/remote-log-manager.ts'
+import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
+import { NodeConnection } from './node-connection.ts'
+import { ReplicationQuotaManager } from './replication/replication-quota-manager.ts'
+import { AlterPartitionManager } from './replication/alter-partition-manager.ts'
+import { addPartitionsToTransaction } from './add-partitions.ts'
+import { PeerConnections } from './peer-connections.ts'
+import { Peers } from './peers.ts'
+import { ProducerIdManager } from './producer-id-manager.ts'
+import { ReplicaFetcherManager } from './replication/replica-fetcher-manager.ts'
+import { ReplicaFetchSessions } from './replication/replica-fetch-sessions.ts'
+import { ReplicaManager } from './replica-manager.ts'
+import { RegistrationState } from './registration-state.ts'
+import { type SchemaRegistry } from '../schemas/schema-registry.ts'
+import { createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
+
+export interface BrokerOptions {
+  readonly ports: Ports
+  readonly settings: Settings
+  readonly identity: BrokerIdentity
+  /** The advertised listeners. */
+  readonly endpoints: readonly Endpoint[]
+  readonly directories: LogDirectories
+  readonly metadata: MetadataPublisher
+  readonly quorum: Pick<Quorum, 'leadership' | 'leadershipChanged' | 'committed'>
+  /** Undefined if authorization is disabled. */
+  readonly authorizer?: Authorizer | undefined
+  /** Undefined if no object store is configured. */
+  readonly storeCheck?: StoreCheck | undefined
+  /** Called when a background task fails with an unhandled error. */
+  readonly onFailure: (name: string, cause: unknown) => void
+}
+
+/** The components that request handlers use. */
+export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
+  readonly addPartitions: AddPartitionsToTransaction
+  readonly verifier: TransactionVerifier
+  readonly recompressor: Recompressor
+  readonly schemas: SchemaRegistry
+  readonly timestampLookup: TimestampLookup
+  readonly producerIds: ProducerIdManager
+  readonly schedules: ScheduleManager
+  /** The leader of the metadata quorum, as known to this node. */
+  readonly leadership: () => Leadership
+  /** Notified when `leadership` changes. */
+  readonly controllerChanged: Notifier
+  /** Reads a chunk of committed batches from the metadata log. Waits if `from` is the end of the log. */
+  readonly readMetadataLog: (from: Offset) => Promise<readonly Uint8Array[]>
+}
+
+/** The components that all others are built on. */
+interface BaseDeps {
+  readonly ports: Ports
+  /** The wall clock that retention and expiry use. */
+  readonly time: SteadyTime
+  readonly identity: BrokerIdentity
+  readonly viewer: NodeConfigContext
+  readonly directories: LogDirectories
+  readonly metadata: MetadataPublisher
+  readonly background: Lifecycle
+  readonly wheel: TimerWheel
+  readonly registrationState: RegistrationState
+  readonly peers: Peers
+  readonly partitions: Partitions
+  readonly purgatory: Purgatory
+  readonly announcer: Announcer
+  readonly throttle: ReplicationQuotaManager
+  readonly peerConnections: PeerConnections
+  /** Sends requests to partition leaders over `peerConnections`. */
+  readonly leaderCalls: LeaderCalls
+  /** The controller connection for forwarded client requests. */
+  readonly adminConnection: NodeConnection
+  /** The controller connection for AlterPartition only. */
+  readonly isrConnection: NodeConnection
+  /** The controller connection for registration and heartbeats only. */
+  readonly heartbeatConnection: NodeConnection
+}
+
+/** The components that serve the partitions that this broker leads. */
+interface LeaderDeps {
+  readonly isr: AlterPartitionManager
+  readonly storage: StorageFailureHandler
+  readonly producerMaintenance: ProducerMaintenance
+  readonly appender: Appender
+  readonly sessions: ReplicaFetchSessions
+}
+
+/** The components that apply metadata images and replicate from other leaders. */
+interface ReplicationDeps {
+  readonly fetchers: ReplicaFetcherManager
+  readonly moves: LogMoveManager
+  readonly replicas: ReplicaManager
+  /** Undefined if no object store is configured. */
+  readonly tiers: RemoteLogManager | undefined
+}
+
+const purgatoryCountMax = 100_000
+const wheelSlotMs = 10
+
+/** Constructs the components without starting them. */
+export function createBrokerDeps(options: BrokerOptions): BrokerDeps {
+  const { ports, identity, quorum } = options
+  const base = createBaseDeps(options)
+  const leaderDeps = createLeaderDeps(options, base)
+  const { adminConnection, registrationState } = base
+  const schemas = createSchemaRegistry({ ...base, ...leaderDeps })
+  const controllerChanged = quorum.leadershipChanged
+  const addPartitions: AddPartitionsToTransaction = async (request, deadlineAtMs) =>
+    addPartitionsToTransaction(base, request, deadlineAtMs)
+  const deps: Omit<BrokerDeps, 'schedules'> = {
+    ...base,
+    ...leaderDeps,
+    ...createReplicationDeps(options, base, leaderDeps),
+    addPartitions,
+    verifier: new TransactionVerifier(addPartitions, {
+      isAuthorizationEnabled: options.authorizer !== undefined,
+    }),
+    schemas,
+    recompressor: new Recompressor({ ...ports, time: base.time }),
+    timestampLookup: new TimestampLookup(ports),
+    producerIds: new ProducerIdManager({
+      clock: ports.clock,
+      telemetry: ports.telemetry,
+      connection: adminConnection,
+      registrationState,
+      brokerId: identity.nodeId,
+      controllerChanged,
+    }),
+    leadership: () => quorum.leadership(),
+    controllerChanged,
+    readMetadataLog: async (from) => quorum.committed.read(from),
+  }
+  return { ...deps, schedules: createSchedules(deps, options.authorizer) }
+}
+
+function createBaseDeps(options: BrokerOptions): BaseDeps {
+  const { ports, settings, identity, directories, metadata, quorum } = options
+  const { clock, telemetry, transport } = ports
+  const registrationState = new RegistrationState()
+  const wheel = new TimerWheel({ clock, slotMs: wheelSlotMs })
+  const purgatory = new Purgatory({ clock, wheel, countMax: purgatoryCountMax })
+  const newConnection = (): NodeConnection =>
+    new NodeConnection({
+      transport,
+      target: () => quorum.leadership().leaderEndpoint,
+      hello: () => helloOf({ identity, registrationState, directories }),
+    })
+  const peers = new Peers({
+    metadata,
+    localId: identity.nodeId,
+    listener: settings['inter.broker.listener.name'],
+  })
+  const peerConnections = new PeerConnections({
+    transport,
+    peers,
+    clock,
+    localId: identity.nodeId,
+    hello: () => helloOf({ identity, registrationState, directories }),
+  })
+  const background = new Lifecycle(telemetry, options.onFailure)
+  const viewer = { nodeId: identity.nodeId, settings }
+  return {
+    ports,
+    identity,
+    directories,
+    metadata,
+    wheel,
+    registrationState,
+    purgatory,
+    peers,
+    viewer,
+    time: new SteadyTime(clock),
+    throttle: new ReplicationQuotaManager({
+      clock,
+      viewer,
+      localId: identity.nodeId,
+      layers: () => metadata.current(),
+    }),
+    background,
+    peerConnections,
+    leaderCalls: new LeaderCalls({
+      ports,
+      published: metadata.published,
+      closing: background.signal,
+      send: async (to, call, limits) => peerConnections.request(to, call, limits),
+    }),
+    partitions: new Partitions(),
+    announcer: new Announcer(purgatory),
+    adminConnection: newConnection(),
+    isrConnection: newConnection(),
+    heartbeatConnection: newConnection(),
+  }
+}
+
+function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps): LeaderDeps {
+  const {
+    ports,
+    identity,
+    partitions,
+    peers,
+    announcer,
+    purgatory,
+    registrationState,
+    background,
+  } = base
+  const { clock, entropy, telemetry } = ports
+  const isr = new AlterPartitionManager({
+    clock,
+    entropy,
+    telemetry,
+    registrationState,
+    announcer,
+    connection: base.isrConnection,
+    localId: identity.nodeId,
+    lagMsMax: settings['replica.lag.time.max.ms'],
+    brokers: (id) => peers.info(id),
+    mayTransferLeadership: () => supportsExtensions(metadata.current()),
+  })
+  const storage = new StorageFailureHandler({
+    telemetry,
+    purgatory,
+    announcer,
+    isr,
+    canLead: (id) => id !== identity.nodeId && peers.info(id)?.isActive === true,
+  })
+  const producerMaintenance = new ProducerMaintenance({
+    ports,
+    background,
+    hosted: () => partitions.all(),
+    expirationMs: () =>
+      dynamicSetting(base.metadata.current(), base.viewer, 'producer.id.expiration.ms'),
+    directoryChanged: base.directories.stateChanged,
+  })
+  const appender = new Appender({
+    clock,
+    background,
+    announcer,
+    purgatory,
+    storage,
+    producerMaintenance,
+    registrationState,
+    localId: identity.nodeId,
+    readOnly: ({ topicId }) => rejectMirrorWrite(base.metadata.current(), topicId),
+  })
+  const sessions = new ReplicaFetchSessions({
+    clock,
+    wheel: base.wheel,
+    purgatory,
+    background,
+    partitions,
+    isr,
+    storage,
+    throttle: base.throttle,
+  })
+  announcer.addFollowers(sessions)
+  return { isr, storage, producerMaintenance, appender, sessions }
+}
+
+function createReplicationDeps(
+  { settings, storeCheck }: BrokerOptions,
+  base: BaseDeps,
+  { isr, storage, producerMaintenance }: LeaderDeps,
+): ReplicationDeps {
+  const { ports, identity, partitions, peers, announcer, registrationState, directories, viewer } =
+    base
+  const fetchers = new ReplicaFetcherManager({
+    ports,
+    registrationState,
+    peers,
+    announcer,
+    storage,
+    maintenance: producerMaintenance,
+    background: base.background,
+    wheel: base.wheel,
+    purgatory: base.purgatory,
+    throttle: base.throttle,
+    localId: identity.nodeId,
+    hello: () => helloOf(base),
+    waitMsMax: settings['replica.fetch.wait.max.ms'],
+    bytesMax: settings['replica.fetch.response.max.bytes'],
+  })
+  announcer.addLeaders(fetchers)
+  const tiers = storeCheck && createTiers({ ...base, storage }, storeCheck)
+  const remote = tiers ?? new MissingStore(() => base.metadata.current(), viewer)
+  const replicas = new ReplicaManager({
+    ...base,
+    isr,
+    fetchers,
+    producerMaintenance,
+    tiers: remote,
+  })
+  const moves = new LogMoveManager({
+    clock: ports.clock,
+    telemetry: ports.telemetry,
+    directories,
+    find: (key) => partitions.withKey(key),
+    bytesPerSecondMax: () =>
+      dynamicSetting(
+        base.metadata.current(),
+        viewer,
+        'replica.alter.log.dirs.io.max.bytes.per.second',
+      ),
+    awaitDirectoryAssignment: async (hosted, signal) =>
+      replicas.awaitDirectoryAssignment(hosted, signal),
+    moved: (hosted) => {
+      fetchers.refresh(hosted)
+      directories.stateChanged.notify()
+    },
+  })
+  return { fetchers, moves, tiers, replicas }
+}
+
+function helloOf(
+  from: Pick<BaseDeps, 'identity' | 'registrationState' | 'directories'>,
+): ReturnType<typeof brokerHello> {
+  const ids = from.directories.all().map(({ directoryId }) => directoryId)
+  return brokerHello(from.identity, from.registrationState, ids)
+}

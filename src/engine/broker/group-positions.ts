@@ -1,0 +1,117 @@
+/**
+ * Collects the committed offsets and lag of the groups that this broker coordinates, for a metrics scrape. It queries
+ * the partition leaders for their end offsets on demand and keeps no state between scrapes.
+ */
+import { type NodeId, type Offset, type PartitionIndex } from '../../base/id.ts'
+import { shareStateTopic } from '../../core/api/internal-topics.ts'
+import { localNodePrincipal } from '../../core/api/request-context.ts'
+import { type PartitionId, partitionKey } from '../../core/replica/fetch-session.ts'
+import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
+import { mapBounded } from '../runtime/semaphore.ts'
+import { consumerLag } from '../../core/coordinator/lag.ts'
+import { type BrokerDeps } from './broker-deps.ts'
+
+/** Limits the group partitions that one broker reports, so that a scrape stays small. */
+const partitionCountMax = 5000
+const timeoutMs = 2000
+const concurrencyMax = 16
+
+/** A group's committed offset in one partition. */
+export interface GroupPosition {
+  readonly group: string
+  readonly topic: string
+  readonly partition: PartitionIndex
+  readonly committed: number
+  /** Absent if the partition's leader did not respond. For a share group, the number of unprocessed records. */
+  readonly lag?: number
+}
+
+export async function groupPositions(
+  deps: Pick<BrokerDeps, 'metadata' | 'peerConnections' | 'ports'>,
+  groups: GroupCoordinator,
+): Promise<readonly GroupPosition[]> {
+  const positions = await groups.positions(partitionCountMax, timeoutMs)
+  const [starts, ends] = await Promise.all([
+    fetchOffsetBounds(deps, positions, 'earliest'),
+    fetchOffsetBounds(deps, positions),
+  ])
+  const consumerPositions = positions.map(({ group, topic, topicId, partition, committed }) => {
+    const key = partitionKey({ topicId, partition })
+    const [logStart, highWatermark] = [starts.get(key), ends.get(key)]
+    const position = { group, topic, partition, committed }
+    if (logStart === undefined || highWatermark === undefined) return position
+    return { ...position, lag: consumerLag({ committed, logStart, highWatermark }) }
+  })
+  return [...consumerPositions, ...(await sharePositions(deps, groups))].slice(0, partitionCountMax)
+}
+
+/** Omits share groups that do not respond in time. */
+async function sharePositions(
+  { metadata, ports }: Pick<BrokerDeps, 'metadata' | 'ports'>,
+  groups: GroupCoordinator,
+): Promise<readonly GroupPosition[]> {
+  if (!metadata.current().topicIds.has(shareStateTopic)) return []
+  const deadlineAtMs = ports.clock.nowMs() + timeoutMs
+  const context = {
+    principal: localNodePrincipal,
+    listener: '',
+    clientId: '',
+    peer: '',
+    deadlineAtMs,
+  }
+  const listed = await groups.handle(
+    'list-groups',
+    { types: ['share'], knowsShareGroups: true },
+    context,
+  )
+  const found = await mapBounded(
+    concurrencyMax,
+    listed.ok ? listed.value.groups : [],
+    async ({ groupId: group }) => {
+      if (ports.clock.nowMs() >= deadlineAtMs) return []
+      const described = await groups.handle('describe-share-offsets', { groupId: group }, context)
+      return (described.ok ? described.value.partitions : []).map(
+        ({ topicId, partition, startOffset, lag }) => {
+          const topic = metadata.current().topics.get(topicId)?.name ?? topicId
+          return {
+            group,
+            topic,
+            partition,
+            committed: startOffset,
+            ...(lag !== undefined && { lag }),
+          }
+        },
+      )
+    },
+  )
+  return found.flat()
+}
+
+/** Fetches the latest or earliest offsets, keyed by `partitionKey`. Omits partitions whose leader returns none. */
+export async function fetchOffsetBounds(
+  deps: Pick<BrokerDeps, 'metadata' | 'peerConnections'>,
+  positions: readonly PartitionId[],
+  type: 'earliest' | 'latest' = 'latest',
+): Promise<ReadonlyMap<string, Offset>> {
+  const image = deps.metadata.current()
+  const byLeader = new Map<NodeId, Map<string, PartitionId>>()
+  for (const { topicId, partition } of positions) {
+    const leader = image.topics.get(topicId)?.partitions.at(partition)?.leader
+    if (leader === undefined) continue
+    const ofLeader = byLeader.get(leader) ?? new Map<string, PartitionId>()
+    byLeader.set(leader, ofLeader.set(partitionKey({ topicId, partition }), { topicId, partition }))
+  }
+  const ends = new Map<string, Offset>()
+  const requests = Array.from(byLeader, async ([leader, ids]) => {
+    const partitions = Array.from(ids.values(), (id) => ({
+      ...id,
+      question: { type },
+    }))
+    const call = { api: 'list-offsets', request: { partitions } } as const
+    const outcome = await deps.peerConnections.request(leader, call, { timeoutMs })
+    for (const each of outcome?.ok === true ? outcome.value.partitions : [])
+      if (each.offset !== undefined) ends.set(partitionKey(each), each.offset)
+  })
+  await Promise.all(requests)
+  return ends
+}

@@ -1,0 +1,144 @@
+/** Handles DescribeLogDirs and AlterReplicaLogDirs (KIP-113). */
+import { type ItemError, type Outcome, reject } from '../../../../core/api/error-code.ts'
+import {
+  type AlterReplicaLogDirsRequest,
+  type AlterReplicaLogDirsResponse,
+  type DescribedLog,
+  type DescribedLogDir,
+  type DescribeLogDirsRequest,
+  type DescribeLogDirsResponse,
+  type ObjectStoreState,
+} from '../../../../core/api/log-directories.ts'
+import { isRemoteStorageEnabled } from '../../../../core/tiered/policy.ts'
+import { isStoreRequired } from '../../../../core/config/effective-config.ts'
+import { type LogDirectory } from '../../../storage/log-directory.ts'
+import { StorageFault } from '../../../ports/fault.ts'
+import { type BrokerDeps } from '../../broker-deps.ts'
+import { hasUpToDateImage } from '../not-hosted.ts'
+
+export async function describeLogDirs(
+  deps: BrokerDeps,
+  { topics }: DescribeLogDirsRequest,
+): Promise<Outcome<DescribeLogDirsResponse>> {
+  const { directories } = deps
+  const topicFilter = topics === undefined ? undefined : new Set(topics)
+  const described: DescribedLogDir[] = []
+  for (const directory of directories.all())
+    described.push(await describe(deps, directory, topicFilter))
+  const unopened = directories.unopened.map(({ path, state }) => ({ path, state, logs: [] }))
+  return { ok: true, value: { directories: [...described, ...unopened] } }
+}
+
+async function describe(
+  deps: BrokerDeps,
+  directory: LogDirectory,
+  topicFilter: ReadonlySet<string> | undefined,
+): Promise<DescribedLogDir> {
+  const { directoryId, path } = directory
+  const logs: DescribedLog[] = []
+  for (const replica of directory.copies()) {
+    const { topicId, partition, row, end } = replica.state
+    const topic = deps.metadata.current().topics.get(topicId)?.name
+    if (
+      topic === undefined ||
+      topicFilter?.has(topic) === false ||
+      directory.hasUnservedSource(row)
+    )
+      continue
+    const isFuture = row.role === 'future'
+    const hosted = deps.partitions.find({ topicId, partition })
+    const targetOffset = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
+    const bytes = replica.state.segments().reduce((sum, segment) => sum + segment.bytes, 0)
+    const offsetLag = Math.max(0, (targetOffset ?? end) - end)
+    logs.push({ topic, partition, bytes, endOffset: end, offsetLag, isFuture })
+  }
+  const disk = await orUndefined(async () => directory.space())
+  const scrub = directory.scrubProgress()
+  const objectStore = objectStoreOf(deps, path)
+  const more = {
+    ...(disk && { disk }),
+    ...(scrub && { scrub }),
+    ...(objectStore && { objectStore }),
+  }
+  return { path, directoryId, state: directory.state(), ...more, logs }
+}
+
+/**
+ * Also reports a topic with `remote.storage.enable` that is not being uploaded, because its owner relies on a backup.
+ */
+function objectStoreOf(
+  { tiers, partitions, metadata }: BrokerDeps,
+  path: string,
+): ObjectStoreState | undefined {
+  const state = tiers?.stateOf(path)
+  const image = metadata.current()
+  const untiered = [...partitions.all()].filter(
+    (hosted) => isRemoteStorageEnabled(image, hosted.topicName) && tiers?.of(hosted) === undefined,
+  )
+  const [first] = untiered
+  if (first === undefined) return state
+  const names = untiered.map(({ topicName }) => topicName)
+  const affectedTopics = [...new Set([...(state?.affectedTopics ?? []), ...names])]
+  if (state?.problem !== undefined) return { ...state, affectedTopics }
+  const unread = isStoreRequired(image)
+    ? '. Remote records cannot be read and retention is paused until you set it and restart the node'
+    : ''
+  const reason =
+    state === undefined
+      ? `remote.log.storage.url is not set${unread}`
+      : 'it is compacted or internal, or metadata.version is below 4'
+  const none = { url: '', storedBytes: 0, waitingBytes: 0, growthBytesPerSecond: 0, cacheBytes: 0 }
+  const problem = `topic ${first.topicName} has remote.storage.enable, but nothing of it is uploaded: ${reason}`
+  return { ...(state ?? none), problem, affectedTopics }
+}
+
+/** Returns undefined on a storage fault, so that the directory is still described. */
+async function orUndefined<T>(query: () => Promise<T>): Promise<T | undefined> {
+  try {
+    return await query()
+  } catch (cause) {
+    if (!(cause instanceof StorageFault)) throw cause
+    return undefined
+  }
+}
+
+/** Validates and queues the moves, which run in the background. */
+export function alterReplicaLogDirs(
+  deps: BrokerDeps,
+  { moves }: AlterReplicaLogDirsRequest,
+): Outcome<AlterReplicaLogDirsResponse> {
+  if (!hasUpToDateImage(deps))
+    return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  const results = moves.map((move) => {
+    const error = startMove(deps, move)
+    const { topic, partition } = move
+    return { topic, partition, ...(error !== undefined && { error }) }
+  })
+  return { ok: true, value: { moves: results } }
+}
+
+function startMove(
+  deps: BrokerDeps,
+  { topic, partition, path }: AlterReplicaLogDirsRequest['moves'][number],
+): ItemError | undefined {
+  const { directories, partitions, identity, metadata } = deps
+  const topicId = metadata.current().topicIds.get(topic)
+  const hosted = topicId === undefined ? undefined : partitions.find({ topicId, partition })
+  const name = `${topic}-${partition}`
+  if (hosted === undefined) {
+    const message = `broker ${identity.nodeId} has no replica of ${name}`
+    return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
+  }
+  const to = directories.all().find((directory) => directory.path === path)
+  if (to === undefined) {
+    const known = directories.all().map((directory) => directory.path)
+    const message = `${path} is not an open log directory of broker ${identity.nodeId}: it has ${known.join(', ')}`
+    return { code: 'INVALID_REQUEST', message }
+  }
+  if (to.state() !== 'online' || !hosted.isWritable()) {
+    const where = to.state() === 'online' ? hosted.log.directory() : to
+    return { code: 'KAFKA_STORAGE_ERROR', message: `${where.path} is ${where.state()}` }
+  }
+  deps.moves.request(hosted, to.directoryId)
+  return undefined
+}

@@ -1,0 +1,145 @@
+/**
+ * Dispatches each request to its handler or forwards it to the controller, like Kafka's KafkaApis. The table in
+ * `core/api/operations.ts` decides which, and the compiler requires a handler here for every operation that brokers
+ * serve.
+ */
+import { type ApiName, type Apis } from '../../../core/api/apis.ts'
+import { reject, type Outcome } from '../../../core/api/error-code.ts'
+import { operationOf, type BrokerApi } from '../../../core/api/operations.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import { type GroupApi } from '../../coordinator/group-coordinator.ts'
+import { type TransactionApi } from '../../coordinator/transaction-coordinator.ts'
+import { deleteRecords } from './admin/delete-records.ts'
+import { describeConfigs } from './admin/describe-configs.ts'
+import { describeFeatures } from './admin/describe-features.ts'
+import { describeProducers } from './admin/describe-producers.ts'
+import { explain } from './admin/explain.ts'
+import { fetch } from './fetch.ts'
+import { findCoordinator, withAwaitedBrokers } from './find-coordinator.ts'
+import { forward } from './forward.ts'
+import { initProducerId } from './init-producer-id.ts'
+import { listOffsets } from './list-offsets.ts'
+import { type HandlerDeps } from './handler-deps.ts'
+import { alterReplicaLogDirs, describeLogDirs } from './admin/log-dirs.ts'
+import { metadata } from './metadata.ts'
+import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
+import { produce } from './produce.ts'
+import { replicaFetch } from './replica-fetch.ts'
+import { restoreRecords } from './admin/restore-records.ts'
+import { writeTransactionMarkers } from './write-transaction-markers.ts'
+import { type RegistryApi } from '../../../core/api/schemas.ts'
+
+type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
+
+type Handler<A extends ApiName> = (
+  deps: HandlerDeps,
+  request: Apis[A]['request'],
+  context: RequestContext,
+) => HandlerOutcome<A> | Promise<HandlerOutcome<A>>
+
+const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
+  produce,
+  fetch,
+  'list-offsets': listOffsets,
+  'offset-for-leader-epoch': offsetForLeaderEpoch,
+  'delete-records': deleteRecords,
+  'restore-records': restoreRecords,
+  'describe-producers': describeProducers,
+  'init-producer-id': async (deps, request, context) =>
+    request.transactionalId === undefined
+      ? initProducerId(deps, context)
+      : deps.transactions.init(
+          {
+            timeoutMs: request.transactionTimeoutMs ?? 60_000,
+            ...request,
+            transactionalId: request.transactionalId,
+          },
+          context,
+        ),
+  'find-coordinator': findCoordinator,
+  'consumer-group-heartbeat': groupHandler('consumer-group-heartbeat'),
+  'streams-group-heartbeat': groupHandler('streams-group-heartbeat'),
+  'join-group': groupHandler('join-group'),
+  'sync-group': groupHandler('sync-group'),
+  heartbeat: groupHandler('heartbeat'),
+  'leave-group': groupHandler('leave-group'),
+  'commit-offsets': groupHandler('commit-offsets'),
+  'fetch-offsets': groupHandler('fetch-offsets'),
+  'delete-offsets': groupHandler('delete-offsets'),
+  'describe-groups': groupHandler('describe-groups'),
+  'list-groups': async (deps, request, context) =>
+    withAwaitedBrokers(deps, 'group', await deps.groups.handle('list-groups', request, context)),
+  'delete-groups': groupHandler('delete-groups'),
+  'share-group-heartbeat': groupHandler('share-group-heartbeat'),
+  'describe-share-offsets': groupHandler('describe-share-offsets'),
+  'alter-share-offsets': groupHandler('alter-share-offsets'),
+  'share-fetch': async ({ shares }, request, context) => shares.leader.fetch(request, context),
+  'claim-share-state': async ({ shares }, request, context) =>
+    shares.coordinator.execute(request, context, (states) => states.decideClaim(request)),
+  'save-share-state': async ({ shares }, request, context) =>
+    shares.coordinator.execute(request, context, (states) => states.decideSave(request)),
+  'reset-share-state': async ({ shares }, request, context) =>
+    shares.coordinator.reset(request, context),
+  'add-partitions-to-transaction': transactionHandler('add-partitions-to-transaction'),
+  'add-offsets-to-transaction': transactionHandler('add-offsets-to-transaction'),
+  'end-transaction': transactionHandler('end-transaction'),
+  'describe-transactions': transactionHandler('describe-transactions'),
+  'list-transactions': async (deps, request, context) =>
+    withAwaitedBrokers(
+      deps,
+      'transaction',
+      await deps.transactions.handle('list-transactions', request, context),
+    ),
+  'abort-transaction': transactionHandler('abort-transaction'),
+  'register-schema': schemaHandler('register-schema'),
+  'look-up-schema': schemaHandler('look-up-schema'),
+  'check-schema': schemaHandler('check-schema'),
+  'get-schema': schemaHandler('get-schema'),
+  'list-schemas': schemaHandler('list-schemas'),
+  'delete-schemas': schemaHandler('delete-schemas'),
+  'describe-schema-registry': schemaHandler('describe-schema-registry'),
+  'configure-schemas': schemaHandler('configure-schemas'),
+  'write-transaction-markers': writeTransactionMarkers,
+  'list-scheduled': async ({ schedules }, request, context) => schedules.list(request, context),
+  'change-scheduled': async ({ schedules }, request, context) => schedules.change(request, context),
+  'replica-fetch': replicaFetch,
+  metadata,
+  'describe-configs': describeConfigs,
+  'describe-features': describeFeatures,
+  'describe-log-dirs': describeLogDirs,
+  'alter-replica-log-dirs': alterReplicaLogDirs,
+  'start-mirror': async ({ mirrors }, { settings }, context) => mirrors.start(settings, context),
+  'describe-mirrors': async ({ mirrors }, { findsTorn }, context) =>
+    mirrors.describe(findsTorn, context),
+  'report-mirror': async ({ mirrors }, request, context) => mirrors.report(request, context),
+  explain,
+  // Only unrestricted callers get here. The authorization guard responds to all others.
+  'check-rights': (_, { rights }) => ({ ok: true, value: { results: rights.map(() => ({})) } }),
+}
+
+function groupHandler<A extends GroupApi>(api: A): Handler<A> {
+  return async ({ groups }, request, context) => groups.handle(api, request, context)
+}
+
+function transactionHandler<A extends TransactionApi>(api: A): Handler<A> {
+  return async ({ transactions }, request, context) => transactions.handle(api, request, context)
+}
+
+function schemaHandler<A extends RegistryApi>(api: A): Handler<A> {
+  return async ({ schemas }, request, context) => schemas.handle(api, request, context)
+}
+
+const handlerOf: { readonly [A in ApiName]?: Handler<A> } = handlers
+
+/** Handlers run in call order up to their first `await`. */
+export async function dispatch<A extends ApiName>(
+  deps: HandlerDeps,
+  api: A,
+  request: Apis[A]['request'],
+  context: RequestContext,
+): Promise<HandlerOutcome<A>> {
+  const handler: (typeof handlerOf)[A] = handlerOf[api]
+  if (handler !== undefined) return handler(deps, request, context)
+  if (operationOf(api).viaBrokers === true) return forward(deps, api, request, context)
+  return reject('INVALID_REQUEST', `brokers do not serve ${api}`)
+}

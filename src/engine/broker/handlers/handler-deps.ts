@@ -1,0 +1,22 @@
+/**
+ * The dependencies of the request handlers. `broker.ts` builds them once, and `dispatch.ts` passes them to each
+ * handler.
+ */
+import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
+import { type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
+import { type MirrorManager } from '../../mirror/mirror-manager.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import { type ShareCoordinator } from '../share/share-coordinator.ts'
+import { type SharePartitionManager } from '../share/share-partition-manager.ts'
+
+/** Adds the coordinators, which are built on top of the broker's other components. */
+export interface HandlerDeps extends BrokerDeps {
+  readonly transactionTimeoutMsMax: number
+  readonly mirrors: MirrorManager
+  readonly groups: GroupCoordinator
+  readonly shares: {
+    readonly coordinator: ShareCoordinator
+    readonly leader: SharePartitionManager
+  }
+  readonly transactions: TransactionCoordinator
+}

@@ -1,0 +1,108 @@
+/**
+ * Sends requests to other brokers, over one lazily opened connection each. Requests to this broker itself are handled
+ * in process, which covers a third of the transaction traffic in a three-broker cluster.
+ */
+import { type NodeId } from '../../base/id.ts'
+import { type ApiName, type Apis } from '../../core/api/apis.ts'
+import { type Hello } from '../../core/api/hello.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
+import { localNodePrincipal, type RequestContext } from '../../core/api/request-context.ts'
+import { type Clock } from '../ports/clock.ts'
+import { TransportFault } from '../ports/fault.ts'
+import { type RequestOptions, type Transport } from '../ports/transport.ts'
+import { NodeConnection } from './node-connection.ts'
+import { type Peers } from './peers.ts'
+
+/** Handles a request that this broker sends to itself. */
+type LocalHandler = <A extends ApiName>(
+  api: A,
+  request: Apis[A]['request'],
+  context: RequestContext,
+) => Promise<Outcome<Apis[A]['response']>>
+
+export interface PeerConnectionsDeps {
+  readonly clock: Clock
+  readonly localId: NodeId
+  readonly transport: Transport
+  readonly peers: Peers
+  readonly hello: () => Hello
+}
+
+export class PeerConnections {
+  readonly #deps: PeerConnectionsDeps
+  readonly #connections = new Map<NodeId, NodeConnection>()
+  #localHandler: LocalHandler | undefined
+  /** One cancel function for each local request in flight. */
+  readonly #localCalls = new Set<() => void>()
+
+  constructor(deps: PeerConnectionsDeps) {
+    this.#deps = deps
+  }
+
+  setLocalHandler(response: LocalHandler): void {
+    this.#localHandler = response
+  }
+
+  /** Returns the broker's response, or undefined if none arrived for any reason. */
+  async request<A extends ApiName>(
+    to: NodeId,
+    call: { readonly api: A; readonly request: Apis[A]['request'] },
+    options: RequestOptions,
+  ): Promise<Outcome<Apis[A]['response']> | undefined> {
+    if (to === this.#deps.localId && this.#localHandler !== undefined)
+      return this.#untilClosed(this.#localHandler(call.api, call.request, this.#context(options)))
+    try {
+      return await this.#connectionTo(to).request(call.api, call.request, options)
+    } catch (cause) {
+      if (cause instanceof TransportFault) return undefined
+      throw cause
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const end of this.#localCalls) end()
+    await Promise.all(
+      Array.from(this.#connections.values(), async (connection) => connection.close()),
+    )
+  }
+
+  #context({ timeoutMs, signal }: RequestOptions): RequestContext {
+    const { localId, hello, clock } = this.#deps
+    const { clientId, broker } = hello()
+    return {
+      principal: localNodePrincipal,
+      listener: '',
+      clientId,
+      peer: `broker ${localId}`,
+      deadlineAtMs: clock.nowMs() + timeoutMs,
+      ...(signal && { signal }),
+      ...(broker && { broker }),
+    }
+  }
+
+  /** Resolves with the response, or with undefined if `close` is called first. */
+  async #untilClosed<T>(response: Promise<T>): Promise<T | undefined> {
+    let end = (): void => undefined
+    const closed = new Promise<undefined>((resolve) => {
+      end = () => {
+        resolve(undefined)
+      }
+    })
+    this.#localCalls.add(end)
+    try {
+      return await Promise.race([response, closed])
+    } finally {
+      this.#localCalls.delete(end)
+    }
+  }
+
+  #connectionTo(id: NodeId): NodeConnection {
+    let connection = this.#connections.get(id)
+    if (connection === undefined) {
+      const { transport, peers, hello } = this.#deps
+      connection = new NodeConnection({ transport, hello, target: () => peers.endpoint(id) })
+      this.#connections.set(id, connection)
+    }
+    return connection
+  }
+}

@@ -1,0 +1,498 @@
+/**
+ * Serves follower fetches on the leader. It records the followers' durable offsets and completes a delayed fetch in the
+ * same turn as the append or metadata change, before the leader's own write is durable. A change of only the high
+ * watermark is sent after a short delay.
+ *
+ * Invariants:
+ * - A session has at most one delayed fetch. A newer request completes the older one.
+ * - A fetch's acknowledgements are applied before any response with updates is sent.
+ * - A position confirms only a round that began before the session's last response was sent, because the follower sent
+ *   the position after that response.
+ */
+import { unreachable } from '../../../base/assert.ts'
+import { type NodeId } from '../../../base/id.ts'
+import { reject, type Outcome } from '../../../core/api/error-code.ts'
+import {
+  type ReplicaFetched,
+  type ReplicaFetchRequest,
+  type ReplicaFetchResponse,
+  type ReplicaPosition,
+} from '../../../core/api/replica-fetch.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import { type Confirmations } from '../../../core/replica/confirmations.ts'
+import { checkReplicaFetch, type FetchVerdict } from '../../../core/replica/fetch-check.ts'
+import { LeaderSession, partitionKey } from '../../../core/replica/fetch-session.ts'
+import { StorageFault } from '../../ports/fault.ts'
+import { type Clock } from '../../ports/clock.ts'
+import { type Lifecycle } from '../../runtime/lifecycle.ts'
+import { type TimerWheel, type WheelEntry } from '../../runtime/timer-wheel.ts'
+import { type LogRead } from '../../storage/log-query.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { type Partitions } from '../../partitions/partitions.ts'
+import { type Purgatory } from '../../partitions/purgatory.ts'
+import { type StorageFailureHandler } from '../../partitions/storage-failure-handler.ts'
+import { type ReplicationQuotaManager } from './replication-quota-manager.ts'
+import { type AlterPartitionManager } from './alter-partition-manager.ts'
+
+export interface ReplicaFetchSessionsDeps {
+  readonly clock: Clock
+  readonly wheel: TimerWheel
+  readonly purgatory: Purgatory
+  readonly background: Lifecycle
+  readonly partitions: Partitions
+  readonly isr: AlterPartitionManager
+  readonly storage: StorageFailureHandler
+  readonly throttle: ReplicationQuotaManager
+}
+
+interface DelayedFetch {
+  readonly bytesMax: number
+  /** When the follower accepts throttled records again, or 0 if it accepts them now. */
+  readonly acceptsAtMs: number
+  readonly respond: (response: ReplicaFetchResponse) => void
+  readonly timer: WheelEntry
+}
+
+/** A confirmation round that was pending when a response included its partition. */
+interface PendingRound {
+  readonly confirmations: Confirmations
+  readonly round: number
+}
+
+interface CollectedUpdates {
+  readonly updates: readonly ReplicaFetched[]
+  readonly reading?: Promise<ReplicaFetched>
+  readonly pendingRounds: readonly (readonly [string, PendingRound])[]
+}
+
+interface SessionState {
+  readonly session: LeaderSession
+  /** The rounds that the follower's next position confirms, by partition. */
+  readonly pendingRounds: Map<string, PendingRound>
+  delayed: DelayedFetch | undefined
+  /** Sends an advanced high watermark, unless records are sent first. */
+  watermarkTimer: WheelEntry | undefined
+  /** The throttled partitions, and the timer that rechecks them. */
+  readonly throttled: Set<string>
+  throttleTimer: WheelEntry | undefined
+  seenAtMs: number
+}
+
+/**
+ * How long a high watermark update waits for records to travel with. Without this delay every commit made each follower
+ * fetch twice (measured with replication factor 3, fsync and 20,000 records/s).
+ */
+const watermarkDelayMs = 10
+
+/** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
+const throttleRecheckMs = 1000
+
+/** When a follower last fetched, and whether it has a delayed fetch. */
+export interface FollowerContact {
+  readonly isWaiting: boolean
+  readonly seenAtMs: number
+}
+
+export class ReplicaFetchSessions {
+  readonly #deps: ReplicaFetchSessionsDeps
+  readonly #sessions = new Map<string, SessionState>()
+  readonly #ready = new Set<SessionState>()
+  #isFlushing = false
+
+  constructor(deps: ReplicaFetchSessionsDeps) {
+    this.#deps = deps
+  }
+
+  /** Responds as soon as a partition has an update, or with an empty response when the wait expires. */
+  async fetch(
+    request: ReplicaFetchRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ReplicaFetchResponse>> {
+    const state = this.#sessionOf(request)
+    if (state === undefined || !state.session.accept(request)) {
+      return reject('INVALID_REQUEST', 'unknown fetch session: start a new one')
+    }
+    const nowMs = this.#deps.clock.nowMs()
+    state.seenAtMs = nowMs
+    state.delayed?.respond({ partitions: [] })
+    const response = this.#delayFetch(state, request, context)
+    // The first request of a session does not follow a response, so it may predate the pending rounds.
+    if (request.sequence === 0) state.pendingRounds.clear()
+    for (const position of request.positions) {
+      // Confirm first, because a follower with an overdue confirmation may not join the ISR.
+      if (state.pendingRounds.size > 0) this.#confirm(state, position)
+      this.#acknowledge(state, position)
+    }
+    this.#ready.add(state)
+    this.flush()
+    return { ok: true, value: await response }
+  }
+
+  /** Marks a partition as changed. `flush` completes the fetches that wait for it. */
+  mark(hosted: HostedPartition): void {
+    for (const state of this.#sessions.values()) {
+      if (state.session.mark(hosted.key) && state.delayed !== undefined) this.#ready.add(state)
+    }
+  }
+
+  /** Completes the delayed fetches of the marked partitions. */
+  flush(): void {
+    if (this.#isFlushing) return
+    this.#isFlushing = true
+    try {
+      for (const state of this.#ready) {
+        this.#ready.delete(state)
+        this.#tryComplete(state)
+      }
+    } finally {
+      this.#isFlushing = false
+    }
+  }
+
+  /** Combines all sessions of the follower. Undefined if it has none. */
+  contact(replicaId: NodeId): FollowerContact | undefined {
+    let contact: FollowerContact | undefined
+    for (const { session, delayed, seenAtMs } of this.#sessions.values()) {
+      if (session.replicaId !== replicaId) continue
+      contact = {
+        isWaiting: delayed !== undefined || contact?.isWaiting === true,
+        seenAtMs: Math.max(seenAtMs, contact?.seenAtMs ?? 0),
+      }
+    }
+    return contact
+  }
+
+  /** Completes all delayed fetches with an empty response. */
+  close(): void {
+    for (const state of this.#sessions.values()) state.delayed?.respond({ partitions: [] })
+    this.#sessions.clear()
+    this.#ready.clear()
+  }
+
+  #sessionOf(request: ReplicaFetchRequest): SessionState | undefined {
+    const key = `${request.replicaId}/${request.sessionId}`
+    const known = this.#sessions.get(key)
+    if (known !== undefined || request.sequence !== 0) return known
+    for (const [otherKey, other] of this.#sessions) {
+      const { replicaId, brokerEpoch: epoch } = other.session
+      if (replicaId === request.replicaId && epoch < request.brokerEpoch) {
+        other.delayed?.respond({ partitions: [] })
+        this.#sessions.delete(otherKey)
+      }
+    }
+    const session = new LeaderSession(request)
+    const state = {
+      session,
+      pendingRounds: new Map<string, PendingRound>(),
+      delayed: undefined,
+      watermarkTimer: undefined,
+      seenAtMs: 0,
+      throttled: new Set<string>(),
+      throttleTimer: undefined,
+    }
+    this.#sessions.set(key, state)
+    return state
+  }
+
+  async #delayFetch(
+    state: SessionState,
+    request: ReplicaFetchRequest,
+    context: RequestContext,
+  ): Promise<ReplicaFetchResponse> {
+    const { clock, wheel } = this.#deps
+    const expiresAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
+    return new Promise((resolve) => {
+      const respond = (response: ReplicaFetchResponse): void => {
+        delayed.timer.cancel()
+        context.signal?.removeEventListener('abort', expire)
+        if (state.delayed === delayed) state.delayed = undefined
+        resolve(response)
+      }
+      const expire = (): void => {
+        respond({ partitions: [] })
+      }
+      const { copyAfterMs } = request
+      const acceptsAtMs = copyAfterMs === 0 ? 0 : clock.nowMs() + copyAfterMs
+      const timer = wheel.at(expiresAtMs, expire)
+      const delayed = { bytesMax: request.bytesMax, acceptsAtMs, respond, timer }
+      state.delayed = delayed
+      if (context.signal?.aborted === true) expire()
+      else context.signal?.addEventListener('abort', expire, { once: true })
+    })
+  }
+
+  /** Records the follower's durable offset, if its position is valid for the leader's log. */
+  #acknowledge(state: SessionState, position: ReplicaPosition): void {
+    const hosted = this.#deps.partitions.withKey(partitionKey(position))
+    const leader = hosted?.state.leader()
+    if (hosted === undefined || leader === undefined || position.isFull === true) return
+    const { replicaId, brokerEpoch: epoch } = state.session
+    const fetcher = { replicaId, brokerEpoch: epoch }
+    const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
+    const { durableOffset, logStartOffset } = position
+    const fetch = { brokerId: replicaId, brokerEpoch: epoch, nowMs: this.#deps.clock.nowMs() }
+    const hasMoved =
+      verdict.type === 'serve' &&
+      leader.followerFetched({ ...fetch, durableOffset, logStartOffset })
+    if (isCorruptBeforeDivergence(verdict, position)) leader.followerReportedCorruption(fetch)
+    else if (verdict.type !== 'serve') return
+    this.#deps.isr.maybeUpdateIsr(hosted)
+    if (!hasMoved) return
+    this.#deps.purgatory.checkAndComplete(hosted)
+    this.mark(hosted)
+  }
+
+  /** Counts a position as the follower's confirmation of the current leader epoch. */
+  #confirm(state: SessionState, position: ReplicaPosition): void {
+    const key = partitionKey(position)
+    const pending = state.pendingRounds.get(key)
+    if (pending === undefined) return
+    state.pendingRounds.delete(key)
+    const hosted = this.#deps.partitions.withKey(key)
+    if (hosted?.state.checkEpoch(position.leaderEpoch) !== 'right') return
+    if (hosted.state.leader()?.confirmations !== pending.confirmations) return
+    pending.confirmations.confirm(state.session.replicaId, pending.round)
+    this.#deps.purgatory.checkAndComplete(hosted)
+  }
+
+  #tryComplete(state: SessionState, isForced = false): void {
+    const { delayed } = state
+    if (delayed === undefined) return
+    const { updates, reading, pendingRounds: pending } = this.#collect(state, delayed)
+    if (updates.length === 0 && reading === undefined) return
+    if (
+      reading === undefined &&
+      !isForced &&
+      pending.length === 0 &&
+      updates.every(hasOnlyOffsets)
+    ) {
+      for (const partition of updates) state.session.mark(partitionKey(partition))
+      this.#scheduleWatermarkUpdate(state)
+      return
+    }
+    state.delayed = undefined
+    for (const [key, round] of pending) state.pendingRounds.set(key, round)
+    // This response carries the current high watermark. A later advance starts a new delay.
+    state.watermarkTimer?.cancel()
+    state.watermarkTimer = undefined
+    if (reading === undefined) {
+      delayed.respond({ partitions: updates })
+      return
+    }
+    // The updates are no longer marked in the session, so this response must not expire without them.
+    delayed.timer.cancel()
+    this.#deps.background.spawn('replica-read', async () => {
+      delayed.respond({ partitions: [...updates, await reading] })
+    })
+  }
+
+  #scheduleWatermarkUpdate(state: SessionState): void {
+    const { clock, wheel } = this.#deps
+    state.watermarkTimer ??= wheel.at(clock.nowMs() + watermarkDelayMs, () => {
+      state.watermarkTimer = undefined
+      this.#tryComplete(state, true)
+    })
+  }
+
+  /** Collects the updates for a response. Stops at the first disk read, because its size is not known yet. */
+  #collect(state: SessionState, { bytesMax, acceptsAtMs }: DelayedFetch): CollectedUpdates {
+    const updates: ReplicaFetched[] = []
+    const pending: [string, PendingRound][] = []
+    let bytesLeft = bytesMax
+    for (const [key, position] of state.session.candidates()) {
+      if (bytesLeft <= 0) break
+      const hosted = this.#deps.partitions.withKey(key)
+      // A partition that is not hosted yet is marked again once it is.
+      const isThrottled =
+        hosted !== undefined && this.#throttle(state, hosted, { position, acceptsAtMs })
+      const update =
+        isThrottled || hosted === undefined
+          ? undefined
+          : this.#fetchPartition(state, hosted, { position, bytesMax: bytesLeft })
+      state.session.unmark(key)
+      if (update === undefined) continue
+      const confirmations = hosted?.state.leader()?.confirmations
+      const round = confirmations?.pendingRound(state.session.replicaId)
+      if (confirmations && round !== undefined) pending.push([key, { confirmations, round }])
+      if (update instanceof Promise) return { updates, reading: update, pendingRounds: pending }
+      updates.push(update)
+      for (const slice of update.records) bytesLeft -= slice.length
+    }
+    return { updates, pendingRounds: pending }
+  }
+
+  /** Postpones a throttled partition. Returns true if it did. */
+  #throttle(
+    state: SessionState,
+    hosted: HostedPartition,
+    fetch: { readonly position: ReplicaPosition; readonly acceptsAtMs: number },
+  ): boolean {
+    const { clock, throttle, wheel } = this.#deps
+    const delayMs = throttle.delayMs(hosted, { followerId: state.session.replicaId, ...fetch })
+    if (delayMs <= 0) return false
+    state.throttled.add(hosted.key)
+    state.throttleTimer ??= wheel.at(clock.nowMs() + Math.min(delayMs, throttleRecheckMs), () => {
+      state.throttleTimer = undefined
+      for (const key of state.throttled) state.session.mark(key)
+      state.throttled.clear()
+      this.#ready.add(state)
+      this.flush()
+    })
+    return true
+  }
+
+  #fetchPartition(
+    state: SessionState,
+    hosted: HostedPartition,
+    query: { readonly position: ReplicaPosition; readonly bytesMax: number },
+  ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
+    const { position, bytesMax } = query
+    const { replicaId, brokerEpoch } = state.session
+    if (position.isFull === true)
+      return hasPendingRound(hosted, replicaId) ? fetchedOf(hosted, {}) : undefined
+    const verdict = checkReplicaFetch(hosted.state, hosted.log, {
+      position,
+      fetcher: { replicaId, brokerEpoch },
+    })
+    switch (verdict.type) {
+      case 'later':
+        return undefined
+      case 'refuse':
+        return fetchedOf(hosted, { error: { code: verdict.code, message: verdict.message } })
+      case 'diverging':
+        return fetchedOf(hosted, {
+          diverging: { epoch: verdict.epoch, endOffset: verdict.endOffset },
+          ...(mayRebuild(hosted, replicaId, position) && { mayRebuild: true }),
+        })
+      case 'serve':
+        this.#acknowledgeEarlyPosition(state, position, hosted)
+        if (mayRebuild(hosted, replicaId, position)) return fetchedOf(hosted, { mayRebuild: true })
+        return this.#readUpdate(hosted, { position, bytesMax, followerId: replicaId })
+      default:
+        return unreachable(verdict)
+    }
+  }
+
+  /** Records a position that arrived before this broker became the leader. */
+  #acknowledgeEarlyPosition(
+    state: SessionState,
+    position: ReplicaPosition,
+    hosted: HostedPartition,
+  ): void {
+    const known = hosted.state.leader()?.follower(state.session.replicaId)
+    if (known?.durableOffset === undefined || known.brokerEpoch !== state.session.brokerEpoch) {
+      this.#acknowledge(state, position)
+    }
+  }
+
+  #readUpdate(
+    hosted: HostedPartition,
+    want: {
+      readonly position: ReplicaPosition
+      readonly bytesMax: number
+      readonly followerId: NodeId
+    },
+  ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
+    const { fetchOffset, highWatermark, logStartOffset } = want.position
+    if (hosted.log.endOffset() <= fetchOffset) {
+      const hasMoved =
+        hosted.state.highWatermark() > highWatermark || hosted.log.startOffset() > logStartOffset
+      return hasMoved || hasPendingRound(hosted, want.followerId)
+        ? fetchedOf(hosted, {})
+        : undefined
+    }
+    try {
+      // Verify the CRCs of batches read from disk, so that corruption is not replicated.
+      const query = { from: fetchOffset, bytesMax: want.bytesMax, verifiesBodies: true }
+      const read = hosted.log.read(query)
+      if (read instanceof Promise) return this.#awaitRead(hosted, read, want)
+      return this.#withRecords(hosted, want.followerId, read)
+    } catch (cause) {
+      return this.#readError(hosted, cause)
+    }
+  }
+
+  async #awaitRead(
+    hosted: HostedPartition,
+    reading: Promise<LogRead>,
+    {
+      position: { leaderEpoch },
+      followerId,
+    }: { readonly position: ReplicaPosition; readonly followerId: NodeId },
+  ): Promise<ReplicaFetched> {
+    try {
+      const read = await reading
+      if (hosted.state.checkEpoch(leaderEpoch) === 'right')
+        return this.#withRecords(hosted, followerId, read)
+      const message = `leader epoch ${leaderEpoch} ended`
+      return fetchedOf(hosted, { error: { code: 'NOT_LEADER_OR_FOLLOWER', message } })
+    } catch (cause) {
+      return this.#readError(hosted, cause)
+    }
+  }
+
+  #withRecords(hosted: HostedPartition, followerId: NodeId, read: LogRead): ReplicaFetched {
+    this.#deps.throttle.count('leader', hosted, { followerId, bytes: read.bytes })
+    return fetchedOf(hosted, { records: read.slices })
+  }
+
+  #readError(hosted: HostedPartition, cause: unknown): ReplicaFetched {
+    if (!(cause instanceof StorageFault)) throw cause
+    this.#deps.storage.readFailed(hosted, cause)
+    return fetchedOf(hosted, { error: { code: 'KAFKA_STORAGE_ERROR', message: cause.message } })
+  }
+}
+
+/** Whether an update has only a high watermark and a log start offset. */
+function hasOnlyOffsets({
+  error,
+  diverging,
+  mayRebuild: rebuilds,
+  records,
+}: ReplicaFetched): boolean {
+  return error === undefined && diverging === undefined && rebuilds !== true && records.length === 0
+}
+
+/** Whether the follower's log is corrupt below any point of divergence, so that truncation would not repair it. */
+function isCorruptBeforeDivergence(verdict: FetchVerdict, position: ReplicaPosition): boolean {
+  if (position.isDamaged !== true) return false
+  if (verdict.type === 'diverging') return position.durableOffset < verdict.endOffset
+  return verdict.type === 'serve'
+}
+
+/**
+ * Whether to let a follower rebuild its log. A durable offset below the fetch offset means that its log is corrupt or
+ * that its writes are still in flight. A leader with a corrupt log never allows it, because it cannot resend every
+ * record and the follower may have the only intact copy.
+ */
+function mayRebuild(
+  { state, log }: HostedPartition,
+  replicaId: NodeId,
+  { durableOffset, fetchOffset }: ReplicaPosition,
+): boolean {
+  return (
+    durableOffset < fetchOffset &&
+    log.corruptFrom() === undefined &&
+    state.leader()?.mayRebuild(replicaId, durableOffset) === true
+  )
+}
+
+function hasPendingRound(hosted: HostedPartition, followerId: NodeId): boolean {
+  return hosted.state.leader()?.confirmations.pendingRound(followerId) !== undefined
+}
+
+function fetchedOf(
+  hosted: HostedPartition,
+  update: Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild'> & {
+    readonly records?: readonly Uint8Array[]
+  },
+): ReplicaFetched {
+  return {
+    topicId: hosted.topicId,
+    partition: hosted.partition,
+    highWatermark: hosted.state.highWatermark(),
+    logStartOffset: hosted.log.startOffset(),
+    ...update,
+    records: update.records ?? [],
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Assigns each followed partition to a fetcher for its leader, like Kafka's ReplicaFetcherManager. A fetcher sends its
+ * next request only after writing the previous response, so slow partitions delay the others. Each leader therefore has
+ * three fetchers: one for replicas that are catching up, whose responses are large, one for caught-up logs that fsync
+ * before each acknowledgement, and one for all other logs.
+ */
+import { type NodeId } from '../../../base/id.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { ReplicaFetcher, type FetcherId, type ReplicaFetcherDeps } from './replica-fetcher.ts'
+
+/** The fetchers for one leader. */
+type LeaderFetchers = { readonly [K in FetcherId['kind']]: ReplicaFetcher }
+
+export class ReplicaFetcherManager {
+  readonly #deps: ReplicaFetcherDeps
+  readonly #fetchers = new Map<NodeId, LeaderFetchers>()
+
+  constructor(deps: ReplicaFetcherDeps) {
+    this.#deps = deps
+  }
+
+  /** Starts, moves or stops fetching a partition to match its current role and leader. */
+  assign(hosted: HostedPartition): void {
+    const following = hosted.state.following()
+    for (const [leaderId, fetchers] of this.#fetchers) {
+      if (leaderId !== following?.leaderId) removeFromAll(fetchers, hosted)
+    }
+    if (following === undefined || hosted.isDropped()) return
+    const fetchers = this.#fetchersFor(following.leaderId)
+    if (fetchers['catching-up'].has(hosted)) fetchers['catching-up'].add(hosted)
+    else assignByFlushMode(fetchers, hosted)
+  }
+
+  /**
+   * Sends the leader a new position immediately, after the log changed outside its fetcher or became writable again.
+   */
+  refresh(hosted: HostedPartition): void {
+    this.assign(hosted)
+    for (const fetchers of this.#fetchers.values())
+      for (const fetcher of Object.values(fetchers)) fetcher.refresh(hosted)
+  }
+
+  /** Stops fetching a partition that is no longer hosted here. */
+  remove(hosted: HostedPartition): void {
+    for (const fetchers of this.#fetchers.values()) removeFromAll(fetchers, hosted)
+  }
+
+  /** Reconnects to a broker whose registration or endpoint changed. */
+  brokerChanged(id: NodeId): void {
+    for (const fetcher of Object.values(this.#fetchers.get(id) ?? {})) fetcher.brokerChanged()
+  }
+
+  #fetchersFor(leaderId: NodeId): LeaderFetchers {
+    const known = this.#fetchers.get(leaderId)
+    if (known !== undefined) return known
+    const fallBehind = (hosted: HostedPartition): void => {
+      removeFromAll(fetchers, hosted)
+      fetchers['catching-up'].add(hosted)
+    }
+    const fetchers: LeaderFetchers = {
+      synced: new ReplicaFetcher(this.#deps, { leaderId, kind: 'synced' }, fallBehind),
+      written: new ReplicaFetcher(this.#deps, { leaderId, kind: 'written' }, fallBehind),
+      'catching-up': new ReplicaFetcher(this.#deps, { leaderId, kind: 'catching-up' }, (hosted) => {
+        fetchers['catching-up'].remove(hosted)
+        assignByFlushMode(fetchers, hosted)
+      }),
+    }
+    this.#fetchers.set(leaderId, fetchers)
+    for (const fetcher of Object.values(fetchers))
+      this.#deps.background.spawn('replica-stream', async (signal) => fetcher.run(signal))
+    return fetchers
+  }
+}
+
+/** Assigns a caught-up partition to the fetcher for its flush mode, which may have changed. */
+function assignByFlushMode({ synced, written }: LeaderFetchers, hosted: HostedPartition): void {
+  const [fetcher, other] = hosted.config().flush === 'ack' ? [synced, written] : [written, synced]
+  other.remove(hosted)
+  fetcher.add(hosted)
+}
+
+function removeFromAll(fetchers: LeaderFetchers, hosted: HostedPartition): void {
+  for (const fetcher of Object.values(fetchers)) fetcher.remove(hosted)
+}

@@ -1,0 +1,126 @@
+/**
+ * The share coordinator (KIP-932) stores share-partition state in the partitions of `__share_group_state` that this
+ * broker leads. `ShareStateMachine` makes the decisions.
+ */
+import { assert } from '../../../base/assert.ts'
+import { type TopicId } from '../../../base/id.ts'
+import { RecentMap } from '../../../base/recent-map.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
+import { shareStateTopic } from '../../../core/api/internal-topics.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import {
+  type ResetShareStateRequest,
+  type ResetShareStateResponse,
+} from '../../../core/api/share-groups.ts'
+import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
+import {
+  shareStateCodec,
+  type ShareStateRecord,
+  ShareStateMachine,
+} from '../../../core/coordinator/share/share-state-machine.ts'
+import { type Decision } from '../../../core/state-machine/state-machine.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type CoordinatorRuntime } from '../../state-machine/coordinator-runtime.ts'
+import { type StateMachineSpec } from '../../state-machine/coordinator-shard.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import { coordinatorTopic } from '../handlers/find-coordinator.ts'
+
+/** The state machine that runs on each partition of `__share_group_state`. */
+export const shareStatePlan: StateMachineSpec<ShareStateMachine, ShareStateRecord> = {
+  topic: shareStateTopic,
+  createStateMachine: () => new ShareStateMachine(),
+  codec: shareStateCodec,
+}
+
+const sweepPauseMs = 600_000
+const sweepTimeoutMs = 5000
+const resetIdCountMax = 10_000
+const tokenTtlMs = 5000
+
+export class ShareCoordinator {
+  readonly #deps: BrokerDeps
+  readonly #coordinator: CoordinatorRuntime<ShareStateMachine, ShareStateRecord>
+  /** The IDs of the most recently committed resets. */
+  readonly #recentResetIds = new RecentMap<string, true>(resetIdCountMax)
+  /** Revisions of different state machine instances are not comparable, so a token identifies its instance. */
+  readonly #machineIds = new WeakMap<ShareStateMachine, string>()
+
+  constructor(
+    deps: BrokerDeps,
+    coordinator: CoordinatorRuntime<ShareStateMachine, ShareStateRecord>,
+  ) {
+    this.#deps = deps
+    this.#coordinator = coordinator
+  }
+
+  /** Runs a decision on a group's state and responds once it is committed. */
+  async execute<T>(
+    { groupId }: { readonly groupId: string },
+    context: RequestContext,
+    decide: (states: ShareStateMachine) => Decision<ShareStateRecord, T>,
+  ): Promise<Outcome<T>> {
+    const topic = coordinatorTopic(this.#deps, 'share group')
+    if (topic === undefined)
+      return reject('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
+    const shard = this.#coordinator.seat(coordinatorPartition(groupId, topic.partitions.length))
+    return shard.ok ? shard.value.execute(decide, context) : shard
+  }
+
+  /** Resets or deletes state at most once. An attempt that arrived after its retry would undo the group's progress. */
+  async reset(
+    { changeId, token, ...request }: ResetShareStateRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ResetShareStateResponse>> {
+    let added: Pick<ResetShareStateResponse, 'token' | 'isStale'> = {}
+    const outcome = await this.execute(request, context, (states) => {
+      const isDuplicate = changeId !== undefined && this.#recentResetIds.get(changeId) === true
+      const { clock, entropy } = this.#deps.ports
+      const machineId = this.#machineIds.get(states) ?? entropy.uuid()
+      this.#machineIds.set(states, machineId)
+      const version = `${machineId}/${states.revisionOf(request.groupId)}`
+      const [readVersion, expiresAtMs] = token?.split('@') ?? [version, Infinity]
+      const isStale =
+        !isDuplicate && !(readVersion === version && clock.nowMs() < Number(expiresAtMs))
+      added = isStale ? { isStale } : { token: `${version}@${clock.nowMs() + tokenTtlMs}` }
+      const decision = states.decideReset(
+        isDuplicate || isStale ? { groupId: request.groupId, partitions: [] } : request,
+      )
+      const isWrite = decision.ok && decision.records.length > 0
+      assert(
+        !isWrite || !(isDuplicate || isStale),
+        'a repeated or stale reset writes no share state',
+      )
+      return decision
+    })
+    if (!outcome.ok) return outcome
+    if (changeId !== undefined && added.isStale !== true) this.#recentResetIds.set(changeId, true)
+    return { ok: true, value: { ...outcome.value, ...added } }
+  }
+
+  /**
+   * Periodically removes the state of deleted topics. An unknown topic may just be new, so it counts as deleted only if
+   * it is missing in two consecutive sweeps and the broker is unfenced.
+   */
+  async run(signal: AbortSignal): Promise<void> {
+    const { ports, metadata, registrationState } = this.#deps
+    let missingBefore = new Set<TopicId>()
+    for (;;) {
+      await sleep(ports.clock, sweepPauseMs, signal)
+      if (signal.aborted) return
+      const missing = new Set<TopicId>()
+      const isDeleted = (id: TopicId): boolean => {
+        if (metadata.current().topics.has(id)) return false
+        missing.add(id)
+        return missingBefore.has(id) && registrationState.isServing()
+      }
+      for (const shard of this.#coordinator.seats()) {
+        const deadlineAtMs = ports.clock.nowMs() + sweepTimeoutMs
+        await shard.execute((states) => states.decideSweep(isDeleted), {
+          deadlineAtMs,
+          allowsStale: true,
+        })
+      }
+      missingBefore = missing
+    }
+  }
+}

@@ -1,0 +1,294 @@
+/**
+ * Handles share fetches on the partition leader, like Kafka's SharePartitionManager. It applies the acknowledgements,
+ * waits for and acquires records, and responds once all changes are saved.
+ *
+ * Invariants:
+ * - An acknowledgement is confirmed, and a record delivered, only after the share coordinator has stored the change
+ *   under this broker's claim. A deposed leader therefore delivers nothing.
+ * - Acquired records that cannot be sent are released without counting as a delivery.
+ */
+import { type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
+import { type Isolation } from '../../../core/api/fetch.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import {
+  type OffsetRange,
+  type SharePartitionFetch,
+  type SharePartitionFetched,
+  type ShareFetchRequest,
+  type ShareFetchResponse,
+} from '../../../core/api/share-groups.ts'
+import { dynamicSetting } from '../../../core/config/effective-config.ts'
+import { type GroupConfig } from '../../../core/config/settings/group-settings.ts'
+import { partitionKey } from '../../../core/replica/fetch-session.ts'
+import {
+  type Acquisition,
+  type FetchBudget,
+  hasBudget,
+} from '../../../core/replica/share/acquisition.ts'
+import { type Holder } from '../../../core/replica/share/share-partition.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import { LeaderShareGroup } from './leader-share-group.ts'
+import { LeaderSharePartition } from './leader-share-partition.ts'
+
+/** After a disconnect, a member's locks expire this soon unless it renews them over another connection. */
+const reconnectGraceMs = 3000
+/** The limits of an SDK worker's lock duration. */
+const lockLimitsMs = { min: 1000, max: 3_600_000 }
+/** The retry interval for records that exist but are not readable yet, such as remote records. */
+const readRetryMs = 50
+/** The part of a request's timeout that is reserved for the save. */
+const saveMarginMs = 250
+
+/** The progress of one partition of a request. */
+interface PartitionCall {
+  readonly entry: SharePartitionFetch
+  readonly share: LeaderSharePartition | undefined
+  error: ItemError | undefined
+  acknowledgeError: ItemError | undefined
+  lost: readonly OffsetRange[]
+  acquisition: Acquisition | undefined
+  /** The state version that must be saved before responding, or 0 for none. */
+  version: number
+}
+
+/** A request and the values derived from it and from the group's settings. */
+interface ShareCall {
+  readonly request: ShareFetchRequest
+  readonly context: RequestContext
+  readonly holder: Holder
+  readonly isolation: Isolation
+}
+
+export class SharePartitionManager {
+  readonly #deps: BrokerDeps
+  readonly #groups = new Map<string, LeaderShareGroup>()
+  readonly #connectionIds = new WeakMap<AbortSignal, number>()
+  #connectionCount = 0
+
+  constructor(deps: BrokerDeps) {
+    this.#deps = deps
+  }
+
+  async fetch(
+    request: ShareFetchRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ShareFetchResponse>> {
+    const { groupId, memberId, partitions } = request
+    if (groupId === '' || memberId === '')
+      return reject('INVALID_REQUEST', 'A share fetch requires a group ID and a member ID.')
+    if (new Set(partitions.map(partitionKey)).size < partitions.length)
+      return reject('INVALID_REQUEST', 'A share fetch must not list a partition twice.')
+    const forgetIfUnused = (): void => {
+      if (this.#groups.get(groupId)?.isUnused === true) this.#groups.delete(groupId)
+    }
+    const group =
+      this.#groups.get(groupId) ?? new LeaderShareGroup(this.#deps, groupId, forgetIfUnused)
+    this.#groups.set(groupId, group)
+    group.userCount += 1
+    try {
+      const call = this.#callOf(request, context, group.config())
+      const responses = await this.#serve(group, call)
+      return { ok: true, value: { lockMs: call.holder.lockMs, partitions: responses } }
+    } finally {
+      group.userCount -= 1
+      forgetIfUnused()
+    }
+  }
+
+  async #serve(
+    group: LeaderShareGroup,
+    call: ShareCall,
+  ): Promise<readonly SharePartitionFetched[]> {
+    const { request, context, holder, isolation } = call
+    const opened = await group.open(request.partitions, isolation, context)
+    const partitionCalls = request.partitions.map((entry, at) => partitionCallOf(entry, opened[at]))
+    for (const item of partitionCalls) acknowledge(item, holder, group.config())
+    const leaving = request.isLeaving === true ? group.shares() : []
+    for (const share of leaving) {
+      share.state.leave(holder.memberId, share.rules())
+      share.stateChanged()
+    }
+    if (request.recordCountMax > 0 && request.isLeaving !== true)
+      await this.#acquire(group, partitionCalls, call)
+    const isUnsaved = ({ share, version }: PartitionCall): boolean =>
+      share?.saveError(version) !== undefined
+    if (leaving.length > 0 || partitionCalls.some(isUnsaved)) await group.save()
+    return partitionCalls.flatMap((item) => responseOf(item, call))
+  }
+
+  /** Acquires records, waiting if none is available. */
+  async #acquire(
+    group: LeaderShareGroup,
+    partitionCalls: readonly PartitionCall[],
+    { request, context, holder, isolation }: ShareCall,
+  ): Promise<void> {
+    const { ports, metadata, viewer } = this.#deps
+    const { clock } = ports
+    const untilMs = Math.min(context.deadlineAtMs - saveMarginMs, clock.nowMs() + request.waitMsMax)
+    const bytesMax = dynamicSetting(metadata.current(), viewer, 'fetch.max.bytes')
+    const budget: FetchBudget = {
+      holder,
+      takesWholeBatches: request.takesWholeBatches === true,
+      remainingCount: request.recordCountMax,
+      remainingBytes: Math.max(1, Math.min(request.bytesMax, bytesMax)),
+    }
+    // Serve the least recently served partition first, so that a busy one cannot starve the others.
+    const fetching = partitionCalls
+      .filter(({ entry }) => entry.wantsNothing !== true)
+      .sort((one, other) => (one.share?.servedAtMs ?? 0) - (other.share?.servedAtMs ?? 0))
+    const shares = fetching.flatMap(({ share }) => share ?? [])
+    const notifyCount = (): number => shares.reduce((sum, share) => sum + share.notifyCount, 0)
+    const hasRecords = (): boolean => shares.some((share) => share.hasRecords(isolation))
+    for (;;) {
+      // An acquisition has to wait for the next save anyway. Waiting first lets acknowledgements free more in-flight
+      // slots for one large response. Acquiring after each acknowledgement would make responses ever smaller.
+      if (hasRecords()) await group.afterSave()
+      const seenCount = notifyCount()
+      for (const item of fetching)
+        if (hasBudget(budget) && item.share?.hasRecords(isolation) === true)
+          await acquireFrom(item, { budget, isolation, context })
+      const canRespond =
+        budget.remainingCount < request.recordCountMax ||
+        fetching.some(({ error }) => error !== undefined) ||
+        shares.some((share) => !share.isOwned())
+      const remainingMs = untilMs - clock.nowMs()
+      if (canRespond || remainingMs <= 0 || context.signal?.aborted === true) return
+      if (this.#deps.background.isClosing) return
+      const isStuck = hasRecords()
+      const ms = !isStuck
+        ? remainingMs
+        : notifyCount() === seenCount
+          ? Math.min(remainingMs, readRetryMs)
+          : 0
+      const wait = { ...(context.signal && { signal: context.signal }), timeout: { clock, ms } }
+      await Notifier.any(
+        shares.map(({ changed }) => changed),
+        wait,
+      )
+    }
+  }
+
+  #callOf(request: ShareFetchRequest, context: RequestContext, config: GroupConfig): ShareCall {
+    const { memberId, worker } = request
+    const lockMs =
+      worker === undefined
+        ? config['share.record.lock.duration.ms']
+        : Math.min(lockLimitsMs.max, Math.max(lockLimitsMs.min, worker.lockMs))
+    const groupIsolation =
+      config['share.isolation.level'] === 'read_committed' ? 'committed' : 'uncommitted'
+    const connectionId = this.#connectionIdOf(context.connection)
+    const holder = { memberId, isWorker: worker !== undefined, lockMs, connectionId }
+    return { request, context, holder, isolation: worker?.isolation ?? groupIsolation }
+  }
+
+  /** Assigns an ID to a connection. When the connection closes, the locks with that ID expire early. */
+  #connectionIdOf(connection: AbortSignal | undefined): number {
+    if (connection === undefined) return 0
+    const known = this.#connectionIds.get(connection)
+    if (known !== undefined) return known
+    const connectionId = ++this.#connectionCount
+    this.#connectionIds.set(connection, connectionId)
+    const expireLocks = (): void => {
+      if (this.#deps.background.isClosing) return
+      const atMs = this.#deps.ports.clock.nowMs() + reconnectGraceMs
+      for (const share of [...this.#groups.values()].flatMap((group) => group.shares())) {
+        share.state.expireConnectionLocks(connectionId, atMs)
+        share.stateChanged()
+      }
+    }
+    connection.addEventListener('abort', expireLocks, { once: true })
+    return connectionId
+  }
+}
+
+function partitionCallOf(
+  entry: SharePartitionFetch,
+  opened: LeaderSharePartition | ItemError | undefined,
+): PartitionCall {
+  const [share, error] =
+    opened instanceof LeaderSharePartition ? [opened, undefined] : [undefined, opened]
+  return {
+    entry,
+    share,
+    error,
+    acknowledgeError: error,
+    lost: [],
+    acquisition: undefined,
+    version: 0,
+  }
+}
+
+function acknowledge(item: PartitionCall, holder: Holder, config: GroupConfig): void {
+  const { share } = item
+  const acks = item.entry.acknowledgements
+  if (share === undefined) return
+  share.noteRequest(holder.memberId)
+  item.acknowledgeError = validateAcks(
+    acks,
+    holder.isWorker || config['share.renew.acknowledge.enable'],
+  )
+  const versionBefore = share.state.version
+  if (item.acknowledgeError === undefined && acks.length > 0) {
+    const rules = share.rules()
+    item.lost = acks.flatMap((ack) => share.state.acknowledge(ack, holder, rules))
+    // Wait for a save even if nothing changed, because an earlier attempt may have applied the change without saving
+    // it.
+    if (acks.some(({ type }) => type !== 'renew')) item.version = share.state.version
+  }
+  if (share.state.version !== versionBefore || share.isSaveDue()) share.stateChanged()
+}
+
+function validateAcks(
+  acks: SharePartitionFetch['acknowledgements'],
+  mayRenew: boolean,
+): ItemError | undefined {
+  const code = 'INVALID_REQUEST'
+  if (acks.some(({ first, last }) => first > last))
+    return { code, message: 'The last offset of an acknowledgement is below its first offset.' }
+  if (mayRenew || acks.every(({ type }) => type !== 'renew')) return undefined
+  return { code, message: 'The group has share.renew.acknowledge.enable=false.' }
+}
+
+async function acquireFrom(
+  item: PartitionCall,
+  options: Pick<ShareCall, 'isolation' | 'context'> & { readonly budget: FetchBudget },
+): Promise<void> {
+  const { share } = item
+  if (share === undefined) return
+  const { acquisition, error } = await share.acquire(
+    options.budget,
+    options.isolation,
+    options.context,
+  )
+  if (acquisition.acquired.length === 0) {
+    item.error = error
+    return
+  }
+  item.acquisition = acquisition
+  item.version = share.state.version
+}
+
+/** Builds a partition's response, if it has anything to report. Releases acquired records that cannot be sent. */
+function responseOf(
+  item: PartitionCall,
+  { holder, context }: ShareCall,
+): readonly SharePartitionFetched[] {
+  const { entry, share, lost } = item
+  const unsaved = share?.saveError(item.version)
+  let { acquisition } = item
+  if (share && acquisition && (unsaved !== undefined || context.signal?.aborted === true)) {
+    for (const range of acquisition.acquired)
+      share.state.acknowledge({ ...range, type: 'return' }, holder, share.rules())
+    share.stateChanged()
+    acquisition = undefined
+  }
+  const hasAcks = entry.acknowledgements.length > 0
+  const error = entry.wantsNothing === true ? undefined : (item.error ?? unsaved)
+  const acknowledgeError = hasAcks ? (item.acknowledgeError ?? unsaved) : undefined
+  if (!hasAcks && error === undefined && acquisition === undefined) return []
+  const { topicId, partition } = entry
+  const { acquired = [], records = [] } = acquisition ?? {}
+  const errors = { ...(error && { error }), ...(acknowledgeError && { acknowledgeError }) }
+  return [{ topicId, partition, ...errors, lost, acquired, records }]
+}

@@ -1,0 +1,207 @@
+/**
+ * Reads a dead-letter topic, written by the SDK or a broker, for `admin.deadLetters`. Records cannot be removed from a
+ * log, so the offsets of retried and deleted records are written to a companion topic, `TOPIC.settled`, and skipped
+ * from then on. Other consumers of the dead-letter topic still see those records.
+ */
+import { textOf, utf8 } from '../../../base/bytes.ts'
+import { type TopicDescription } from '../../../core/api/metadata.ts'
+import { consumerDefaults } from '../../../core/config/client-defaults.ts'
+import { type ParsedDeadLetter, readDeadLetter } from '../../../core/record/dead-letter-headers.ts'
+import { requestAnyBroker, existingTopic } from '../cluster/request-any-broker.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { type ConsumedRecord } from '../consumer/consumed-record.ts'
+import { Consumer } from '../consumer/consumer.ts'
+import { errorOfRejection, SluiceError } from '../errors.ts'
+import { isAuthorizationError, type UsedResources } from '../cluster/permissions.ts'
+import { type Producer } from '../producer/producer.ts'
+import { withDeadline, type Deadline } from '../cluster/deadline.ts'
+
+/** A record of a dead-letter topic, with its parsed headers. */
+export interface StoredDeadLetter extends ParsedDeadLetter {
+  readonly record: ConsumedRecord<Uint8Array, Uint8Array | undefined>
+}
+
+/** A record of `TOPIC.settled`, as JSON: `{"topicId":"…","action":"retry","partition":0,"ranges":[[3,5]]}` for offsets 3 and 4. */
+interface HandledRanges {
+  readonly topicId: string
+  readonly action: string
+  readonly partition: number
+  readonly ranges: readonly Range[]
+}
+
+type Range = [from: number, to: number]
+
+export type DeadLetterAction = 'list' | 'retry' | 'cancel'
+
+export interface DeadLetterTopicDeps {
+  readonly cluster: ClusterView
+  /** Returns the deadline for one request. */
+  readonly deadline: () => Deadline
+}
+
+export class DeadLetterTopic {
+  readonly #deps: DeadLetterTopicDeps
+  readonly #topic: TopicDescription
+  readonly #settledName: string
+  #settledTopicExists = false
+
+  private constructor(deps: DeadLetterTopicDeps, topic: TopicDescription) {
+    this.#deps = deps
+    this.#topic = topic
+    this.#settledName = `${topic.name}.settled`
+  }
+
+  /** Resolves with undefined if the topic does not exist. */
+  static async open(deps: DeadLetterTopicDeps, name: string): Promise<DeadLetterTopic | undefined> {
+    const topic = await existingTopic(deps.cluster, name, deps.deadline())
+    return topic && new DeadLetterTopic(deps, topic)
+  }
+
+  /** The topic ID, which distinguishes this topic from an earlier one with the same name. */
+  get id(): string {
+    return this.#topic.id ?? ''
+  }
+
+  /**
+   * Yields the records that are not marked as handled. If the first record is not a dead-letter record, the topic is
+   * not read further.
+   */
+  unhandled(): AsyncGenerator<StoredDeadLetter> {
+    return this.#readExcept(async () => this.#readHandled())
+  }
+
+  /**
+   * The topics that `action` would use for the selected records. If reading `TOPIC.settled` is denied, no record counts
+   * as handled.
+   */
+  async resourcesFor(
+    action: DeadLetterAction,
+    isSelected: (letter: StoredDeadLetter) => boolean,
+  ): Promise<UsedResources> {
+    const topics = [this.#topic.name]
+    const origins = new Set<string>()
+    const letters = this.#readExcept(async () => {
+      topics.push(this.#settledName)
+      return this.#readHandled().catch((cause: unknown) => {
+        if (!isAuthorizationError(cause)) throw cause
+        return new Map<number, Range[]>()
+      })
+    })
+    for await (const letter of letters) {
+      if (action === 'list') break
+      if (isSelected(letter)) origins.add(letter.topic)
+    }
+    if (origins.size === 0) return { topics }
+    const settled = { name: this.#settledName, mayBeNew: !this.#settledTopicExists }
+    return { sinks: action === 'retry' ? [...origins] : [], settled }
+  }
+
+  async *#readExcept(
+    readSettled: () => Promise<Map<number, Range[]>>,
+  ): AsyncGenerator<StoredDeadLetter> {
+    let settled: Map<number, Range[]> | undefined
+    for await (const record of this.#read(this.#topic.name)) {
+      const letter = parseDeadLetter(record)
+      if (letter === undefined && settled === undefined) return
+      settled ??= await readSettled()
+      // Offsets ascend within a partition and the ranges are sorted in descending order, so passed ranges are popped
+      // from the end.
+      const ranges = settled.get(record.partition) ?? []
+      while ((ranges.at(-1)?.[1] ?? Infinity) <= record.offset) ranges.pop()
+      if (letter !== undefined && record.offset < (ranges.at(-1)?.[0] ?? Infinity)) yield letter
+    }
+  }
+
+  /**
+   * Creates `TOPIC.settled` if necessary. Call this before acting on records, so that they can be marked afterwards.
+   */
+  async prepare(): Promise<void> {
+    if (this.#settledTopicExists) return
+    const configs = { 'retention.ms': '-1', 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
+    const topics = [{ name: this.#settledName, partitionCount: 1, configs }]
+    const { cluster, deadline } = this.#deps
+    const request = { topics, validateOnly: false }
+    const created = await requestAnyBroker(cluster, 'create-topics', request, {
+      deadline: deadline(),
+    })
+    const error = created.topics[0]?.error
+    if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS')
+      throw errorOfRejection({ ok: false, ...error })
+    this.#settledTopicExists = true
+  }
+
+  /** Marks records as handled. They must be in the order in which they were read. */
+  async markHandled(
+    producer: Producer,
+    action: string,
+    letters: readonly StoredDeadLetter[],
+  ): Promise<void> {
+    const byPartition = new Map<number, Range[]>()
+    for (const { partition, offset } of letters.map(({ record }) => record)) {
+      const ranges = byPartition.get(partition) ?? []
+      byPartition.set(partition, ranges)
+      const last = ranges.at(-1)
+      if (last?.[1] === offset) last[1] += 1
+      else ranges.push([offset, offset + 1])
+    }
+    const sent = Array.from(byPartition, async ([partition, ranges]) => {
+      const settled: HandledRanges = { topicId: this.id, action, partition, ranges }
+      return producer.send(this.#settledName, { value: utf8(JSON.stringify(settled)) })
+    })
+    await Promise.all(sent)
+  }
+
+  /** The handled offset ranges of each partition, in descending order. */
+  async #readHandled(): Promise<Map<number, Range[]>> {
+    const { cluster, deadline } = this.#deps
+    const byPartition = new Map<number, Range[]>()
+    this.#settledTopicExists =
+      (await existingTopic(cluster, this.#settledName, deadline())) !== undefined
+    if (!this.#settledTopicExists) return byPartition
+    for await (const record of this.#read(this.#settledName)) {
+      const { topicId, partition, ranges } = parseHandledRanges(record)
+      if (topicId !== this.#topic.id) continue
+      const known = byPartition.get(partition) ?? []
+      known.push(...ranges)
+      byPartition.set(partition, known)
+    }
+    for (const ranges of byPartition.values()) ranges.sort(([left], [right]) => right - left)
+    return byPartition
+  }
+
+  /** Reads a topic to its end. Rejects with `TIMED_OUT` if no record arrives within the request timeout. */
+  async *#read(name: string): AsyncGenerator<StoredDeadLetter['record']> {
+    const { cluster, deadline } = this.#deps
+    const { clock } = cluster.ports
+    const consumer = new Consumer(cluster, { ...consumerDefaults, from: 'earliest' })
+    const batches = consumer.batches(name, { until: 'end' })
+    const why = (): unknown => cluster.waits.reason()
+    try {
+      for (;;) {
+        const ending = { clock, what: `reading ${name}`, outcome: 'refused', why } as const
+        const next = await withDeadline(batches.next(), deadline(), ending)
+        if (next.done === true) return
+        yield* next.value
+      }
+    } finally {
+      await consumer.close()
+    }
+  }
+}
+
+function parseDeadLetter(record: StoredDeadLetter['record']): StoredDeadLetter | undefined {
+  const parsed = readDeadLetter({ ...record.raw(), headers: record.headers })
+  return parsed && { ...parsed, record }
+}
+
+function parseHandledRanges({ topic, offset, value }: StoredDeadLetter['record']): HandledRanges {
+  try {
+    const settled = JSON.parse(textOf(value ?? new Uint8Array(0))) as HandledRanges // decoder: checked below
+    if (settled.ranges.every(([from, to]) => Number.isInteger(from) && Number.isInteger(to)))
+      return settled
+  } catch {
+    // Reported by the error below.
+  }
+  const message = `${topic} is reserved for tracking handled dead-letter records, but has an unrelated record at offset ${offset}: use another name for that topic`
+  throw new SluiceError('DESERIALIZATION_FAILED', message)
+}

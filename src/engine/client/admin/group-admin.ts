@@ -1,0 +1,496 @@
+/** Implements `admin.groups`: lists, describes and deletes groups, and resets their offsets. */
+import { offset, type Offset, partitionIndex, type TopicId } from '../../../base/id.ts'
+import { type Apis } from '../../../core/api/apis.ts'
+import {
+  type DescribedGroup,
+  type DescribedMember,
+  type GroupState,
+  type GroupType,
+  type ListedGroup,
+} from '../../../core/api/consumer-groups.ts'
+import { type HandledBy } from '../../../core/api/operations.ts'
+import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import { type ShareProgress } from '../../../core/api/share-groups.ts'
+import { type TaskSets } from '../../../core/api/streams-groups.ts'
+import { requestAllBrokers, type ListOptions } from '../cluster/request-all-brokers.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { type TopicPartition } from '../consumer/consumer.ts'
+import { SluiceError } from '../errors.ts'
+import { throwItemError } from '../cluster/lost-response.ts'
+import { checkSelector } from '../option-checks.ts'
+import { type CallOptions } from '../records.ts'
+import { type NamedTopic, nameOf } from '../topic-handle.ts'
+import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
+import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
+import { alterShareOffsets } from './alter-share-offsets.ts'
+import { checkReset } from './check-reset.ts'
+import { type Topic, topicNamed, topicsById } from '../group/topics-by-id.ts'
+import { CoordinatorClient } from '../cluster/coordinator-client.ts'
+import { consumerLag } from '../../../core/coordinator/lag.ts'
+
+/** A group's progress in one partition. */
+export interface GroupProgress extends TopicPartition {
+  /** The committed offset. Absent if the group has not committed one. */
+  readonly committed?: Offset
+  /** The end offset visible to consumers. */
+  readonly end: Offset
+  /** The end offset minus the committed offset, or minus the log start offset if that is higher or there is no commit. */
+  readonly lag: number
+  /** ID of the member to which the partition is assigned. */
+  readonly memberId?: string
+  /** Set for share groups, where `committed` is the first unprocessed record and `lag` counts all unprocessed records. */
+  readonly shared?: SharedProgress
+}
+
+/** A share group's delivery state in one partition. */
+export interface SharedProgress {
+  /** Records currently acquired by workers. */
+  readonly inFlight: number
+  /** Failed records awaiting another attempt. Like in-flight records, they count toward `lag`. */
+  readonly retrying: number
+  /** Records dead-lettered or discarded since the group was created or reset. */
+  readonly dead: number
+}
+
+/** A group member and its assignment. */
+export interface GroupMember extends Pick<
+  DescribedMember,
+  'memberId' | 'instanceId' | 'clientId' | 'host'
+> {
+  /** The partitions assigned to the member. */
+  readonly assignment: readonly TopicPartition[]
+  /** Set for groups of stream-processing applications. */
+  readonly tasks?: readonly GroupTask[]
+}
+
+/** A task of a stream-processing application. */
+export interface GroupTask {
+  /** Subtopology and partition: `0_3`. */
+  readonly task: string
+  /** `standby`: maintains a replica of the state stores. `warmup`: restores them in order to take over the task. */
+  readonly role: 'active' | 'standby' | 'warmup'
+}
+
+/** The description of a group. */
+export interface GroupDetail {
+  /** The group ID. */
+  readonly group: string
+  /** The protocol type of the group. */
+  readonly type: GroupType
+  /** The current state of the group. */
+  readonly state: GroupState
+  /** The assignment strategy. */
+  readonly protocol: string
+  /** The current members. */
+  readonly members: readonly GroupMember[]
+  /** Progress in each partition that is assigned or has a committed offset, sorted by topic and partition. */
+  readonly partitions: readonly GroupProgress[]
+}
+
+/** The target of an offset reset. `shift` is relative to the committed offset and may be negative. */
+export type GroupOffsetTarget =
+  | 'earliest'
+  | 'latest'
+  | 'beginning'
+  | 'end'
+  | { readonly offset: number }
+  | { readonly timestampMs: number }
+  | { readonly shift: number }
+
+/** Options of `resetOffsets`. */
+export interface ResetOffsetsOptions extends CallOptions {
+  /** The topic to reset. Default: every topic for which the group has committed offsets. */
+  readonly topic?: NamedTopic
+  /** The partitions to reset. Requires `topic`. Default: all. */
+  readonly partitions?: readonly number[]
+  /** Returns the planned changes without applying them. Default false. */
+  readonly dryRun?: boolean
+}
+
+/** The offset change in one partition. */
+export interface ResetOffset extends TopicPartition {
+  /** The committed offset before the reset. Absent if there was none. */
+  readonly from?: Offset
+  /** The committed offset after the reset. */
+  readonly to: Offset
+}
+
+type Committed = TopicPartition & {
+  readonly committed: Offset
+} & Partial<Pick<GroupProgress, 'lag' | 'shared'>>
+
+interface TypedGroup {
+  readonly group: string
+  readonly isShare: boolean
+}
+
+export interface GroupAdminDeps {
+  readonly cluster: ClusterView
+  readonly timeoutMs: number
+  /** Looks up offsets in some partitions of a topic (`admin.listOffsets`). */
+  readonly listOffsets: (
+    topic: string,
+    question: OffsetQuestion,
+    options: CallOptions & { readonly partitions: readonly number[] },
+  ) => Promise<readonly { readonly partition: number; readonly offset?: Offset | undefined }[]>
+}
+
+/** Manages groups. Available as `client.admin.groups`. Every call accepts `signal` and `timeoutMs`. */
+export class GroupAdmin {
+  readonly #deps: GroupAdminDeps
+
+  constructor(deps: GroupAdminDeps) {
+    this.#deps = deps
+  }
+
+  /** Lists all groups, sorted by name. With `onSilentBroker`, tolerates brokers that do not respond. */
+  async list(options: ListOptions = {}): Promise<readonly ListedGroup[]> {
+    const call = { deadline: this.#deadline(options), options }
+    const request = { knowsShareGroups: true } as const
+    const lists = await requestAllBrokers(this.#deps.cluster, 'list-groups', request, call)
+    const groups = new Map(
+      lists.flatMap((one) => one.groups.map((group) => [group.groupId, group])),
+    )
+    return [...groups.values()].sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
+  }
+
+  /** Describes a group's members, committed offsets and lag. `GROUP_ID_NOT_FOUND`. */
+  async describe(group: string, options: CallOptions = {}): Promise<GroupDetail> {
+    const deadline = this.#deadline(options)
+    const described = await this.#describe(group, deadline)
+    const topics = await topicsById(this.#deps.cluster, deadline)
+    const members = described.members.map((member) => ({
+      memberId: member.memberId,
+      ...(member.instanceId !== undefined && { instanceId: member.instanceId }),
+      clientId: member.clientId,
+      host: member.host,
+      assignment: member.assignment.flatMap(({ topicId, partitions }) => {
+        const topic = topics.get(topicId)?.name
+        return topic === undefined ? [] : partitions.map((partition) => ({ topic, partition }))
+      }),
+      ...(member.streams !== undefined && { tasks: tasksOf(member.streams.tasks) }),
+    }))
+    const owners = new Map(
+      members.flatMap(({ memberId, assignment }) =>
+        assignment.map((place) => [keyOf(place), { ...place, memberId }] as const),
+      ),
+    )
+    const isShare = described.type === 'share'
+    const committed = await this.#committed({ group, isShare }, topics, deadline)
+    const topicPartitions = new Map<string, TopicPartition>([...owners, ...committed])
+    const partitions = await this.#progress([...topicPartitions.values()], options, (place) => {
+      const memberId = isShare ? undefined : owners.get(keyOf(place))?.memberId
+      return { ...committed.get(keyOf(place)), ...(memberId !== undefined && { memberId }) }
+    })
+    const { type, state, assignor: protocol } = described
+    return { group, type, state, protocol, members, partitions }
+  }
+
+  /** Resets the committed offsets of an inactive group and returns the changes. `NON_EMPTY_GROUP` if it has members. */
+  async resetOffsets(
+    group: string,
+    to: GroupOffsetTarget,
+    options: ResetOffsetsOptions = {},
+  ): Promise<readonly ResetOffset[]> {
+    checkReset(to, options, this.#deps.cluster.passedOver)
+    const deadline = this.#deadline(options)
+    const required = options.topic === undefined ? [] : [nameOf(options.topic)]
+    const topics = await topicsById(this.#deps.cluster, deadline, required)
+    const isShare = await this.#isShare(group, deadline)
+    const committed = await this.#committed({ group, isShare }, topics, deadline)
+    const topicPartitions = this.#selectPartitions(
+      [...topics.values()],
+      [...committed.values()],
+      options,
+    )
+    const resets: ResetOffset[] = []
+    for (const [topic, partitions] of byTopic(topicPartitions)) {
+      const from = new Map(
+        partitions.map((partition) => [
+          partition,
+          committed.get(keyOf({ topic, partition }))?.committed,
+        ]),
+      )
+      const targets = await this.#targets(topic, from, to, options)
+      for (const [partition, target] of targets) {
+        const previous = from.get(partition)
+        const place = { topic, partition, to: target }
+        resets.push({ ...place, ...(previous !== undefined && { from: previous }) })
+      }
+    }
+    if (options.dryRun !== true && resets.length > 0)
+      await this.#commit({ group, isShare }, topics, resets, deadline)
+    return resets
+  }
+
+  /**
+   * Commits exactly the offsets that a dry run of `resetOffsets` returned. Repeating a reset to `'latest'` instead
+   * would also skip the records that have arrived since. Rejects with `NON_EMPTY_GROUP` while the group has members.
+   */
+  async applyReset(
+    group: string,
+    resets: readonly ResetOffset[],
+    options: CallOptions = {},
+  ): Promise<void> {
+    checkSelector('groups.applyReset', options)
+    const deadline = this.#deadline(options)
+    const topics = await topicsById(this.#deps.cluster, deadline, [...byTopic(resets).keys()])
+    for (const [topic, partitions] of byTopic(resets))
+      this.#selectPartitions([...topics.values()], [], { topic, partitions }) // throws for an unknown topic or partition
+    const invalid = resets.find(({ to }) => !Number.isSafeInteger(to) || to < 0)
+    if (invalid !== undefined)
+      throw new SluiceError('INVALID_ARGUMENT', `not an offset: ${invalid.to}`)
+    if (resets.length === 0) return
+    await this.#commit(
+      { group, isShare: await this.#isShare(group, deadline) },
+      topics,
+      resets,
+      deadline,
+    )
+  }
+
+  /** Deletes an inactive group and its offsets. `NON_EMPTY_GROUP`, `GROUP_ID_NOT_FOUND`. */
+  async delete(group: string, options: CallOptions = {}): Promise<void> {
+    checkSelector('groups.delete', options)
+    const coordinator = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
+    const outcome = await coordinator.request(
+      'delete-groups',
+      { groupIds: [group] },
+      this.#deadline(options),
+    )
+    const error = outcome.ok ? outcome.value.groups[0]?.error : outcome
+    // After a lost response, `GROUP_ID_NOT_FOUND` means that the earlier attempt deleted the group.
+    if (error?.code !== 'GROUP_ID_NOT_FOUND' || !coordinator.mayHaveHappened())
+      throwItemError(error)
+  }
+
+  /** Deletes a group's offsets for a topic. `GROUP_SUBSCRIBED_TO_TOPIC` while a member subscribes to it. */
+  async deleteOffsets(group: string, given: NamedTopic, options: CallOptions = {}): Promise<void> {
+    checkSelector('groups.deleteOffsets', options)
+    const topic = nameOf(given)
+    const deadline = this.#deadline(options)
+    const topics = await topicsById(this.#deps.cluster, deadline, [topic])
+    const found = topicNamed(topics.values(), topic)
+    const partitions = Array.from({ length: found.partitionCount }, (_, index) => ({
+      topicId: found.id,
+      partition: partitionIndex(index),
+    }))
+    const request = { groupId: group, partitions }
+    const coordinator = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
+    const isShare = await this.#isShare(group, deadline)
+    await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
+      const outcome = isShare
+        ? await alterShareOffsets(coordinator, request, deadline)
+        : await coordinator.request('delete-offsets', request, deadline)
+      if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
+      for (const { error } of outcome.value.partitions) throwItemError(error)
+    })
+  }
+
+  #deadline(options: CallOptions): Deadline {
+    return deadlineOf(this.#deps.cluster.ports.clock, options, this.#deps.timeoutMs)
+  }
+
+  async #request<A extends HandledBy<'group-coordinator'>>(
+    group: string,
+    api: A,
+    request: Apis[A]['request'],
+    deadline: Deadline,
+  ): Promise<Apis[A]['response']> {
+    const outcome = await new CoordinatorClient(this.#deps.cluster, {
+      type: 'group',
+      key: group,
+    }).request(api, request, deadline)
+    if (outcome.ok) return outcome.value
+    throw new SluiceError(outcome.code, outcome.message)
+  }
+
+  async #describe(group: string, deadline: Deadline): Promise<DescribedGroup> {
+    const response = await this.#request(group, 'describe-groups', { groupIds: [group] }, deadline)
+    const [described] = response.groups
+    throwItemError(described?.error)
+    if (described !== undefined) return described
+    throw new SluiceError('GROUP_ID_NOT_FOUND', `there is no group ${group}`)
+  }
+
+  async #isShare(group: string, deadline: Deadline): Promise<boolean> {
+    const response = await this.#request(group, 'describe-groups', { groupIds: [group] }, deadline)
+    return response.groups[0]?.type === 'share'
+  }
+
+  /** The committed offsets of the group, by `keyOf`. */
+  async #committed(
+    { group, isShare }: TypedGroup,
+    topics: ReadonlyMap<TopicId, Topic>,
+    deadline: Deadline,
+  ): Promise<ReadonlyMap<string, Committed>> {
+    if (isShare) {
+      const response = await this.#request(
+        group,
+        'describe-share-offsets',
+        { groupId: group },
+        deadline,
+      )
+      const topicPartitions = response.partitions.flatMap((one) => shareProgressOf(one, topics))
+      return new Map(topicPartitions.map((place) => [keyOf(place), place]))
+    }
+    const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
+    const { partitions } = await this.#request(group, 'fetch-offsets', request, deadline)
+    return new Map(
+      partitions.flatMap(({ topicId, partition, committed }) => {
+        const topic = topics.get(topicId)?.name
+        if (topic === undefined || committed === undefined) return []
+        const place = { topic, partition, committed: committed.offset }
+        return [[keyOf(place), place] as const]
+      }),
+    )
+  }
+
+  async #progress(
+    topicPartitions: readonly TopicPartition[],
+    options: CallOptions,
+    stateOf: (place: TopicPartition) => Partial<GroupProgress>,
+  ): Promise<readonly GroupProgress[]> {
+    const rows: GroupProgress[] = []
+    for (const [topic, partitions] of byTopic(topicPartitions)) {
+      const starts = await this.#offsets(topic, partitions, { type: 'earliest' }, options)
+      const ends = await this.#offsets(topic, partitions, { type: 'latest' }, options)
+      for (const partition of partitions) {
+        const state = stateOf({ topic, partition })
+        const end = ends.get(partition) ?? offset(0)
+        const logStart = starts.get(partition) ?? 0
+        const lag =
+          state.lag ?? consumerLag({ committed: state.committed, logStart, highWatermark: end })
+        rows.push({ topic, partition, ...state, end, lag })
+      }
+    }
+    return rows
+  }
+
+  async #offsets(
+    topic: string,
+    partitions: readonly number[],
+    question: OffsetQuestion,
+    { signal, timeoutMs }: CallOptions,
+  ): Promise<ReadonlyMap<number, Offset | undefined>> {
+    const wait = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+    const found = await this.#deps.listOffsets(topic, question, { ...wait, partitions })
+    return new Map(found.map(({ partition, offset: at }) => [partition, at]))
+  }
+
+  #selectPartitions(
+    topics: readonly Topic[],
+    committed: readonly TopicPartition[],
+    { topic: given, partitions }: ResetOffsetsOptions,
+  ): readonly TopicPartition[] {
+    if (given === undefined) return committed
+    const topic = nameOf(given)
+    const found = topicNamed(topics, topic)
+    const all = Array.from({ length: found.partitionCount }, (_, index) => index)
+    const invalid = partitions?.find((partition) => !all.includes(partition))
+    if (invalid === undefined) return (partitions ?? all).map((partition) => ({ topic, partition }))
+    const message = `topic ${topic} has partitions 0 to ${all.length - 1}, not ${invalid}`
+    throw new SluiceError('INVALID_ARGUMENT', message)
+  }
+
+  /** Resolves `to` to an offset in each partition, clamped to the partition's log. */
+  async #targets(
+    topic: string,
+    from: ReadonlyMap<number, Offset | undefined>,
+    to: GroupOffsetTarget,
+    options: CallOptions,
+  ): Promise<ReadonlyMap<number, Offset>> {
+    const partitions = [...from.keys()]
+    const starts = await this.#offsets(topic, partitions, { type: 'earliest' }, options)
+    const ends = await this.#offsets(topic, partitions, { type: 'latest' }, options)
+    const times =
+      typeof to === 'object' && 'timestampMs' in to
+        ? await this.#offsets(topic, partitions, { type: 'at-time', ...to }, options)
+        : new Map<number, Offset | undefined>()
+    return new Map(
+      partitions.map((partition) => {
+        const start = starts.get(partition) ?? 0
+        const end = ends.get(partition) ?? start
+        const target = targetOf(to, { start, end, from: from.get(partition) ?? start })
+        const at = times.get(partition) ?? target
+        return [partition, offset(Math.min(Math.max(at, start), end))]
+      }),
+    )
+  }
+
+  async #commit(
+    { group, isShare }: TypedGroup,
+    topics: ReadonlyMap<TopicId, Topic>,
+    resets: readonly ResetOffset[],
+    deadline: Deadline,
+  ): Promise<void> {
+    const ids = new Map([...topics.values()].map(({ id, name }) => [name, id]))
+    const partitions = resets.flatMap(({ topic, partition, to }) => {
+      const topicId = ids.get(topic)
+      const place = { partition: partitionIndex(partition), offset: to, metadata: '' }
+      return topicId === undefined ? [] : [{ topicId, ...place }]
+    })
+    const request = { groupId: group, partitions }
+    const starts = partitions.map(({ topicId, partition, offset: startOffset }) => {
+      return { topicId, partition, startOffset }
+    })
+    const coordinator = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
+    // The coordinator may learn of a new topic later than the broker that returned its metadata.
+    await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
+      const outcome = isShare
+        ? await alterShareOffsets(coordinator, { groupId: group, partitions: starts }, deadline)
+        : await coordinator.request('commit-offsets', request, deadline)
+      if (outcome.ok) {
+        for (const { error } of outcome.value.partitions) throwItemError(error)
+        return
+      }
+      // A non-member may commit only while the group is empty.
+      const code = outcome.code === 'UNKNOWN_MEMBER_ID' ? 'NON_EMPTY_GROUP' : outcome.code
+      throw new SluiceError(code, outcome.message)
+    })
+  }
+}
+
+function shareProgressOf(
+  { topicId, partition, startOffset: committed, lag, ...counts }: ShareProgress,
+  topics: ReadonlyMap<TopicId, Topic>,
+): readonly Committed[] {
+  const topic = topics.get(topicId)?.name
+  if (topic === undefined) return []
+  const { inFlightCount: inFlight, retryCount: retrying, deadCount: dead } = counts
+  const shared = { inFlight, retrying, dead }
+  return [{ topic, partition, committed, ...(lag !== undefined && { lag }), shared }]
+}
+
+function targetOf(
+  to: GroupOffsetTarget,
+  place: { readonly start: number; readonly end: number; readonly from: number },
+): number {
+  if (to === 'earliest' || to === 'beginning') return place.start
+  if (typeof to === 'string' || 'timestampMs' in to) return place.end
+  return 'offset' in to ? to.offset : place.from + to.shift
+}
+
+function byTopic(
+  topicPartitions: readonly TopicPartition[],
+): ReadonlyMap<string, readonly number[]> {
+  const topics = new Map<string, number[]>()
+  const sorted = [...topicPartitions].sort((left, right) => left.partition - right.partition)
+  for (const { topic, partition } of sorted) {
+    topics.set(topic, [...(topics.get(topic) ?? []), partition])
+  }
+  return new Map([...topics].sort(([left], [right]) => (left < right ? -1 : 1)))
+}
+
+function keyOf({ topic, partition }: TopicPartition): string {
+  return `${partition}:${topic}`
+}
+
+/** The tasks of a member, each with its role. */
+export function tasksOf(sets: TaskSets): readonly GroupTask[] {
+  return (['active', 'standby', 'warmup'] as const).flatMap((role) =>
+    sets[role].flatMap(({ subtopologyId, partitions }) =>
+      partitions.map((partition) => ({ task: `${subtopologyId}_${partition}`, role })),
+    ),
+  )
+}

@@ -1,0 +1,68 @@
+/**
+ * Logs why a client is waiting. An operation that has been retried for more than two seconds is logged once, at `warn`,
+ * with its reason. The latest reason also becomes the `cause` of a call that times out. One instance serves the whole
+ * client, so a hundred partitions on one unresponsive broker produce one log entry.
+ */
+import { type Clock } from '../../ports/clock.ts'
+import { type Telemetry } from '../../ports/telemetry.ts'
+import { type SluiceError } from '../errors.ts'
+
+/** How long an operation may keep failing before it is logged. */
+const warnAfterMs = 2000
+/** A reason is logged again if it recurs after being absent for this long. */
+const repeatAfterMs = 60_000
+/** A failure older than this is not reported as the cause of a timeout. */
+const recentMs = 10_000
+
+/** A failed attempt that will be retried. */
+export interface FailedAttempt {
+  /** The operation, such as `sending to orders-0`. */
+  readonly what: string
+  readonly why: SluiceError
+  /** When the operation first failed, on the monotonic clock. */
+  readonly sinceMs: number
+}
+
+export class LongWaits {
+  readonly #clock: Clock
+  readonly #telemetry: Telemetry
+  /** When each reason last occurred. */
+  readonly #lastSeenAtMs = new Map<string, number>()
+  #latest: { readonly why: SluiceError; readonly atMs: number } | undefined
+
+  constructor(ports: { readonly clock: Clock; readonly telemetry: Telemetry }) {
+    this.#clock = ports.clock
+    this.#telemetry = ports.telemetry
+  }
+
+  /** Records a failed attempt, and logs it if the operation has been failing for long enough. */
+  failed({ what, why, sinceMs }: FailedAttempt): void {
+    const nowMs = this.#clock.nowMs()
+    this.#latest = { why, atMs: nowMs }
+    if (nowMs - sinceMs < warnAfterMs) return
+    // Strips the partition prefix that brokers add and the system error suffix that sockets add, so that equal reasons
+    // match.
+    const reason = why.message
+      .replace(/^\S+-\d+:? /, '')
+      .replace(/: (E[A-Z]+|no connection)\b.*$/, '')
+    const lastSeenAtMs = this.#lastSeenAtMs.get(reason)
+    this.#lastSeenAtMs.set(reason, nowMs)
+    if (lastSeenAtMs !== undefined && nowMs - lastSeenAtMs < repeatAfterMs) return
+    this.#forgetOld(nowMs)
+    const { code, message } = why
+    this.#telemetry.log('warn', 'still-waiting', { what, code, reason: message })
+  }
+
+  /** The error of the latest failure, if that is recent and later than `sinceMs`. */
+  reason(sinceMs = -Infinity): SluiceError | undefined {
+    const latest = this.#latest
+    const fromMs = Math.max(sinceMs, this.#clock.nowMs() - recentMs)
+    const isRecent = latest !== undefined && latest.atMs > fromMs
+    return isRecent ? latest.why : undefined
+  }
+
+  #forgetOld(nowMs: number): void {
+    for (const [reason, atMs] of this.#lastSeenAtMs)
+      if (nowMs - atMs >= repeatAfterMs) this.#lastSeenAtMs.delete(reason)
+  }
+}

@@ -1,0 +1,275 @@
+/**
+ * Collects fetched records for delivery, like Kafka's `FetchCollector`. It serves partitions round-robin, decompresses
+ * batches and frees buffer space as records are delivered. Standalone and group consumers both use it, and decide which
+ * partitions it reads and from which offsets.
+ */
+import { offset, type Offset } from '../../../base/id.ts'
+import { type PartitionReader, type StoredBatch } from '../../../core/client/partition-reader.ts'
+import { batchHeaderBytes } from '../../../core/record/batch-header.ts'
+import { inflatedBytesMax } from '../../../core/record/compression.ts'
+import { StorageFault } from '../../ports/fault.ts'
+import { keepAlive } from '../../runtime/background.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { TimeSlicer } from '../../runtime/time-slicer.ts'
+import { type ClientPorts, type ClusterView } from '../cluster/cluster-view.ts'
+import {
+  BatchIterator,
+  type OpenedBatch,
+  RecordBatch,
+  type RecordTracker,
+} from './consumed-record.ts'
+import { SluiceError } from '../errors.ts'
+import { Fetcher, type FetcherOptions } from './fetcher.ts'
+import { type Handles } from '../topic-handle.ts'
+import { cancelled, handlerSliceMs } from '../cluster/deadline.ts'
+import { ConsumerSchemas } from '../schemas/consumer-schemas.ts'
+import { hasSchemas } from '../schemas/schema-serde.ts'
+
+/** Limits on the size of a delivered batch, and on the wait for it. */
+export interface BatchLimits {
+  readonly recordCountMax?: number
+  readonly waitMsMax?: number
+  readonly signal?: AbortSignal
+  /** The end offset of each partition. If absent, reading continues indefinitely. */
+  readonly ends?: EndOffsets | undefined
+}
+
+/** The exclusive end offset for each reader. */
+export type EndOffsets = ReadonlyMap<PartitionReader, Offset>
+
+/** Collects records for one consumer. */
+export class FetchCollector {
+  readonly fetcher: Fetcher
+  readonly schemas: ConsumerSchemas
+  /** Yields to the event loop while the application works through records that are already fetched. */
+  readonly turns: TimeSlicer
+  readonly #cluster: ClusterView
+  readonly #bufferBytesMax: number
+  readonly #isClosed: () => boolean
+  readonly #confirmed: ((signal: AbortSignal | undefined) => Promise<unknown>) | undefined
+  /** Returns the tracker of a partition's records. Undefined for a consumer without a group. */
+  readonly ownerOf: (reader: PartitionReader) => RecordTracker | undefined
+  /** All readers, in round-robin order. */
+  #readers: readonly PartitionReader[] = []
+  #nextReaderIndex = 0
+  #failure: SluiceError | undefined
+  #yielding: Promise<void> | undefined
+
+  constructor(
+    cluster: ClusterView,
+    options: FetcherOptions,
+    host: {
+      /** True once the consumer is closed. */
+      readonly isClosed: () => boolean
+      readonly ownerOf?: (reader: PartitionReader) => RecordTracker | undefined
+      /**
+       * Resolves once the consumer has confirmed that it still owns its partitions, or has learned that it does not.
+       */
+      readonly confirmed?: (signal: AbortSignal | undefined) => Promise<unknown>
+    },
+  ) {
+    this.#cluster = cluster
+    this.#bufferBytesMax = options.bufferBytesMax
+    this.#isClosed = host.isClosed
+    this.#confirmed = host.confirmed
+    this.ownerOf = host.ownerOf ?? (() => undefined)
+    this.schemas = new ConsumerSchemas(cluster)
+    this.fetcher = new Fetcher(cluster, options)
+    this.turns = new TimeSlicer(cluster.ports.clock, handlerSliceMs)
+  }
+
+  /** The readers of all current partitions. */
+  get readers(): readonly PartitionReader[] {
+    return this.#readers
+  }
+
+  /** Sets the readers to serve. The caller must also add them to, or remove them from, the fetcher. */
+  setReaders(readers: readonly PartitionReader[]): void {
+    this.#readers = readers
+    this.#nextReaderIndex = 0
+  }
+
+  /** Makes the pending read, or else the next one, reject with `error`. */
+  fail(error: SluiceError): void {
+    this.#failure = error
+    this.fetcher.arrived.notify()
+  }
+
+  /** Returns and clears the error that stopped consumption, if any. */
+  takeFailure(): SluiceError | undefined {
+    const failure = this.#failure ?? this.fetcher.takeFailure()
+    this.#failure = undefined
+    return failure
+  }
+
+  /**
+   * Waits for the next partition with records. Returns undefined if the consumer is closed or has reached all end
+   * offsets.
+   */
+  async nextReader(
+    signal: AbortSignal | undefined,
+    ends?: EndOffsets,
+  ): Promise<PartitionReader | undefined> {
+    for (;;) {
+      if (signal?.aborted === true) throw cancelled('reading', 'refused')
+      if (this.#isClosed()) return undefined
+      const failure = this.takeFailure()
+      if (failure !== undefined) throw failure
+      for (let step = 0; step < this.#readers.length; step++) {
+        const reader = this.#readers[(this.#nextReaderIndex + step) % this.#readers.length]
+        if (reader === undefined || reader.isPaused || reader.isHeld) continue
+        if (reader.peek() === undefined || isAtEnd(reader, ends)) continue
+        this.#nextReaderIndex = (this.#nextReaderIndex + step + 1) % this.#readers.length
+        return reader
+      }
+      if (ends !== undefined && this.#readers.every((reader) => isAtEnd(reader, ends)))
+        return undefined
+      await this.waitForRecords(signal)
+    }
+  }
+
+  /**
+   * Waits until records may be available or one of `others` is notified. Unlike background fetching, this keeps the
+   * process alive.
+   */
+  async waitForRecords(
+    signal: AbortSignal | undefined,
+    others: readonly Notifier[] = [],
+  ): Promise<void> {
+    const keepAliveTimer = keepAlive(this.#cluster.ports.clock)
+    await Notifier.any([this.fetcher.arrived, ...others], signal === undefined ? {} : { signal })
+    keepAliveTimer?.cancel()
+    this.turns.restart()
+  }
+
+  /**
+   * Yields to the event loop after the application has run for a while. An application that blocked or slept beyond its
+   * session timeout may have lost its partitions, and finds that out here, before it gets another record.
+   */
+  async yieldToEventLoop(signal?: AbortSignal): Promise<void> {
+    // Concurrent callers share one yield, and resume in arrival order.
+    this.#yielding ??= this.#yieldAndConfirm(signal)
+    await this.#yielding
+  }
+
+  /** Whether `yieldToEventLoop` must be awaited before the next record is delivered. */
+  isYieldDue(): boolean {
+    return this.#yielding !== undefined || this.turns.isPauseDue()
+  }
+
+  async #yieldAndConfirm(signal: AbortSignal | undefined): Promise<void> {
+    try {
+      await this.turns.pause()
+      await this.#confirmed?.(signal)
+    } finally {
+      this.#yielding = undefined
+    }
+  }
+
+  /** Suspends delivery from a partition for `ms`. */
+  hold(reader: PartitionReader, ms: number): void {
+    reader.isHeld = true
+    this.#cluster.ports.clock.after(ms, () => {
+      reader.isHeld = false
+      this.fetcher.arrived.notify()
+    })
+  }
+
+  /** Returns the next batch of records from one partition, or undefined when `nextReader` does. */
+  async nextBatch<K, V>(
+    handles: Handles<K, V>,
+    limits: BatchLimits,
+  ): Promise<RecordBatch<K, V> | undefined> {
+    const countMax = limits.recordCountMax ?? Infinity
+    for (;;) {
+      if (this.isYieldDue()) await this.yieldToEventLoop(limits.signal)
+      const reader = await this.nextReader(limits.signal, limits.ends)
+      if (reader === undefined) return undefined
+      await this.#fill(reader, limits)
+      const { generation, position } = reader
+      const handle = handles.get(reader.topic)
+      if (position === undefined || handle === undefined) continue
+      const opened = await this.#openWithinLimit(reader.peekBatches(countMax))
+      const last = opened.at(-1)?.stored
+      if (last === undefined) continue
+      const topic = hasSchemas(handle) ? await this.schemas.topicFor(handle, opened) : handle
+      if (topic === undefined || reader.generation !== generation || reader.isPaused) continue
+      // The consumer may have been stopped during one of the waits above.
+      if (limits.signal?.aborted === true || this.#isClosed()) continue
+      const owner = this.ownerOf(reader)
+      const source = { topic, partition: reader.partition, owner }
+      const fullRange = { from: position, to: last.nextOffset }
+      // After compaction, the next record may be far beyond the position, so the limit is counted from that record.
+      const first = Number.isFinite(countMax)
+        ? new BatchIterator(source, opened, fullRange).nextRecord()?.offset
+        : position
+      const to = offset(Math.min((first ?? last.nextOffset) + countMax, last.nextOffset))
+      reader.advance(to)
+      if (first !== undefined) owner?.batchDelivered(position)
+      this.fetcher.replan()
+      if (first !== undefined) return new RecordBatch(source, opened, { from: position, to })
+    }
+  }
+
+  /** Decompresses a batch if necessary. */
+  async open(stored: StoredBatch): Promise<OpenedBatch> {
+    return openBatch(this.#cluster.ports, stored)
+  }
+
+  /** Waits up to `waitMsMax` for `recordCountMax` records to be buffered. */
+  async #fill(reader: PartitionReader, limits: BatchLimits): Promise<void> {
+    const { recordCountMax, waitMsMax, signal } = limits
+    if (recordCountMax === undefined || waitMsMax === undefined) return
+    const { clock } = this.#cluster.ports
+    const { fetcher } = this
+    await fetcher.arrived.until(
+      () =>
+        this.#isClosed() || reader.bufferedOffsets() >= recordCountMax || fetcher.isPrefetchFull(),
+      { ...(signal && { signal }), timeout: { clock, ms: waitMsMax } },
+    )
+  }
+
+  /** Decompresses batches up to the consumer's buffer size, since 1 MiB of compressed data can expand to gigabytes. */
+  async #openWithinLimit(batches: readonly StoredBatch[]): Promise<readonly OpenedBatch[]> {
+    if (batches.every((batch) => batch.compression === 'none')) {
+      return batches.map((stored) => ({ stored, decompressed: undefined }))
+    }
+    const opened: OpenedBatch[] = []
+    let inflatedBytes = 0
+    for (const batch of batches) {
+      const openedBatch = await this.open(batch)
+      opened.push(openedBatch)
+      inflatedBytes += openedBatch.decompressed?.length ?? 0
+      if (inflatedBytes >= this.#bufferBytesMax) break
+    }
+    return opened
+  }
+}
+
+/** Decompresses a batch if necessary. Rejects with `CORRUPT_MESSAGE` or `UNSUPPORTED_COMPRESSION_TYPE`. */
+export async function openBatch(
+  { compressor }: ClientPorts,
+  stored: StoredBatch,
+): Promise<OpenedBatch> {
+  const { bytes, at, length, compression } = stored
+  if (compression === 'none') return { stored, decompressed: undefined }
+  const compressed = bytes.subarray(at + batchHeaderBytes, at + length)
+  try {
+    return {
+      stored,
+      decompressed: await compressor.decompress(compression, compressed, inflatedBytesMax),
+    }
+  } catch (cause) {
+    if (!(cause instanceof StorageFault)) throw cause
+    if (cause.code === 'no-codec')
+      throw new SluiceError('UNSUPPORTED_COMPRESSION_TYPE', cause.message, { cause })
+    const { baseOffset: first, nextOffset: next } = stored
+    const message = `the batch at offset ${first} cannot be decompressed: ${cause.message}; the next batch starts at offset ${next}`
+    throw new SluiceError('CORRUPT_MESSAGE', message, { cause })
+  }
+}
+
+/** A partition that was added after the end offsets were looked up counts as finished. */
+function isAtEnd(reader: PartitionReader, ends: EndOffsets | undefined): boolean {
+  return ends !== undefined && (reader.position ?? -1) >= (ends.get(reader) ?? -1)
+}

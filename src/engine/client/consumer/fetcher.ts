@@ -1,0 +1,487 @@
+/**
+ * Fetches records for a consumer, like Kafka's `Fetcher`. It resolves start offsets, keeps long polls open to the
+ * leaders, fills the partition readers and handles fetch errors. It does not deliver records to the application.
+ *
+ * Invariants: a reader is in at most one request. A response is accepted only if its reader has not been repositioned
+ * since the request. A non-retriable error is reported through `takeFailure`.
+ */
+import { offset, type NodeId, type Offset } from '../../../base/id.ts'
+import { concatBytes } from '../../../base/bytes.ts'
+import { isRetriable, type ErrorCode, type Outcome } from '../../../core/api/error-code.ts'
+import {
+  type FetchResponse,
+  type Isolation,
+  type PartitionFetched,
+} from '../../../core/api/fetch.ts'
+import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import {
+  planFetches,
+  type FetchGroup,
+  type FetchInFlight,
+} from '../../../core/client/fetch-planner.ts'
+import { type PartitionReader } from '../../../core/client/partition-reader.ts'
+import { retryBackoffMs, needsMetadataRefresh } from '../../../core/client/retry-policy.ts'
+import { TransportFault } from '../../ports/fault.ts'
+import { backgroundOf } from '../../runtime/background.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { Lifecycle } from '../../runtime/lifecycle.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { SluiceError } from '../errors.ts'
+import { requestOffsets, type FoundOffset } from '../cluster/list-offsets.ts'
+
+export interface FetcherOptions {
+  readonly isolation: Isolation
+  readonly fetchBytesMax: number
+  readonly bufferBytesMax: number
+  readonly fetchWaitMsMax: number
+  readonly requestTimeoutMs: number
+  /** Reset policy for an offset that is out of range. */
+  readonly outOfRange: 'earliest' | 'latest' | 'fail'
+}
+
+/** Where a reader starts: at an offset, or at the result of an offset lookup. */
+export type StartSpec = OffsetQuestion | { readonly type: 'offset'; readonly offset: Offset }
+
+/** A request to a leader that is in flight. */
+interface LeaderRequest {
+  readonly broker: NodeId
+  readonly readers: readonly PartitionReader[]
+  readonly abort: AbortController
+  /** If there is no response by this time, metadata is refreshed to check whether the broker is still the leader. */
+  suspectAtMs: number
+  /** When the response was due at the latest. */
+  readonly sinceMs: number
+}
+
+/**
+ * A leader becomes suspect when its response is this much later than the fetch wait time. The check repeats at this
+ * interval.
+ */
+const suspectAfterMs = 1500
+/** A partition fails after this many consecutive corrupt responses. The first may have been corrupted in transit. */
+const corruptAttemptsMax = 3
+/** An offset is considered beyond the log end only after this many consecutive failed fetches. */
+const beyondEndAttemptsMax = 8
+/** How long an unknown topic is retried, since it may have just been created. */
+const missingTopicMs = 3000
+
+/** The error that stopped a partition. It applies only while the reader has the same generation. */
+interface ReaderFailure {
+  readonly reader: PartitionReader
+  readonly generation: number
+  readonly error: SluiceError
+}
+
+export class Fetcher {
+  /** Notified when there are new records to deliver, or a failure. */
+  readonly arrived = new Notifier()
+  readonly #cluster: ClusterView
+  readonly #options: FetcherOptions
+  readonly #lifecycle: Lifecycle
+  readonly #changed = new Notifier()
+  readonly #readers = new Set<PartitionReader>()
+  /** Readers whose start offset is not yet resolved. */
+  readonly #starting = new Map<PartitionReader, OffsetQuestion>()
+  readonly #inFlight = new Set<LeaderRequest & FetchInFlight>()
+  /** In-flight lookups of start offsets. */
+  readonly #offsetLookups = new Set<LeaderRequest>()
+  #failure: ReaderFailure | undefined
+
+  constructor(cluster: ClusterView, options: FetcherOptions) {
+    this.#cluster = cluster
+    this.#options = options
+    this.#lifecycle = new Lifecycle(cluster.ports.telemetry)
+    this.#lifecycle.spawn('fetch', async (signal) => this.#run(signal))
+  }
+
+  /** Starts fetching a partition. */
+  add(reader: PartitionReader, start: StartSpec): void {
+    this.#readers.add(reader)
+    this.start(reader, start)
+  }
+
+  /**
+   * Stops fetching a partition. The reader keeps its position but drops its buffered records, so a caller that is
+   * waiting to fill a batch finds nothing. The partition may belong to another member by then.
+   */
+  remove(reader: PartitionReader): void {
+    this.#readers.delete(reader)
+    this.#starting.delete(reader)
+    reader.seek(reader.position)
+  }
+
+  /** Repositions a reader. Responses to its in-flight fetches are dropped. */
+  start(reader: PartitionReader, start: StartSpec): void {
+    if (start.type === 'offset') {
+      this.#starting.delete(reader)
+      reader.seek(start.offset)
+    } else {
+      reader.seek(undefined)
+      this.#starting.set(reader, start)
+    }
+    this.#changed.notify()
+  }
+
+  /** Replans the fetches. Call this after records are delivered or a partition is paused or resumed. */
+  replan(): void {
+    this.#changed.notify()
+  }
+
+  /** Returns and clears the error that stopped a partition, if any. */
+  takeFailure(): SluiceError | undefined {
+    const failure = this.#failure
+    this.#failure = undefined
+    return isStale(failure) ? undefined : failure?.error
+  }
+
+  /** Whether enough data is buffered that prefetching has stopped until some of it is delivered. */
+  isPrefetchFull(): boolean {
+    let bytes = 0
+    for (const { isPaused, bufferedBytes } of this.#readers) if (!isPaused) bytes += bufferedBytes
+    return bytes >= this.#options.fetchBytesMax
+  }
+
+  /** Aborts all fetches. A second call also waits. */
+  async close(): Promise<void> {
+    for (const { abort } of [...this.#inFlight, ...this.#offsetLookups]) abort.abort()
+    await this.#lifecycle.close()
+    this.arrived.notify()
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const clock = backgroundOf(this.#cluster.ports.clock)
+    this.#lifecycle.spawn('follow-metadata', async () => this.#followMetadata(signal))
+    while (!signal.aborted) {
+      const nowMs = clock.nowMs()
+      // The check for slow requests comes last, so that it covers the requests that were just sent.
+      const wakeAtMs = Math.min(
+        this.#startReaders(nowMs),
+        this.#fetch(nowMs),
+        this.#checkSlowRequests(nowMs),
+      )
+      const timeout = { clock, ms: Math.max(1, wakeAtMs - nowMs) }
+      await this.#changed.wait(Number.isFinite(wakeAtMs) ? { signal, timeout } : { signal })
+    }
+  }
+
+  async #followMetadata(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.#cluster.learned.wait({ signal })
+      this.#changed.notify()
+    }
+  }
+
+  #fetch(nowMs: number): number {
+    const plan = planFetches({
+      readers: this.#readers,
+      leaderOf: (reader) => this.#leaderOf(reader),
+      inFlight: this.#inFlight,
+      limits: this.#options,
+      nowMs,
+    })
+    for (const reader of plan.releases) reader.seek(reader.position)
+    for (const { broker, isHot, abort } of this.#inFlight) {
+      if (!isHot && plan.cancels.includes(broker)) abort.abort()
+    }
+    for (const group of plan.groups) {
+      for (const reader of group.readers) reader.isInFlight = true
+      this.#lifecycle.spawn('fetch-group', async () => this.#fetchGroup(group))
+    }
+    return plan.wakeAtMs
+  }
+
+  /** Aborts overdue requests to brokers that are no longer the leader. Returns the time of the next check. */
+  #checkSlowRequests(nowMs: number): number {
+    let wakeAtMs = Infinity
+    for (const request of [...this.#inFlight, ...this.#offsetLookups]) {
+      if (request.suspectAtMs <= nowMs) {
+        request.suspectAtMs = nowMs + suspectAfterMs
+        this.#cluster.refreshSoon()
+        const broker = `broker ${request.broker}`
+        const why = new SluiceError('BROKER_UNREACHABLE', `${broker} is not responding`)
+        const { sinceMs } = request
+        this.#cluster.waits.failed({ what: `reading from ${broker}`, why, sinceMs })
+        if (request.readers.some((reader) => this.#hasLeaderChanged(reader, request.broker))) {
+          request.abort.abort()
+        }
+      }
+      wakeAtMs = Math.min(wakeAtMs, request.suspectAtMs)
+    }
+    return wakeAtMs
+  }
+
+  #hasLeaderChanged(reader: PartitionReader, from: NodeId): boolean {
+    const leader = this.#cluster.cache.leaderOf(reader.topic, reader.partition)?.leader
+    return leader !== undefined && leader !== from
+  }
+
+  #leaderOf(reader: PartitionReader): NodeId | undefined {
+    const { lost } = this.#cluster
+    if (lost !== undefined) {
+      this.#onError(reader, { code: 'INCONSISTENT_CLUSTER_ID', message: lost.message })
+      return undefined
+    }
+    const found = this.#cluster.cache.leaderOf(reader.topic, reader.partition)
+    if (found !== undefined && reader.topicId !== undefined && found.topicId !== reader.topicId) {
+      // The topic was deleted and recreated, so the old offsets are meaningless.
+      const { topic } = reader
+      const reason = `Topic ${topic} was deleted and recreated: consuming from the beginning.`
+      this.#cluster.ports.telemetry.log('warn', 'topic-was-recreated', { topic, reason })
+      reader.topicId = found.topicId
+      this.start(reader, { type: 'earliest' })
+      return undefined
+    }
+    if (found !== undefined) reader.topicId = found.topicId
+    if (found?.leader !== undefined) return found.leader
+    const why = this.#cluster.cache.topic(reader.topic)?.error
+    const message = `it has no leader: sluice topic describe ${reader.topic}`
+    this.#onError(reader, why ?? { code: 'LEADER_NOT_AVAILABLE', message })
+    return undefined
+  }
+
+  async #fetchGroup(group: FetchGroup): Promise<void> {
+    const { broker, isHot, readers } = group
+    const generations = readers.map((reader) => reader.generation)
+    const suspectMs = this.#options.fetchWaitMsMax + suspectAfterMs
+    const nowMs = this.#cluster.ports.clock.nowMs()
+    const suspectAtMs = nowMs + suspectMs
+    const sinceMs = nowMs + this.#options.fetchWaitMsMax
+    const request = { broker, isHot, readers, abort: new AbortController(), suspectAtMs, sinceMs }
+    this.#inFlight.add(request)
+    if (this.#lifecycle.isClosing) request.abort.abort()
+    try {
+      const outcome = await this.#request(group, request.abort.signal)
+      const current = readers.filter((reader, index) => reader.generation === generations[index])
+      this.#onResponse(current, outcome)
+    } catch (cause) {
+      if (!(cause instanceof TransportFault)) throw cause
+      if (cause.code !== 'cancelled' && !this.#lifecycle.isClosing) {
+        const why = { code: 'BROKER_NOT_AVAILABLE', message: cause.message } as const
+        for (const reader of readers) this.#onError(reader, why)
+      }
+    } finally {
+      for (const reader of readers) reader.isInFlight = false
+      this.#inFlight.delete(request)
+      this.#changed.notify()
+    }
+  }
+
+  async #request(group: FetchGroup, signal: AbortSignal): Promise<Outcome<FetchResponse>> {
+    const { fetchWaitMsMax, isolation, requestTimeoutMs } = this.#options
+    const { bytesMax } = group
+    const partitions = group.readers.flatMap(({ topic, partition, fetchOffset, isSuspect }) => {
+      const leader = this.#cluster.cache.leaderOf(topic, partition)
+      if (leader === undefined || fetchOffset === undefined) return []
+      const { topicId, leaderEpoch } = leader
+      const where = { topicId, partition, fetchOffset, leaderEpoch, bytesMax }
+      return [isSuspect ? { ...where, isSuspect } : where]
+    })
+    if (partitions.length === 0) throw new TransportFault('cancelled', 'nothing left to fetch')
+    return this.#cluster.request(
+      group.broker,
+      'fetch',
+      { waitMsMax: fetchWaitMsMax, bytesMin: 1, bytesMax, isolation, partitions },
+      { timeoutMs: fetchWaitMsMax + requestTimeoutMs, signal },
+    )
+  }
+
+  #onResponse(readers: readonly PartitionReader[], outcome: Outcome<FetchResponse>): void {
+    if (!outcome.ok) {
+      for (const reader of readers) this.#onError(reader, outcome)
+      return
+    }
+    for (const reader of readers) {
+      const response = outcome.value.partitions.find(
+        ({ topicId, partition }) => topicId === reader.topicId && partition === reader.partition,
+      )
+      if (response === undefined) reader.isBehind = false
+      else if (response.error !== undefined) this.#onError(reader, response.error)
+      else this.#onRecords(reader, response)
+    }
+    this.arrived.notify()
+  }
+
+  #onRecords(reader: PartitionReader, response: PartitionFetched): void {
+    const { records, highWatermark, lastStableOffset } = response
+    const [first] = records
+    const run = records.length === 1 && first !== undefined ? first : concatBytes(records)
+    const problem = reader.accept(run)
+    reader.highWatermark = highWatermark
+    reader.lastStableOffset = lastStableOffset
+    reader.failure = undefined
+    reader.isSuspect = problem !== undefined
+    if (problem !== undefined) {
+      this.#onError(reader, {
+        code: 'CORRUPT_MESSAGE',
+        message: `a fetched batch is invalid: ${problem}`,
+      })
+      return
+    }
+    if (run.length > 0) {
+      reader.servedAtMs = this.#cluster.ports.clock.nowMs()
+      reader.servedBytes = run.length
+    }
+    const end = this.#options.isolation === 'committed' ? lastStableOffset : highWatermark
+    reader.isBehind = (reader.fetchOffset ?? end) < end
+    // An empty response from a newly elected leader does not show that the corruption is gone, so it does not reset the
+    // count.
+    if (run.length > 0 || (reader.fetchOffset ?? 0) >= highWatermark) reader.failureCount = 0
+  }
+
+  /** Schedules a retry with backoff for a retriable error. Any other error is reported to the application. */
+  #onError(
+    reader: PartitionReader,
+    why: { readonly code: ErrorCode; readonly message: string },
+  ): void {
+    const { clock, entropy } = this.#cluster.ports
+    const nowMs = clock.nowMs()
+    if (reader.failureCount === 0) reader.failingSinceMs = nowMs
+    reader.retryAtMs = nowMs + retryBackoffMs(reader.failureCount, entropy.random())
+    reader.failureCount += 1
+    reader.failure = why.message
+    if (needsMetadataRefresh(why.code)) this.#cluster.refreshSoon()
+    if (why.code === 'OFFSET_OUT_OF_RANGE') {
+      // Buffered records are delivered first, because an offset reset would drop them.
+      if (reader.bufferedBytes > 0) return
+      this.#reportWait(reader, why)
+      this.#lifecycle.spawn('out-of-range', async (signal) => this.#outOfRange(reader, signal))
+      return
+    }
+    const isMissing = why.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+    const isCorrupt = why.code === 'CORRUPT_MESSAGE'
+    const isRetriableError = isCorrupt
+      ? reader.failureCount < corruptAttemptsMax
+      : isRetriable(why.code)
+    const shouldRetry = isMissing
+      ? nowMs - reader.failingSinceMs < missingTopicMs
+      : isRetriableError
+    if (!shouldRetry) {
+      this.#fail(reader, why.code, why.message)
+      return
+    }
+    this.#reportWait(reader, why)
+  }
+
+  #reportWait(
+    { topic, partition, failingSinceMs: sinceMs }: PartitionReader,
+    { code, message }: { readonly code: ErrorCode; readonly message: string },
+  ): void {
+    const why = new SluiceError(code, message)
+    this.#cluster.waits.failed({ what: `reading ${topic}-${partition}`, why, sinceMs })
+  }
+
+  #fail(reader: PartitionReader, code: ErrorCode, message: string): void {
+    const partitionName = `${reader.topic}-${reader.partition}`
+    const error = new SluiceError(code, `reading ${partitionName}: ${message}`)
+    if (isStale(this.#failure)) this.#failure = undefined
+    this.#failure ??= { reader, generation: reader.generation, error }
+    this.arrived.notify()
+  }
+
+  /** Handles an offset outside the leader's log: either retention has deleted it, or it does not exist yet. */
+  async #outOfRange(reader: PartitionReader, signal: AbortSignal): Promise<void> {
+    const { topic, partition, generation, fetchOffset } = reader
+    const [start, end] = await requestOffsets(
+      this.#cluster,
+      [
+        { topic, partition, question: { type: 'earliest' } },
+        { topic, partition, question: { type: 'latest' } },
+      ],
+      { timeoutMs: this.#options.requestTimeoutMs, signal },
+    )
+    if (reader.generation !== generation || fetchOffset === undefined) return
+    if (start?.ok !== true || end?.ok !== true) return
+    const startOffset = start.value.offset ?? offset(0)
+    const endOffset = end.value.offset ?? startOffset
+    const isGone = fetchOffset < startOffset
+    // A new leader may take a moment to learn the high watermark.
+    if (!isGone && (fetchOffset <= endOffset || reader.failureCount < beyondEndAttemptsMax)) return
+    const { outOfRange } = this.#options
+    if (outOfRange === 'fail' || (!isGone && outOfRange === 'earliest')) {
+      const message = `offset ${fetchOffset} is out of range: the log spans offsets ${startOffset} to ${endOffset}`
+      this.#fail(reader, 'OFFSET_OUT_OF_RANGE', message)
+      return
+    }
+    const to = outOfRange === 'earliest' ? startOffset : endOffset
+    const partitionName = `${topic}-${partition}`
+    const reason = isGone
+      ? `Offsets ${fetchOffset} to ${startOffset - 1} of ${partitionName} were deleted before they were consumed. Resuming at ${to}.`
+      : `Offset ${fetchOffset} of ${partitionName} is beyond the end offset ${endOffset}. Resuming at ${to}.`
+    const fields = { topic, partition, from: fetchOffset, to, reason }
+    this.#cluster.ports.telemetry.log('warn', 'offset-out-of-range', fields)
+    this.start(reader, { type: 'offset', offset: to })
+  }
+
+  /**
+   * Looks up start offsets with a separate request per leader, so that an unresponsive leader delays only its own
+   * partitions. Returns the time of the next retry.
+   */
+  #startReaders(nowMs: number): number {
+    const due = new Map<NodeId, PartitionReader[]>()
+    let wakeAtMs = Infinity
+    for (const reader of this.#starting.keys()) {
+      if (reader.isInFlight) continue
+      const leader = reader.retryAtMs > nowMs ? undefined : this.#leaderOf(reader)
+      const group = leader === undefined ? undefined : due.get(leader)
+      if (leader === undefined) wakeAtMs = Math.min(wakeAtMs, reader.retryAtMs)
+      else if (group === undefined) due.set(leader, [reader])
+      else group.push(reader)
+    }
+    for (const [leader, readers] of due) {
+      for (const reader of readers) reader.isInFlight = true
+      this.#lifecycle.spawn('find-start', async () => this.#lookUpStarts(leader, readers))
+    }
+    return wakeAtMs
+  }
+
+  async #lookUpStarts(broker: NodeId, readers: readonly PartitionReader[]): Promise<void> {
+    const lookups = readers.map((reader) => ({
+      reader,
+      generation: reader.generation,
+      question: this.#starting.get(reader) ?? ({ type: 'latest' } as const),
+    }))
+    const sinceMs = this.#cluster.ports.clock.nowMs()
+    const suspectAtMs = sinceMs + suspectAfterMs
+    const request = { broker, readers, abort: new AbortController(), suspectAtMs, sinceMs }
+    this.#offsetLookups.add(request)
+    try {
+      const results = await requestOffsets(
+        this.#cluster,
+        lookups.map(({ reader: { topic, partition }, question }) => ({
+          topic,
+          partition,
+          question,
+        })),
+        { timeoutMs: this.#options.requestTimeoutMs, signal: request.abort.signal },
+      )
+      for (const [index, { reader, generation }] of lookups.entries()) {
+        if (reader.generation === generation) this.#onStartOffset(reader, results[index])
+      }
+    } catch (cause) {
+      // The request was cancelled, because the consumer is closing or the leader has changed.
+      if (!(cause instanceof TransportFault)) throw cause
+    } finally {
+      for (const reader of readers) reader.isInFlight = false
+      this.#offsetLookups.delete(request)
+      this.#changed.notify()
+    }
+  }
+
+  #onStartOffset(reader: PartitionReader, result: Outcome<FoundOffset> | undefined): void {
+    if (result === undefined) return
+    if (!result.ok) this.#onError(reader, result)
+    else if (result.value.offset !== undefined) {
+      reader.failureCount = 0
+      this.start(reader, { type: 'offset', offset: result.value.offset })
+    } else {
+      // No record is at or after the timestamp yet, so the reader starts at the high watermark as of the lookup.
+      reader.failureCount = 0
+      this.start(reader, { type: 'offset', offset: result.value.highWatermark })
+    }
+  }
+}
+
+/** Whether the reader was repositioned or removed after the failure. */
+function isStale(failure: ReaderFailure | undefined): boolean {
+  return failure !== undefined && failure.reader.generation !== failure.generation
+}

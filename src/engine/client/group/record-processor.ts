@@ -1,0 +1,88 @@
+/** Runs the attempts of one record for `consumer.run`, and sleeps between them. `handler/` decides what follows a failure. */
+import { sleep } from '../../runtime/sleep.ts'
+import { type ClientPorts } from '../cluster/cluster-view.ts'
+import { type ConsumedRecord } from '../consumer/consumed-record.ts'
+import { decode, runAttempt } from '../handler/attempt.ts'
+import { reasonOf } from '../handler/dead-letter.ts'
+import { type FailureHandler, type RecordWriter } from '../handler/failure-handler.ts'
+import { delayMsOf, type Failure, nextStep } from '../handler/retry-policy.ts'
+import { type RecordHandler } from './run-options.ts'
+
+export interface RecordProcessorDeps<K, V> {
+  readonly ports: ClientPorts
+  readonly handler: RecordHandler<K, V>
+  readonly failures: FailureHandler<K, V>
+  /** Writes dead-letter records. */
+  readonly producer: () => RecordWriter
+}
+
+/** Signals that end the processing of a record early. The record is then redelivered, to this member or another. */
+export interface ProcessingSignals {
+  /** Aborts when no more attempts may start. A running handler may still finish. */
+  readonly ending: AbortSignal
+  /** Aborts when handlers must stop. They receive it as their `signal`. */
+  readonly stopping: AbortSignal
+}
+
+/** The context in which records are processed: one partition of a run. */
+export interface ProcessingHost<K, V> {
+  readonly signals: ProcessingSignals
+  /** Returns the record as it was fetched, even if a handler has modified its bytes. */
+  readonly restore: (record: ConsumedRecord<K, V>) => ConsumedRecord<K, V>
+  /** Runs a handler as soon as it may start, and awaits it. Resolves with `ended` if processing ends first. */
+  readonly schedule: <T>(work: () => Promise<T>) => Promise<T | 'ended'>
+  /** Called after each failed attempt. */
+  readonly failed: (record: ConsumedRecord<K, V>, failure: FailedAttempt) => void
+}
+
+/** Describes a failed attempt for stall reports. */
+export interface FailedAttempt {
+  readonly attemptCount: number
+  readonly reason: string
+}
+
+/** Takes a record through its handler, its retries and the failure policy. */
+export class RecordProcessor<K, V> {
+  readonly #deps: RecordProcessorDeps<K, V>
+
+  constructor(deps: RecordProcessorDeps<K, V>) {
+    this.#deps = deps
+  }
+
+  /**
+   * Resolves with true once the record is processed, skipped or dead-lettered, and with false if processing ended
+   * first. Rejects if its last failure stops the run.
+   */
+  async process(record: ConsumedRecord<K, V>, host: ProcessingHost<K, V>): Promise<boolean> {
+    const failure = await this.#attemptAll(record, host)
+    if (failure === undefined) return true
+    if (failure === 'ended' || host.signals.stopping.aborted) return false
+    const { failures, producer } = this.#deps
+    await failures.giveUp(() => host.restore(record), failure, producer())
+    return true
+  }
+
+  async #attemptAll(
+    record: ConsumedRecord<K, V>,
+    { signals: { ending, stopping }, restore, schedule, failed }: ProcessingHost<K, V>,
+  ): Promise<Failure | 'ended' | undefined> {
+    const { ports, handler, failures } = this.#deps
+    let sinceMs: number | undefined
+    let attempt = 1
+    for (let delayCount = 0; ; delayCount++) {
+      const decoded = decode(delayCount === 0 ? record : restore(record))
+      if ('error' in decoded) return decoded
+      const context = { signal: stopping, attempt }
+      const failure = await schedule(async () => runAttempt(handler, decoded, context))
+      if (failure === undefined || failure === 'ended') return failure
+      failed(record, { attemptCount: attempt, reason: reasonOf(failure.error) })
+      const step = nextStep(failure, failures.policy)
+      if (step.type === 'give-up') return failure
+      sinceMs ??= ports.clock.nowMs()
+      if (step.type === 'retry') attempt += 1
+      else failures.reportTransient(record, failure.error, sinceMs)
+      await sleep(ports.clock, delayMsOf(step, delayCount, ports.entropy), ending)
+      if (ending.aborted) return 'ended'
+    }
+  }
+}

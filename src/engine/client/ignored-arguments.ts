@@ -1,0 +1,38 @@
+/**
+ * Warns about arguments that have no effect. They are not rejected, because a program that passes one still works. Each
+ * distinct message is logged once, at `warn`.
+ */
+import { type Telemetry } from '../ports/telemetry.ts'
+import { unknownOptionMessage } from './option-checks.ts'
+
+/** Option names may come from a program's input, so the number of remembered messages is limited. */
+const loggedCountMax = 100
+
+/** The warnings of one client. */
+export class IgnoredArguments {
+  readonly #telemetry: Telemetry
+  readonly #logged = new Set<string>()
+
+  constructor(telemetry: Telemetry) {
+    this.#telemetry = telemetry
+  }
+
+  /** Logs a warning, unless this client has already logged the same one. */
+  tell(reason: string): void {
+    if (this.#logged.has(reason) || this.#logged.size >= loggedCountMax) return
+    this.#logged.add(reason)
+    this.#telemetry.log('warn', 'argument-passed-over', { reason })
+  }
+
+  /** Warns about each unknown option of `owner` that has a value. `hints` is as in `checkNames`. */
+  tellUnknown(
+    owner: string,
+    options: object,
+    known: readonly string[],
+    hints: Readonly<Record<string, string>> = {},
+  ): void {
+    for (const [name, value] of Object.entries(options))
+      if (value !== undefined && !known.includes(name))
+        this.tell(`${name} is ignored: ${unknownOptionMessage(owner, name, known, hints)}`)
+  }
+}

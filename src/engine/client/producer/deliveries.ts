@@ -1,0 +1,42 @@
+/** Resolves the promises that `send` returned, for one run of batches at a time. */
+import { type PartitionIndex } from '../../../base/id.ts'
+import { type PartitionProduced } from '../../../core/api/produce.ts'
+import { type Run } from '../../../core/client/partition-queue.ts'
+import { type SluiceError } from '../errors.ts'
+import { type SendResult } from '../records.ts'
+
+/** The resolve and reject functions of a `send` promise. */
+export interface Delivery {
+  readonly resolve: (result: SendResult) => void
+  readonly reject: (error: SluiceError) => void
+}
+
+/**
+ * Resolves each record of an acknowledged run with its partition and offset. Without a response (`acks: 0`), the offset
+ * is -1.
+ */
+export function resolveRun(run: Run<Delivery>, response: PartitionProduced | undefined): void {
+  const { partition } = run.queue
+  const common = { partition, logAppendTimeMs: response?.logAppendTimeMs }
+  let offset: number | undefined = response?.baseOffset
+  for (const batch of run.batches) {
+    if (batch.tokens !== undefined) resolveBatch(batch.tokens, common, offset)
+    if (offset !== undefined) offset += batch.writer.recordCount
+  }
+}
+
+function resolveBatch(
+  tokens: readonly (Delivery | undefined)[],
+  common: { readonly partition: PartitionIndex; readonly logAppendTimeMs: number | undefined },
+  baseOffset: number | undefined,
+): void {
+  const { partition, logAppendTimeMs } = common
+  for (let index = 0; index < tokens.length; index++) {
+    // The base offset was validated when the response was decoded, and the sum stays below the next batch's base
+    // offset.
+    const offset = (baseOffset === undefined ? -1 : baseOffset + index) as SendResult['offset']
+    const result =
+      logAppendTimeMs === undefined ? { partition, offset } : { partition, offset, logAppendTimeMs }
+    tokens[index]?.resolve(result)
+  }
+}

@@ -1,0 +1,180 @@
+/** Validates and serializes an application's record, and chooses its partition. */
+import { loneSurrogateMessage, isWellFormed } from '../../../base/well-formed.ts'
+import { partitionOfKey } from '../../../core/client/murmur2.ts'
+import { type RecordInput } from '../../../core/client/partition-queue.ts'
+import { recordBytesMax, type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { inflatedBytesMax } from '../../../core/record/compression.ts'
+import { SluiceError } from '../errors.ts'
+import { dueOf } from './scheduled-router.ts'
+import { type HeadersInput, type ProducerRecord } from '../records.ts'
+import { checkedUtf8 } from '../serde.ts'
+import { type TopicHandle } from '../topic-handle.ts'
+
+type HeaderPair = readonly [string, string | Uint8Array | undefined]
+
+const noHeaders: readonly RecordHeader[] = []
+
+/**
+ * Serializes a record. `wallMs` is the default timestamp. Headers in `added` are appended unless the record already has
+ * one with the same name.
+ */
+export function encodeRecord<K, V>(
+  topic: TopicHandle<K, V>,
+  record: ProducerRecord<K, V>,
+  wallMs: number,
+  added?: HeadersInput,
+): RecordInput {
+  const given: unknown = record // untyped callers may pass anything
+  if (typeof given !== 'object' || given === null)
+    throw new SluiceError('INVALID_ARGUMENT', 'a record must be an object: { key, value, … }')
+  const { key, value, headers, timestampMs } = record
+  // A misspelled `value` field would otherwise send a tombstone, which deletes the key in a compacted topic.
+  if (value === undefined && !('value' in given))
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      `a record needs a value: this one has ${namesIn(given)}`,
+    )
+  if (timestampMs !== undefined && !(Number.isSafeInteger(timestampMs) && timestampMs >= 0)) {
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      `timestampMs must be a non-negative integer in ms, not ${timestampMs}`,
+    )
+  }
+  // `null` from untyped callers also means no key. A JSON serde would turn it into the string `null`.
+  const hasKey = key !== undefined && (key as unknown) !== null
+  const keyBytes = hasKey ? serialized(topic.key.serialize, key, topic.name) : undefined
+  const valueBytes = serialized(topic.value.serialize, value, topic.name)
+  const recordHeaders = headers === undefined ? noHeaders : headerList(headers, topic.name)
+  const list =
+    added === undefined ? recordHeaders : mergeHeaders(recordHeaders, headerList(added, topic.name))
+  const bytesMax = recordBytesMax(keyBytes, valueBytes, list)
+  // The broker might accept the record in compressed form, but then no consumer could read it or get past it.
+  if (bytesMax > inflatedBytesMax) {
+    const message = `a record for ${topic.name} has ${bytesMax} bytes, but consumers accept at most ${inflatedBytesMax}: split it into smaller records`
+    throw new SluiceError('MESSAGE_TOO_LARGE', message)
+  }
+  return {
+    key: keyBytes,
+    value: valueBytes,
+    headers: list,
+    timestampMs: timestampMs ?? wallMs,
+    bytesMax,
+    due:
+      record.delayMs === undefined && record.deliverAtMs === undefined ? undefined : dueOf(record),
+  }
+}
+
+function namesIn(record: object): string {
+  const names = Object.keys(record)
+  return names.length === 0 ? 'no field' : names.join(', ')
+}
+
+/** Returns an iterator over the argument of `sendMany`. Throws if the argument is not iterable. */
+export function iteratorOf<T>(records: Iterable<T>): Iterator<T> {
+  const given = records as Iterable<T> | null | undefined // untyped callers may pass anything
+  if (typeof given?.[Symbol.iterator] === 'function') return given[Symbol.iterator]()
+  throw new SluiceError('INVALID_ARGUMENT', 'sendMany takes an array of records, or an iterable')
+}
+
+/** Deep-copies a record. Avoids `slice`, which does not copy if the application passed a `Buffer`. */
+export function copyOf(record: RecordInput): RecordInput {
+  return {
+    ...record,
+    key: record.key && new Uint8Array(record.key),
+    value: record.value && new Uint8Array(record.value),
+    headers: record.headers.map(({ name, value }) => ({
+      name,
+      value: value && new Uint8Array(value),
+    })),
+  }
+}
+
+/** Returns the record's explicit or key-based partition, or undefined if any partition will do. */
+export function partitionFor(
+  key: Uint8Array | undefined,
+  explicit: number | undefined,
+  topic: string,
+  partitionCount: number,
+): number | undefined {
+  if (explicit === undefined) {
+    return key === undefined ? undefined : partitionOfKey(key, partitionCount)
+  }
+  if (Number.isInteger(explicit) && explicit >= 0 && explicit < partitionCount) return explicit
+  throw new SluiceError(
+    'INVALID_ARGUMENT',
+    `topic ${topic} has partitions 0 to ${partitionCount - 1}, not ${explicit}`,
+  )
+}
+
+function serialized<T>(
+  serialize: (value: T) => Uint8Array | undefined,
+  value: T,
+  topic: string,
+): Uint8Array | undefined {
+  let bytes: unknown // an untyped serde may return anything
+  try {
+    bytes = serialize(value)
+  } catch (cause) {
+    if (cause instanceof SluiceError) throw cause
+    const why = cause instanceof Error ? cause.message : String(cause)
+    throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic}: ${why}`, { cause })
+  }
+  if (bytes === undefined || bytes instanceof Uint8Array) return bytes
+  throw new SluiceError(
+    'SERIALIZATION_FAILED',
+    `a record for ${topic} is not bytes: specify a serde`,
+  )
+}
+
+function headerList(headers: HeadersInput, topic: string): readonly RecordHeader[] {
+  const given: unknown = headers // untyped callers may pass anything
+  if (given === null || (typeof given === 'string' && given !== ''))
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      `a record for ${topic}: headers must be { name: value }`,
+    )
+  if (typeof given !== 'object') return noHeaders // `RecordFieldChecker` logs a warning
+  const list = isHeaderList(headers)
+    ? headers
+    : Array.from(isIterable(headers) ? headers : Object.entries(headers), headerOf)
+  for (const { name, value } of list as readonly { name: unknown; value: unknown }[]) {
+    const isBytes = value === undefined || value instanceof Uint8Array
+    if (typeof name === 'string' && isBytes && isWellFormed(name)) continue
+    const why =
+      typeof name !== 'string'
+        ? 'a header in a list has no name: write [name, value] or { name, value }'
+        : isBytes
+          ? `the name of header ${JSON.stringify(name)} ${loneSurrogateMessage}`
+          : `the value of header ${name} is not bytes`
+    throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic}: ${why}`)
+  }
+  return list
+}
+
+function mergeHeaders(
+  recordHeaders: readonly RecordHeader[],
+  added: readonly RecordHeader[],
+): readonly RecordHeader[] {
+  return [
+    ...recordHeaders,
+    ...added.filter(({ name }) => recordHeaders.every((header) => header.name !== name)),
+  ]
+}
+
+function headerOf(item: HeaderPair | RecordHeader): RecordHeader {
+  if (!isPair(item)) return item
+  const [name, value] = item
+  return { name, value: typeof value === 'string' ? checkedUtf8(value, 'a header') : value }
+}
+
+function isPair(item: unknown): item is HeaderPair {
+  return Array.isArray(item)
+}
+
+function isIterable(headers: HeadersInput): headers is Iterable<HeaderPair> {
+  return typeof headers === 'object' && Symbol.iterator in headers
+}
+
+function isHeaderList(headers: HeadersInput): headers is readonly RecordHeader[] {
+  return Array.isArray(headers) && !headers.some(isPair)
+}

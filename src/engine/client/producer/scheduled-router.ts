@@ -1,0 +1,134 @@
+/**
+ * Routes a producer's scheduled records. Such a record waits for its target topic's metadata and is assigned a
+ * partition like any other. It is then appended to `__scheduled` instead, with a header that holds its destination and
+ * due time. Batching, retries, `flush` and transactions therefore need no special cases.
+ */
+import { partitionIndex } from '../../../base/id.ts'
+import { scheduledTopic } from '../../../core/api/internal-topics.ts'
+import { scheduleIdOf, encodeScheduleHeader, type Due } from '../../../core/api/scheduled.ts'
+import { utf8 } from '../../../base/bytes.ts'
+import { type TopicQueues } from '../../../core/client/accumulator.ts'
+import { partitionOfKey } from '../../../core/client/murmur2.ts'
+import { type RecordInput } from '../../../core/client/partition-queue.ts'
+import { recordBytesMax } from '../../../core/record/batch-writer.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { type Delivery } from './deliveries.ts'
+import { SluiceError } from '../errors.ts'
+import { type FullProducerOptions, type ProducerRecord } from '../records.ts'
+import { type ProducerTopic, type ProducerTopics } from './producer-topics.ts'
+
+/** A record and the queue to which it is appended. */
+export interface RoutedRecord {
+  readonly topic: TopicQueues<Delivery>
+  readonly partition: number | undefined
+  readonly input: RecordInput
+  readonly delivery: Delivery | undefined
+}
+
+/** After a failed lookup of `__scheduled`, scheduled records fail for this long without another lookup. */
+const failureMs = 1000
+/** A `deliverAtMs` below this (September 2001) was most likely given in seconds, or as a delay. */
+const epochMsMin = 1e12
+
+/** The due time of a record that has `deliverAtMs` or `delayMs`. Throws `INVALID_ARGUMENT`. */
+export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
+  const { deliverAtMs, delayMs } = record
+  if (deliverAtMs !== undefined && delayMs !== undefined)
+    throw new SluiceError('INVALID_ARGUMENT', 'a record can have deliverAtMs or delayMs, not both')
+  const keepsTimestamp = record.timestampMs !== undefined
+  const given: unknown = deliverAtMs ?? delayMs // untyped callers may pass anything
+  const ms = typeof given === 'number' ? Math.ceil(given) : NaN
+  const shown = typeof given === 'number' ? String(given) : `a value of type ${typeof given}`
+  if (deliverAtMs === undefined) {
+    // A computed delay, such as `end - Date.now()`, may be slightly negative.
+    if (Number.isSafeInteger(ms)) return { kind: 'delay', ms: Math.max(0, ms), keepsTimestamp }
+    throw new SluiceError(
+      'INVALID_ARGUMENT',
+      `delayMs must be a number of milliseconds, not ${shown}`,
+    )
+  }
+  if (Number.isSafeInteger(ms) && ms >= epochMsMin) return { kind: 'at', ms, keepsTimestamp }
+  const message = `deliverAtMs must be a time in milliseconds since 1970, such as date.getTime(), not ${shown}: for a relative delay, use delayMs`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}
+
+export class ScheduledRouter {
+  readonly #cluster: ClusterView
+  readonly #topics: ProducerTopics
+  readonly #options: Pick<FullProducerOptions, 'acks'>
+  #scheduledTopic: ProducerTopic | undefined
+  /** Round-robin counter that spreads keyless records over the partitions of their target topic. */
+  #roundRobin: number | undefined
+
+  constructor(
+    cluster: ClusterView,
+    producerTopics: ProducerTopics,
+    options: Pick<FullProducerOptions, 'acks'>,
+  ) {
+    this.#cluster = cluster
+    this.#topics = producerTopics
+    this.#options = options
+  }
+
+  /**
+   * Returns the record to append to `__scheduled`, or undefined while that topic is being looked up. Throws
+   * `SluiceError`.
+   */
+  route(record: RoutedRecord, due: Due): RoutedRecord | undefined {
+    const scheduled = this.#queues()
+    if (scheduled === undefined) return undefined
+    const { name: topic, partitionCount } = record.topic
+    const { key, value, headers: recordHeaders, timestampMs } = record.input
+    const partition = record.partition ?? this.#nextRoundRobin() % partitionCount
+    const metadataOffset = this.#cluster.cache.offsetOf(topic)
+    const headers = [
+      encodeScheduleHeader({ ...due, topic, partition, metadataOffset }),
+      ...recordHeaders,
+    ]
+    // All records for one target partition go to the same partition of `__scheduled`, so they are delivered in order of
+    // due time.
+    const scheduledPartitionCount = scheduled.partitionCount
+    return {
+      topic: scheduled,
+      partition:
+        (partitionOfKey(utf8(topic), scheduledPartitionCount) + partition) %
+        scheduledPartitionCount,
+      input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
+      delivery: record.delivery && this.#withScheduleId(record.delivery, partition),
+    }
+  }
+
+  #queues(): TopicQueues<Delivery> | undefined {
+    const { acks } = this.#options
+    if (acks !== 'all') {
+      const message = `a scheduled record needs a producer with acks: 'all', not ${acks}`
+      throw new SluiceError('INVALID_ARGUMENT', message)
+    }
+    if (this.#scheduledTopic?.queues !== undefined) return this.#scheduledTopic.queues
+    const failure = this.#scheduledTopic?.failure
+    if (failure !== undefined && this.#cluster.ports.clock.nowMs() - failure.atMs < failureMs)
+      throw failure.error
+    this.#scheduledTopic = this.#topics.of(scheduledTopic)
+    return this.#scheduledTopic.queues
+  }
+
+  #nextRoundRobin(): number {
+    this.#roundRobin =
+      (this.#roundRobin ?? Math.floor(this.#cluster.ports.entropy.random() * 1e6)) + 1
+    return this.#roundRobin
+  }
+
+  #withScheduleId({ resolve, reject }: Delivery, target: number): Delivery {
+    return {
+      resolve: ({ partition, offset }) => {
+        const scheduleId = scheduleIdOf(partition, offset)
+        resolve({ partition: partitionIndex(target), offset: -1, scheduleId })
+      },
+      reject: (error) => {
+        // The target topic may have been recreated with a different partition count.
+        this.#cluster.refreshSoon()
+        reject(error)
+      },
+    }
+  }
+}

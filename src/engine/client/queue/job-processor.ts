@@ -1,0 +1,172 @@
+/**
+ * Runs one attempt of a queue record and decides how to acknowledge it. The broker counts deliveries, so any worker may
+ * make the next attempt. `handler/` decides what follows a failure.
+ */
+import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { type ConsumedRecord } from '../consumer/consumed-record.ts'
+import { SluiceError } from '../errors.ts'
+import { decode, runAttempt } from '../handler/attempt.ts'
+import { reasonOf } from '../handler/dead-letter.ts'
+import { FailureHandler, positionOf, type RecordWriter } from '../handler/failure-handler.ts'
+import { type FailureOptions } from '../handler/options.ts'
+import {
+  delayMsOf,
+  type Failure,
+  nextStep,
+  queuePolicy,
+  type RetryStep,
+} from '../handler/retry-policy.ts'
+import { type TopicHandle } from '../topic-handle.ts'
+import { type Job, JobContext } from './job.ts'
+import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
+import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
+
+/** The acknowledgement that the worker sends for a record. */
+export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs'>
+
+export interface JobProcessorDeps<K, V> {
+  readonly cluster: ClusterView
+  readonly group: string
+  readonly topic: TopicHandle<K, V>
+  readonly retryTopic: string
+  readonly handler: QueueHandler<K, V>
+  readonly options: QueueRunOptions<K, V>
+  /** Writes dead-letter and retry records. */
+  readonly producer: () => RecordWriter
+  /** Aborts when no more handlers may start. */
+  readonly ending: AbortSignal
+}
+
+/**
+ * A record gets at least this many unacknowledged deliveries, even if `attempts` is lower, since a worker can crash for
+ * unrelated reasons.
+ */
+const crashCountMin = 3
+
+const accept: AckDecision = { type: 'accept' }
+/** Returns a record to the broker without counting the delivery. */
+export const returnUncounted: AckDecision = { type: 'return' }
+
+/** Whether a backoff may be too long for the record to stay in flight in its partition. */
+export function needsRetryTopic(options: FailureOptions): boolean {
+  const { attempts, backoff } = queuePolicy(options)
+  const longestMs = Math.min(backoff.maxMs, backoff.initialMs * 2 ** Math.min(attempts - 2, 20))
+  return attempts > 1 && longestMs > releaseWaitMsMax
+}
+
+export class JobProcessor<K, V> {
+  readonly #deps: JobProcessorDeps<K, V>
+  /** The attempt in which a record is processed in isolation, after workers crashed during the earlier ones. */
+  readonly #isolatedAttempt: number
+  readonly #failures: FailureHandler<K, V>
+  /** Notified when `ending` aborts. With one abort listener per waiting record, Node.js 20 would warn of a leak. */
+  readonly #ended = new Notifier()
+
+  constructor(deps: JobProcessorDeps<K, V>) {
+    const { cluster, group, options } = deps
+    const policy = queuePolicy(options)
+    this.#deps = deps
+    deps.ending.addEventListener('abort', () => {
+      this.#ended.notify()
+    })
+    this.#isolatedAttempt = Math.max(policy.attempts, crashCountMin) + 1
+    this.#failures = new FailureHandler({ cluster, group, options, policy })
+  }
+
+  /**
+   * Whether the record may be crashing its workers. If so, the worker holds no other record during the attempt. Records
+   * that were always delivered together have the same delivery count, but only one of them is at fault.
+   */
+  needsIsolation(job: Job<K, V>): boolean {
+    const priorAttempts = this.#isRetry(job) ? this.#originalOf(job, job.record).priorAttempts : 0
+    return priorAttempts + job.deliveryCount === this.#isolatedAttempt
+  }
+
+  /**
+   * Processes a record. Rejects if its last failure stops the run. Transient errors are retried here, under the same
+   * lock and as the same attempt.
+   */
+  async process(job: Job<K, V>): Promise<AckDecision> {
+    const { cluster, handler, ending } = this.#deps
+    const { clock, entropy } = cluster.ports
+    let sinceMs: number | undefined
+    for (let repeatCount = 0; ; repeatCount++) {
+      const read = repeatCount === 0 ? job.record : job.restore()
+      const { id, record, priorAttempts } = this.#originalOf(job, read)
+      const attempt = priorAttempts + job.deliveryCount
+      const decoded =
+        attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
+      if ('error' in decoded) return job.isAborted() ? returnUncounted : this.#reject(job, decoded)
+      const { topic, partition, offset, timestampMs, key, value, headers } = decoded
+      const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
+      const failure = await runAttempt(handler, queued, new JobContext(job, attempt))
+      if (failure === undefined) return accept
+      // A handler that was aborted has not failed.
+      if (job.isAborted()) return returnUncounted
+      const step = nextStep(failure, this.#failures.policy)
+      if (step.type === 'give-up') return this.#reject(job, failure)
+      if (step.type === 'retry') return this.#retry(job, step, attempt)
+      sinceMs ??= clock.nowMs()
+      this.#failures.reportTransient(record, failure.error, sinceMs)
+      const timeout = { clock, ms: delayMsOf(step, repeatCount, entropy) }
+      await this.#ended.until(() => ending.aborted, { timeout })
+      if (ending.aborted || job.isAborted()) return returnUncounted
+    }
+  }
+
+  async #retry(job: Job<K, V>, step: RetryStep, priorAttempts: number): Promise<AckDecision> {
+    const { cluster, group, producer, retryTopic } = this.#deps
+    const delayMs = Math.ceil(delayMsOf(step, priorAttempts - 1, cluster.ports.entropy))
+    if (delayMs <= releaseWaitMsMax) return { type: 'release', waitMs: delayMs }
+    const original = this.#originalOf(job, job.restore())
+    try {
+      await producer().send(retryTopic, retryOf(original, { priorAttempts, delayMs }))
+      return accept
+    } catch (cause) {
+      const reason = `${positionOf(original.record)} will be retried in a minute, not in ${delayMs} ms, because the write to ${retryTopic} failed: ${reasonOf(cause)}`
+      cluster.ports.telemetry.log('warn', 'retry-not-written', { group, reason })
+      return { type: 'release', waitMs: releaseWaitMsMax }
+    }
+  }
+
+  async #reject(job: Job<K, V>, failure: Failure): Promise<AckDecision> {
+    const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.restore()).record
+    try {
+      await this.#failures.giveUp(read, failure, this.#deps.producer())
+    } catch (cause) {
+      throw withRecoveryHint(cause, failure)
+    }
+    return { type: 'reject' }
+  }
+
+  #isRetry({ source }: Job<K, V>): boolean {
+    return source.topic !== this.#deps.topic
+  }
+
+  #originalOf(job: Job<K, V>, record: ConsumedRecord<K, V>): OriginalRecord<K, V> {
+    const { topicId, partition } = job.source
+    const original = this.#isRetry(job) ? originalOf(record, this.#deps.topic) : undefined
+    return original ?? { id: `${topicId}:${partition}:${record.offset}`, record, priorAttempts: 0 }
+  }
+}
+
+/**
+ * An error classified as fatal may be specific to one record after all. That record would then stop one worker after
+ * another.
+ */
+function withRecoveryHint(cause: unknown, { error, errorClass }: Failure): unknown {
+  const isStop = cause instanceof SluiceError && cause.code === 'HANDLER_FAILED'
+  if (!isStop || errorClass !== 'fatal') return cause
+  const message = `${cause.message.replace(/\.$/, '')}. The record stays in the queue and will stop the next run too. If only this record is affected, as when it names a topic that is missing or forbidden, catch the error in the handler, or have onFailure return 'dead-letter' or 'skip'.`
+  return new SluiceError('HANDLER_FAILED', message, { cause: error })
+}
+
+/**
+ * The broker counts deliveries but not how they ended, so the message names both ways of exceeding the last attempt.
+ */
+function deliveryLimitFailure(attemptCount: number): Failure {
+  const message = `${attemptCount} deliveries exceed retry.attempts: its worker crashed or became unresponsive, even with no other record in progress, or attempts was lowered`
+  return { error: new SluiceError('HANDLER_FAILED', message), attemptCount, errorClass: 'record' }
+}

@@ -1,0 +1,117 @@
+/**
+ * One term as active controller: a `LeaderTerm` that runs the controller's state machine on the metadata log. Each
+ * decision is appended as a separate batch, because an image is published for each.
+ */
+import { type Epoch } from '../../base/id.ts'
+import { type Apis } from '../../core/api/apis.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
+import { type Controller, type ControllerApi } from '../../core/controller/controller.ts'
+import { type Decision } from '../../core/controller/decision.ts'
+import { validateDowngradeAgainstLog } from '../../core/controller/feature/update.ts'
+import { encodeRecord } from '../../core/metadata/record-codec.ts'
+import { type MetadataRecord } from '../../core/metadata/records/record.ts'
+import { type Clock } from '../ports/clock.ts'
+import { type Telemetry } from '../ports/telemetry.ts'
+import { LeaderTerm } from '../state-machine/leader-term.ts'
+import { metadataLog, type ControllerLog } from './controller-log.ts'
+import { notController } from './not-controller.ts'
+
+export interface ControllerTermOptions {
+  readonly epoch: Epoch
+  readonly controller: Controller
+  readonly log: ControllerLog
+  readonly clock: Clock
+  readonly telemetry: Telemetry
+}
+
+/** The active controller in one quorum epoch. */
+export class ControllerTerm {
+  readonly #term: LeaderTerm<MetadataRecord>
+  readonly #controller: Controller
+  readonly #telemetry: Telemetry
+  readonly #log: Pick<ControllerLog, 'startOffset'>
+
+  constructor({ epoch, controller, log, clock, telemetry }: ControllerTermOptions) {
+    this.#controller = controller
+    this.#telemetry = telemetry
+    this.#log = log
+    this.#term = new LeaderTerm({
+      log: metadataLog(log, epoch),
+      clock,
+      endOffset: controller.image().offset,
+      encode: (record) => ({ value: encodeRecord(record) }),
+      replay: (records, offset) => {
+        controller.replay(records, { offset, epoch })
+      },
+      lingerMs: 0,
+      endedError: () => notController(log),
+    })
+  }
+
+  /** The quorum epoch of this term. */
+  get epoch(): Epoch {
+    return this.#term.epoch
+  }
+
+  /** Aborted when the term ends. */
+  get signal(): AbortSignal {
+    return this.#term.signal
+  }
+
+  get controller(): Controller {
+    return this.#controller
+  }
+
+  /** True while this node may make decisions. */
+  isActive(): boolean {
+    return this.#term.isActive()
+  }
+
+  /** Ends the term and discards its uncommitted state. */
+  end(): void {
+    this.#term.end()
+  }
+
+  async handle<A extends ControllerApi>(
+    api: A,
+    request: Apis[A]['request'],
+  ): Promise<Outcome<Apis[A]['response']>> {
+    const rejection =
+      'updates' in request
+        ? validateDowngradeAgainstLog(request, this.#log.startOffset())
+        : undefined
+    return rejection ?? this.perform(() => this.#controller.decide(api, request))
+  }
+
+  /** Runs a decision, appends its records, and resolves once they are committed. */
+  async perform<T>(decide: () => Decision<T>): Promise<Outcome<T>> {
+    let records: readonly MetadataRecord[] = []
+    const outcome = await this.#term.execute(() => {
+      const decision = decide()
+      if (decision.ok) records = decision.records
+      return decision
+    })
+    if (outcome.ok) this.#logChanges(records)
+    return outcome
+  }
+
+  #logChanges(records: readonly MetadataRecord[]): void {
+    let leaderCount = 0
+    let movedCount = 0
+    for (const record of records) {
+      if (record.type === 'broker-registration-change') {
+        const { brokerId, isFenced, inControlledShutdown } = record
+        this.#telemetry.log('info', 'broker-changed', { brokerId, isFenced, inControlledShutdown })
+      }
+      if (record.type !== 'partition-change') continue
+      if (record.leader !== undefined) leaderCount += 1
+      if (record.replicas !== undefined && record.removingReplicas?.length === 0) movedCount += 1
+      if (record.isUnclean === true) {
+        const { topicId, partition, leader } = record
+        this.#telemetry.log('warn', 'unclean-election', { topicId, partition, leader })
+      }
+    }
+    if (leaderCount > 0) this.#telemetry.log('info', 'leaders-changed', { leaderCount })
+    if (movedCount > 0) this.#telemetry.log('info', 'partitions-moved', { movedCount })
+  }
+}

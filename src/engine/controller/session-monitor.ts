@@ -1,0 +1,106 @@
+/**
+ * Fences unresponsive brokers. After 300 ms without a heartbeat in flight, it probes the broker for evidence of a
+ * crash. After the session timeout, it fences the broker without evidence. It wakes when the next of these is due,
+ * usually a few times a second.
+ */
+import { findListener } from '../../base/listener-name.ts'
+import { type BrokerRegistration } from '../../core/metadata/image/image.ts'
+import { type Settings } from '../../core/config/settings.ts'
+import { type NodeId } from '../../base/id.ts'
+import { type Clock } from '../ports/clock.ts'
+import { type Telemetry } from '../ports/telemetry.ts'
+import { type Transport } from '../ports/transport.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { probeAfterMs, findCrashEvidence } from './crash-evidence.ts'
+import { type HeartbeatManager } from './heartbeat-manager.ts'
+import { type ControllerTerm } from './controller-term.ts'
+
+const checkIntervalMsMax = 250
+const checkIntervalMsMin = 10
+
+/** If a check runs this much later than scheduled, this process has stalled and the brokers are not to blame. */
+const stallMsMin = 100
+
+export interface SessionMonitorOptions {
+  readonly clock: Clock
+  readonly transport: Transport
+  readonly telemetry: Telemetry
+  readonly settings: Settings
+  readonly term: ControllerTerm
+  readonly heartbeats: HeartbeatManager
+  /** Runs the crash probes. */
+  readonly lifecycle: Lifecycle
+}
+
+export class SessionMonitor {
+  readonly #options: SessionMonitorOptions
+  readonly #probing = new Set<NodeId>()
+
+  constructor(options: SessionMonitorOptions) {
+    this.#options = options
+  }
+
+  /** Runs until the term ends. */
+  async run(): Promise<void> {
+    const { clock, term, heartbeats } = this.#options
+    while (!term.signal.aborted) {
+      const dueInMs = await this.#check()
+      const dueAtMs = clock.nowMs() + dueInMs
+      await sleep(clock, dueInMs, term.signal)
+      const lateMs = clock.nowMs() - dueAtMs
+      if (lateMs > stallMsMin) heartbeats.extendSessions(lateMs)
+    }
+  }
+
+  // Returns the delay until the next check.
+  async #check(): Promise<number> {
+    const { clock, term, heartbeats, settings } = this.#options
+    const sessionMs = settings['broker.session.timeout.ms']
+    const image = term.controller.image()
+    const nowMs = clock.nowMs()
+    heartbeats.observe(image, nowMs)
+    let dueInMs = checkIntervalMsMax
+    for (const broker of image.brokers.values()) {
+      if (broker.isFenced) continue
+      const sinceContactMs = heartbeats.msSinceContact(broker, nowMs)
+      if (sinceContactMs >= sessionMs) {
+        await this.#fence(broker, 'session-timeout')
+        continue
+      }
+      const withoutHeartbeatMs = heartbeats.msWithoutHeartbeat(broker, nowMs)
+      if (withoutHeartbeatMs >= probeAfterMs) this.#probe(broker)
+      else dueInMs = Math.min(dueInMs, probeAfterMs - withoutHeartbeatMs)
+      dueInMs = Math.min(dueInMs, sessionMs - sinceContactMs)
+    }
+    return Math.max(checkIntervalMsMin, dueInMs)
+  }
+
+  #probe(broker: BrokerRegistration): void {
+    const { clock, transport, term, heartbeats, settings, lifecycle } = this.#options
+    const listener = settings['inter.broker.listener.name']
+    const endpoint = findListener(broker.endpoints, listener)
+    const isOff = !settings['controller.crash.evidence.enable'] || endpoint === undefined
+    if (isOff || this.#probing.has(broker.id)) return
+    this.#probing.add(broker.id)
+    lifecycle.spawn('crash-evidence', async () => {
+      try {
+        const isUnresponsive = (): boolean =>
+          heartbeats.msWithoutHeartbeat(broker, clock.nowMs()) >= probeAfterMs
+        const probe = { clock, transport, endpoint, isUnresponsive, signal: term.signal }
+        if (await findCrashEvidence(probe)) await this.#fence(broker, 'crash-evidence')
+      } finally {
+        this.#probing.delete(broker.id)
+      }
+    })
+  }
+
+  async #fence(broker: BrokerRegistration, reason: string): Promise<void> {
+    const { term, telemetry, heartbeats } = this.#options
+    const target = { brokerId: broker.id, brokerEpoch: broker.epoch }
+    const outcome = await term.perform(() => term.controller.decideFence(target))
+    if (!outcome.ok || !outcome.value.isFenced) return
+    heartbeats.end(broker.id)
+    telemetry.log('warn', 'broker-fenced', { ...target, reason })
+  }
+}

@@ -1,0 +1,524 @@
+/**
+ * Serves the groups of one `__consumer_offsets` partition while this broker leads it, like Kafka's
+ * `GroupCoordinatorShard`. `core/coordinator/group` makes the decisions. This class holds the state that ends with the
+ * leadership: member sessions and the rebalances of classic groups.
+ *
+ * Invariants: no response reveals a record before it is committed. When the leadership ends, all delayed requests are
+ * rejected with NOT_COORDINATOR.
+ */
+import { Ages } from '../../base/ages.ts'
+import {
+  type HeartbeatRequest,
+  type HeartbeatResponse,
+  type JoinGroupRequest,
+  type JoinGroupResponse,
+  type LeaveGroupRequest,
+  type LeaveGroupResponse,
+  type SyncGroupRequest,
+  type SyncGroupResponse,
+} from '../../core/api/classic-groups.ts'
+import {
+  type ConsumerGroupHeartbeatRequest,
+  type ConsumerGroupHeartbeatResponse,
+} from '../../core/api/consumer-groups.ts'
+import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
+import {
+  type CommitOffsetsRequest,
+  type CommitOffsetsResponse,
+} from '../../core/api/group-offsets.ts'
+import {
+  type StreamsGroupHeartbeatRequest,
+  type StreamsGroupHeartbeatResponse,
+} from '../../core/api/streams-groups.ts'
+import { type OffsetShard } from '../../core/api/mirrors.ts'
+import { type CoordinatorMarker } from '../../core/api/stale-marker.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
+import {
+  decideHeartbeatConsumerGroup,
+  decideJoinConsumerGroup,
+  decideLeaveConsumerGroup,
+  decideSyncConsumerGroup,
+  mustRejoin,
+} from '../../core/coordinator/group/classic/classic-bridge.ts'
+import {
+  type ClassicGroup,
+  type ClassicGroupWrite,
+} from '../../core/coordinator/group/classic/classic-group.ts'
+import { decideRemoveMember } from '../../core/coordinator/group/consumer/consumer-decisions.ts'
+import { type ConsumerGroup } from '../../core/coordinator/group/consumer/consumer-group.ts'
+import { type Caller } from '../../core/coordinator/group/consumer/consumer-heartbeat.ts'
+import { groupTombstones } from '../../core/coordinator/group/group-admin.ts'
+import {
+  type Group,
+  type GroupStateMachine,
+} from '../../core/coordinator/group/group-state-machine.ts'
+import {
+  decideCommitOffsets,
+  decideCompleteTransaction,
+  decideExpireOffsets,
+  rejectStaleEnd,
+  type TransactionEnd,
+} from '../../core/coordinator/group/offsets.ts'
+import {
+  fencedMirrorCommit,
+  offsetsOnMirrorTopics,
+} from '../../core/coordinator/group/mirror-offsets.ts'
+import { type GroupRecord } from '../../core/coordinator/group/records.ts'
+import { type GroupDecision, type GroupsView, hasGroup } from '../../core/coordinator/group/view.ts'
+import { type StreamsGroup } from '../../core/coordinator/streams/streams-group.ts'
+import { decided } from '../../core/state-machine/state-machine.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
+import { ClassicGroupService, coordinatorMoved } from './classic-group-service.ts'
+import { EndedTransactions } from './ended-transactions.ts'
+import { type GroupServiceDeps } from './group-service-deps.ts'
+import { HeartbeatHandler } from './heartbeat-handler.ts'
+import { type SessionEnd, Sessions } from './sessions.ts'
+import { rejectShareGroupId } from '../../core/coordinator/share/share-decisions.ts'
+import { type ShareGroup } from '../../core/coordinator/share/share-group.ts'
+import {
+  type ShareGroupHeartbeatRequest,
+  type ShareGroupHeartbeatResponse,
+} from '../../core/api/share-groups.ts'
+
+/** The commit timeout for writes that have no request deadline, like Kafka's `offsets.commit.timeout.ms`. */
+const commitTimeoutMs = 5000
+
+const removalReasons: Readonly<Record<SessionEnd, string>> = {
+  silent: 'its session timed out: it crashed, was stopped, or lost its connection',
+  late: 'it did not revoke its partitions or rejoin within its rebalance timeout',
+}
+
+export class GroupShardService {
+  readonly #shard: CoordinatorShard<GroupStateMachine, GroupRecord>
+  readonly #groups: GroupStateMachine
+  readonly #deps: GroupServiceDeps
+  readonly #classic: ClassicGroupService
+  readonly #sessions: Sessions
+  readonly #endedTransactions: EndedTransactions
+  readonly #heartbeats: HeartbeatHandler
+  /** Tracks the age of committed offsets. */
+  readonly #ages = new Ages()
+  /** By source cluster: the token that a mirror's commits must carry. A new coordinator has none, and so rejects all older commits. */
+  readonly #mirrorFences = new Map<string, string>()
+
+  private constructor(
+    shard: CoordinatorShard<GroupStateMachine, GroupRecord>,
+    groups: GroupStateMachine,
+    deps: GroupServiceDeps,
+  ) {
+    this.#shard = shard
+    this.#groups = groups
+    this.#deps = deps
+    this.#endedTransactions = new EndedTransactions(deps.ports.clock)
+    this.#classic = new ClassicGroupService({
+      ...deps,
+      store: async (groupId, group) => this.#persistClassicGroup(groupId, group),
+    })
+    const { background } = deps
+    this.#sessions = new Sessions({
+      clock: deps.ports.clock,
+      wheel: deps.wheel,
+      onExpired: (groupId, memberId, why) => {
+        background.spawn('end-session', async () => this.#removeMember(groupId, memberId, why))
+      },
+    })
+    this.#heartbeats = new HeartbeatHandler({
+      ...deps,
+      groups,
+      sessions: this.#sessions,
+      epoch: shard.epoch,
+      signal: shard.signal,
+      change: async (groupId, decide, deadlineAtMs) => this.#change(groupId, decide, deadlineAtMs),
+      afterMemberChange: (groupId, memberId) => {
+        this.#afterMemberChange(groupId, memberId)
+      },
+    })
+  }
+
+  /** Starts serving a shard. Every member gets a full session timeout to contact the new coordinator. */
+  static async open(
+    shard: CoordinatorShard<GroupStateMachine, GroupRecord>,
+    deps: GroupServiceDeps,
+  ): Promise<Outcome<GroupShardService>> {
+    const deadlineAtMs = deps.ports.clock.nowMs() + commitTimeoutMs
+    const loaded = await shard.execute((groups) => decided([], groups), {
+      deadlineAtMs,
+      allowsStale: true,
+    })
+    if (!loaded.ok) return loaded
+    const service = new GroupShardService(shard, loaded.value, deps)
+    shard.signal.addEventListener(
+      'abort',
+      () => {
+        service.#sessions.close()
+        service.#classic.close(coordinatorMoved)
+        service.#heartbeats.close()
+      },
+      { once: true },
+    )
+    for (const groupId of loaded.value.ids()) service.#trackGroup(groupId)
+    service.#sessions.inheritAll()
+    return { ok: true, value: service }
+  }
+
+  /** Runs a decision and resolves once its records are committed. */
+  async execute<T>(
+    decide: (view: GroupsView) => GroupDecision<T>,
+    deadlineAtMs: number,
+  ): Promise<Outcome<T>> {
+    return this.#shard.execute((groups) => decide(this.#view(groups)), { deadlineAtMs })
+  }
+
+  /**
+   * Like `execute`, but a decision without records does not wait for the followers to confirm the leadership. Used for
+   * membership requests, listings and metrics.
+   */
+  async executeUnconfirmed<T>(
+    decide: (view: GroupsView) => GroupDecision<T>,
+    deadlineAtMs: number,
+  ): Promise<Outcome<T>> {
+    return this.#shard.execute((groups) => decide(this.#view(groups)), {
+      deadlineAtMs,
+      allowsStale: true,
+    })
+  }
+
+  /** Commits offsets. Transactional offsets stay pending until the transaction ends. */
+  async commitOffsets(
+    request: CommitOffsetsRequest,
+    { deadlineAtMs }: RequestContext,
+    coordinatorEpoch: number | undefined,
+  ): Promise<Outcome<CommitOffsetsResponse>> {
+    const { transaction, mirror } = request
+    return this.execute((view) => {
+      if (mirror !== undefined && mirror.fence !== this.#mirrorFences.get(mirror.sourceId))
+        return decided([], fencedMirrorCommit(request))
+      if (transaction === undefined) return decideCommitOffsets(view, request)
+      const { producerId, producerEpoch, transactionalId } = transaction
+      if (!this.#endedTransactions.hasEnded(producerId, producerEpoch))
+        return decideCommitOffsets(view, request, coordinatorEpoch)
+      return reject('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
+    }, deadlineAtMs)
+  }
+
+  /** Reads the offsets on a mirror's topics, and fences the mirror's commits that are still in flight. */
+  async fenceMirror(
+    sourceId: string,
+    deadlineAtMs: number,
+  ): Promise<Outcome<Omit<OffsetShard, 'partition'>>> {
+    return this.execute((view) => {
+      const fence = this.#deps.ports.entropy.uuid()
+      this.#mirrorFences.set(sourceId, fence)
+      return decided([], { fence, offsets: offsetsOnMirrorTopics(view, sourceId) })
+    }, deadlineAtMs)
+  }
+
+  /** Commits or discards a transaction's pending offsets. */
+  async endTransaction(
+    end: TransactionEnd & CoordinatorMarker,
+    deadlineAtMs: number,
+  ): Promise<Outcome<{ readonly hasNext: boolean }>> {
+    return this.execute((view) => {
+      this.#endedTransactions.markEnded(end)
+      return rejectStaleEnd(view, end) ?? decideCompleteTransaction(view, end)
+    }, deadlineAtMs)
+  }
+
+  async consumerGroupHeartbeat(
+    request: ConsumerGroupHeartbeatRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ConsumerGroupHeartbeatResponse>> {
+    return this.#heartbeats.handleConsumer(request, this.#callerOf(context), context)
+  }
+
+  async streamsGroupHeartbeat(
+    request: StreamsGroupHeartbeatRequest,
+    context: RequestContext,
+  ): Promise<Outcome<StreamsGroupHeartbeatResponse>> {
+    return this.#heartbeats.handleStreams(request, this.#callerOf(context), context)
+  }
+
+  async shareGroupHeartbeat(
+    request: ShareGroupHeartbeatRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ShareGroupHeartbeatResponse>> {
+    return this.#heartbeats.handleShare(request, this.#callerOf(context), context)
+  }
+
+  async join(
+    request: JoinGroupRequest,
+    context: RequestContext,
+  ): Promise<Outcome<JoinGroupResponse>> {
+    const { groupId } = request
+    const nameConflict = rejectShareGroupId({ groups: this.#groups }, groupId)
+    if (nameConflict !== undefined) return nameConflict
+    const consumerGroup = this.#consumerGroup(groupId)
+    if (consumerGroup === undefined) {
+      const group = this.#groups.group(groupId)
+      if (group?.type === 'streams' && group.members.size > 0) {
+        const message = `Group ${groupId} belongs to a Streams application.`
+        return reject('INCONSISTENT_GROUP_PROTOCOL', message)
+      }
+      const stored = group?.type === 'classic' ? group : undefined
+      return this.#classic.join(this.#classic.activate(groupId, stored), request, context)
+    }
+    const caller = this.#callerOf(context)
+    const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
+      decideJoinConsumerGroup(view, group, { ...caller, request }),
+    )
+    if (outcome.ok) this.#afterMemberChange(groupId, outcome.value.memberId)
+    return outcome
+  }
+
+  async sync(
+    request: SyncGroupRequest,
+    context: RequestContext,
+  ): Promise<Outcome<SyncGroupResponse>> {
+    const { groupId, memberId } = request
+    const inMemory = this.#activeClassicGroup(groupId)
+    if (inMemory !== undefined) return this.#classic.sync(inMemory, request, context)
+    const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
+      decideSyncConsumerGroup(view, group, request),
+    )
+    this.#afterMemberChange(groupId, memberId)
+    return outcome
+  }
+
+  async heartbeat(
+    request: HeartbeatRequest,
+    context: RequestContext,
+  ): Promise<Outcome<HeartbeatResponse>> {
+    const { groupId, memberId } = request
+    const inMemory = this.#activeClassicGroup(groupId)
+    if (inMemory !== undefined) return this.#classic.heartbeat(inMemory, request)
+    const outcome = await this.#changeConsumerGroup(groupId, context, (_view, group) => {
+      this.#sessions.extend(groupId, memberId)
+      return decideHeartbeatConsumerGroup(group, request)
+    })
+    if (outcome.ok || outcome.code === 'REBALANCE_IN_PROGRESS')
+      this.#afterMemberChange(groupId, memberId)
+    return outcome
+  }
+
+  async leave(
+    request: LeaveGroupRequest,
+    context: RequestContext,
+  ): Promise<Outcome<LeaveGroupResponse>> {
+    const { groupId } = request
+    for (const { memberId } of request.members)
+      this.#deps.history.recordRemovalReason(groupId, memberId, 'it left')
+    const inMemory = this.#activeClassicGroup(groupId)
+    if (inMemory !== undefined) return this.#classic.leave(inMemory, request)
+    const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
+      decideLeaveConsumerGroup(view, group, request),
+    )
+    if (outcome.ok)
+      for (const { memberId } of request.members) this.#afterMemberChange(groupId, memberId)
+    return outcome
+  }
+
+  /**
+   * Called before these groups are described or deleted, so that a caller who waited out a session timeout finds the
+   * member gone.
+   */
+  expireDueSessions(groupIds: readonly string[]): void {
+    for (const groupId of groupIds) this.#classic.expireDueSessions(groupId)
+  }
+
+  /** Deletes expired offsets, and drops deleted classic groups from memory. */
+  async expireOffsets(): Promise<void> {
+    for (const groupId of this.#classic.active.keys()) {
+      if (!hasGroup(this.#view(this.#groups), groupId)) this.#classic.deactivate(groupId)
+    }
+    const ageOf = this.#ages.at(this.#deps.time.now())
+    for (const groupId of this.#groups.ids()) {
+      const deadlineAtMs = this.#deps.ports.clock.nowMs() + commitTimeoutMs
+      const outcome = await this.executeUnconfirmed(
+        (view) => decideExpireOffsets(view, groupId, ageOf),
+        deadlineAtMs,
+      )
+      if (!outcome.ok) return
+      const { expiredCount } = outcome.value
+      if (expiredCount === 0) continue
+      const why = 'it had no members for offsets.retention.minutes, or the topics were deleted'
+      this.#deps.history.recordEvent(groupId, `${expiredCount} committed offsets expired`, why)
+      this.#deps.ports.telemetry.log('info', 'group-offsets-expired', { groupId, expiredCount })
+    }
+    this.#ages.sweep()
+  }
+
+  #view(groups: GroupStateMachine): GroupsView {
+    const { ports, settings, topics } = this.#deps
+    const time = { nowMs: ports.clock.nowMs(), timeMs: ports.clock.wallMs() }
+    const inMemory = { classic: this.#classic.active, storeReports: this.#heartbeats.storeReports }
+    return { groups, ...inMemory, topics: topics(), settings, ...time }
+  }
+
+  #callerOf({ clientId, peer, principal }: RequestContext): Caller {
+    const { ports, authorizer } = this.#deps
+    const caller = { clientId, host: peer, newMemberId: ports.entropy.uuid() }
+    return authorizer === undefined ? caller : { ...caller, principal }
+  }
+
+  /**
+   * Returns the group if all its members use the classic protocol, in which case it rebalances in memory
+   * (`classic-group-service.ts`). Once one member uses the consumer protocol, all members are served from the
+   * replicated state.
+   */
+  #activeClassicGroup(groupId: string): ClassicGroup | undefined {
+    return this.#consumerGroup(groupId) === undefined
+      ? this.#classic.active.get(groupId)
+      : undefined
+  }
+
+  /** Returns the group if the replicated state has it as a non-empty consumer group. */
+  #consumerGroup(groupId: string): ConsumerGroup | undefined {
+    const group = this.#groups.group(groupId)
+    return group?.type === 'consumer' && group.members.size > 0 ? group : undefined
+  }
+
+  async #changeConsumerGroup<T>(
+    groupId: string,
+    { deadlineAtMs }: RequestContext,
+    decide: (view: GroupsView, group: ConsumerGroup) => GroupDecision<T>,
+  ): Promise<Outcome<T>> {
+    return this.#change(
+      groupId,
+      (view) => {
+        const group = view.groups.group(groupId)
+        if (group?.type === 'consumer') return decide(view, group)
+        return reject('UNKNOWN_MEMBER_ID', `Group ${groupId} has no such member: join again.`)
+      },
+      deadlineAtMs,
+    )
+  }
+
+  /**
+   * Runs a decision that may change a group's membership, and records the change in the group's history. A member whose
+   * join timed out still gets a session, because no member may hold partitions without one.
+   */
+  async #change<T>(
+    groupId: string,
+    decide: (view: GroupsView) => GroupDecision<T>,
+    deadlineAtMs: number,
+  ): Promise<Outcome<T>> {
+    let before: Group | undefined
+    const outcome = await this.executeUnconfirmed((view) => {
+      before = view.groups.group(groupId)
+      return decide(view)
+    }, deadlineAtMs)
+    const after = this.#groups.group(groupId)
+    this.#deps.history.recordChange(groupId, before, after)
+    if (!outcome.ok && outcome.code === 'REQUEST_TIMED_OUT' && after?.type !== 'classic')
+      for (const id of after?.members.keys() ?? [])
+        if (!this.#sessions.isKnown(groupId, id)) this.#afterMemberChange(groupId, id)
+    return outcome
+  }
+
+  async #persistClassicGroup(
+    groupId: string,
+    group: ClassicGroupWrite['group'],
+  ): Promise<Rejection | undefined> {
+    const { clock } = this.#deps.ports
+    const decide = ({ groups, timeMs }: GroupsView): GroupDecision<undefined> => {
+      const before = groups.group(groupId)
+      const isOther = before !== undefined && before.type !== 'classic'
+      // The group was classic when this write was requested, but has since been converted.
+      if (isOther && (before.members.size > 0 || before.type === 'share')) {
+        return reject('REBALANCE_IN_PROGRESS', `Group ${groupId} is a ${before.type} group now.`)
+      }
+      const ended = isOther ? groupTombstones(before) : []
+      const value = { ...group, changedAtMs: timeMs }
+      return decided([...ended, { type: 'classic-group', groupId, value }], undefined)
+    }
+    const outcome = await this.#change(groupId, decide, clock.nowMs() + commitTimeoutMs)
+    return outcome.ok ? undefined : outcome
+  }
+
+  /**
+   * Updates the in-memory state after a decision about a member: wakes waiting heartbeats, drops the classic group if
+   * it was converted, and renews or deletes the member's session.
+   */
+  #afterMemberChange(groupId: string, memberId: string): void {
+    this.#heartbeats.notifyChanged(groupId)
+    const group = this.#groups.group(groupId)
+    if (group === undefined || group.type === 'classic') {
+      this.#sessions.forget(groupId, memberId)
+      if (group !== undefined) this.#trackGroup(groupId)
+      return
+    }
+    this.#classic.deactivate(groupId)
+    this.#trackMember(group, memberId)
+  }
+
+  #trackGroup(groupId: string): void {
+    const group = this.#groups.group(groupId)
+    if (group?.type === 'classic') {
+      if (group.members.length > 0) this.#classic.activate(groupId, group)
+      return
+    }
+    if (group !== undefined) for (const id of group.members.keys()) this.#trackMember(group, id)
+  }
+
+  #trackShareMember({ id: groupId, members }: ShareGroup, memberId: string): void {
+    const sessionTimeoutMs = this.#deps.configOf(groupId)['share.session.timeout.ms']
+    const session = { sessionTimeoutMs, pendingSinceEpoch: undefined, rebalanceTimeoutMs: 0 }
+    if (members.has(memberId)) this.#sessions.renew({ groupId, memberId, ...session })
+    else this.#sessions.forget(groupId, memberId)
+  }
+
+  #trackMember(group: ConsumerGroup | StreamsGroup | ShareGroup, memberId: string): void {
+    if (group.type === 'share') {
+      this.#trackShareMember(group, memberId)
+      return
+    }
+    const member = group.members.get(memberId)
+    if (member === undefined) {
+      this.#sessions.forget(group.id, memberId)
+      this.#heartbeats.storeReports.forget(group.id, memberId)
+      return
+    }
+    const { state, epoch, rebalanceTimeoutMs } = member
+    const consumer = group.type === 'consumer' ? group.members.get(memberId) : undefined
+    const classic = consumer?.classic
+    const mustReconcile =
+      group.type === 'consumer' && consumer !== undefined && classic !== undefined
+        ? mustRejoin(group, consumer)
+        : state === 'unrevoked'
+    const sessionMsOfGroup = this.#deps.configOf(group.id)['consumer.session.timeout.ms']
+    this.#sessions.renew({
+      groupId: group.id,
+      memberId,
+      sessionTimeoutMs: classic?.sessionTimeoutMs ?? sessionMsOfGroup,
+      pendingSinceEpoch: mustReconcile ? epoch : undefined,
+      rebalanceTimeoutMs,
+    })
+  }
+
+  /** Removes a member, unless its session expired and it sends a heartbeat before the removal is decided. */
+  async #removeMember(groupId: string, memberId: string, why: SessionEnd): Promise<void> {
+    const { clock, telemetry } = this.#deps.ports
+    const hasRecovered = (): boolean =>
+      why === 'silent' && !this.#sessions.isExpired(groupId, memberId)
+    this.#deps.history.recordRemovalReason(groupId, memberId, removalReasons[why])
+    while (!this.#shard.signal.aborted) {
+      const deadlineAtMs = clock.nowMs() + commitTimeoutMs
+      const outcome = await this.#change(
+        groupId,
+        (view) =>
+          hasRecovered()
+            ? decided([], { isRemoved: false })
+            : decideRemoveMember(view, groupId, memberId),
+        deadlineAtMs,
+      )
+      if (outcome.ok) {
+        if (outcome.value.isRemoved)
+          telemetry.log('info', 'group-member-removed', { groupId, memberId, why })
+        this.#afterMemberChange(groupId, memberId)
+        return
+      }
+      await sleep(clock, 1000, this.#shard.signal)
+    }
+  }
+}

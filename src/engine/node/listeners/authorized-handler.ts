@@ -1,0 +1,93 @@
+/**
+ * Wraps a request handler with the authorization guards of `core/access`. The handler receives only the authorized part
+ * of a request, and the caller gets errors for the rest.
+ */
+import { type TopicId } from '../../../base/id.ts'
+import { type Apis, type ApiName } from '../../../core/api/apis.ts'
+import { reject, type ItemError, type Outcome } from '../../../core/api/error-code.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import { type TopicNames } from '../../../core/api/topic-names.ts'
+import { type Authorizer } from '../../../core/access/authorizer.ts'
+import { type Guard, type AllowedPart } from '../../../core/access/guards/guard.ts'
+import { guards } from '../../../core/access/guards/table.ts'
+import { type RequestHandler } from '../../ports/request-handler.ts'
+import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
+
+export type Caller = Pick<RequestContext, 'principal' | 'peer' | 'clientId'>
+
+export interface AuthorizationState {
+  readonly authorizer: Authorizer
+  /** Whether this node has loaded the current ACLs. */
+  readonly isReady: () => boolean
+}
+
+/** Returns `handler` itself if authorization is disabled. */
+export function authorized(
+  handler: RequestHandler,
+  authorization: AuthorizationState | undefined,
+): RequestHandler {
+  if (authorization === undefined) return handler
+  const { authorizer, isReady } = authorization
+  return {
+    // There is no `await` between the check and the call, so requests keep their arrival order.
+    // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
+    handle: <A extends ApiName>(
+      api: A,
+      request: Apis[A]['request'],
+      context: RequestContext,
+    ): Promise<Outcome<Apis[A]['response']>> => {
+      const access = authorizer.accessOf(context.principal, context.peer)
+      if (access === undefined) return handler.handle(api, request, context)
+      if (!isReady())
+        return Promise.resolve(
+          reject('NOT_READY', 'This node is starting and has not loaded the ACLs yet.'),
+        )
+      const guard: Guard<A> = guards[api]
+      const decision = guard(access, request)
+      if (decision === undefined) return handler.handle(api, request, context)
+      if ('code' in decision) return Promise.resolve(decision)
+      return handleAllowedPart(handler, api, decision, context)
+    },
+  }
+}
+
+/** Maps between topic IDs and names in the latest metadata image. */
+export function topicNamesOf(images: MetadataPublisher): TopicNames {
+  return {
+    idOf: (name) => images.current().topicIds.get(name),
+    nameOf: (id) => images.current().topics.get(id as TopicId)?.name,
+  }
+}
+
+/**
+ * Returns each caller's view of the topic names. A topic that the caller may not describe is denied by name, whether or
+ * not it exists.
+ */
+export function topicsVisibleTo(
+  names: TopicNames,
+  { authorizer }: AuthorizationState,
+  onDenied: (caller: Caller, rejection: ItemError) => void,
+): (caller: Caller) => TopicNames {
+  return (caller) => {
+    const access = authorizer.accessOf(caller.principal, caller.peer)
+    if (access === undefined) return names
+    return {
+      ...names,
+      rejectionTo: (operation, resource) => access.denial(operation, resource),
+      onDenied: (rejection) => {
+        onDenied(caller, rejection)
+      },
+    }
+  }
+}
+
+async function handleAllowedPart<A extends ApiName>(
+  handler: RequestHandler,
+  api: A,
+  { request, complete, redact }: AllowedPart<Apis[A]['request'], Apis[A]['response']>,
+  context: RequestContext,
+): Promise<Outcome<Apis[A]['response']>> {
+  if (request === undefined) return { ok: true, value: complete(undefined) }
+  const outcome = await handler.handle(api, request, context)
+  return outcome.ok ? { ok: true, value: complete(outcome.value) } : (redact?.(outcome) ?? outcome)
+}

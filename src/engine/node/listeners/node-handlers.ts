@@ -1,0 +1,93 @@
+/**
+ * Routes requests according to the operations table: which listener accepts an API, and which component handles it.
+ * While a component is not open, its requests get NOT_READY.
+ */
+import { type ApiName, type Apis } from '../../../core/api/apis.ts'
+import { reject, type Outcome } from '../../../core/api/error-code.ts'
+import { apisHandledBy, apisOfBrokers } from '../../../core/api/operations.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import { type Broker } from '../../broker/broker.ts'
+import { type ControllerRuntime } from '../../controller/controller-runtime.ts'
+import { type RequestHandler } from '../../ports/request-handler.ts'
+import { type Quorum } from '../../quorum/raft-driver.ts'
+
+/** The components that handle requests. Each is undefined while it is not open. */
+export interface RequestTargets {
+  readonly quorum: () => Quorum | undefined
+  readonly controller: () => ControllerRuntime | undefined
+  readonly broker: () => Broker | undefined
+}
+
+/** A handler and the APIs that it serves. */
+export interface ListenerService {
+  readonly apis: readonly ApiName[]
+  readonly handler: RequestHandler
+}
+
+type Handlers = {
+  readonly [A in ApiName]?: (
+    request: Apis[A]['request'],
+    context: RequestContext,
+  ) => Promise<Outcome<Apis[A]['response']>>
+}
+
+const notReady = reject('NOT_READY', 'this node is starting or stopping')
+
+/** The service of controller listeners: the APIs of voters, the quorum leader and the active controller. */
+export function controllerService(targets: RequestTargets): ListenerService {
+  return serviceOf({
+    ...routeTo(apisHandledBy('voter', 'quorum-leader'), targets.quorum),
+    ...routeTo(apisHandledBy('active-controller'), targets.controller),
+  })
+}
+
+/** The service of all other listeners: the APIs that brokers handle or forward. */
+export function brokerService(targets: RequestTargets): ListenerService {
+  return {
+    apis: apisOfBrokers(),
+    handler: {
+      handle: async (api, request, context) =>
+        targets.broker()?.handle(api, request, context) ?? notReady,
+    },
+  }
+}
+
+interface RequestTarget<A extends ApiName> {
+  readonly handle: (
+    api: A,
+    request: Apis[A]['request'],
+    context: RequestContext,
+  ) => Promise<Outcome<Apis[A]['response']>>
+}
+
+function routeTo<A extends ApiName>(
+  apis: readonly A[],
+  target: () => RequestTarget<A> | undefined,
+): Handlers {
+  let handlers: Handlers = {}
+  for (const api of apis) {
+    const handle = async (
+      request: Apis[A]['request'],
+      context: RequestContext,
+    ): Promise<Outcome<Apis[A]['response']>> => target()?.handle(api, request, context) ?? notReady
+    handlers = { ...handlers, [api]: handle }
+  }
+  return handlers
+}
+
+function serviceOf(handlers: Handlers): ListenerService {
+  return {
+    apis: Object.keys(handlers) as readonly ApiName[],
+    handler: {
+      handle: async <A extends ApiName>(
+        api: A,
+        request: Apis[A]['request'],
+        context: RequestContext,
+      ): Promise<Outcome<Apis[A]['response']>> => {
+        const handle: Handlers[A] = handlers[api]
+        if (handle === undefined) return reject('INVALID_REQUEST', `${api} is not served here`)
+        return handle(request, context)
+      },
+    },
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Opens a node's listeners and builds their request pipeline: quotas, counters, request limits, audit log and
+ * authorization, in that order.
+ */
+import { type Endpoint } from '../../../core/api/endpoint.ts'
+import { maxReauthMsOf } from '../../../core/config/settings/listener-settings.ts'
+import { usesSasl } from '../../../core/config/security-protocol.ts'
+import { type Settings } from '../../../core/config/settings.ts'
+import { TransportFault } from '../../ports/fault.ts'
+import { type Ports } from '../../ports/ports.ts'
+import { type RequestHandler } from '../../ports/request-handler.ts'
+import { type Listener } from '../../ports/transport.ts'
+import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
+import { authorized, topicNamesOf, topicsVisibleTo } from './authorized-handler.ts'
+import { ClientQuotas } from './client-quotas.ts'
+import { type NodeIdentity } from '../directories.ts'
+import { withRequestLimits } from './limited-handler.ts'
+import { advertise, firstAdvertised, type PlannedListener, type Role } from './listener-plan.ts'
+import { type NodeAudit } from '../security/node-audit.ts'
+import { type NodeCounters } from '../node-counters.ts'
+import { type RequestTargets, brokerService, controllerService } from './node-handlers.ts'
+import { type NodeSecurity } from '../security/node-security.ts'
+import { StartFailure } from '../start-failure.ts'
+
+export interface NodeListenersDeps {
+  readonly ports: Ports
+  readonly settings: Settings
+  readonly identity: NodeIdentity
+  readonly images: MetadataPublisher
+  readonly security: NodeSecurity
+  readonly audit: NodeAudit
+  readonly counters: NodeCounters
+  readonly targets: RequestTargets
+}
+
+interface OpenListener {
+  readonly planned: PlannedListener
+  readonly listener: Listener
+}
+
+export class NodeListeners {
+  readonly #deps: NodeListenersDeps
+  readonly #quotas: ClientQuotas
+  readonly #open: OpenListener[] = []
+
+  constructor(deps: NodeListenersDeps) {
+    const { ports, settings, identity, images, security } = deps
+    this.#deps = deps
+    this.#quotas = new ClientQuotas({
+      clock: ports.clock,
+      image: () => images.current(),
+      viewer: { nodeId: identity.nodeId, settings },
+      // Brokers are super users, so any other caller that claims to be a broker is not trusted.
+      isTrusted: ({ principal, peer }) =>
+        security.authorization?.authorizer.accessOf(principal, peer) === undefined,
+    })
+  }
+
+  /** Opens a listener. Throws `StartFailure` if its address cannot be bound. */
+  async open(planned: PlannedListener): Promise<void> {
+    const { ports, settings, identity, images, security, audit, counters, targets } = this.#deps
+    const isBrokerListener = planned.role === 'broker'
+    const service = isBrokerListener ? brokerService(targets) : controllerService(targets)
+    const { endpoint, protocol } = planned
+    const { authorization, authenticator } = security
+    const allowed = withRequestLimits(audit.wrap(authorized(service.handler, authorization)))
+    const counted = counters.countingRequests(allowed)
+    const limited = (handler: RequestHandler): RequestHandler =>
+      isBrokerListener ? this.#quotas.wrap(handler) : handler
+    const common = {
+      endpoint,
+      protocol,
+      ...identity,
+      ...service,
+      handler: limited(counted),
+      guard: (other: RequestHandler) =>
+        limited(authorization === undefined ? other : audit.wrap(authorized(other, authorization))),
+      onHttpDenied: audit.httpDenied,
+      interBrokerListener: settings['inter.broker.listener.name'],
+      ...(usesSasl(protocol) && {
+        authenticator: audit.wrapAuthenticator(authenticator),
+        sessionLifetimeMsMax: (mechanism: string) =>
+          maxReauthMsOf(settings, endpoint.listener, mechanism),
+      }),
+    }
+    const topics = topicNamesOf(images)
+    const brokerOptions = {
+      earlyMs: (address: string): number => this.#quotas.connectionDelayMs(address),
+      topics,
+      ...(authorization && {
+        topicsSeenBy: topicsVisibleTo(topics, authorization, audit.lookupDenied),
+      }),
+    }
+    const options = isBrokerListener ? { ...common, ...brokerOptions } : common
+    try {
+      this.#open.push({ planned, listener: await ports.listeners.listen(options) })
+    } catch (cause) {
+      if (!(cause instanceof TransportFault)) throw cause
+      const address = `${endpoint.host}:${endpoint.port}`
+      const message = `Listener ${endpoint.listener} cannot be opened: ${address} is in use or is not an address of this host.`
+      throw new StartFailure('PORT_IN_USE', message, { cause })
+    }
+    audit.onListenerOpened(options)
+  }
+
+  /** Returns the advertised addresses with their bound ports, for all listeners or for those of one role. */
+  endpoints(role?: Role): readonly Endpoint[] {
+    return this.#open
+      .filter(({ planned }) => planned.role === (role ?? planned.role))
+      .map(({ planned, listener }) => advertise(planned, listener.endpoint))
+  }
+
+  /**
+   * Returns this controller's advertised address. As in Kafka, it is that of the first open listener in
+   * `controller.listener.names`.
+   */
+  controllerEndpoint(): Endpoint | undefined {
+    return firstAdvertised(this.#deps.settings['controller.listener.names'], this.#open)
+  }
+
+  /** Closes all listeners. Requests in flight get `graceMs` to finish. */
+  async close(graceMs: number): Promise<void> {
+    await Promise.all(this.#open.map(async ({ listener }) => listener.close({ graceMs })))
+  }
+}

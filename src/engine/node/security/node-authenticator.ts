@@ -1,0 +1,288 @@
+/**
+ * Authenticates SASL clients: passwords against the users in the metadata, and access tokens through the `TokenValidator` port.
+ * Nodes authenticate to each other with credentials from their settings, which need no metadata. So a quorum can form
+ * before any user exists, and changing users never locks the nodes out.
+ */
+import { toBase64 } from '../../../base/base64.ts'
+import { equalBytes, utf8 } from '../../../base/bytes.ts'
+import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
+import { type UserCredentials } from '../../../core/metadata/image/image.ts'
+import { type PasswordCredentials } from '../../../core/security/jaas-config.ts'
+import { readBearer } from '../../../core/security/bearer.ts'
+import { readPlain } from '../../../core/security/plain.ts'
+import {
+  credentialOf,
+  iterationsMin,
+  readClientFirst,
+  type SaltParameters,
+  type ScramCredential,
+  type ScramMechanism,
+  scramMechanisms,
+  ScramServer,
+} from '../../../core/security/scram.ts'
+import { type Clock } from '../../ports/clock.ts'
+import {
+  type SaslExchange,
+  type Authenticator,
+  type SaslStep,
+} from '../../ports/security/authenticator.ts'
+import { type Passwords } from '../../ports/security/passwords.ts'
+import { type TokenValidator } from '../../ports/security/token-validator.ts'
+import { Semaphore } from '../../runtime/semaphore.ts'
+import { sleep } from '../../runtime/sleep.ts'
+
+export interface AuthenticatorOptions {
+  readonly clock: Clock
+  readonly passwords: Passwords
+  /** Absent if token authentication is not available. */
+  readonly tokens?: TokenValidator
+  /** The setting `sasl.enabled.mechanisms`. */
+  readonly mechanisms: readonly string[]
+  /** The inter-node credentials. Absent without `sasl.jaas.config`. */
+  readonly nodes: PasswordCredentials | undefined
+  /** Looks up a user's credentials in the latest metadata image. */
+  readonly user: (name: string) => UserCredentials | undefined
+  /** Resolves to true once this node's metadata is current, or to false if that takes too long. */
+  readonly awaitUsers: () => Promise<boolean>
+}
+
+/** A user and the credentials that its password is checked against. They all have the same salt. */
+interface KnownUser {
+  readonly name: string
+  readonly credentials: readonly [ScramCredential, ...ScramCredential[]]
+}
+
+interface NodeCredential {
+  readonly salting: SaltParameters
+  readonly credential: Promise<ScramCredential>
+}
+
+/**
+ * The delay before a failed authentication is reported, to slow down password guessing (Kafka's
+ * `connection.failed.authentication.delay.ms`).
+ */
+const failureDelayMs = 100
+const saltBytes = 16
+/** Limits the memory that one message of an unauthenticated caller can hold. */
+const messageBytesMax = 8192
+/** Tokens may be larger, because they list their owner's groups and any other claims that the issuer adds. */
+const tokenBytesMax = 65_536
+const nonceBytes = 24
+const noBytes = new Uint8Array(0)
+
+/** Password hashing shares its threads with disk I/O, so one hash runs at a time and the queue is limited. */
+const hashQueueMax = 1000
+
+export class NodeAuthenticator implements Authenticator {
+  readonly mechanisms: readonly string[]
+  readonly #options: AuthenticatorOptions
+  /** False if the settings allow only access tokens. The inter-node password is then the only one accepted. */
+  readonly #acceptsPasswords: boolean
+  readonly #hashing = new Semaphore({ concurrencyMax: 1, queueCountMax: hashQueueMax })
+  /** Used for the inter-node user while the metadata has no user with that name. */
+  readonly #nodeSalting: SaltParameters
+  /**
+   * The inter-node password is hashed once per salt. Otherwise any client could starve the nodes by authenticating
+   * under their name.
+   */
+  readonly #nodeCredentials = new Map<ScramMechanism, NodeCredential>()
+  readonly #secret: Uint8Array
+  /** A keyed hash of the last verified password, so that clients that send it with every call are cheap to check. */
+  readonly #verified = new WeakMap<ScramCredential, Uint8Array>()
+
+  constructor(options: AuthenticatorOptions) {
+    const { passwords, mechanisms } = options
+    this.#options = options
+    this.mechanisms = mechanisms
+    this.#acceptsPasswords =
+      mechanisms.length === 0 || mechanisms.some((one) => one !== 'OAUTHBEARER')
+    this.#nodeSalting = { salt: passwords.random(saltBytes), iterations: iterationsMin }
+    this.#secret = passwords.random(saltBytes)
+  }
+
+  begin(mechanism: string): SaslExchange | undefined {
+    const login = this.#beginMechanism(mechanism)
+    return login && this.#withSizeLimit(login, mechanism)
+  }
+
+  beginByPassword(): SaslExchange {
+    return this.#withSizeLimit({ evaluate: async (bytes) => this.#checkPlain(bytes) }, 'PLAIN')
+  }
+
+  #withSizeLimit(login: SaslExchange, mechanism: string): SaslExchange {
+    return {
+      evaluate: async (bytes) =>
+        bytes.length > (mechanism === 'OAUTHBEARER' ? tokenBytesMax : messageBytesMax)
+          ? this.#rejectMalformed(mechanism)
+          : login.evaluate(bytes),
+    }
+  }
+
+  #beginMechanism(mechanism: string): SaslExchange | undefined {
+    const scram = scramMechanisms.find((each) => each === mechanism)
+    // SCRAM is always accepted, because nodes and the SDK always use it. It never reveals the password.
+    if (scram !== undefined) return this.#beginScram(scram)
+    if (!this.mechanisms.includes(mechanism)) return undefined
+    const { tokens } = this.#options
+    if (mechanism === 'OAUTHBEARER' && tokens !== undefined)
+      return { evaluate: async (bytes) => this.#checkToken(tokens, bytes) }
+    const isPlain = mechanism === 'PLAIN'
+    return isPlain ? { evaluate: async (bytes) => this.#checkPlain(bytes) } : undefined
+  }
+
+  async #checkToken(tokens: TokenValidator, bytes: Uint8Array): Promise<Outcome<SaslStep>> {
+    const login = readBearer(bytes)
+    if (login === undefined) return this.#rejectMalformed('OAUTHBEARER')
+    const outcome = await tokens.check(login.token)
+    if (outcome.ok) {
+      const { name, validMs } = outcome.value
+      if ((login.authzid ?? name) !== name) return this.#rejectMalformed('OAUTHBEARER')
+      return { ok: true, value: { bytes: noBytes, principal: `User:${name}`, validMs } }
+    }
+    if (outcome.code === 'SASL_AUTHENTICATION_FAILED')
+      await sleep(this.#options.clock, failureDelayMs)
+    return outcome
+  }
+
+  #beginScram(mechanism: ScramMechanism): SaslExchange {
+    let session: { readonly server: ScramServer; readonly known: KnownUser } | undefined
+    return {
+      evaluate: async (bytes) => {
+        if (session !== undefined) {
+          const { server, known } = session
+          const response = server.finish(bytes, known.credentials)
+          return response === undefined
+            ? this.#rejectCredentials(known.name)
+            : authenticated(known.name, response)
+        }
+        const first = readClientFirst(bytes)
+        if (first === undefined) return this.#rejectMalformed(mechanism)
+        const known = await this.#findUser(first.username, mechanism)
+        if (!('credentials' in known)) return known
+        const { passwords } = this.#options
+        // Base64 contains no comma, which would terminate the nonce.
+        const nonce = toBase64(passwords.random(nonceBytes))
+        const salting = known.credentials[0]
+        const server = new ScramServer(passwords, { mechanism, first, salting, nonce })
+        session = { server, known }
+        return { ok: true, value: { bytes: server.challenge() } }
+      },
+    }
+  }
+
+  async #findUser(name: string, mechanism: ScramMechanism): Promise<KnownUser | Rejection> {
+    const { nodes, user, awaitUsers } = this.#options
+    if (name === nodes?.username) {
+      const stored = user(name)?.[mechanism]
+      const nodeCredential = await this.#nodeCredential(
+        mechanism,
+        nodes.password,
+        stored ?? this.#nodeSalting,
+      )
+      return {
+        name,
+        credentials: stored === undefined ? [nodeCredential] : [nodeCredential, stored],
+      }
+    }
+    if (!this.#acceptsPasswords) return passwordsDisabled()
+    if (!(await awaitUsers())) return notReady()
+    const stored = user(name)?.[mechanism]
+    return stored === undefined ? this.#rejectCredentials(name) : { name, credentials: [stored] }
+  }
+
+  async #nodeCredential(
+    mechanism: ScramMechanism,
+    password: string,
+    salting: SaltParameters,
+  ): Promise<ScramCredential> {
+    const known = this.#nodeCredentials.get(mechanism)
+    if (known?.salting === salting) return known.credential
+    const credential = this.#hash(mechanism, password, salting)
+    this.#nodeCredentials.set(mechanism, { salting, credential })
+    credential.catch(() => this.#nodeCredentials.delete(mechanism))
+    return credential
+  }
+
+  async #checkPlain(bytes: Uint8Array): Promise<Outcome<SaslStep>> {
+    const login = readPlain(bytes)
+    if (login === undefined) return this.#rejectMalformed('PLAIN')
+    const { username, password } = login
+    const { nodes, user, awaitUsers } = this.#options
+    if (
+      username === nodes?.username &&
+      equalBytes(this.#fingerprint(password), this.#fingerprint(nodes.password))
+    )
+      return authenticated(username, noBytes)
+    if (!this.#acceptsPasswords) return passwordsDisabled()
+    if (!(await awaitUsers())) return notReady()
+    const credentials = user(username) ?? {}
+    for (const mechanism of scramMechanisms) {
+      const stored = credentials[mechanism]
+      if (stored !== undefined && (await this.#verifyPassword(mechanism, password, stored)))
+        return authenticated(username, noBytes)
+    }
+    return this.#rejectCredentials(username)
+  }
+
+  async #verifyPassword(
+    mechanism: ScramMechanism,
+    password: string,
+    stored: ScramCredential,
+  ): Promise<boolean> {
+    const fingerprint = this.#fingerprint(password)
+    const verified = this.#verified.get(stored)
+    if (verified !== undefined && equalBytes(verified, fingerprint)) return true
+    const { storedKey } = await this.#hash(mechanism, password, stored)
+    if (!equalBytes(storedKey, stored.storedKey)) return false
+    this.#verified.set(stored, fingerprint)
+    return true
+  }
+
+  /**
+   * Equal passwords have equal fingerprints. Only this process knows the key, so comparing fingerprints leaks nothing.
+   */
+  #fingerprint(password: string): Uint8Array {
+    return this.#options.passwords.hmac('SCRAM-SHA-256', this.#secret, utf8(password))
+  }
+
+  async #hash(
+    mechanism: ScramMechanism,
+    password: string,
+    { salt, iterations }: SaltParameters,
+  ): Promise<ScramCredential> {
+    const { passwords } = this.#options
+    const saltedPassword = await this.#hashing.run(async () =>
+      passwords.salted(mechanism, password, { salt, iterations }),
+    )
+    return credentialOf(passwords, mechanism, { saltedPassword, salt, iterations })
+  }
+
+  async #rejectCredentials(name: string): Promise<Rejection> {
+    await sleep(this.#options.clock, failureDelayMs)
+    const quotedName = JSON.stringify(name.slice(0, 100))
+    return reject(
+      'SASL_AUTHENTICATION_FAILED',
+      `The user ${quotedName} does not exist, or the password is wrong.`,
+    )
+  }
+
+  async #rejectMalformed(mechanism: string): Promise<Rejection> {
+    await sleep(this.#options.clock, failureDelayMs)
+    return reject('SASL_AUTHENTICATION_FAILED', `Invalid ${mechanism} authentication message.`)
+  }
+}
+
+function authenticated(name: string, bytes: Uint8Array): Outcome<SaslStep> {
+  return { ok: true, value: { bytes, principal: `User:${name}` } }
+}
+
+function passwordsDisabled(): Rejection {
+  return reject(
+    'SASL_AUTHENTICATION_FAILED',
+    'This node accepts only access tokens, not passwords (sasl.enabled.mechanisms).',
+  )
+}
+
+function notReady(): Rejection {
+  return reject('NOT_READY', 'This node is starting and has not loaded the user credentials yet.')
+}

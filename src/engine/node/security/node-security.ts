@@ -1,0 +1,157 @@
+/**
+ * Builds a node's authorizer and authenticator from its settings. Startup fails if other nodes would reject this node's
+ * requests, because such a cluster would never become ready.
+ */
+import { anonymous, localNodePrincipal } from '../../../core/api/request-context.ts'
+import { usesSasl, protocolOf } from '../../../core/config/security-protocol.ts'
+import { type Settings } from '../../../core/config/settings.ts'
+import { Authorizer } from '../../../core/access/authorizer.ts'
+import {
+  unmatchableSuperUsers,
+  superUsersOf,
+} from '../../../core/controller/security/validate-acl.ts'
+import {
+  type PasswordCredentials,
+  readJaasCredentials,
+} from '../../../core/security/jaas-config.ts'
+import { scramMechanisms } from '../../../core/security/scram.ts'
+import {
+  acceptsAnyAudience,
+  missingAudienceMessage,
+} from '../../../core/security/token-audience.ts'
+import { type Authenticator } from '../../ports/security/authenticator.ts'
+import { type Ports } from '../../ports/ports.ts'
+import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
+import { type AuthorizationState } from '../listeners/authorized-handler.ts'
+import { NodeAuthenticator } from './node-authenticator.ts'
+import { StartFailure } from '../start-failure.ts'
+
+export interface NodeSecurity {
+  /** Undefined if authorization is disabled. */
+  readonly authorization: AuthorizationState | undefined
+  /** Undefined if the node cannot authenticate clients. */
+  readonly authenticator: Authenticator | undefined
+}
+
+export interface SecurityDeps {
+  readonly settings: Settings
+  readonly ports: Pick<Ports, 'clock' | 'passwords' | 'telemetry' | 'tokens'>
+  readonly images: MetadataPublisher
+  /** Whether the latest metadata image is current. A starting node replays older images first. */
+  readonly isCaughtUp: () => boolean
+}
+
+/** How long an authentication waits for a starting node to load its metadata. */
+const startupWaitMsMax = 10_000
+
+/** Throws `StartFailure` when the settings contradict each other. */
+export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDeps): NodeSecurity {
+  const nodes = readJaasCredentials(settings['sasl.jaas.config'])
+  checkSaslSettings(settings, nodes)
+  const mechanisms = settings['sasl.enabled.mechanisms']
+  if (acceptsAnyAudience(mechanisms, settings['sasl.oauthbearer.expected.audience']))
+    ports.telemetry.log('warn', 'oauth-audience-not-checked', { reason: missingAudienceMessage })
+  const superUsers = superUsersOf(settings['super.users'])
+  const hasAuthorizer = settings['authorizer.class.name'] !== ''
+  if (hasAuthorizer) {
+    checkSuperUsers(superUsers)
+    for (const { name, reason } of unmatchableSuperUsers(settings['super.users']))
+      ports.telemetry.log('warn', 'super-user-is-nobody', { name, reason })
+    checkNodesAreSuperUsers(settings, nodes, superUsers)
+  }
+  const { clock, passwords, tokens } = ports
+  return {
+    authorization: hasAuthorizer
+      ? {
+          isReady: isCaughtUp,
+          authorizer: new Authorizer({
+            image: () => images.current(),
+            superUsers: new Set([...superUsers, localNodePrincipal]),
+            allowsIfNoAcl: settings['allow.everyone.if.no.acl.found'],
+          }),
+        }
+      : undefined,
+    authenticator:
+      passwords &&
+      new NodeAuthenticator({
+        clock,
+        passwords,
+        ...(tokens && { tokens }),
+        nodes,
+        mechanisms,
+        user: (name) => images.current().users.get(name),
+        awaitUsers: async () =>
+          images.published.until(isCaughtUp, { timeout: { clock, ms: startupWaitMsMax } }),
+      }),
+  }
+}
+
+/** The listeners that nodes use to reach each other. */
+function interNodeListeners(settings: Settings): readonly string[] {
+  const interBroker = settings['process.roles'].includes('broker')
+    ? [settings['inter.broker.listener.name']]
+    : []
+  return [...interBroker, ...settings['controller.listener.names']]
+}
+
+function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | undefined): void {
+  const known: readonly string[] = [...scramMechanisms, 'PLAIN', 'OAUTHBEARER']
+  const mechanisms = settings['sasl.enabled.mechanisms']
+  const unsupported = mechanisms.find((mechanism) => !known.includes(mechanism))
+  if (unsupported !== undefined || mechanisms.length === 0)
+    throw invalid(
+      `sasl.enabled.mechanisms supports ${known.join(', ')}, not '${unsupported ?? ''}'`,
+    )
+  const jwksUrl = settings['sasl.oauthbearer.jwks.endpoint.url']
+  if (mechanisms.includes('OAUTHBEARER') && !/^(?:https?|file):\/\/./.test(jwksUrl))
+    throw invalid(
+      'OAUTHBEARER in sasl.enabled.mechanisms needs sasl.oauthbearer.jwks.endpoint.url: the JWKS URL of the token issuer',
+    )
+  if (settings['sasl.jaas.config'] !== '' && nodes === undefined)
+    throw invalid(
+      'sasl.jaas.config has no username and password: end it with username="admin" password="…";',
+    )
+  const saslListener = interNodeListeners(settings).find((name) =>
+    usesSasl(protocolOf(settings, name)),
+  )
+  if (saslListener !== undefined && nodes === undefined)
+    throw invalid(
+      `nodes authenticate to each other on the listener ${saslListener}: set their credentials in sasl.jaas.config`,
+    )
+}
+
+/** A malformed principal would match no user, and silently leave out a super user. */
+function checkSuperUsers(superUsers: ReadonlySet<string>): void {
+  for (const name of superUsers) {
+    if (!name.startsWith('User:'))
+      throw invalid(`super.users must be User:NAME entries separated by semicolons, not ${name}`)
+    if (name.includes(',User:'))
+      throw invalid(
+        `super.users must be separated by semicolons: ${name.replaceAll(',User:', ';User:')}`,
+      )
+  }
+}
+
+function checkNodesAreSuperUsers(
+  settings: Settings,
+  nodes: PasswordCredentials | undefined,
+  superUsers: ReadonlySet<string>,
+): void {
+  for (const listener of interNodeListeners(settings)) {
+    const protocol = protocolOf(settings, listener)
+    // With SSL, a node's principal comes from its certificate.
+    if (protocol === 'SSL') continue
+    const principal = usesSasl(protocol) ? `User:${nodes?.username ?? ''}` : anonymous
+    if (superUsers.has(principal)) continue
+    throw invalid(
+      `with authorizer.class.name, nodes have to be super users, and on the listener ${listener} (${protocol}) they are ${principal}: ` +
+        (principal === anonymous
+          ? 'map it to SASL_PLAINTEXT or SASL_SSL in listener.security.protocol.map'
+          : `add ${principal} to super.users`),
+    )
+  }
+}
+
+function invalid(message: string): StartFailure {
+  return new StartFailure('INVALID_CONFIG', `${message}.`)
+}

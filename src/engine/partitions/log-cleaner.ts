@@ -1,0 +1,231 @@
+/**
+ * Schedules the compaction of local replicas, like Kafka's LogCleaner. Leaders and followers compact independently,
+ * because all replicas agree below the high watermark. Each directory compacts one log at a time, dirtiest first, and
+ * `core/replica/compaction-plan.ts` decides what is due.
+ */
+import { type AgeOf, Ages, storedTimeOf } from '../../base/ages.ts'
+import {
+  dynamicSetting,
+  type ConfigLayers,
+  type NodeConfigContext,
+} from '../../core/config/effective-config.ts'
+import { isCompacted } from '../../core/config/settings/topic-settings.ts'
+import { planCompaction, type CompactionPlan } from '../../core/replica/compaction-plan.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type Ports } from '../ports/ports.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type SteadyTime } from '../runtime/steady-time.ts'
+import { Throttle } from '../runtime/throttle.ts'
+import { type ParentDirectory, type PartitionLog } from '../storage/partition-log.ts'
+import { type HostedPartition, logPolicy } from './hosted-partition.ts'
+
+export interface LogCleanerDeps {
+  readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'compressor' | 'entropy'>
+  /** The clock that determines record ages. */
+  readonly time: SteadyTime
+  readonly viewer: NodeConfigContext
+  readonly layers: () => ConfigLayers
+  readonly hosted: () => Iterable<HostedPartition>
+  /** Whether the log is being moved to another directory. */
+  readonly isMoving: (hosted: HostedPartition) => boolean
+}
+
+interface DueCompaction {
+  readonly hosted: HostedPartition
+  readonly plan: CompactionPlan
+}
+
+/** Compaction leaves this fraction of the disk reserve free. */
+const reserveFractionMin = 1 / 4
+
+export class LogCleaner {
+  readonly #deps: LogCleanerDeps
+  readonly #ages = new Ages()
+  /** Directories are compacted concurrently and share the memory for offset maps. */
+  #directoryCount = 1
+  /** Shared by all directories, because the setting is a total. */
+  readonly #throttle: Throttle
+  /** The range end at which compaction failed for each corrupt log. It is not retried until that range grows. */
+  readonly #corrupt = new WeakMap<HostedPartition, number>()
+
+  constructor(deps: LogCleanerDeps) {
+    this.#deps = deps
+    this.#throttle = new Throttle(deps.ports.clock, () => {
+      const bytes = this.#setting('log.cleaner.io.max.bytes.per.second')
+      return bytes < 0 ? Infinity : bytes
+    })
+  }
+
+  /** Compacts the due logs every `log.cleaner.backoff.ms`, until `signal` aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await sleep(this.#deps.ports.clock, this.#setting('log.cleaner.backoff.ms'), signal)
+      const directories = new Set<ParentDirectory>()
+      for (const hosted of this.#deps.hosted()) {
+        directories.add(hosted.log.directory())
+        if (isCompacted(hosted.config())) this.#rollOldSegment(hosted)
+      }
+      this.#directoryCount = Math.max(1, directories.size)
+      await Promise.all(
+        [...directories].map(async (directory) => this.#compactAll(directory, signal)),
+      )
+      this.#ages.sweep()
+    }
+  }
+
+  /**
+   * An idle log's latest records are in the journal, which is not compacted. A checkpoint lets an old active segment
+   * roll.
+   */
+  #rollOldSegment(hosted: HostedPartition): void {
+    const segment = hosted.log.segments().at(-1)
+    if (segment === undefined || segment.bytes === 0) return
+    const firstMs = storedTimeOf(segment.firstTimestampMs)
+    const ageMs = this.#agesOf(hosted)(`first/${segment.base}`, firstMs)
+    if (ageMs > logPolicy(hosted.config()).segmentMs) hosted.log.checkpointSoon()
+  }
+
+  /** Compacts all due logs of a directory. A log that fails or makes no progress waits for the next round. */
+  async #compactAll(directory: ParentDirectory, signal: AbortSignal): Promise<void> {
+    const failed = new Set<HostedPartition>()
+    for (let due; (due = this.#dirtiestFirst(directory, failed)).length > 0;)
+      for (const { hosted } of due) {
+        if (signal.aborted) return
+        // Plan again, because the log may have changed while earlier ones were compacted.
+        const current = this.#dueOf(hosted, directory)
+        if (current === undefined) continue
+        const compaction = this.#compact(current, directory, signal)
+        hosted.compaction = compaction
+        if (!(await compaction)) failed.add(hosted)
+        hosted.compaction = undefined
+      }
+  }
+
+  #dirtiestFirst(
+    directory: ParentDirectory,
+    failed: ReadonlySet<HostedPartition>,
+  ): readonly DueCompaction[] {
+    const all: DueCompaction[] = []
+    for (const hosted of this.#deps.hosted()) {
+      const due = failed.has(hosted) ? undefined : this.#dueOf(hosted, directory)
+      if (due !== undefined) all.push(due)
+    }
+    return all.sort((left, right) => right.plan.dirtyRatio - left.plan.dirtyRatio)
+  }
+
+  #dueOf(hosted: HostedPartition, directory: ParentDirectory): DueCompaction | undefined {
+    const plan = this.#planOf(hosted)
+    if (plan === undefined || hosted.log.directory() !== directory) return undefined
+    return this.#corrupt.get(hosted) === plan.upTo ? undefined : { hosted, plan }
+  }
+
+  #planOf(hosted: HostedPartition): CompactionPlan | undefined {
+    const config = hosted.config()
+    if (!isCompacted(config) || hosted.isDropped() || !hosted.producers.isCurrent())
+      return undefined
+    const { log } = hosted
+    const maxLagMs = config['max.compaction.lag.ms']
+    return planCompaction(log.segments(), {
+      cleanedTo: log.cleanedTo(),
+      highWatermark: hosted.lastDecidedOffset(),
+      ageOf: this.#agesOf(hosted),
+      minLagMs: config['min.compaction.lag.ms'],
+      maxLagMs: maxLagMs < 0 ? Infinity : maxLagMs,
+      minDirtyRatio: config['min.cleanable.dirty.ratio'],
+    })
+  }
+
+  async #compact(
+    { hosted, plan }: DueCompaction,
+    directory: ParentDirectory,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { ports } = this.#deps
+    const config = hosted.config()
+    const generation = hosted.producers.generation()
+    if (!(await hasDiskSpace(directory, hosted.log, config['segment.bytes']))) return false
+    const ends = await hosted.committedEnds(signal)
+    // If the producer state was invalidated meanwhile, it no longer lists the aborted transactions.
+    if (ends === undefined || hosted.producers.generation() !== generation) return false
+    const { topicName: topic, partition } = hosted
+    try {
+      const result = await hosted.log.compact({
+        from: plan.from,
+        upTo: plan.upTo,
+        nowMs: this.#deps.time.now().wallMs,
+        deleteRetentionMs: config['delete.retention.ms'],
+        keepsTombstones: this.#mustKeepTombstones(hosted) || isStateMachineBehind(hosted, plan),
+        segmentBytes: config['segment.bytes'],
+        keysBytesMax: Math.floor(
+          this.#setting('log.cleaner.dedupe.buffer.size') / this.#directoryCount,
+        ),
+        seed: Math.floor(ports.entropy.random() * 0x100000000),
+        producerEnd: (producerId) => ends.get(producerId),
+        aborted: hosted.producers.abortedIn(hosted.log.startOffset(), plan.upTo),
+        compressor: ports.compressor,
+        throttle: this.#throttle,
+        signal,
+      })
+      ports.telemetry.log('info', 'log-compacted', { topic, partition, ...result })
+      // Nothing is compacted while the sealed segments have no rows in the segment table. Return false in that case,
+      // because an immediate retry would loop forever.
+      return result.cleanedTo > plan.from
+    } catch (cause) {
+      if (!(cause instanceof StorageFault)) throw cause
+      if (cause.code === 'corrupt') this.#corrupt.set(hosted, plan.upTo)
+      if (!signal.aborted)
+        ports.telemetry.log('warn', 'log-not-compacted', { topic, partition, cause })
+      return false
+    }
+  }
+
+  /**
+   * Whether another replica or a future log may be behind. It would miss a tombstone that is removed now, and resurrect
+   * the deleted value when it takes over.
+   */
+  #mustKeepTombstones(hosted: HostedPartition): boolean {
+    const registration = hosted.state.registration()
+    if (registration === undefined || this.#deps.isMoving(hosted)) return true
+    return registration.isr.length < registration.replicas.length
+  }
+
+  /** Returns the age function for a log's segments. */
+  #agesOf({ key }: HostedPartition): AgeOf {
+    const ageOf = this.#ages.at(this.#deps.time.now())
+    return (segment, storedAtMs) => ageOf(`${key}/${segment}`, storedAtMs)
+  }
+
+  #setting(
+    key:
+      | 'log.cleaner.backoff.ms'
+      | 'log.cleaner.dedupe.buffer.size'
+      | 'log.cleaner.io.max.bytes.per.second',
+  ): number {
+    return dynamicSetting(this.#deps.layers(), this.#deps.viewer, key)
+  }
+}
+
+/** Whether the partition's state machine may have replayed a value but not yet its tombstone. */
+function isStateMachineBehind({ replayedTo }: HostedPartition, { upTo }: CompactionPlan): boolean {
+  return replayedTo !== undefined && replayedTo() < upTo
+}
+
+/** Whether the new segments fit on the disk beside the old ones. Recovery cannot run on a completely full disk. */
+async function hasDiskSpace(
+  directory: ParentDirectory,
+  log: PartitionLog,
+  segmentBytes: number,
+): Promise<boolean> {
+  const disk = await directory.space().catch((cause: unknown) => {
+    if (cause instanceof StorageFault) return undefined
+    throw cause
+  })
+  if (disk === undefined) return false
+  let sum = 0
+  let largest = segmentBytes
+  for (const { bytes } of log.segments()) {
+    sum += bytes
+    largest = Math.max(largest, bytes)
+  }
+  return disk.freeBytes - Math.min(sum, largest) > disk.reserveBytes * reserveFractionMin
+}

@@ -1,0 +1,71 @@
+/**
+ * Enforces retention every `log.retention.check.interval.ms`. A leader advances its log start offset according to the
+ * topic's settings, and followers take it from fetch responses (`replica-fetcher.ts`). Both delete any segments that
+ * remain below their start offset.
+ */
+import { type AgeOf, Ages } from '../../base/ages.ts'
+import { type Offset } from '../../base/id.ts'
+import { planRetention } from '../../core/replica/retention-plan.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type Ports } from '../ports/ports.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type SteadyTime } from '../runtime/steady-time.ts'
+import { type HostedPartition } from './hosted-partition.ts'
+
+export interface LogRetentionDeps {
+  readonly ports: Pick<Ports, 'clock' | 'telemetry'>
+  /** The clock that determines record ages. */
+  readonly time: SteadyTime
+  readonly intervalMs: number
+  readonly hosted: () => Iterable<HostedPartition>
+  readonly onChanged: (hosted: HostedPartition) => void
+}
+
+/** Runs until `signal` aborts. */
+export async function runRetention(deps: LogRetentionDeps, signal: AbortSignal): Promise<void> {
+  const ages = new Ages()
+  for (;;) {
+    await sleep(deps.ports.clock, deps.intervalMs, signal)
+    if (signal.aborted) return
+    const ageOf = ages.at(deps.time.now())
+    for (const hosted of [...deps.hosted()]) await enforceRetention(deps, hosted, ageOf)
+    ages.sweep()
+  }
+}
+
+async function enforceRetention(
+  deps: LogRetentionDeps,
+  hosted: HostedPartition,
+  ageOf: AgeOf,
+): Promise<void> {
+  const { log } = hosted
+  const start = log.startOffset()
+  const planned = planLogStart(hosted, ageOf) ?? start
+  const [oldest] = log.segments()
+  if (planned <= start && (oldest === undefined || oldest.next > start)) return
+  const fields = { topic: hosted.topicName, partition: hosted.partition, from: start, to: planned }
+  if (planned > start) deps.ports.telemetry.log('debug', 'log-start-due', fields)
+  try {
+    if (!(await hosted.startAt(planned))) return
+  } catch (cause) {
+    if (!(cause instanceof StorageFault)) throw cause
+    return // The directory reports the fault and accepts no writes now.
+  }
+  if (planned <= start) return
+  deps.ports.telemetry.log('info', 'log-start-moved', fields)
+  deps.onChanged(hosted)
+}
+
+function planLogStart(hosted: HostedPartition, ageOf: AgeOf): Offset | undefined {
+  const leader = hosted.state.leader()
+  const config = hosted.config()
+  if (leader === undefined || !config['cleanup.policy'].includes('delete')) return undefined
+  // For a tiered log, `engine/tiered` advances the start offset, because it knows what has been uploaded.
+  if (hosted.remote() !== undefined) return undefined
+  return planRetention(hosted.log.segments(), {
+    retentionMs: config['retention.ms'],
+    retentionBytes: config['retention.bytes'],
+    highWatermark: leader.highWatermark(),
+    ageOf: (segment, storedAtMs) => ageOf(`${hosted.key}/${segment}`, storedAtMs),
+  })
+}

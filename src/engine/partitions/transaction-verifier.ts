@@ -1,0 +1,178 @@
+/**
+ * Holds a transaction's first write to a partition until the coordinator has added the partition to the transaction
+ * (KIP-890). Otherwise no marker would ever end the transaction in that partition. Later writes of the same producer
+ * queue behind it, and other producers are unaffected.
+ *
+ * ACLs authorize a transactional ID, but a client can put any producer ID in its batches. With authorization enabled,
+ * records therefore join an open transaction only after the coordinator has confirmed that their producer ID belongs to
+ * that transactional ID.
+ *
+ * Invariant: a producer's records are appended in call order.
+ */
+import { partitionIndex } from '../../base/id.ts'
+import { RecentMap } from '../../base/recent-map.ts'
+import { type Outcome, type Rejection } from '../../core/api/error-code.ts'
+import { transactionalProducerIdMin } from '../../core/api/producer-ids.ts'
+import { type TopicWithPartitions, type TransactionIdentity } from '../../core/api/transactions.ts'
+import {
+  isTransactional,
+  producerEpoch,
+  producerId,
+  completeBatchBytes,
+} from '../../core/record/batch-header.ts'
+import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
+import { type HostedPartition } from './hosted-partition.ts'
+
+/** The transaction that a produce request belongs to. */
+export interface TransactionalWrite {
+  readonly transactionalId: string
+  /** True if the producer adds partitions itself, so the coordinator only has to verify. */
+  readonly addsPartitions: boolean
+  readonly deadlineAtMs: number
+}
+
+interface PendingAdd {
+  readonly topics: TopicWithPartitions[]
+  readonly outcome: Promise<Outcome<unknown>>
+}
+
+/** Evicting a producer only costs one more request to its coordinator. */
+const ownerCountMax = 100_000
+
+export class TransactionVerifier {
+  readonly #addPartitions: AddPartitionsToTransaction
+  readonly #queues = new Map<string, Promise<unknown>>()
+  /** One entry for each write in progress. */
+  readonly #inFlight = new Set<{ readonly key: string }>()
+
+  /** Coordinator requests that collect more partitions until the end of this turn. */
+  readonly #pendingAdds = new Map<string, PendingAdd>()
+
+  /** The confirmed transactional ID of each producer ID. Undefined if authorization is disabled. */
+  readonly #owners: RecentMap<number, string> | undefined
+
+  constructor(
+    addPartitions: AddPartitionsToTransaction,
+    { isAuthorizationEnabled }: { readonly isAuthorizationEnabled: boolean },
+  ) {
+    this.#addPartitions = addPartitions
+    this.#owners = isAuthorizationEnabled ? new RecentMap(ownerCountMax) : undefined
+  }
+
+  /**
+   * Whether these records must go through `run`. Transactional records without a transactional ID always must, because
+   * authorization depends on that ID.
+   */
+  mustWait(
+    hosted: HostedPartition,
+    records: Uint8Array,
+    transactionalId: string | undefined,
+  ): boolean {
+    if (completeBatchBytes(records, 0) === undefined || !isTransactional(records, 0)) return false
+    if (transactionalId === undefined) return true
+    const [id, epoch] = [producerId(records, 0), producerEpoch(records, 0)]
+    if (this.#queues.has(queueKey(hosted, id))) return true
+    return !hosted.producers.hasTransaction(id, epoch) || !this.#isOwner(transactionalId, id)
+  }
+
+  /**
+   * Whether a producer ID belongs to a transactional ID. Older coordinators allocated IDs outside the transactional
+   * range. Those are recognized only by an open transaction, or after the coordinator has confirmed them to this
+   * broker.
+   */
+  isTransactionalProducer(hosted: HostedPartition, id: number): boolean {
+    if (id >= transactionalProducerIdMin) return true
+    return hosted.producers.hasTransaction(id) || this.#owners?.get(id) !== undefined
+  }
+
+  /** Whether the producer has a write in progress here, so that its transaction is about to begin. */
+  hasPendingWrite(hosted: HostedPartition, id: number): boolean {
+    const key = queueKey(hosted, id)
+    return [...this.#inFlight].some((token) => token.key === key)
+  }
+
+  /**
+   * Calls `append` once, in order, after the coordinator has added the partition or rejected it. Returns the result of
+   * `append`, but later writes do not wait for that result.
+   */
+  async run<T>(
+    hosted: HostedPartition,
+    write: TransactionalWrite & { readonly records: Uint8Array },
+    append: (rejected: Rejection | undefined) => Promise<T>,
+  ): Promise<T> {
+    const key = queueKey(hosted, producerId(write.records, 0))
+    const previous = this.#queues.get(key)
+    const turn = (async (): Promise<{ readonly placed: Promise<T> }> => {
+      await previous?.catch(() => undefined) // Its own caller handles that failure.
+      return { placed: append(await this.#verify(hosted, write)) }
+    })()
+    this.#queues.set(key, turn)
+    const token = { key }
+    this.#inFlight.add(token)
+    try {
+      const { placed: appended } = await turn.finally(() => {
+        if (this.#queues.get(key) === turn) this.#queues.delete(key)
+      })
+      return await appended
+    } finally {
+      this.#inFlight.delete(token)
+    }
+  }
+
+  async #verify(
+    hosted: HostedPartition,
+    {
+      records,
+      transactionalId,
+      addsPartitions,
+      deadlineAtMs,
+    }: TransactionalWrite & { readonly records: Uint8Array },
+  ): Promise<Rejection | undefined> {
+    const identity = {
+      producerId: producerId(records, 0),
+      producerEpoch: producerEpoch(records, 0),
+    }
+    const isOpen = hosted.producers.hasTransaction(identity.producerId, identity.producerEpoch)
+    if (isOpen && this.#isOwner(transactionalId, identity.producerId)) return undefined
+    const added = { topic: hosted.topicName, partitions: [partitionIndex(hosted.partition)] }
+    const producer = { transactionalId, ...identity }
+    const outcome =
+      addsPartitions || isOpen
+        ? await this.#addPartitions(
+            { ...producer, topics: [added], verifyOnly: true },
+            deadlineAtMs,
+          )
+        : await this.#addBatched(producer, added, deadlineAtMs)
+    if (outcome.ok) this.#owners?.set(identity.producerId, transactionalId)
+    return outcome.ok ? undefined : outcome
+  }
+
+  #isOwner(transactionalId: string, id: number): boolean {
+    return this.#owners === undefined || this.#owners.get(id) === transactionalId
+  }
+
+  /** The partitions of one produce request arrive in the same turn, so they share one coordinator request. */
+  async #addBatched(
+    producer: TransactionIdentity,
+    added: TopicWithPartitions,
+    deadlineAtMs: number,
+  ): Promise<Outcome<unknown>> {
+    const key = `${producer.producerId}/${producer.producerEpoch}/${deadlineAtMs}/${producer.transactionalId}`
+    const pending = this.#pendingAdds.get(key)
+    if (pending !== undefined) {
+      pending.topics.push(added)
+      return pending.outcome
+    }
+    const topics = [added]
+    const outcome = Promise.resolve().then(async () => {
+      this.#pendingAdds.delete(key)
+      return this.#addPartitions({ ...producer, topics }, deadlineAtMs)
+    })
+    this.#pendingAdds.set(key, { topics, outcome })
+    return outcome
+  }
+}
+
+function queueKey(hosted: HostedPartition, id: number): string {
+  return `${hosted.key}/${id}`
+}

@@ -1,0 +1,37 @@
+/** The broker components on which scheduled delivery depends. `engine/broker` provides them. */
+import { type Authorizer } from '../../core/access/authorizer.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
+import { type NodeConfigContext } from '../../core/config/effective-config.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { EntryValidator } from '../../core/schedule/entry-validator.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type Notifier } from '../runtime/notifier.ts'
+import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { type LeaderCalls } from '../state-machine/leader-calls.ts'
+import { type ReplicaLog } from '../state-machine/replica-log.ts'
+
+export interface ScheduleDeps {
+  readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
+  readonly background: Lifecycle
+  readonly viewer: NodeConfigContext
+  /** Undefined if authorization is disabled. */
+  readonly authorizer: Authorizer | undefined
+  readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
+  readonly newProducerId: (signal: AbortSignal) => Promise<Outcome<number>>
+  readonly leaderCalls: LeaderCalls
+}
+
+/** One replica of a partition of `__scheduled`. */
+export interface ScheduleLog extends ReplicaLog {
+  /** Returns the path of the replica's current log directory. */
+  readonly directory: () => string
+  /** Whether the replica is in the ISR, as far as this broker knows. */
+  readonly isInSync: () => boolean
+  /** Increases with each change of the partition's leader, replicas or ISR. */
+  readonly partitionEpoch: () => number
+}
+
+/** Creates a validator for the latest metadata image. */
+export function newEntryValidator({ metadata, viewer, authorizer }: ScheduleDeps): EntryValidator {
+  return new EntryValidator({ image: metadata.current(), viewer, authorizer })
+}

@@ -1,0 +1,152 @@
+/**
+ * Manages the `__scheduled` replicas on this broker. Request handlers use it to admit produced records and to list,
+ * cancel and retry entries. It does nothing in a cluster without that topic.
+ */
+import { type PartitionIndex } from '../../base/id.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import { type RequestContext } from '../../core/api/request-context.ts'
+import {
+  type ChangeScheduledRequest,
+  type ChangeScheduledResponse,
+  type ListScheduledRequest,
+  type ListScheduledResponse,
+} from '../../core/api/scheduled.ts'
+import { admit } from '../../core/schedule/admit.ts'
+import { type Sender } from '../../core/schedule/entry.ts'
+import { timeFor } from '../../core/schedule/schedule-clock.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type Metric, metric } from '../ports/telemetry.ts'
+import { notLeader, type Dispatcher } from './dispatcher.ts'
+import { countsOf, listEntries } from './listing.ts'
+import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
+import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-replica.ts'
+
+/**
+ * Producers wait while the index lags the log by more than this many records, because rounds are replayed after that
+ * backlog.
+ */
+const backlogCountMax = 2000
+
+export class ScheduleManager {
+  readonly #deps: ScheduleDeps
+  readonly #replicas = new Map<PartitionIndex, ScheduleReplica>()
+  /** Resolves when a partition's latest replica has closed its index. */
+  readonly #runs = new Map<PartitionIndex, Promise<void>>()
+
+  constructor(deps: ScheduleDeps) {
+    this.#deps = deps
+  }
+
+  /** Starts maintaining an index for a replica that this broker now hosts. */
+  host(log: ScheduleLog): void {
+    const { partition } = log
+    const replica = new ScheduleReplica(this.#deps, log)
+    this.#replicas.set(partition, replica)
+    this.#deps.background.spawn('schedule', async (signal) => {
+      const before = this.#runs.get(partition) ?? Promise.resolve()
+      const run = before.then(async () => replica.run(signal))
+      this.#runs.set(partition, run)
+      await run
+      if (this.#replicas.get(partition) === replica) this.#replicas.delete(partition)
+    })
+  }
+
+  /**
+   * Applies backpressure. Resolves when the backlog is small enough, when `admit` would reject anyway, or at the
+   * deadline.
+   */
+  async waitForCapacity(partition: PartitionIndex, deadlineAtMs: number): Promise<void> {
+    const replica = this.#replicas.get(partition)
+    await replica?.caughtUp(replica.log.endOffset() - backlogCountMax, deadlineAtMs)
+  }
+
+  /**
+   * Returns the batches to append in place of the producer's, or a rejection. The caller must append them
+   * synchronously.
+   */
+  admit(partition: PartitionIndex, batches: Uint8Array, sender: Sender): Outcome<Uint8Array> {
+    const replica = this.#replicas.get(partition)
+    if (replica === undefined) return notLeader(partition)
+    const dispatcher = replica.dispatcher()
+    if (!dispatcher.ok) return dispatcher
+    const logState = { now: replica.now(), endOffset: replica.log.endOffset() }
+    return admit(batches, { validator: newEntryValidator(this.#deps), sender, ...logState })
+  }
+
+  async list(
+    request: ListScheduledRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ListScheduledResponse>> {
+    const found = await this.#upToDate(request.partition, context)
+    if (!found.ok) return found
+    const { index } = found.value.dispatcher
+    const topics = countsOf(index.schedule.lanes.values())
+    try {
+      const entries = await listEntries(index, request, found.value.replica.now())
+      return { ok: true, value: { topics, entries } }
+    } catch (cause) {
+      if (!(cause instanceof StorageFault)) throw cause
+      return reject('NOT_READY', `the index of ${scheduledTopic} cannot be read: ${cause.message}`)
+    }
+  }
+
+  async change(
+    request: ChangeScheduledRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ChangeScheduledResponse>> {
+    const found = await this.#upToDate(request.partition, context)
+    if (!found.ok) return found
+    const { deadlineAtMs } = context
+    return found.value.dispatcher.change({ ...request, caller: context, deadlineAtMs })
+  }
+
+  /** Deletes the indexes of partitions that moved out of these log directories while the broker was down. */
+  async removeStrays(directories: readonly string[]): Promise<void> {
+    const { metadata, ports } = this.#deps
+    if (!metadata.current().topicIds.has(scheduledTopic)) return
+    for (const directory of directories) {
+      const indexRoot = `${directory}/${indexDirectoryName}`
+      for (const name of (await ports.files.list(indexRoot).catch(ignoreFault)) ?? []) {
+        const isUsed = [...this.#replicas.values()].some(
+          ({ log }) => String(log.partition) === name && log.directory() === directory,
+        )
+        if (!isUsed) await ports.files.remove(`${indexRoot}/${name}`).catch(ignoreFault)
+      }
+    }
+  }
+
+  /** Returns the metrics of the partitions that this broker leads. */
+  metrics(): readonly Metric[] {
+    const lanes = [...this.#replicas.values()].flatMap((replica) => {
+      const found = replica.dispatcher()
+      if (!found.ok) return []
+      const now = replica.now()
+      return [...found.value.index.schedule.lanes.values()].map((lane) => {
+        const lateMs = lane.kind === 'dead' ? 0 : timeFor(lane.kind, now) - lane.first.dueMs
+        return { ...lane, lateMs }
+      })
+    })
+    if (lanes.length === 0) return []
+    const counts = countsOf(lanes)
+    const byTopic = (field: 'waitingCount' | 'deadCount'): Metric['samples'] =>
+      counts.map((each) => ({ labels: { topic: each.topic }, value: each[field] }))
+    const lateMs = lanes.reduce((most, lane) => Math.max(most, lane.lateMs), 0)
+    return [
+      metric('sluice_scheduled_waiting_records', byTopic('waitingCount')),
+      metric('sluice_scheduled_dead_letters', byTopic('deadCount')),
+      metric('sluice_scheduled_late_seconds', lateMs / 1000),
+    ]
+  }
+
+  /** Returns the leader's replica and dispatcher, once the index contains everything acknowledged before this call. */
+  async #upToDate(
+    partition: PartitionIndex,
+    { deadlineAtMs }: RequestContext,
+  ): Promise<Outcome<{ readonly replica: ScheduleReplica; readonly dispatcher: Dispatcher }>> {
+    const replica = this.#replicas.get(partition)
+    if (replica === undefined) return notLeader(partition)
+    const found = await replica.caughtUp(replica.log.highWatermark(), deadlineAtMs)
+    return found.ok ? { ok: true, value: { replica, dispatcher: found.value } } : found
+  }
+}

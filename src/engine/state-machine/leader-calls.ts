@@ -1,0 +1,151 @@
+/**
+ * Sends a broker's requests to the leader of a partition, and holds the retry policy for them. A request is abandoned
+ * when the leader changes, because a hung leader would otherwise block the caller for the whole timeout. `isRetriable`
+ * (`core/api/error-code.ts`) defines which error codes are transient.
+ */
+import { type NodeId } from '../../base/id.ts'
+import { type ApiName, type Apis } from '../../core/api/apis.ts'
+import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type RequestOptions } from '../ports/transport.ts'
+import { Notifier } from '../runtime/notifier.ts'
+import { offAbort, onAbort } from '../runtime/on-abort.ts'
+import { Backoff } from '../runtime/backoff.ts'
+
+interface ApiCall<A extends ApiName> {
+  readonly api: A
+  readonly request: Apis[A]['request']
+}
+
+/** Undefined when no response arrived. The request may still have taken effect. */
+type CallResult<A extends ApiName> = Outcome<Apis[A]['response']> | undefined
+
+/** Returns the partition's leader in the current metadata image, if it has one. */
+export type LeaderLookup = () => NodeId | undefined
+
+export interface LeaderCallsDeps {
+  readonly ports: Pick<Ports, 'clock' | 'entropy'>
+  /** Notified after each new metadata image. */
+  readonly published: Notifier
+  /** Aborted when the broker stops. This ends all requests and retries. */
+  readonly closing: AbortSignal
+  /** Sends a request to a broker, which may be this one. */
+  readonly send: <A extends ApiName>(
+    to: NodeId,
+    call: ApiCall<A>,
+    options: RequestOptions,
+  ) => Promise<CallResult<A>>
+}
+
+interface RetryLimits {
+  /** Default: no deadline. */
+  readonly deadlineAtMs?: number
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The retry state of one operation. */
+export interface Retries {
+  /** Waits until the next attempt is due. Resolves to false if the operation has timed out or was aborted. */
+  readonly backOff: () => Promise<boolean>
+}
+
+/** The first retry is early because producers wait for it: a coordinator usually loads within milliseconds. */
+const backoffShape = { initialMs: 10, maxMs: 500 }
+
+export class LeaderCalls {
+  readonly #deps: LeaderCallsDeps
+
+  constructor(deps: LeaderCallsDeps) {
+    this.#deps = deps
+  }
+
+  /**
+   * Sends an idempotent request until it succeeds or fails with a non-retriable code. At the deadline, returns the last
+   * retriable error, or undefined if no leader responded. `newCall` runs once per attempt.
+   */
+  async call<A extends ApiName>(
+    leader: LeaderLookup,
+    newCall: () => ApiCall<A>,
+    limits: { readonly deadlineAtMs: number; readonly attemptTimeoutMs?: number },
+  ): Promise<CallResult<A>> {
+    const { deadlineAtMs, attemptTimeoutMs = Infinity } = limits
+    const retries = this.retries(leader, { deadlineAtMs })
+    let last: CallResult<A>
+    do {
+      const leftMs = Math.ceil(deadlineAtMs - this.#deps.ports.clock.nowMs())
+      if (leftMs <= 0) break
+      const timeoutMs = Math.min(leftMs, attemptTimeoutMs)
+      last = (await this.attempt(leader, newCall(), { timeoutMs })) ?? last
+      if (last !== undefined && (last.ok || !isRetriable(last.code))) break
+    } while (await retries.backOff())
+    return last
+  }
+
+  /** Sends a request once. Resolves to undefined if there is no leader, it does not respond, or it is replaced first. */
+  async attempt<A extends ApiName>(
+    leader: LeaderLookup,
+    call: ApiCall<A>,
+    { timeoutMs, signal }: RequestOptions,
+  ): Promise<CallResult<A>> {
+    const to = leader()
+    if (to === undefined || this.#isAborted(signal)) return undefined
+    const request = new AbortController()
+    const response = this.#deps.send(to, call, { timeoutMs, signal: request.signal })
+    const watch = this.#watch(() => leader() !== to, signal)
+    const abandoned = watch.ended.then(() => 'abandoned' as const)
+    const result = await Promise.race([response, abandoned]).finally(watch.stop)
+    if (result !== 'abandoned') return result
+    request.abort()
+    return undefined
+  }
+
+  /**
+   * Starts the retry state for a caller that inspects each response itself. Call it before the first attempt. When the
+   * value of `leader` changes, the next attempt is due immediately and the backoff starts over.
+   */
+  retries(leader: () => NodeId | string | undefined, limits: RetryLimits): Retries {
+    const { clock, entropy } = this.#deps.ports
+    const { deadlineAtMs = Infinity, signal } = limits
+    const backoff = new Backoff(backoffShape, entropy)
+    let known = leader()
+    const hasChanged = (): boolean => leader() !== known
+    return {
+      backOff: async () => {
+        const delayMs = Math.min(backoff.nextMs(), deadlineAtMs - clock.nowMs())
+        if (delayMs <= 0) return false
+        const watch = this.#watch(hasChanged, signal)
+        const timer = clock.after(delayMs, watch.stop)
+        await watch.ended
+        timer.cancel()
+        if (hasChanged()) backoff.reset()
+        known = leader()
+        return !this.#isAborted(signal) && clock.nowMs() < deadlineAtMs
+      },
+    }
+  }
+
+  /** `ended` resolves when `hasChanged` holds for a metadata image, when a signal aborts, or after `stop`. */
+  #watch(
+    hasChanged: () => boolean,
+    signal: AbortSignal | undefined,
+  ): { readonly ended: Promise<void>; readonly stop: () => void } {
+    const { published, closing } = this.#deps
+    const stopped = new Notifier()
+    let isStopped = this.#isAborted(signal)
+    const stop = (): void => {
+      isStopped = true
+      stopped.notify()
+    }
+    const wait = async (): Promise<void> => {
+      onAbort(signal, stop)
+      while (!isStopped && !closing.aborted && !hasChanged())
+        await Notifier.any([published, stopped], { signal: closing })
+      offAbort(signal, stop)
+    }
+    return { ended: wait(), stop }
+  }
+
+  #isAborted(signal: AbortSignal | undefined): boolean {
+    return this.#deps.closing.aborted || signal?.aborted === true
+  }
+}

@@ -1,0 +1,270 @@
+/**
+ * Checkpoints the journal, so that its files can be reused. The batches that only the journal holds are written to a
+ * shared segment file, synced, and then indexed in the table. Each round covers many logs, because a write and an fsync
+ * per log would cost more than the data itself. A log is queued at most once.
+ */
+import { present } from '../../../base/assert.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { type SharedWriter } from '../files/shared-writer.ts'
+import { type IntervalFlush, type PlacedExtents } from '../journal/interval-flush.ts'
+import { type JournalGeneration } from '../journal/journal-ring.ts'
+import { type HeldEntry, type LogState } from '../log/log-state.ts'
+import { extentsOf, maxTimestampOf } from '../log/placement.ts'
+import { type TailCache, type TailEntry } from '../log/tail.ts'
+import { type Extent } from '../table/extent.ts'
+import { type TableDeps } from '../table/segment-table.ts'
+
+/**
+ * The size limit of a round. The journal's next write waits behind the round's fsync: with 4 MiB rounds one append in
+ * eight took over 8 ms, and with 1 MiB one in thirty.
+ */
+const roundBytesMax = 1024 * 1024
+/**
+ * A round starts when the queued logs together hold 16 × `checkpointBytes`. With a round per log, a few busy logs cost 75
+ * fsyncs per second, and the latency at 20,000 records/s on three brokers was 80 to 110 ms instead of 50 to 80 ms.
+ */
+const roundThresholdFactor = 16
+/** The maximum time to wait for a full round. */
+const lingerMs = 100
+/** More logs in one round would block the event loop. */
+const roundLogsMax = 256
+
+interface CheckpointerDeps extends TableDeps {
+  readonly logs: ReadonlySet<LogState>
+  readonly output: SharedWriter
+  readonly cache: TailCache
+  readonly interval: IntervalFlush
+}
+
+/** One log's contribution to a round. */
+interface LogInRound {
+  readonly log: LogState
+  readonly held: readonly HeldEntry[]
+  readonly heldBytes: number
+  readonly entries: readonly TailEntry[]
+  readonly bytes: number
+}
+
+export class Checkpointer {
+  readonly #deps: CheckpointerDeps
+  readonly #queue = new Set<LogState>()
+  readonly #checkpointing = new Set<LogState>()
+  readonly #arrival = new Notifier()
+  /** Notified when there is enough data for a round. */
+  readonly #due = new Notifier()
+  /** True if the queued logs must be checkpointed immediately, however little data they have. */
+  #isUrgent = false
+  #uncheckpointedBytes = 0
+
+  constructor(deps: CheckpointerDeps) {
+    this.#deps = deps
+  }
+
+  /** The bytes that are in the journal but not yet in a segment file. */
+  get unsettledBytes(): number {
+    return this.#uncheckpointedBytes
+  }
+
+  /** Counts bytes that were added to the journal. */
+  addHeldBytes(bytes: number): void {
+    this.#uncheckpointedBytes += bytes
+  }
+
+  /** True while urgent checkpoints are queued. */
+  get isBehind(): boolean {
+    return this.#isUrgent
+  }
+
+  /** True while a log's held entries are being written to a segment file. */
+  isCheckpointing(log: LogState): boolean {
+    return this.#checkpointing.has(log)
+  }
+
+  /**
+   * Queues an urgent checkpoint. Does nothing during an exclusive operation on the log, which calls this again when it
+   * ends.
+   */
+  checkpointSoon(log: LogState): void {
+    this.#enqueue(log)
+    this.#isUrgent ||= this.#queue.has(log)
+    this.#wake()
+  }
+
+  /**
+   * Queues an urgent checkpoint of every log that has held entries. With `generations`, only of the logs whose oldest
+   * entry is in one of them.
+   */
+  checkpointAllSoon(generations?: readonly JournalGeneration[]): void {
+    for (const log of this.#deps.logs) {
+      const [oldest] = log.held
+      if (oldest !== undefined && generations?.includes(oldest.life) !== false) this.#enqueue(log)
+    }
+    this.#isUrgent ||= this.#queue.size > 0
+    this.#wake()
+  }
+
+  /** Queues a checkpoint, which runs once there is enough data for a round or the linger time has passed. */
+  checkpointEventually(log: LogState): void {
+    this.#enqueue(log)
+    this.#wake()
+  }
+
+  /** Runs rounds until `signal` aborts. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, guard } = this.#deps
+    while (!signal.aborted && guard.failure() === undefined)
+      if (this.#queue.size === 0) await this.#arrival.wait({ signal })
+      else if (this.#hasRound()) await this.#runNextRound()
+      else {
+        await this.#due.wait({ signal, timeout: { clock, ms: lingerMs } })
+        if (!this.#hasRound()) this.#isUrgent = this.#queue.size > 0
+      }
+  }
+
+  #enqueue(log: LogState): void {
+    if (this.#isEligible(log) && this.#deps.guard.failure() === undefined) this.#queue.add(log)
+  }
+
+  #isEligible(log: LogState): boolean {
+    return log.mayCheckpoint() && !this.#checkpointing.has(log)
+  }
+
+  #wake(): void {
+    this.#arrival.notify()
+    if (this.#hasRound()) this.#due.notify()
+  }
+
+  /** True if a checkpoint is urgent, there is enough data for a round, or one log holds a quarter of a segment. */
+  #hasRound(): boolean {
+    if (this.#isUrgent) return true
+    let bytes = 0
+    for (const { heldBytes, policy } of this.#queue) {
+      bytes += heldBytes
+      if (heldBytes >= policy.segmentBytes / 4) return true
+    }
+    return bytes >= roundThresholdFactor * this.#deps.settings.checkpointBytes
+  }
+
+  /** Checkpoints all held entries of the given logs now. Their rows are queued when this resolves. */
+  async checkpoint(logs: readonly LogState[]): Promise<void> {
+    for (;;) {
+      this.#deps.guard.assertNotFailed()
+      const busy = logs.find((log) => this.#checkpointing.has(log))
+      const remaining = logs.filter(({ held }) => held.length > 0)
+      if (busy !== undefined) await busy.changed.wait()
+      else if (remaining.length > 0) await this.#runRound(roundOf(remaining), true)
+      else return
+    }
+  }
+
+  /** Resolves when the rows of all of the log's placed extents are readable. */
+  async publish(log: LogState): Promise<void> {
+    await this.#deps.interval.syncWaiting(log)
+    await this.#deps.table.flush()
+  }
+
+  /** Stops counting held entries that a truncation or a direct write has made obsolete. */
+  forget(held: readonly HeldEntry[]): void {
+    this.#releaseHeldBytes(held.reduce((sum, { bytes }) => sum + bytes, 0))
+  }
+
+  #releaseHeldBytes(bytes: number): void {
+    this.#uncheckpointedBytes -= bytes
+    this.#deps.capacityFreed.notify()
+  }
+
+  async #runNextRound(): Promise<void> {
+    const logs = roundOf(this.#queue)
+    for (const log of logs) this.#queue.delete(log)
+    this.#isUrgent &&= this.#queue.size > 0
+    const isDurable = logs.some(({ row }) => row.flush === 'ack')
+    await this.#runRound(
+      logs.filter((log) => this.#isEligible(log)),
+      isDurable,
+    )
+  }
+
+  /** With `isDurable`, the data is synced immediately. Otherwise `IntervalFlush` syncs it later. */
+  async #runRound(logs: readonly LogState[], isDurable: boolean): Promise<void> {
+    const inputs = logs.map(takeRoundInput)
+    for (const log of logs) this.#checkpointing.add(log)
+    const { guard, interval, output } = this.#deps
+    await guard.run(async () => {
+      const segmentIds = new Map<LogInRound, number>()
+      const slices: Uint8Array[] = []
+      for (const input of inputs) {
+        if (input.entries.length === 0) continue
+        segmentIds.set(input, await segmentFor(input))
+        for (const { bytes } of input.entries) slices.push(bytes)
+      }
+      const reservation = slices.length === 0 ? undefined : await output.write(slices, isDurable)
+      let position = reservation?.position ?? 0
+      const placed = inputs.map((input) => {
+        const segmentId = segmentIds.get(input)
+        const at = { segmentId: segmentId ?? 0, fileId: reservation?.handle.fileId ?? 0, position }
+        position += input.bytes
+        return this.#place(input, segmentId === undefined ? [] : extentsOf(input.entries, at))
+      })
+      if (reservation !== undefined) interval.addExtents(reservation.handle, placed, isDurable)
+      else for (const each of placed) interval.addDurableExtents(each)
+      for (const { log } of inputs) this.#finish(log)
+    })
+    this.#releaseHeldBytes(inputs.reduce((sum, { heldBytes }) => sum + heldBytes, 0))
+  }
+
+  #place({ log, held, entries }: LogInRound, extents: readonly Extent[]): PlacedExtents {
+    log.place(extents)
+    for (const entry of entries) this.#deps.cache.add(entry)
+    const group = present(held.at(-1), 'what was settled').group
+    return { log, extents, group, holds: held.map(({ life }) => life) }
+  }
+
+  #finish(log: LogState): void {
+    this.#checkpointing.delete(log)
+    log.endOperation()
+    const [oldest] = log.held
+    const ageMs = this.#deps.clock.nowMs() - (oldest?.atMs ?? Infinity)
+    if (ageMs > log.policy.segmentMs) this.checkpointSoon(log)
+    else if (log.isCheckpointDue(this.#deps.settings.checkpointBytes))
+      this.checkpointEventually(log)
+  }
+}
+
+/** Returns as many of the first logs as fit into one round. */
+function roundOf(logs: Iterable<LogState>): readonly LogState[] {
+  const round: LogState[] = []
+  let bytes = 0
+  for (const log of logs) {
+    if (round.length >= roundLogsMax || bytes >= roundBytesMax) break
+    round.push(log)
+    bytes += log.heldBytes
+  }
+  return round
+}
+
+/**
+ * Takes a log's held entries for a round. Entries that arrived more than `segmentMs` apart go into separate rounds, and
+ * so into separate segments. Otherwise the old records of a low-volume log would never reach a sealed segment, where
+ * they can be compacted and deleted.
+ */
+function takeRoundInput(log: LogState): LogInRound {
+  log.beginOperation()
+  const { heldBytes: before } = log
+  const held = log.takeHeld(log.policy.segmentMs)
+  const heldBytes = before - log.heldBytes
+  const entries: TailEntry[] = []
+  let bytes = 0
+  for (const { entry } of held) {
+    if (entry === undefined || entry.isGone) continue
+    entries.push(entry)
+    bytes += entry.bytes.length
+  }
+  return { log, held, heldBytes, entries, bytes }
+}
+
+async function segmentFor({ log, entries, bytes }: LogInRound): Promise<number> {
+  return log.writer.segmentFor({
+    bytes,
+    newestMs: maxTimestampOf(entries),
+  })
+}

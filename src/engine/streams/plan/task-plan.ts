@@ -1,0 +1,55 @@
+/** The types of an application's task plan: its tasks and their topics. `task-planner.ts` builds the plan. */
+import { type TopicId } from '../../../base/id.ts'
+import { type StoreSpec } from '../../../core/topology/stores/store.ts'
+import { type Subtopology } from '../../../core/topology/topology.ts'
+import { type Admin } from '../../client/admin/admin.ts'
+import { type ClusterView } from '../../client/cluster/cluster-view.ts'
+import { type Deadline } from '../../client/cluster/deadline.ts'
+import { type AppSchemas } from './app-schemas.ts'
+import { type TopicLimits } from './topic-limits.ts'
+
+/** A topic, with its name in the topology (`name`) and in the cluster (`fullName`). */
+export interface TaskTopic {
+  readonly name: string
+  readonly fullName: string
+  readonly id: TopicId
+  readonly partitionCount: number
+}
+
+/** One subtopology for one partition. */
+export interface PlannedTask {
+  /** Subtopology and partition, as in Kafka Streams: `0_3`. */
+  readonly id: string
+  readonly part: Subtopology
+  readonly partition: number
+  /** The task's source topics. It reads `partition` of each. */
+  readonly topics: readonly TaskTopic[]
+  /** The changelog topic of each of the task's stores. */
+  readonly changelogs: ReadonlyMap<StoreSpec, TaskTopic>
+}
+
+/** All tasks of an application. Other modules identify a task by its index in `tasks`. */
+export interface TaskPlan {
+  readonly tasks: readonly PlannedTask[]
+  /**
+   * A topic with one partition per task, which carries that task's interactive queries. In a consumer group, the member
+   * that is assigned partition 5 runs task 5.
+   */
+  readonly tasksTopic: TaskTopic
+  readonly globalTopics: readonly TaskTopic[]
+  /** The limits of the output and changelog topics, by full name. */
+  readonly limits: ReadonlyMap<string, TopicLimits>
+  /** Maps a topic's name in the topology to its name in the cluster. */
+  readonly fullNameOf: (topic: string) => string
+  /** Absent if no serde of the topology uses a schema. */
+  readonly schemas?: AppSchemas
+}
+
+export interface PlanDeps {
+  readonly cluster: ClusterView
+  readonly admin: Admin
+  readonly applicationId: string
+  readonly deadline: Deadline
+  /** The dead-letter topic. Undefined if there is none, or if `onError` chooses one per record. */
+  readonly deadLetter: string | undefined
+}

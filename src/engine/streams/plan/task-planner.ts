@@ -1,0 +1,173 @@
+/**
+ * Plans a topology's tasks from the topics in the cluster, and creates the missing internal topics, like
+ * `InternalTopicManager` in Kafka Streams. All processes of an application compute the same task list.
+ */
+import { planPartitions } from '../../../core/topology/partitions.ts'
+import { type StoreSpec } from '../../../core/topology/stores/store.ts'
+import { TopologyError } from '../../../core/topology/topology-error.ts'
+import { changelogTopic, type Subtopology, type Topology } from '../../../core/topology/topology.ts'
+import { SluiceError } from '../../client/errors.ts'
+import { requirePermissions } from '../../client/cluster/permissions.ts'
+import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
+import { fetchLimits } from './topic-limits.ts'
+import { ChangelogTopicCheck } from '../state/changelog-checks.ts'
+import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './task-plan.ts'
+
+/** The configuration of repartition topics. Records are purged once processed, never because of their timestamps. */
+export const repartitionTopicConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const
+/** Changelogs retain windows for a day longer than stores do, because an application may be stopped for a while. */
+const extraRetentionMs = 86_400_000
+/** The maximum number of topic configurations that are described concurrently. */
+const concurrentDescribeMax = 8
+
+/**
+ * Validates the topics, creates the missing internal topics and lists the tasks. The client keeps the metadata of these
+ * topics up to date afterward.
+ */
+export async function planTasks(topology: Topology, deps: PlanDeps): Promise<TaskPlan> {
+  const { applicationId } = deps
+  const internal = new Set(topology.internalTopics.map(({ name }) => name))
+  const fullNameOf = (name: string): string =>
+    internal.has(name) ? `${applicationId}-${name}` : name
+  const found = new Map<string, TaskTopic>()
+  const { subtopologies, globals } = topology
+  const all = [...subtopologies, ...(globals === undefined ? [] : [globals])]
+  const userTopics = (side: 'sourceTopics' | 'sinkTopics'): readonly string[] =>
+    [...new Set(all.flatMap((subtopology) => subtopology[side]))].filter(
+      (name) => !internal.has(name),
+    )
+  const named = { topics: userTopics('sourceTopics'), sinks: userTopics('sinkTopics') }
+  // Transactional IDs end in a member ID, which is not known yet.
+  const used = { group: applicationId, deadLetter: deps.deadLetter, transactionalId: undefined }
+  await requirePermissions(deps.cluster, { ...named, ...used }, deps.deadline.signal)
+  for (const name of new Set([...named.topics, ...named.sinks])) {
+    found.set(name, await findTopic(name, name, deps))
+  }
+  if (deps.deadLetter !== undefined) await findTopic(deps.deadLetter, deps.deadLetter, deps)
+  const counts = new Map([...found].map(([name, { partitionCount }]) => [name, partitionCount]))
+  for (const [name, partitionCount] of planPartitions(topology, counts)) {
+    const spec = {
+      name,
+      fullName: fullNameOf(name),
+      partitionCount,
+      config: repartitionTopicConfig,
+    }
+    found.set(name, await ensureTopic(spec, deps))
+  }
+  const topicsOf = (subtopology: Subtopology): readonly TaskTopic[] =>
+    subtopology.sourceTopics.flatMap((name) => found.get(name) ?? [])
+  const check = await ChangelogTopicCheck.load(subtopologies.flatMap(topicsOf), deps)
+  const tasks: PlannedTask[] = []
+  for (const subtopology of subtopologies) {
+    const topics = topicsOf(subtopology)
+    const taskCount = Math.max(...topics.map(({ partitionCount }) => partitionCount))
+    const changelogs = new Map<StoreSpec, TaskTopic>()
+    for (const store of subtopology.stores) {
+      changelogs.set(store, await ensureChangelog(store, taskCount, check, deps))
+    }
+    for (let partition = 0; partition < taskCount; partition++) {
+      const own = topics.filter(({ partitionCount }) => partition < partitionCount)
+      tasks.push({
+        id: `${subtopology.id}_${partition}`,
+        part: subtopology,
+        partition,
+        topics: own,
+        changelogs,
+      })
+    }
+  }
+  // The assignor gives adjacent tasks to the same member. With this order, each member gets some tasks of every
+  // subtopology, instead of one member getting all the stateful ones.
+  tasks.sort((one, other) =>
+    one.partition === other.partition
+      ? one.part.id - other.part.id
+      : one.partition - other.partition,
+  )
+  const tasksTopic = await ensureTasksTopic(tasks.length, deps)
+  const changelogs = tasks.flatMap((task) => [...task.changelogs.values()])
+  const written = new Set([
+    ...subtopologies.flatMap(({ sinkTopics }) => sinkTopics).map(fullNameOf),
+    ...changelogs.map(({ fullName }) => fullName),
+  ])
+  const limits = new Map(
+    await mapBounded(concurrentDescribeMax, [...written], async (name) => {
+      return [name, await fetchLimits(name, deps.admin)] as const
+    }),
+  )
+  return { tasks, tasksTopic, globalTopics: globals ? topicsOf(globals) : [], fullNameOf, limits }
+}
+
+/** Creates the tasks topic, or adds partitions to it if the topology has grown. Surplus partitions have no task. */
+async function ensureTasksTopic(taskCount: number, deps: PlanDeps): Promise<TaskTopic> {
+  const { admin, applicationId } = deps
+  const name = `${applicationId}-tasks`
+  // Query requests and responses (`query-channel.ts`) are useless after a minute.
+  const config = { 'retention.ms': '600000' }
+  await admin.createTopic(name, { partitions: taskCount, ifNotExists: true, config })
+  const topic = await findTopic(name, name, deps)
+  if (topic.partitionCount >= taskCount) return topic
+  await admin.createPartitions(name, taskCount)
+  return { ...topic, partitionCount: taskCount }
+}
+
+async function ensureChangelog(
+  store: StoreSpec,
+  partitionCount: number,
+  check: ChangelogTopicCheck,
+  deps: PlanDeps,
+): Promise<TaskTopic> {
+  const name = changelogTopic(deps.applicationId, store)
+  const config = changelogConfig(store)
+  const spec = { name, fullName: name, partitionCount, config }
+  if (!check.isRequired(name)) return ensureTopic(spec, deps)
+  const existing = await findTopic(name, name, deps).catch((cause: unknown) => {
+    if (isUnknownTopic(cause)) return undefined
+    throw cause
+  })
+  return checkPartitionCount(check.check(store, name, existing), partitionCount, deps)
+}
+
+/** Returns the topic configuration of a store's changelog. */
+export function changelogConfig({ retentionMs }: StoreSpec): Readonly<Record<string, string>> {
+  if (retentionMs === undefined || !Number.isFinite(retentionMs)) {
+    return { 'cleanup.policy': 'compact' }
+  }
+  const topicRetentionMs = retentionMs + extraRetentionMs
+  return { 'cleanup.policy': 'compact,delete', 'retention.ms': String(topicRetentionMs) }
+}
+
+async function ensureTopic(
+  spec: Omit<TaskTopic, 'id'> & { readonly config: Readonly<Record<string, string>> },
+  deps: PlanDeps,
+): Promise<TaskTopic> {
+  const { name, fullName, partitionCount, config } = spec
+  const options = { partitions: partitionCount, config, ifNotExists: true }
+  await deps.admin.createTopic(fullName, options)
+  return checkPartitionCount(await findTopic(name, fullName, deps), partitionCount, deps)
+}
+
+function checkPartitionCount(topic: TaskTopic, partitionCount: number, deps: PlanDeps): TaskTopic {
+  if (topic.partitionCount === partitionCount) return topic
+  throw new TopologyError(
+    `${topic.fullName} has ${topic.partitionCount} partitions, but this topology needs ${partitionCount}: a different topology ran as ${deps.applicationId}, or partitions were added to its topics. Use another application ID, or reset the application: sluice streams reset ${deps.applicationId}`,
+  )
+}
+
+async function findTopic(name: string, fullName: string, deps: PlanDeps): Promise<TaskTopic> {
+  deps.cluster.use(fullName)
+  try {
+    const { id, partitions } = await awaitTopic(deps.cluster, fullName, deps.deadline)
+    if (id !== undefined) return { name, fullName, id, partitionCount: partitions.length }
+    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', fullName)
+  } catch (cause) {
+    deps.cluster.release(fullName)
+    if (!isUnknownTopic(cause)) throw cause
+    const message = `the topology reads or writes the topic ${fullName}, which does not exist: create it first`
+    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message, { cause })
+  }
+}
+
+function isUnknownTopic(cause: unknown): boolean {
+  return cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION'
+}

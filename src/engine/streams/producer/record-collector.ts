@@ -1,0 +1,210 @@
+/**
+ * Collects the output and changelog records that tasks write, like `RecordCollector` in Kafka Streams, and sends them
+ * in order per topic. Tasks add records without waiting. Backpressure applies in `send`, between two steps of a task.
+ *
+ * Without transactions, a changelog record is sent only after the output records before it are acknowledged.
+ */
+import { type BytesRecord } from '../../../core/topology/record.ts'
+import { type Admin } from '../../client/admin/admin.ts'
+import { SluiceError } from '../../client/errors.ts'
+import { type ProducerRecord } from '../../client/records.ts'
+import { type BytesTopic, topic } from '../../client/topic-handle.ts'
+import { batchBytesOf, fetchLimits, type TopicLimits } from '../plan/topic-limits.ts'
+
+/** Changelog records are buffered until the commit or until they reach this size. Each early send stalls the tasks. */
+const rowsBytesMax = 8 * 1024 * 1024
+/** The approximate memory overhead of a buffered changelog record, excluding its key and value. */
+const rowOverheadBytes = 256
+
+type BytesInput = ProducerRecord<Uint8Array, Uint8Array | undefined>
+
+/** A record that a task writes. */
+export type Output = Pick<BytesRecord, 'key' | 'value'> &
+  Partial<Pick<BytesRecord, 'timestampMs' | 'headers'>> & {
+    readonly topic: string
+    /** If undefined, the key determines the partition. */
+    readonly partition?: number | undefined
+  }
+
+/** A dead-letter record, and the minimal headers to send instead if it is too large for its topic. */
+interface DeadLetter {
+  readonly complete: BytesRecord & { readonly topic: string }
+  readonly shortHeaders: BytesRecord['headers']
+  /** When the record failed. Used as the timestamp if the topic would reject the original one. */
+  readonly failedAtMs: number
+}
+
+/** Sends the records, with or without transactions. */
+export interface OutputWriter {
+  /** True if a crash preserves either all records since the last commit or none. */
+  readonly isAtomic?: boolean
+  readonly sendMany: (topic: BytesTopic, records: readonly BytesInput[]) => Promise<void>
+  readonly flush: () => Promise<void>
+}
+
+/** Buffers the records of all tasks in a thread. */
+export class RecordCollector {
+  readonly #writer: OutputWriter
+  #pending = new Map<string, BytesInput[]>()
+  #pendingCount = 0
+  /** Changelog records, grouped by the stage of their store (`changelogStages`). */
+  #rows = new Map<number, Output[]>()
+  /** The size of the records in stages above 0. `#rowsBytes` counts those of stage 0. */
+  #stagedBytes = 0
+  #rowsBytes = 0
+  #last: Output[] = []
+  #deadLetters: DeadLetter[] = []
+  readonly #admin: Pick<Admin, 'describeConfig'>
+  /** The limits of each dead-letter topic. Undefined if they cannot be read. */
+  readonly #limits = new Map<string, TopicLimits | undefined>()
+
+  /** `admin` is queried once per dead-letter topic. */
+  constructor(writer: OutputWriter, admin: Pick<Admin, 'describeConfig'>) {
+    this.#writer = writer
+    this.#admin = admin
+  }
+
+  /** The number of records waiting for `send`. */
+  get pendingCount(): number {
+    return this.#pendingCount
+  }
+
+  add({ topic: name, key, value, timestampMs, headers, partition }: Output): void {
+    const records = this.#pending.get(name) ?? []
+    if (records.length === 0) this.#pending.set(name, records)
+    this.#pendingCount += 1
+    // Nearly all records take the first branch, which avoids the object spreads.
+    if (timestampMs !== undefined && headers !== undefined && partition === undefined)
+      records.push({ key, value, timestampMs, headers })
+    else
+      records.push({
+        key,
+        value,
+        ...(timestampMs !== undefined && { timestampMs }),
+        ...(headers !== undefined && { headers }),
+        ...(partition !== undefined && { partition }),
+      })
+  }
+
+  /** Adds a dead-letter record. Its topic must accept it, or every restart would fail on the same input record. */
+  addDeadLetter(deadLetter: DeadLetter): void {
+    this.#deadLetters.push(deadLetter)
+  }
+
+  /**
+   * Adds a changelog record. A store that has this row may never emit the same output again, such as the tombstone of a
+   * merged session. A crash must therefore not preserve the row without that output.
+   */
+  addRow(row: Output, stage: number): void {
+    if (this.#writer.isAtomic === true) {
+      this.add(row)
+      return
+    }
+    const rows = this.#rows.get(stage) ?? []
+    if (rows.length === 0) this.#rows.set(stage, rows)
+    rows.push(row)
+    const bytes = (row.key?.length ?? 0) + (row.value?.length ?? 0) + rowOverheadBytes
+    if (stage === 0) this.#rowsBytes += bytes
+    else this.#stagedBytes += bytes
+  }
+
+  /** True if only a commit can free the buffer, because later stages must wait until every store has been flushed. */
+  isFull(): boolean {
+    return this.#stagedBytes >= rowsBytesMax
+  }
+
+  /** Adds a record for `flushLast`. */
+  addLast(output: Output): void {
+    this.#last.push(output)
+  }
+
+  /**
+   * Passes the output records to the producer, and the changelog records too if their buffer is full. Waits while the
+   * producer's buffer is full.
+   */
+  async send(): Promise<void> {
+    await (this.#rowsBytes < rowsBytesMax ? this.#sendPending() : this.#sendRows(0))
+  }
+
+  async #sendRows(stage: number): Promise<void> {
+    const rows = this.#rows.get(stage) ?? []
+    this.#rows.delete(stage)
+    if (stage === 0) this.#rowsBytes = 0
+    await this.#sendPending()
+    if (rows.length === 0) return
+    await this.#writer.flush()
+    for (const row of rows) this.add(row)
+    await this.#sendPending()
+  }
+
+  async #sendPending(): Promise<void> {
+    for (
+      let deadLetter = this.#deadLetters.shift();
+      deadLetter;
+      deadLetter = this.#deadLetters.shift()
+    )
+      this.add(await this.#fitToTopic(deadLetter))
+    const pending = this.#pending
+    if (pending.size === 0) return
+    this.#pending = new Map()
+    this.#pendingCount = 0
+    for (const [name, records] of pending) await this.#writer.sendMany(topic(name), records)
+  }
+
+  /** Drops the records that have not been passed to the producer. */
+  discard(): void {
+    this.#pending = new Map()
+    this.#pendingCount = 0
+    this.#rows = new Map()
+    this.#rowsBytes = 0
+    this.#stagedBytes = 0
+    this.#last = []
+    this.#deadLetters = []
+  }
+
+  /** Like `flush`, but keeps the changelog records of stages above 0. Call it before the stores are flushed. */
+  async flushOutput(): Promise<void> {
+    await this.#sendRows(0)
+    await this.#writer.flush()
+  }
+
+  /** Resolves when all records are acknowledged. Rejects if any record failed. */
+  async flush(): Promise<void> {
+    const stages = [...new Set([0, ...this.#rows.keys()])].sort((one, other) => one - other)
+    this.#stagedBytes = 0
+    for (const stage of stages) await this.#sendRows(stage)
+    await this.#writer.flush()
+  }
+
+  async #fitToTopic({ complete, shortHeaders, failedAtMs }: DeadLetter): Promise<Output> {
+    const { topic } = complete
+    if (!this.#limits.has(topic)) await this.#loadLimits(topic)
+    const { recordBytesMax = Infinity, behindMsMax = Infinity } = this.#limits.get(topic) ?? {}
+    // Half of the limit is reserved for the time until the broker receives the record.
+    const isTooOld = failedAtMs - complete.timestampMs > behindMsMax / 2
+    const timestampMs = isTooOld ? failedAtMs : Math.min(complete.timestampMs, failedAtMs)
+    if (batchBytesOf(complete) <= recordBytesMax) return { ...complete, timestampMs }
+    return { topic, key: undefined, value: undefined, timestampMs, headers: shortHeaders }
+  }
+
+  /**
+   * An application may have permission to write to a topic but not to describe its configuration. After a retriable
+   * error, the next dead-letter record tries again.
+   */
+  async #loadLimits(topic: string): Promise<void> {
+    try {
+      this.#limits.set(topic, await fetchLimits(topic, this.#admin))
+    } catch (cause) {
+      if (!(cause instanceof SluiceError)) throw cause
+      if (!cause.isRetriable) this.#limits.set(topic, undefined)
+    }
+  }
+
+  /** Sends and flushes the records from `addLast`. All earlier records must already be acknowledged. */
+  async flushLast(): Promise<void> {
+    const last = this.#last
+    this.#last = []
+    for (const output of last) this.add(output)
+    await this.flush()
+  }
+}

@@ -1,0 +1,165 @@
+/**
+ * Prevents an application from resuming at committed offsets whose state is gone, because a changelog is missing, was
+ * recreated or has lost records. `core/topology/offset-metadata.ts` records which changelog ranges each offset depends
+ * on.
+ */
+import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
+import {
+  type ChangelogRange,
+  dependsOn,
+  hasLegacyProgress,
+  type InputOffset,
+  isRecreated,
+  requiredRange,
+} from '../../../core/topology/offset-metadata.ts'
+import { type StoreSpec } from '../../../core/topology/stores/store.ts'
+import { TopologyError } from '../../../core/topology/topology-error.ts'
+import { type Admin } from '../../client/admin/admin.ts'
+import { existingTopic } from '../../client/cluster/request-any-broker.ts'
+import { CoordinatorClient } from '../../client/cluster/coordinator-client.ts'
+import { readStableOffsets } from '../../client/group/stable-offsets.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type TaskContext } from '../tasks/task-context.ts'
+import { type PlannedTask, type PlanDeps, type TaskTopic } from '../plan/task-plan.ts'
+
+/** A new leader's high watermark may lag briefly, so a changelog that looks too short is checked again. */
+const endAttemptCountMax = 5
+const endRetryMs = 400
+
+/** The offset range of a changelog partition when its task starts. */
+export interface CheckedChangelog extends ChangelogRange {
+  /** The end offset that the committed offsets depend on. At most `end`. */
+  readonly requiredEnd: number
+}
+
+/** Returns the committed offsets that belong to `topics`. */
+export function inputOffsetsOf(
+  fetched: readonly FetchedOffset[],
+  topics: readonly TaskTopic[],
+): readonly InputOffset[] {
+  return fetched.flatMap(({ topicId, partition, committed }) =>
+    committed !== undefined && topics.some(({ id }) => id === topicId)
+      ? [{ topicId, partition, offset: committed.offset, metadata: committed.metadata }]
+      : [],
+  )
+}
+
+/** Checks changelog topics before the application creates the missing ones, which would hide the loss. */
+export class ChangelogTopicCheck {
+  readonly #applicationId: string
+  readonly #offsets: readonly InputOffset[]
+  readonly #isLegacyStore: (changelogName: string) => boolean
+
+  private constructor(
+    applicationId: string,
+    offsets: readonly InputOffset[],
+    isLegacyStore: (changelogName: string) => boolean,
+  ) {
+    this.#applicationId = applicationId
+    this.#offsets = offsets
+    this.#isLegacyStore = isLegacyStore
+  }
+
+  /** Reads the application's committed offsets in `inputs`. */
+  static async load(inputs: readonly TaskTopic[], deps: PlanDeps): Promise<ChangelogTopicCheck> {
+    const { cluster, applicationId } = deps
+    const { signal = new AbortController().signal } = deps.deadline
+    const calls = new CoordinatorClient(cluster, { type: 'group', key: applicationId })
+    const options = { clock: cluster.ports.clock, signal, isAwaited: () => false }
+    const offsets = inputOffsetsOf(await readStableOffsets(calls, options), inputs)
+    const isLegacyStore = hasLegacyProgress(offsets) ? await legacyStores(calls, deps) : () => false
+    return new ChangelogTopicCheck(applicationId, offsets, isLegacyStore)
+  }
+
+  /** True if the changelog must exist already. */
+  isRequired(changelogName: string): boolean {
+    return dependsOn(this.#offsets, changelogName) || this.#isLegacyStore(changelogName)
+  }
+
+  /** Throws if a required changelog is missing (undefined) or was recreated. */
+  check(store: StoreSpec, name: string, topic: TaskTopic | undefined): TaskTopic {
+    if (topic !== undefined && !isRecreated(this.#offsets, topic)) return topic
+    const problem = topic === undefined ? 'does not exist' : 'was deleted and created again'
+    throw stateLostError(this.#applicationId, store, `${name} ${problem}`)
+  }
+}
+
+/**
+ * Distinguishes a lost changelog from that of a new store when an older version committed the offsets. The coordinator
+ * knows the last topology of a streams group. If the tasks topic is missing, the offsets were restored without the
+ * application's topics, so every changelog is required.
+ */
+async function legacyStores(
+  calls: CoordinatorClient,
+  { cluster, applicationId, deadline }: PlanDeps,
+): Promise<(changelogName: string) => boolean> {
+  if ((await existingTopic(cluster, `${applicationId}-tasks`, deadline)) === undefined)
+    return () => true
+  const outcome = await calls.request('describe-groups', { groupIds: [applicationId] }, deadline)
+  const { subtopologies = [] } = (outcome.ok ? outcome.value.groups[0]?.topology : undefined) ?? {}
+  const changelogs = subtopologies.flatMap(({ changelogTopics }) => changelogTopics)
+  return (changelogName) => changelogs.some(({ name }) => name === changelogName)
+}
+
+/** Throws unless the changelog partitions of a task hold everything that its committed `offsets` depend on. */
+export async function checkChangelogs(
+  { changelogs, partition }: PlannedTask,
+  offsets: readonly InputOffset[],
+  context: TaskContext,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<StoreSpec, CheckedChangelog>> {
+  const checked = Array.from(changelogs, async ([store, topic]) => {
+    const { fullName } = topic
+    const required = requiredRange(offsets, topic)
+    const [start, firstEnd] = await Promise.all([
+      startOf(context.admin, fullName, partition, signal),
+      context.endOffsetOf(fullName, partition, signal),
+    ])
+    const requiredEnd = required?.end ?? firstEnd
+    let end = firstEnd
+    for (let attempt = 1; end < requiredEnd && attempt < endAttemptCountMax; attempt++) {
+      await sleep(context.clock, endRetryMs, signal)
+      end = await context.endOffsetOf(fullName, partition, signal)
+    }
+    const name = `${fullName}-${partition}`
+    if (end < requiredEnd) {
+      const problem = `${name} ends at offset ${end} but had reached offset ${requiredEnd}`
+      throw stateLostError(context.applicationId, store, problem)
+    }
+    const isTruncated = start > (required?.start ?? start) && store.retentionMs === undefined
+    if (isTruncated && !(await hasRetentionOverride(context.admin, fullName)))
+      throw stateLostError(
+        context.applicationId,
+        store,
+        `${name} has lost its records below offset ${start}`,
+      )
+    return [store, { start, end, requiredEnd }] as const
+  })
+  return new Map(await Promise.all(checked))
+}
+
+async function startOf(
+  admin: Admin,
+  topic: string,
+  partition: number,
+  signal: AbortSignal,
+): Promise<number> {
+  const options = { partitions: [partition], signal }
+  const [first] = await admin.listOffsets(topic, { type: 'earliest' }, options)
+  return first?.offset ?? 0
+}
+
+/** True if an administrator set a retention limit on the changelog, and so chose to let old rows expire. */
+async function hasRetentionOverride(admin: Admin, name: string): Promise<boolean> {
+  const entries = await admin.describeConfig({ type: 'topic', name })
+  return entries.some(
+    ({ key, value, source }) =>
+      ['retention.ms', 'retention.bytes'].includes(key) && source === 'topic' && value !== '-1',
+  )
+}
+
+function stateLostError(applicationId: string, store: StoreSpec, problem: string): TopologyError {
+  return new TopologyError(
+    `Application ${applicationId} cannot resume from its committed offsets, because the state of store ${store.name} is lost: the changelog ${problem}. Restore the changelog, or rebuild the state from the input topics: sluice streams reset ${applicationId}`,
+  )
+}

@@ -1,0 +1,209 @@
+/**
+ * The rows of one store in a task's database, with a write-back cache. A row passes through three tiers: uncommitted
+ * changes, committed rows in memory, and the database. `disk-state.ts` decides when rows move to the next tier. Only
+ * committed rows reach the database, and a row that changes in every commit is written far less often than that.
+ *
+ * Database key of a row: the byte 1, the store name, the byte 0, the row's key.
+ */
+import { ByteReader, ByteWriter, compareBytes, concatBytes, utf8 } from '../../../base/bytes.ts'
+import { pooledBytes } from '../../../base/deep-copy.ts'
+import { ByteMap } from '../../../core/topology/stores/byte-map.ts'
+import { type Rows } from '../../../core/topology/stores/rows.ts'
+import {
+  type KeyRange,
+  type KeyValueCursor,
+  type KeyValueEntry,
+  type KeyValueOperation,
+  type KeyValueStore,
+} from '../../ports/key-value-store.ts'
+import { type RowVisitor } from './task-state.ts'
+
+/** The length-prefixed keys of committed rows that are not in the database yet. They are written as one batch. */
+export interface UnwrittenRows {
+  readonly keys: Uint8Array
+  readonly count: number
+}
+
+/** The `ByteMap` marks of in-memory rows: equal to the database, pending a write, or pending a delete. */
+const clean = 0
+const dirty = 1
+const deleted = 2
+const noValue = new Uint8Array(0)
+
+const batchCountMax = 8192
+/** The number of rows per cursor read, and between two checks of the time slice. */
+const stepCount = 1000
+
+export class DiskRows implements Rows {
+  readonly #database: KeyValueStore
+  readonly #prefix: Uint8Array
+  /** The rows written since the last commit. */
+  #changes = new ByteMap()
+  #deletedRanges: KeyRange[] = []
+  /** The committed rows that were read or changed. */
+  #cached = new ByteMap()
+  #pageKeys: readonly Uint8Array[] = []
+
+  constructor(database: KeyValueStore, name: string) {
+    this.#database = database
+    this.#prefix = concatBytes([Uint8Array.of(1), utf8(name), Uint8Array.of(0)])
+  }
+
+  /** The memory that the rows use. */
+  get bytes(): number {
+    return this.#changes.bytes + this.#cached.bytes
+  }
+
+  /** The number of committed rows in memory. */
+  get cachedCount(): number {
+    return this.#cached.size
+  }
+
+  get(key: Uint8Array): Uint8Array | undefined {
+    const value = this.#changes.get(key) ?? this.#cached.get(key)
+    if (value === undefined) return this.#read(key)
+    if (value.length > 0) return value
+    return (this.#changes.markOf(key) ?? this.#cached.markOf(key)) === deleted ? undefined : value
+  }
+
+  put(key: Uint8Array, value: Uint8Array | undefined): void {
+    this.#changes.set(key, value ?? noValue, value === undefined ? deleted : dirty)
+  }
+
+  putLast(key: Uint8Array, value: Uint8Array): void {
+    this.put(key, value)
+  }
+
+  deleteRange(from: Uint8Array, to: Uint8Array): void {
+    // A window store always deletes from its start, so the latest range covers the earlier ones.
+    this.#deletedRanges = this.#deletedRanges.filter(
+      (range) => compareBytes(range.from, from) < 0 || compareBytes(range.to, to) > 0,
+    )
+    this.#deletedRanges.push({ from, to })
+    this.#changes.deleteRange(from, to)
+  }
+
+  pageKeys(): Iterable<Uint8Array> {
+    return this.#pageKeys
+  }
+
+  /** Loads the page keys, which an ordered store reads synchronously when it opens. */
+  async loadPageKeys(): Promise<void> {
+    const keys: Uint8Array[] = []
+    await this.visit(this.#cursor({ from: Uint8Array.of(1), to: Uint8Array.of(2) }), (key) => {
+      keys.push(key.slice())
+    })
+    this.#pageKeys = keys
+  }
+
+  /** Applies the pending range deletions to the cache and the database. Call this before `commit`. */
+  async deleteOldRows(): Promise<void> {
+    for (const range of this.#deletedRanges) {
+      this.#cached.deleteRange(range.from, range.to)
+      await this.#deleteAll(this.#cursor(range))
+    }
+    this.#deletedRanges = []
+  }
+
+  /** Moves the uncommitted changes into the cache. Returns the rows that were not already pending a write. */
+  *commit(): Generator<undefined, readonly UnwrittenRows[]> {
+    const all: UnwrittenRows[] = []
+    let [keys, count, seenCount] = [new ByteWriter(), 0, 0]
+    for (const [key, value, mark] of this.#changes.entries()) {
+      if (++seenCount % stepCount === 0) yield
+      if ((this.#cached.set(key, value, mark) ?? clean) !== clean) continue
+      keys.varint(key.length).bytes(key)
+      if (++count < batchCountMax) continue
+      all.push({ keys: keys.finish().slice(), count })
+      ;[keys, count] = [new ByteWriter(), 0]
+    }
+    if (count > 0) all.push({ keys: keys.finish().slice(), count })
+    if (this.#changes.bytes > 0) this.#changes = new ByteMap(seenCount)
+    return all
+  }
+
+  /** Writes the latest committed values of these rows to the database. */
+  async write({ keys }: UnwrittenRows): Promise<void> {
+    const operations: KeyValueOperation[] = []
+    const deletedKeys: Uint8Array[] = []
+    for (const reader = new ByteReader(keys); reader.remaining > 0;) {
+      const key = reader.bytes(reader.varint())
+      const value = this.#cached.get(key)
+      if (value === undefined) continue // removed by a range deletion
+      if (this.#cached.markOf(key) === deleted) {
+        operations.push({ type: 'delete', key: this.#databaseKey(key) })
+        deletedKeys.push(key)
+      } else {
+        operations.push({ type: 'put', key: this.#databaseKey(key), value })
+        this.#cached.set(key, value, clean)
+      }
+    }
+    if (operations.length > 0) await this.#database.batch(operations, { sync: false })
+    // The tombstones had to stay cached until now, or a read would have found the old row in the database.
+    for (const key of deletedKeys) this.#cached.delete(key)
+  }
+
+  /** Evicts all committed rows from memory. They must all have been written. */
+  clearCache(): void {
+    this.#cached = new ByteMap()
+  }
+
+  /** Deletes all of the store's rows from the database. */
+  async clear(): Promise<void> {
+    await this.#deleteAll(this.snapshot())
+  }
+
+  /** Returns a cursor over the rows currently in the database, for `visit`. */
+  snapshot(): KeyValueCursor {
+    const to = this.#prefix.slice()
+    to[to.length - 1] = 1
+    return this.#database.cursor({ from: this.#prefix, to })
+  }
+
+  /** Calls `visitor` for each row of the cursor, then closes the cursor. */
+  async visit(cursor: KeyValueCursor, visitor: RowVisitor): Promise<void> {
+    for await (const entries of pagesOf(cursor)) {
+      for (const { key, value } of entries) visitor(key.subarray(this.#prefix.length), value)
+    }
+  }
+
+  #read(key: Uint8Array): Uint8Array | undefined {
+    const value = this.#database.getNow(this.#databaseKey(key))
+    if (value !== undefined) this.#cached.set(key, value, clean)
+    return value
+  }
+
+  async #deleteAll(cursor: KeyValueCursor): Promise<void> {
+    for await (const entries of pagesOf(cursor)) {
+      const operations = entries.map(({ key }) => ({ type: 'delete' as const, key }))
+      await this.#database.batch(operations, { sync: false })
+    }
+  }
+
+  #cursor({ from, to }: KeyRange): KeyValueCursor {
+    return this.#database.cursor({ from: this.#databaseKey(from), to: this.#databaseKey(to) })
+  }
+
+  /**
+   * Uses pooled memory, because V8 would have to move a small standalone array off the heap before LevelDB could read
+   * it.
+   */
+  #databaseKey(key: Uint8Array): Uint8Array {
+    const databaseKey = pooledBytes(this.#prefix.length + key.length)
+    databaseKey.set(this.#prefix)
+    databaseKey.set(key, this.#prefix.length)
+    return databaseKey
+  }
+}
+
+async function* pagesOf(cursor: KeyValueCursor): AsyncIterable<readonly KeyValueEntry[]> {
+  try {
+    for (;;) {
+      const entries = await cursor.next(stepCount)
+      if (entries.length === 0) return
+      yield entries
+    }
+  } finally {
+    await cursor.close()
+  }
+}

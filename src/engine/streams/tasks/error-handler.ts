@@ -1,0 +1,61 @@
+/**
+ * Applies the application's `onError` policy to a failed record: fail, skip or dead-letter. It covers the
+ * deserialization, processing and production exception handlers of Kafka Streams.
+ */
+import { copyOf } from '../../../base/deep-copy.ts'
+import { OperatorError } from '../../../core/topology/topology-error.ts'
+import { type Clock } from '../../ports/clock.ts'
+import { type Telemetry } from '../../ports/telemetry.ts'
+import { deadLetterHeaders, locationOnlyHeaders } from '../../client/handler/dead-letter.ts'
+import { SluiceError } from '../../client/errors.ts'
+import { type RecordCollector } from '../producer/record-collector.ts'
+import { bytesRecordOf } from './partition-input.ts'
+import { type StreamsOptions, type FailedRecord } from '../streams-options.ts'
+
+/** Consults `onError` about a failed record and applies its decision. Throws if the application must stop. */
+export function handleFailure(
+  { error, record }: { readonly error: unknown; readonly record: FailedRecord | undefined },
+  context: {
+    readonly applicationId: string
+    readonly onError: Required<StreamsOptions>['onError']
+    readonly telemetry: Telemetry
+    readonly outputs: RecordCollector
+    readonly clock: Pick<Clock, 'wallMs'>
+  },
+): void {
+  if (!(error instanceof OperatorError)) throw error
+  const { phase, operator, cause } = error
+  const { applicationId, onError, telemetry, outputs: collector, clock } = context
+  const original = record && copyOf(bytesRecordOf(record)) // copied because the handler may modify the record
+  const readAt = { offset: record?.offset }
+  const failure = { phase, operator, error: cause, record }
+  const decision = checkedDecision(typeof onError === 'function' ? onError(failure) : onError)
+  if (record !== undefined) Object.assign(record, readAt) // the task resumes after this offset
+  if (decision === 'fail') throw error
+  const place = record && `${record.topic}-${record.partition} at offset ${record.offset}`
+  telemetry.log('warn', 'streams-record-failed', { operator, phase, place, cause })
+  if (decision === 'skip' || record === undefined || original === undefined) return
+  const origin = { error: cause, operator, group: applicationId }
+  const headers = [...original.headers, ...deadLetterHeaders(record, origin)]
+  const shortHeaders = locationOnlyHeaders(record, origin)
+  const complete = { ...original, headers, topic: decision.deadLetter }
+  collector.addDeadLetter({ complete, shortHeaders, failedAtMs: clock.wallMs() })
+}
+
+/**
+ * Validates an `onError` decision and resolves its topic to a name. Untyped JavaScript may pass an invalid value, such
+ * as a promise or a misspelled string.
+ */
+export function checkedDecision(
+  decision: unknown,
+): 'fail' | 'skip' | { readonly deadLetter: string } {
+  if (decision === 'fail' || decision === 'skip') return decision
+  const { deadLetter: given } = (decision ?? {}) as {
+    readonly deadLetter?: { readonly name?: unknown }
+  }
+  const deadLetter: unknown = given?.name ?? given
+  if (typeof deadLetter === 'string' && deadLetter !== '') return { deadLetter }
+  const description = decision instanceof Promise ? 'a promise' : JSON.stringify(decision)
+  const message = `onError returned ${description}: expected 'fail', 'skip' or { deadLetter: 'topic' }, synchronously`
+  throw new SluiceError('INVALID_ARGUMENT', message)
+}

@@ -1,0 +1,278 @@
+/** The file store port of one simulated process, backed by its machine's disk. Every operation takes virtual time. */
+import { StorageFault } from '../../engine/ports/fault.ts'
+import {
+  type DirectoryLock,
+  type File,
+  type FileStore,
+  type OpenFileOptions,
+} from '../../engine/ports/file-store.ts'
+import { type Namespace, parentOf, type SimDisk } from './sim-disk.ts'
+import { type PendingWrite, type SimInode } from './sim-inode.ts'
+import { type SimProcess } from '../runtime/sim-process.ts'
+
+type OperationKind = Parameters<SimDisk['latencyMs']>[0]
+
+/** Calls `work` after the operation's latency and resolves with its result. Never settles if the process dies first. */
+async function withLatency<T>(
+  target: { readonly disk: SimDisk; readonly process: SimProcess },
+  kind: OperationKind,
+  work: () => T,
+): Promise<T> {
+  return new Promise<T>((resolve, reject) => {
+    target.process.after(target.disk.latencyMs(kind), () => {
+      try {
+        resolve(work())
+      } catch (cause) {
+        reject(cause instanceof Error ? cause : new Error(String(cause)))
+      }
+    })
+  })
+}
+
+export function simFileStore(disk: SimDisk, process: SimProcess): FileStore {
+  const target = { disk, process }
+  return {
+    open: async (path, options) =>
+      withLatency(target, 'name', () => openFile(target, path, options)),
+    list: async (directory) =>
+      withLatency(target, 'name', () => {
+        if (disk.find(directory)?.type !== 'directory') throw notFound(directory)
+        return disk.list(directory)
+      }),
+    makeDirectory: async (directory) =>
+      withLatency(target, 'name', () => {
+        makeDirectory(disk, directory)
+      }),
+    syncDirectory: async (directory) =>
+      withLatency(target, 'sync', () => {
+        if (disk.find(directory) === undefined) throw notFound(directory)
+        throwIfInjected(disk, 'sync', directory)
+        disk.syncDirectory(directory)
+      }),
+    truncate: async (path, length) =>
+      withLatency(target, 'name', () => {
+        const entry = disk.find(path)
+        if (entry?.type !== 'file') throw notFound(path)
+        entry.inode.truncate(length)
+      }),
+    rename: async (from, to) =>
+      withLatency(target, 'name', () => {
+        rename(disk, from, to)
+      }),
+    remove: async (path) =>
+      withLatency(target, 'name', () => {
+        remove(disk, path)
+      }),
+    exists: async (path) => withLatency(target, 'name', () => disk.find(path) !== undefined),
+    space: async (path) =>
+      withLatency(target, 'name', () => {
+        if (disk.find(path) === undefined) throw notFound(path)
+        const totalBytes = Math.min(disk.capacityBytes, 2 ** 40)
+        return { freeBytes: Math.max(0, totalBytes - disk.usedBytes()), totalBytes }
+      }),
+    lock: async (directory) => withLatency(target, 'name', () => takeLock(target, directory)),
+    bootId: async () => withLatency(target, 'name', () => disk.bootId()),
+  }
+}
+
+function notFound(path: string): StorageFault {
+  return new StorageFault('not-found', `${path} does not exist`)
+}
+
+function throwIfInjected(disk: SimDisk, kind: 'write' | 'sync' | 'read', path: string): void {
+  const code = disk.faults.check(kind, path)
+  if (code !== undefined) throw new StorageFault(code, `injected ${code} on ${kind} of ${path}`)
+}
+
+function makeDirectory(disk: SimDisk, directory: string): void {
+  if (directory === '') return
+  const parent = parentOf(directory)
+  makeDirectory(disk, parent)
+  const entry = disk.find(directory)
+  if (entry !== undefined) {
+    if (entry.type === 'directory') return
+    throw new StorageFault('denied', `${directory} is a file, not a directory`)
+  }
+  disk.change([parent], (names) => names.set(directory, { type: 'directory' }))
+  disk.syncDirectory(parent)
+}
+
+function rename(disk: SimDisk, from: string, to: string): void {
+  const entry = disk.find(from)
+  if (entry === undefined) throw notFound(from)
+  disk.change([parentOf(from), parentOf(to)], (names) => {
+    names.delete(from)
+    names.set(to, entry)
+    if (entry.type === 'directory') moveChildren(names, from, to)
+  })
+}
+
+function moveChildren(names: Namespace, from: string, to: string): void {
+  for (const [path, entry] of [...names]) {
+    if (!path.startsWith(`${from}/`)) continue
+    names.delete(path)
+    names.set(to + path.slice(from.length), entry)
+  }
+}
+
+function remove(disk: SimDisk, path: string): void {
+  if (disk.find(path) === undefined) return
+  disk.change([parentOf(path)], (names) => {
+    for (const name of [...names.keys()])
+      if (name === path || name.startsWith(`${path}/`)) names.delete(name)
+  })
+}
+
+function takeLock(
+  target: { readonly disk: SimDisk; readonly process: SimProcess },
+  directory: string,
+): DirectoryLock {
+  if (target.disk.find(directory) === undefined) throw notFound(directory)
+  if (!target.disk.lock(directory, target.process))
+    throw new StorageFault('locked', `${directory} is in use by another process`)
+  return {
+    release: async () =>
+      withLatency(target, 'name', () => {
+        target.disk.unlock(directory, target.process)
+      }),
+  }
+}
+
+function openFile(
+  target: { readonly disk: SimDisk; readonly process: SimProcess },
+  path: string,
+  options: OpenFileOptions,
+): File {
+  const { disk } = target
+  const entry = disk.find(path)
+  if (options.mode === 'create') {
+    if (entry !== undefined) throw new StorageFault('exists', `${path} exists`)
+    const parent = parentOf(path)
+    if (disk.find(parent)?.type !== 'directory') throw notFound(parent)
+    if (!disk.hasSpace(0)) throw new StorageFault('no-space', `no space for ${path}`)
+    const inode = disk.newInode()
+    disk.change([parent], (names) => names.set(path, { type: 'file', inode }))
+    return new SimFile(target, { path, inode, options })
+  }
+  if (entry === undefined) throw notFound(path)
+  if (entry.type !== 'file') throw new StorageFault('denied', `${path} is a directory`)
+  return new SimFile(target, { path, inode: entry.inode, options })
+}
+
+class SimFile implements File {
+  readonly #target: { readonly disk: SimDisk; readonly process: SimProcess }
+  readonly #path: string
+  readonly #inode: SimInode
+  readonly #options: OpenFileOptions
+  #isClosed = false
+
+  constructor(
+    target: { readonly disk: SimDisk; readonly process: SimProcess },
+    what: { readonly path: string; readonly inode: SimInode; readonly options: OpenFileOptions },
+  ) {
+    this.#target = target
+    this.#path = what.path
+    this.#inode = what.inode
+    this.#options = what.options
+  }
+
+  async read(position: number, length: number): Promise<Uint8Array> {
+    this.#assertOpen()
+    return withLatency(this.#target, 'read', () => {
+      throwIfInjected(this.#target.disk, 'read', this.#path)
+      return this.#inode.read(position, length)
+    })
+  }
+
+  async write(position: number, slices: readonly Uint8Array[]): Promise<void> {
+    this.#assertWritable()
+    const fault = this.#startWrite(position, slices)
+    const isDurable = this.#options.durable === true
+    await withLatency(this.#target, isDurable ? 'sync' : 'write', () => {
+      if ('code' in fault)
+        throw new StorageFault(fault.code, `injected ${fault.code} on write of ${this.#path}`)
+      if (isDurable) this.#inode.markDurable([fault.write], position + fault.write.length)
+    })
+  }
+
+  async sync(): Promise<void> {
+    this.#assertOpen()
+    const code = this.#target.disk.faults.check('sync', this.#path)
+    const { writes, size } = this.#inode.snapshot()
+    await withLatency(this.#target, 'sync', () => {
+      if (code === undefined) {
+        this.#inode.markDurable(writes, size)
+        return
+      }
+      this.#inode.dropPending(writes)
+      throw new StorageFault(code, `injected ${code} on sync of ${this.#path}`)
+    })
+  }
+
+  async size(): Promise<number> {
+    this.#assertOpen()
+    return withLatency(this.#target, 'name', () => this.#inode.size)
+  }
+
+  async allocate(length: number): Promise<void> {
+    this.#assertWritable()
+    const code = this.#target.disk.faults.check('write', this.#path)
+    const hasSpace = this.#target.disk.hasSpace(Math.max(0, length - this.#inode.size))
+    if (code === undefined && hasSpace) this.#inode.grow(length)
+    await withLatency(this.#target, 'write', () => {
+      if (code !== undefined || !hasSpace)
+        throw new StorageFault(code ?? 'no-space', `no space for ${length} bytes in ${this.#path}`)
+    })
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    return Promise.resolve()
+  }
+
+  /** Writes into the page cache. If the disk is full or failing, only part of the write may take effect. */
+  #startWrite(
+    position: number,
+    slices: readonly Uint8Array[],
+  ): { readonly write: PendingWrite } | { readonly code: 'no-space' | 'io' } {
+    const { disk } = this.#target
+    const length = slices.reduce((sum, slice) => sum + slice.length, 0)
+    const injected = disk.faults.check(
+      this.#options.durable === true ? 'sync' : 'write',
+      this.#path,
+    )
+    const injectedWrite =
+      this.#options.durable === true ? disk.faults.check('write', this.#path) : undefined
+    const growth = Math.max(0, position + length - this.#inode.size)
+    const code = injected ?? injectedWrite ?? (disk.hasSpace(growth) ? undefined : 'no-space')
+    if (code === undefined) return { write: this.#inode.write(position, slices) }
+    if (code === 'io') {
+      const write = this.#inode.write(position, slices)
+      if (disk.random.chance(0.5)) this.#inode.dropPending([write])
+    } else if (growth < length && disk.random.chance(0.5)) {
+      this.#inode.write(position, prefixOf(slices, length - growth))
+    }
+    return { code }
+  }
+
+  #assertOpen(): void {
+    if (this.#isClosed) throw new StorageFault('closed', `${this.#path} is closed`)
+  }
+
+  #assertWritable(): void {
+    this.#assertOpen()
+    if (this.#options.mode === 'read')
+      throw new StorageFault('denied', `${this.#path} is read-only`)
+  }
+}
+
+function prefixOf(slices: readonly Uint8Array[], length: number): Uint8Array[] {
+  const part: Uint8Array[] = []
+  let left = length
+  for (const slice of slices) {
+    if (left <= 0) break
+    part.push(slice.subarray(0, Math.min(left, slice.length)))
+    left -= slice.length
+  }
+  return part
+}

@@ -1,0 +1,84 @@
+/**
+ * The links between simulated hosts. Each message takes a random time, and the messages of one lane arrive in order, as
+ * on a TCP stream. A direction that is cut holds messages back until it is healed, which models TCP retransmission.
+ */
+import { type Random } from '../../base/random.ts'
+import { tickMs } from '../runtime/sim-scheduler.ts'
+import { type Timeline } from '../runtime/timeline.ts'
+
+/** An ordered stream of messages in one direction. `lastAtMs` is the arrival time of its latest message. */
+export interface OrderedStream {
+  readonly from: string
+  readonly to: string
+  lastAtMs: number
+}
+
+/** The distribution of message latency. */
+export interface LinkDelays {
+  /** Typical latency in ms. The actual latency is between 0.5 and 1.5 times this value. */
+  readonly usualMs: number
+  /** Fraction of messages that are slow. */
+  readonly slowChance: number
+  /** Maximum latency of a slow message, in ms. */
+  readonly slowMsMax: number
+}
+
+export class SimLinks {
+  delays: LinkDelays = { usualMs: 0.2, slowChance: 0, slowMsMax: 0 }
+  readonly #scheduler: Timeline
+  readonly #random: Random
+  readonly #held = new Map<
+    string,
+    { readonly lane: OrderedStream; readonly arrive: () => void }[]
+  >()
+
+  constructor(scheduler: Timeline) {
+    this.#scheduler = scheduler
+    this.#random = scheduler.random.fork('links')
+  }
+
+  /** Whether messages currently pass in this direction. */
+  isOpen(from: string, to: string): boolean {
+    return !this.#held.has(`${from}>${to}`)
+  }
+
+  /** Partitions the network in one direction: messages are held back until `heal`. */
+  cut(from: string, to: string): void {
+    const key = `${from}>${to}`
+    if (!this.#held.has(key)) this.#held.set(key, [])
+  }
+
+  /** Restores one direction. Messages that were held back are delivered first. */
+  heal(from: string, to: string): void {
+    const key = `${from}>${to}`
+    const held = this.#held.get(key)
+    if (held === undefined) return
+    this.#held.delete(key)
+    for (const { lane, arrive } of held) this.transmit(lane, arrive)
+  }
+
+  healAll(): void {
+    for (const key of [...this.#held.keys()]) {
+      const [from = '', to = ''] = key.split('>')
+      this.heal(from, to)
+    }
+  }
+
+  /** Sends a message. `arrive` is called on delivery, after all earlier messages of the lane. */
+  transmit(lane: OrderedStream, arrive: () => void): void {
+    const nowMs = this.#scheduler.nowMs()
+    const delayMs = Math.ceil(this.#delayMs(lane) / tickMs) * tickMs
+    lane.lastAtMs = Math.max(lane.lastAtMs + tickMs, nowMs + delayMs)
+    this.#scheduler.after(lane.lastAtMs - nowMs, () => {
+      const held = this.#held.get(`${lane.from}>${lane.to}`)
+      if (held === undefined) arrive()
+      else held.push({ lane, arrive })
+    })
+  }
+
+  #delayMs(lane: OrderedStream): number {
+    const { usualMs, slowChance, slowMsMax } = this.delays
+    const isSlow = lane.from !== lane.to && this.#random.chance(slowChance)
+    return isSlow ? this.#random.next() * slowMsMax : usualMs * (0.5 + this.#random.next())
+  }
+}

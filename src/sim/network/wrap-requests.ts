@@ -1,0 +1,20 @@
+/** Intercepts the requests between clients and brokers, so that a scenario can record them or inject faults. */
+import { type Channel, type Transport } from '../../engine/ports/transport.ts'
+
+/** Wraps a transport, so that the requests of each channel go through the function that `requestOf` returns for it. */
+export function wrapRequests(
+  transport: Transport,
+  requestOf: (channel: Channel) => Channel['request'],
+): Transport {
+  return {
+    probe: async (...to) => transport.probe(...to),
+    connect: (to) => {
+      const channel = transport.connect(to)
+      return {
+        peer: () => channel.peer(),
+        close: async () => channel.close(),
+        request: requestOf(channel),
+      }
+    },
+  }
+}

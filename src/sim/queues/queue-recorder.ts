@@ -1,0 +1,106 @@
+/**
+ * Records the share fetches of one member as events for the queue checker. It also injects faults that `SimNetwork`
+ * rarely aims at these requests: a lost response, or a request that arrives long after the member has retried it.
+ */
+import { type Random } from '../../base/random.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
+import {
+  type OffsetRange,
+  type ShareFetchRequest,
+  type ShareFetchResponse,
+} from '../../core/api/share-groups.ts'
+import { type Clock } from '../../engine/ports/clock.ts'
+import { TransportFault } from '../../engine/ports/fault.ts'
+import { type Transport } from '../../engine/ports/transport.ts'
+import { type QueueEvent } from '../checker/queue-checker.ts'
+import { wrapRequests } from '../network/wrap-requests.ts'
+
+export interface QueueRecorder {
+  readonly member: string
+  /** The simulation's clock. A member's own clock fires no timers while the member is paused. */
+  readonly clock: Clock
+  readonly random: Random
+  /** Probability of a fault for a request that carries acknowledgements or returns records. */
+  readonly faultChance: number
+  readonly record: (event: QueueEvent) => void
+  readonly nameOf: (topicId: string, partition: number) => string
+}
+
+const delayMsMax = 1500
+
+/** Wraps a transport, so that share fetches are recorded and sometimes fail. */
+export function withQueueRecorder(transport: Transport, recorder: QueueRecorder): Transport {
+  const { clock, random, faultChance } = recorder
+  return wrapRequests(transport, (channel) => async (api, request, how) => {
+    if (api !== 'share-fetch') return channel.request(api, request, how)
+    const sent = { request: request as ShareFetchRequest, sentAtMs: clock.nowMs() }
+    const hasAcknowledgements = recordAcknowledgements(recorder, sent)
+    if (hasAcknowledgements && random.chance(faultChance / 2)) {
+      clock.after(random.next() * delayMsMax, () => {
+        const ignore = (): void => undefined
+        channel.request(api, request, { timeoutMs: how.timeoutMs }).then(ignore, ignore)
+      })
+      throw new TransportFault('disconnected', 'the request is delayed')
+    }
+    const outcome = await channel.request(api, request, how)
+    const response = outcome as Outcome<ShareFetchResponse>
+    if (!response.ok || response.value.partitions.length === 0) return outcome
+    recordResponse(recorder, { ...sent, broker: String(channel.peer()?.nodeId) }, response.value)
+    if (random.chance(faultChance / 2))
+      throw new TransportFault('disconnected', 'the response is lost')
+    return outcome
+  })
+}
+
+interface SentFetch {
+  readonly request: ShareFetchRequest
+  readonly sentAtMs: number
+}
+
+function recordAcknowledgements(
+  { member, record, nameOf }: QueueRecorder,
+  { request, sentAtMs }: SentFetch,
+): boolean {
+  if (request.isLeaving === true) record({ type: 'leaves', member, sentAtMs })
+  for (const { topicId, partition, acknowledgements } of request.partitions)
+    for (const { type: acknowledgeType, deliveryCount, ...range } of acknowledgements)
+      for (const at of offsetsIn(range)) {
+        const recordName = `${nameOf(topicId, partition)}@${at}`
+        record({ type: 'said', member, recordName, sentAtMs, acknowledgeType, deliveryCount })
+      }
+  return request.partitions.some(({ acknowledgements }) => acknowledgements.length > 0)
+}
+
+function recordResponse(
+  { member, clock, record, nameOf }: QueueRecorder,
+  { request, ...sent }: SentFetch & { readonly broker: string },
+  response: ShareFetchResponse,
+): void {
+  const lock = request.worker && { lockMs: response.lockMs }
+  for (const { topicId, partition, acknowledgeError, lost, acquired } of response.partitions) {
+    const eventFields = (at: number) => {
+      return {
+        member,
+        ...sent,
+        atMs: clock.nowMs(),
+        recordName: `${nameOf(topicId, partition)}@${at}`,
+      }
+    }
+    const entry = request.partitions.find(
+      (one) => one.topicId === topicId && one.partition === partition,
+    )
+    const acknowledged = acknowledgeError === undefined ? (entry?.acknowledgements ?? []) : []
+    const lostOffsets = new Set(lost.flatMap(offsetsIn))
+    for (const { type: acknowledgeType, deliveryCount, ...range } of acknowledged)
+      for (const at of offsetsIn(range).filter((one) => !lostOffsets.has(one)))
+        record({ type: 'taken', ...eventFields(at), acknowledgeType, deliveryCount })
+    for (const { deliveryCount, ...range } of acquired)
+      for (const at of offsetsIn(range))
+        record({ type: 'delivered', ...eventFields(at), deliveryCount, ...lock })
+  }
+}
+
+/** Returns every offset in a range. */
+export function offsetsIn({ first, last }: OffsetRange): readonly number[] {
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index)
+}

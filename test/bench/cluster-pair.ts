@@ -1,0 +1,37 @@
+/** Starts a Sluice cluster and an Apache Kafka cluster of the same size, both with default settings. */
+import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { type KafkaServer } from './kafka/java.ts'
+import { KafkaCluster } from './kafka/kafka-cluster.ts'
+import { registerCleanup } from './cleanup.ts'
+
+/** A running cluster that speaks the Kafka protocol and can be shut down. */
+export interface RunningServer extends KafkaServer {
+  readonly close: () => Promise<void>
+}
+
+/** `ours` is Sluice and `theirs` is Kafka. */
+export interface ClusterPair {
+  readonly ours: KafkaServer
+  readonly theirs: KafkaServer
+  readonly [Symbol.asyncDispose]: () => Promise<void>
+}
+
+/** Starts both clusters. The one that is not being measured stays up and idle. */
+export async function startClusterPair(nodeCount: number): Promise<ClusterPair> {
+  const ours = await startSluiceServer(nodeCount)
+  const theirs = await KafkaCluster.start(nodeCount)
+  const close = async (): Promise<void> => {
+    await ours.close()
+    await theirs.close()
+  }
+  return { ours, theirs, [Symbol.asyncDispose]: close }
+}
+
+export async function startSluiceServer(nodeCount: number): Promise<RunningServer> {
+  const running = await startTemporaryCluster({ nodeCount })
+  return {
+    bootstrap: running.bootstrap,
+    pids: running.status.nodes.flatMap(({ pid }) => pid ?? []),
+    close: registerCleanup(async () => running[Symbol.asyncDispose]()),
+  }
+}

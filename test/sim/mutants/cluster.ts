@@ -1,0 +1,14 @@
+/** Mutants that only a simulation of a complete cluster can detect. */
+import { type Mutant } from './mutant.ts'
+
+export const clusterMutants: readonly Mutant[] = [
+  {
+    // The two offsets differ only when a leader loses its role with writes in flight and then follows the new leader.
+    name: "the leader counts a follower's fetch offset instead of its durable offset",
+    file: 'src/engine/broker/replication/replica-fetch-sessions.ts',
+    find: 'const { durableOffset, logStartOffset } = position',
+    replacement: 'const { fetchOffset: durableOffset, logStartOffset } = position',
+    scenario: 'cluster',
+    seedCountMax: 60,
+  },
+]

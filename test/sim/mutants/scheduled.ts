@@ -1,0 +1,143 @@
+/** Mutants of scheduled records. An acknowledged record is delivered once unless it is cancelled, and never early. */
+import { type Mutant } from './mutant.ts'
+
+const defaults = { scenario: 'later', seedCountMax: 40 } as const
+
+/** Edits of `core/schedule` and `engine/schedule`. */
+export const scheduledMutants: readonly Mutant[] = [
+  {
+    ...defaults,
+    name: 'scheduled records of an aborted transaction are delivered',
+    inGate: true,
+    file: 'src/core/schedule/schedule.ts',
+    find: 'if (isCommit) this.#addToLane(id, header, draft)',
+    replacement: 'if (isCommit || id >= 0) this.#addToLane(id, header, draft)',
+  },
+  {
+    ...defaults,
+    name: 'a delivery batch is retried with a different producer epoch',
+    file: 'src/engine/schedule/deliver.ts',
+    find: 'epoch: delivery.producerEpoch,',
+    replacement: 'epoch: (delivery.producerEpoch += 1),',
+  },
+  {
+    ...defaults,
+    name: "a new leader treats its predecessor's pending delivery batches as delivered",
+    file: 'src/engine/schedule/deliver.ts',
+    find: 'let mayHaveArrived = job.isInherited',
+    replacement: 'let mayHaveArrived = false; if (job.isInherited) return {}',
+  },
+  {
+    ...defaults,
+    name: "a new leader resends its predecessor's delivery batches without their producer ID",
+    file: 'src/engine/schedule/dispatcher.ts',
+    find: 'const job = { ...inFlight,',
+    replacement:
+      'const job = { ...inFlight, ...(isInherited && { shipment: { ...delivery, producerId: -1 } }),',
+  },
+  {
+    ...defaults,
+    name: 'two delivery batches use the same producer epoch',
+    file: 'src/engine/schedule/dispatcher.ts',
+    find: 'this.#producer.producerEpoch += 1',
+    replacement: 'this.#producer.producerEpoch += 0',
+  },
+  {
+    ...defaults,
+    name: 'a record can be cancelled while its delivery is in flight',
+    file: 'src/core/schedule/round.ts',
+    find: '?.ids.includes(id) === true',
+    replacement: '?.ids.includes(-1) === true',
+  },
+  {
+    ...defaults,
+    name: 'a dead-letter record that may have been delivered can be cancelled or expedited',
+    stagedIn: 'test/unit/engine/schedule/in-doubt.test.ts',
+    file: 'src/core/schedule/round.ts',
+    find: 'sparesDoubtful === true && isInDoubt(entry)',
+    replacement: 'sparesDoubtful === false && isInDoubt(entry)',
+  },
+  {
+    ...defaults,
+    name: 'a retry forgets that a dead-letter record may have been delivered',
+    stagedIn: 'test/unit/engine/schedule/in-doubt.test.ts',
+    file: 'src/core/schedule/entry-validator.ts',
+    find: "markInDoubt('', isInDoubt(entry))",
+    replacement: "''",
+  },
+  {
+    ...defaults,
+    name: 'a cancellation is acknowledged before it is committed',
+    file: 'src/engine/schedule/dispatcher.ts',
+    find: 'await unlessAborted(proposed.committed, signal)',
+    replacement: 'await unlessAborted(Promise.resolve(true), signal)',
+  },
+  {
+    ...defaults,
+    name: 'a dispatch round starts before the previous one is replayed',
+    file: 'src/engine/schedule/dispatcher.ts',
+    find: 'if (replayedEnd < this.#roundEnd) return Infinity',
+    replacement: 'if (this.#options.log.highWatermark() < this.#roundEnd) return Infinity',
+  },
+  {
+    ...defaults,
+    name: 'the schedule index includes uncommitted records',
+    file: 'src/engine/schedule/schedule-replica.ts',
+    find: 'const upTo = log.highWatermark()',
+    replacement: 'const upTo = log.endOffset()',
+  },
+  {
+    ...defaults,
+    name: 'a restart forgets the delivery batches in flight',
+    file: 'src/engine/schedule/schedule-index.ts',
+    find: '[keyTypes.shipment, keyTypes.held]',
+    replacement: '[keyTypes.held]',
+  },
+  {
+    ...defaults,
+    name: 'a restart forgets the scheduled records of open transactions',
+    file: 'src/engine/schedule/schedule-index.ts',
+    find: '[keyTypes.shipment, keyTypes.held]',
+    replacement: '[keyTypes.shipment]',
+  },
+  {
+    ...defaults,
+    name: 'a record that is due before all others in its lane is overlooked',
+    file: 'src/core/schedule/schedule.ts',
+    find: 'lane.count === 0 || comparePositions(position, lane.first) < 0',
+    replacement: 'lane.count === 0',
+  },
+  {
+    ...defaults,
+    name: 'a record that its topic rejects is dropped instead of dead-lettered',
+    file: 'src/core/schedule/round.ts',
+    find: "{ ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason }",
+    replacement: 'undefined',
+  },
+  {
+    ...defaults,
+    name: 'a clock jump is trusted immediately',
+    firstSeed: 35,
+    file: 'src/core/schedule/schedule-clock.ts',
+    find: 'const jumpConfirmMs = 30_000',
+    replacement: 'const jumpConfirmMs = 0',
+  },
+  {
+    name: 'a record whose topic is deleted after an attempt with unknown outcome is treated as undelivered',
+    file: 'src/engine/schedule/deliver.ts',
+    find: 'markInDoubt(topicDeletedReason(image, topic), mayHaveArrived)',
+    replacement: 'topicDeletedReason(image, topic)',
+    scenario: 'later',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/schedule/in-doubt.test.ts',
+  },
+  {
+    name: 'dead-lettering a record again forgets that it may have been delivered',
+    file: 'src/core/schedule/round.ts',
+    find: 'markInDoubt(cause, isInDoubt(entry))',
+    replacement: 'cause',
+    scenario: 'later',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/engine/schedule/in-doubt.test.ts',
+  },
+]

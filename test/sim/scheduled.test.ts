@@ -1,0 +1,12 @@
+/** Runs fixed seeds of the `later` scenario, which tests scheduled records. */
+import { expect, test } from 'vitest'
+import { openSimHost } from '../../src/edge/system/sim-host.ts'
+import { runScheduledSeed } from '../../src/sim/scheduled/run-scheduled-seed.ts'
+import { runSeeds } from '../../src/sim/run-seeds.ts'
+
+test('under faults, scheduled records are delivered once and not early, unless they were cancelled', async () => {
+  const verdict = await runSeeds(runScheduledSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
+  expect(verdict.failed).toBeUndefined()
+  expect(verdict.counts['scheduled delivered']).toBeGreaterThan(200)
+  expect(verdict.counts['cancelled']).toBeGreaterThan(3)
+})

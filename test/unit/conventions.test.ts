@@ -1,0 +1,139 @@
+/** Checks the repository conventions that no other tool enforces. A failing test lists the offending files. */
+import { spawnSync } from 'node:child_process'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { expect, test } from 'vitest'
+
+const root = new URL('../..', import.meta.url).pathname
+const self = 'test/unit/conventions.test.ts'
+
+/** The files that git would commit: tracked files and new ones that are not ignored. */
+const files = spawnSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd: root })
+  .stdout.toString()
+  .split('\n')
+  .filter((file) => file !== '' && existsSync(join(root, file)))
+const textFiles = files.filter((file) =>
+  /\.(tsx?|js|cjs|sh|md|proto|properties|yaml|json)$/.test(file),
+)
+const generated = 'src/edge/grpc/messages.ts'
+const sources = textFiles.filter((file) => /\.tsx?$/.test(file) && file !== generated)
+
+function textOf(file: string): string {
+  return readFileSync(join(root, file), 'utf8')
+}
+
+function filesMatching(pattern: RegExp, candidates: readonly string[]): readonly string[] {
+  return candidates.filter((file) => file !== self && pattern.test(textOf(file)))
+}
+
+test('the source files are found', () => {
+  expect(sources.length).toBeGreaterThan(50)
+})
+
+test('no file or directory has a generic name such as utils', () => {
+  const banned = /(^|\/)(utils?|helpers?|common|misc|shared|stuff)(\.[a-z]+|\/|$)/
+  expect(files.filter((file) => banned.test(file))).toEqual([])
+})
+
+test('file names are kebab-case', () => {
+  const names = sources.filter(
+    (file) => !/^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z]+)*\.tsx?$/.test(basename(file)),
+  )
+  expect(names).toEqual([])
+})
+
+test('every directory of core, engine and edge has a README of at most 90 lines, and the main directories have one too', () => {
+  const rings = ['src/core', 'src/engine', 'src/edge']
+  const directories = rings.flatMap((ring) =>
+    readdirSync(join(root, ring))
+      .map((name) => `${ring}/${name}`)
+      .filter((path) => statSync(join(root, path)).isDirectory())
+      .filter((path) => sources.some((file) => file.startsWith(`${path}/`))),
+  )
+  const readmes = [...directories, 'src', 'src/base', 'src/sim', 'cluster', 'test']
+  expect(readmes.filter((directory) => !existsSync(join(root, directory, 'README.md')))).toEqual([])
+  const long = directories.filter(
+    (directory) => textOf(`${directory}/README.md`).split('\n').length > 90,
+  )
+  expect(long).toEqual([])
+})
+
+test('no source file has a to-do marker or disables type checking', () => {
+  expect(filesMatching(/\b(TODO|FIXME|XXX|HACK)\b|@ts-(ignore|nocheck)/, sources)).toEqual([])
+})
+
+test('no test is skipped or focused', () => {
+  const tests = sources.filter((file) => file.startsWith('test/'))
+  expect(filesMatching(/\b(it|test|describe)\.(skip|only|todo|fails)\b/, tests)).toEqual([])
+})
+
+/** The files that the lint configuration allows more than 500 lines. */
+const sizeExceptions = [
+  ...textOf('scripts/lint/oxlint.json').matchAll(
+    /^(.*)\n +\{\s*"files": \["\*\*\/([^"*]+)"\],\s*"rules": \{\s*"max-lines": \["error", (\d+)\]/gm,
+  ),
+].map(([, above = '', file = '', ceiling]) => ({ above, file, ceiling: Number(ceiling) }))
+
+function lineCount(file: string): number {
+  return textOf(file).split('\n').length - 1
+}
+
+test('no file has more than 500 lines, or more than the ceiling of its exception', () => {
+  const ceilings = new Map(sizeExceptions.map(({ file, ceiling }) => [file, ceiling]))
+  expect(sources.filter((file) => lineCount(file) > (ceilings.get(file) ?? 500))).toEqual([])
+})
+
+test('a size exception has a reason, and its ceiling is lowered as the file shrinks', () => {
+  expect(sizeExceptions.filter(({ above }) => !/^ *\/\/ \w/.test(above))).toEqual([])
+  const loose = sizeExceptions.filter(
+    ({ file, ceiling }) =>
+      !sources.includes(file) || lineCount(file) <= 500 || ceiling > lineCount(file) + 50,
+  )
+  expect(loose).toEqual([])
+})
+
+test('every source file opens with a header comment', () => {
+  const offending = sources.filter(
+    (file) => file.startsWith('src/') && !textOf(file).startsWith('/**'),
+  )
+  expect(offending).toEqual([])
+})
+
+test('a lint rule is disabled only with a reason on the same line', () => {
+  const offending = /eslint-disable(?!.* -- \S)/
+  expect(filesMatching(offending, sources)).toEqual([])
+})
+
+test('no file contains a host-specific path or a registry host name', () => {
+  const paths = new RegExp(['/wo', 'rk/|/ro', 'ot/|/ho', 'me/[a-z]|\\.lib', 'rary'].join(''))
+  const lock = files.filter((file) => basename(file) === 'package-lock.json')
+  expect(filesMatching(paths, textFiles)).toEqual([])
+  expect(filesMatching(/"resolved": "http/, lock)).toEqual([])
+  expect(filesMatching(/registry\.[a-z]+\.[a-z]+/, [...textFiles, ...lock, '.npmrc'])).toEqual([])
+})
+
+test('every dependency is pinned to one exact version', () => {
+  const packageJson = JSON.parse(textOf('package.json')) as Record<string, Record<string, string>>
+  const versions = Object.entries({
+    ...packageJson['dependencies'],
+    ...packageJson['devDependencies'],
+  })
+  expect(versions.filter(([, version]) => !/^(npm:\w+@)?\d+\.\d+\.\d+$/.test(version))).toEqual([])
+})
+
+test('every script that package.json names exists', () => {
+  const packageJson = JSON.parse(textOf('package.json')) as { scripts: Record<string, string> }
+  const named = Object.values(packageJson.scripts).flatMap(
+    (line) => line.match(/\S+\.(ts|js)\b/g) ?? [],
+  )
+  expect(named.filter((file) => !existsSync(join(root, file)))).toEqual([])
+})
+
+test('unit test directories mirror the directories that they test', () => {
+  const units = sources.filter((file) => file.startsWith('test/unit/') && file !== self)
+  const orphans = units.filter((file) => {
+    const directory = dirname(file).replace('test/unit/', '')
+    return !['.', 'src'].some((parent) => existsSync(join(root, parent, directory)))
+  })
+  expect(orphans).toEqual([])
+})

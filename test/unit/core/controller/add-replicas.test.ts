@@ -1,0 +1,67 @@
+/** Tests that internal topics gain replicas as a cluster is started node by node. */
+import { expect, test } from 'vitest'
+import { nodeId } from '../../../../src/base/id.ts'
+import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
+
+const offsets = '__consumer_offsets'
+const partitionCount = 6
+
+/** A one-broker cluster that already has its offsets topic. */
+function singleBroker(): ControllerHarness {
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  harness.create(offsets, { partitions: partitionCount, replication: 1 })
+  harness.create('orders', { partitions: 1, replication: 1 })
+  return harness
+}
+
+function all(harness: ControllerHarness): readonly ReturnType<ControllerHarness['partition']>[] {
+  return Array.from({ length: partitionCount }, (_, index) => harness.partition(offsets, index))
+}
+
+/** Adds every replica to the ISR. */
+function catchUp(harness: ControllerHarness): void {
+  for (const [index, { replicas }] of all(harness).entries())
+    harness.alterIsr(offsets, index, { isr: replicas })
+}
+
+test('new brokers get one replica per partition at a time, once the previous one is in sync', () => {
+  const harness = singleBroker()
+  expect(harness.addReplicas()).toMatchObject({ value: { addedCount: 0 } })
+  harness.startBrokers(2, 3)
+  expect(harness.addReplicas()).toMatchObject({ value: { addedCount: partitionCount } })
+  for (const { replicas, isr, leader } of all(harness)) {
+    expect(replicas).toHaveLength(2)
+    expect({ isr, leader }).toEqual({ isr: [1], leader: 1 })
+  }
+  expect(harness.addReplicas()).toMatchObject({ value: { addedCount: 0 } })
+  catchUp(harness)
+  expect(harness.addReplicas()).toMatchObject({ value: { addedCount: partitionCount } })
+  catchUp(harness)
+  expect(harness.addReplicas()).toMatchObject({ value: { addedCount: 0 } })
+  for (const { isr } of all(harness)) expect([...isr].sort()).toEqual([1, 2, 3])
+  expect(harness.partition('orders', 0).replicas).toEqual([1])
+})
+
+test('new brokers end up leading their share of the partitions', () => {
+  const harness = singleBroker()
+  harness.startBrokers(2, 3)
+  for (let round = 0; round < 2; round++) {
+    harness.addReplicas()
+    catchUp(harness)
+  }
+  harness.rebalance()
+  const leaders = all(harness).map(({ leader }) => leader)
+  expect([1, 2, 3].map((id) => leaders.filter((leader) => leader === id).length)).toEqual([2, 2, 2])
+})
+
+test('a broker gets no replicas while it is fenced or has only just joined', () => {
+  const harness = singleBroker()
+  harness.startBrokers(2, 3)
+  harness.fence(3)
+  harness.unstable.add(nodeId(2))
+  expect(harness.addReplicas()).toMatchObject({ value: { addedCount: 0, isWaiting: true } })
+  harness.unstable.clear()
+  harness.addReplicas()
+  for (const { replicas } of all(harness)) expect([...replicas].sort()).toEqual([1, 2])
+})

@@ -1,0 +1,118 @@
+/** Tests that a config is validated the same way whether it arrives through the SDK or the Kafka protocol. */
+import { expect, test } from 'vitest'
+import {
+  type ConfigResource,
+  type CreateTopicsRequest,
+} from '../../../../src/core/api/cluster-admin.ts'
+import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
+import { settings } from '../../../../src/core/config/settings.ts'
+import { isList, typeOf } from '../../../../src/core/wire/apis/config-names.ts'
+import { createTopics } from '../../../../src/core/wire/apis/topics.ts'
+import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
+import { runPlan } from '../wire/run-plan.ts'
+
+const protocols = ['the SDK', 'the Kafka protocol'] as const
+type Protocol = (typeof protocols)[number]
+
+const names: Readonly<Record<ConfigResource['type'], string>> = {
+  topic: 't',
+  broker: '1',
+  cluster: '',
+  group: 'g',
+  client: 'c',
+  user: 'ann',
+  ip: '10.0.0.1',
+}
+const types = Object.keys(names) as ConfigResource['type'][]
+
+function withTopic(): ControllerHarness {
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  harness.create('t')
+  return harness
+}
+
+/** Creates the topic `new` with one config, and returns the error code or `ok`. */
+function create(
+  harness: ControllerHarness,
+  protocol: Protocol,
+  name: string,
+  value: string,
+): string {
+  const topic = { name: 'new', numPartitions: 1, replicationFactor: 1, assignments: [] }
+  const requested = { topics: [{ ...topic, configs: [{ name, value }] }], validateOnly: false }
+  const [request] = runPlan(createTopics, requested, {
+    ok: true,
+    value: { topics: [{ name: 'new' }] },
+  })
+  const configs =
+    protocol === 'the SDK' ? { [name]: value } : (request as CreateTopicsRequest).topics[0]?.configs
+  const outcome = harness.create('new', { configs: configs ?? {} })
+  return outcome.ok ? (outcome.value.topics[0]?.error?.code ?? 'ok') : outcome.code
+}
+
+function alter(
+  harness: ControllerHarness,
+  protocol: Protocol,
+  type: ConfigResource['type'],
+  config: { readonly name: string; readonly value: string | null },
+): string {
+  const { name, value } = protocol === 'the SDK' ? config : fromKafka(type, config)
+  const outcome = harness.configure({ type, name: names[type] }, name, value ?? undefined)
+  return outcome.ok ? (outcome.value.resources[0]?.error?.code ?? 'ok') : outcome.code
+}
+
+const inherited = ['constructor', '__proto__', 'toString', 'hasOwnProperty']
+
+test.each(protocols)(
+  'Object.prototype members are not valid config keys through %s',
+  (protocol) => {
+    const harness = withTopic()
+    for (const name of [...inherited, 'listener.name.client.constructor']) {
+      expect(create(harness, protocol, name, '1'), name).toBe('INVALID_CONFIG')
+      for (const type of types) {
+        for (const value of ['1', null])
+          expect(alter(harness, protocol, type, { name, value }), `${type} ${name}`).toBe(
+            'INVALID_CONFIG',
+          )
+        expect([typeOf(type, name), isList(type, name)]).toEqual([0, false])
+      }
+    }
+  },
+)
+
+test.each(inherited)('a topic may be named %s', (name) => {
+  const harness = withTopic()
+  harness.create(name, { configs: { 'retention.ms': '5' } })
+  expect(harness.image().configs.get(`topic/${name}`)).toEqual({ 'retention.ms': '5' })
+})
+
+test.each([
+  ['flush.messages', '1', { flush: 'ack' }],
+  ['flush.messages', '9223372036854775807', { flush: 'interval' }],
+  ['flush', 'ack', { flush: 'ack' }],
+  ['flush.ms', '1000', { 'flush.ms': '1000' }],
+  ['segment.bytes', '14', { 'segment.bytes': String(settings['log.segment.bytes'].min) }],
+  [
+    'max.message.bytes',
+    '2147483647',
+    { 'max.message.bytes': String(settings['message.max.bytes'].max) },
+  ],
+])('a topic accepts %s=%s through every protocol', (name, value, stored) => {
+  for (const protocol of protocols) {
+    const harness = withTopic()
+    expect(create(harness, protocol, name, value)).toBe('ok')
+    expect(alter(harness, protocol, 'topic', { name, value })).toBe('ok')
+    expect(harness.image().configs.get('topic/new')).toEqual(stored)
+    expect(harness.image().configs.get('topic/t')).toEqual(stored)
+    expect(alter(harness, protocol, 'topic', { name, value: null })).toBe('ok')
+    expect(harness.image().configs.get('topic/t') ?? {}).toEqual({})
+  }
+})
+
+test.each(protocols)(
+  'an invalid flush.messages value is rejected through %s instead of disabling fsync',
+  (protocol) => {
+    expect(create(withTopic(), protocol, 'flush.messages', 'always')).toBe('INVALID_CONFIG')
+  },
+)

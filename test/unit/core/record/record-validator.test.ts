@@ -1,0 +1,96 @@
+/** Tests the validation of the individual records in a produced batch. */
+import { expect, test } from 'vitest'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { epoch, offset } from '../../../../src/base/id.ts'
+import * as header from '../../../../src/core/record/batch-header.ts'
+import { headerCountMax } from '../../../../src/core/record/batch-reader.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { RecordValidator } from '../../../../src/core/record/record-validator.ts'
+
+const batch = encodeBatch({
+  records: [5, 7, 6].map((timestampMs) => ({
+    key: utf8('k'),
+    value: utf8('v'),
+    timestampMs,
+    headers: [{ name: 'h', value: utf8('x') }],
+  })),
+  baseOffset: offset(40),
+  leaderEpoch: epoch(3),
+})
+const plain = batch.subarray(header.batchHeaderBytes)
+
+/** Validates these records against the header of `bytes`. */
+function verdictOn(records: Uint8Array, bytes = batch, perStep = 100): unknown {
+  const check = new RecordValidator(bytes, 0, records)
+  let verdict = check.step(perStep)
+  while (verdict === 'more') verdict = check.step(perStep)
+  return verdict
+}
+
+test('valid records pass with any step size', () => {
+  for (const perStep of [1, 2, 3, 4, 100]) expect(verdictOn(plain, batch, perStep)).toBe('sound')
+})
+
+test('a step validates no more records than its limit', () => {
+  const check = new RecordValidator(batch, 0, plain)
+  expect([check.step(2), check.step(1), check.step(1)]).toEqual(['more', 'more', 'sound'])
+})
+
+test('a record count that differs from the header is rejected', () => {
+  const recordBytes = plain.length / 3
+  expect(verdictOn(plain.subarray(0, 2 * recordBytes))).toMatchObject({ code: 'INVALID_RECORD' })
+  const twice = new Uint8Array([...plain, ...plain])
+  expect(verdictOn(twice)).toMatchObject({ code: 'INVALID_RECORD' })
+})
+
+test('overlapping offsets within a batch are rejected', () => {
+  const recordBytes = plain.length / 3
+  const overlapping = plain.slice()
+  overlapping.copyWithin(recordBytes, 0, recordBytes)
+  expect(verdictOn(overlapping)).toMatchObject({
+    code: 'INVALID_RECORD',
+    message: expect.stringMatching(/record 1 has offset delta 0/) as unknown,
+  })
+})
+
+test('a max timestamp that no record has is rejected', () => {
+  const later = batch.slice()
+  later[42] = 99
+  expect(verdictOn(plain, later)).toMatchObject({ code: 'INVALID_TIMESTAMP' })
+})
+
+test('corrupt records never make validation throw', () => {
+  for (let at = 0; at < plain.length; at++) {
+    for (const byte of [0, 1, 2, 127, 128, 255]) {
+      const broken = plain.slice()
+      broken[at] = byte
+      const verdict = verdictOn(broken)
+      if (verdict !== 'sound') expect(verdict).toMatchObject({ ok: false })
+    }
+  }
+})
+
+test('recompression changes only the codec, length and CRC of the header', () => {
+  const records = utf8('packed')
+  const recompressed = header.withCompressedRecords(batch, 0, { codec: 'lz4', records })
+  expect(header.verifyBatch(recompressed, 0)).toBeUndefined()
+  expect(header.compression(recompressed, 0)).toBe('lz4')
+  expect(recompressed.subarray(header.batchHeaderBytes)).toEqual(records)
+  expect(header.withCompressedRecords(recompressed, 0, { codec: 'none', records: plain })).toEqual(
+    batch,
+  )
+})
+
+test('a record with too many headers is rejected', () => {
+  const verdictWith = (length: number): unknown => {
+    const headers = Array.from({ length }, () => ({ name: '', value: undefined }))
+    const records = [{ timestampMs: 1, headers }]
+    const bytes = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
+    return verdictOn(bytes.subarray(header.batchHeaderBytes), bytes)
+  }
+  expect(verdictWith(headerCountMax)).toBe('sound')
+  expect(verdictWith(headerCountMax + 1)).toHaveProperty(
+    'message',
+    expect.stringContaining(`more than ${headerCountMax} headers`),
+  )
+})

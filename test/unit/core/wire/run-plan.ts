@@ -1,0 +1,34 @@
+/** Test helper that runs the plan of a Kafka API against a given operation outcome. */
+import { nodeId } from '../../../../src/base/id.ts'
+import { type Outcome } from '../../../../src/core/api/error-code.ts'
+import { FetchSessions } from '../../../../src/core/wire/apis/fetch-sessions.ts'
+import { ShareSessions } from '../../../../src/core/wire/apis/share-sessions.ts'
+import { systemPasswords } from '../../../../src/edge/system/security/system-passwords.ts'
+import { type KafkaApi, type PlanContext } from '../../../../src/core/wire/apis/plan.ts'
+
+/**
+ * Returns the plan's first operation request and the step that follows `outcome`. If the plan needs no operation,
+ * returns only its final step.
+ */
+export function runPlan(
+  api: KafkaApi,
+  request: unknown,
+  outcome: Outcome<unknown>,
+  overrides: Partial<PlanContext> = {},
+): readonly unknown[] {
+  const step = api.plan(request as never, {
+    version: 1,
+    nodeId: nodeId(1),
+    sessions: new FetchSessions(),
+    shareSessions: new ShareSessions(),
+    wallMs: () => 0,
+    responseBytesMax: 0,
+    served: [],
+    digests: systemPasswords,
+    topics: { idOf: () => undefined, nameOf: () => undefined },
+    ...overrides,
+  })
+  if (!('operation' in step)) return [step]
+  const next: (outcome: never) => unknown = step.next
+  return [step.request, next(outcome as never)]
+}

@@ -1,0 +1,252 @@
+/** Round trips of every request and response, through both the hand-written and the proto-loader codecs. */
+import { isDeepStrictEqual } from 'node:util'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { type ApiName, type Apis } from '../../../../../src/core/api/apis.ts'
+import { concatBytes } from '../../../../../src/base/bytes.ts'
+import { errorCodes, outcomeOf } from '../../../../../src/core/api/error-code.ts'
+import { errorNumbers } from '../../../../../src/edge/grpc/codec/error-codec.ts'
+import { helloBytes, readHello } from '../../../../../src/edge/grpc/codec/frame.ts'
+import { type WireMessage } from '../../../../../src/edge/grpc/codec/protobuf.ts'
+import { mappings } from '../../../../../src/edge/grpc/mapping/table.ts'
+import { apiNames } from '../../../../../src/core/api/operations.ts'
+import { type Mapping } from '../../../../../src/edge/grpc/mapping/mapping.ts'
+import { definitionsOf, messageCodec } from '../../../../../src/edge/grpc/proto.ts'
+import { arbitraries, hello } from '../arbitraries.ts'
+
+const runs = { numRuns: 200 }
+
+test.each(apiNames)('every field of a %s request and response survives a round trip', (api) => {
+  expectRoundTrip(api)
+})
+
+test.each([
+  ['add-partitions-to-transaction', 'AddPartitionsToTransactionRequest'],
+  ['add-offsets-to-transaction', 'AddOffsetsToTransactionRequest'],
+  ['end-transaction', 'EndTransactionRequest'],
+] as const)('a %s request with a negative producer ID is rejected', (api, message) => {
+  const { serialize } = messageCodec<object, object>('transactions', message)
+  const read = (producerId: number): unknown =>
+    mappings[api].readRequest(serialize({ transactionalId: 'billing', producerId }))
+  expect(read(5)).toMatchObject({ producerId: 5 })
+  expect(() => read(-5)).toThrow('a producer ID')
+})
+
+test('every field of a Hello survives a round trip', () => {
+  fc.assert(
+    fc.property(hello, (value) => {
+      expect(readHello('log', helloBytes('log', value))).toEqual(value)
+    }),
+    runs,
+  )
+})
+
+test('the error code numbers match the enum in the .proto file exactly', () => {
+  const definition = definitionsOf('sluice/v1/log.proto')['sluice.v1.ErrorCode']
+  const { value } = definition?.type as { value: readonly { name: string; number: number }[] }
+  const enumNumbers = Object.fromEntries(value.map(({ name, number }) => [name, number]))
+  expect(enumNumbers).toEqual({ NO_ERROR: 0, ...errorNumbers })
+  expect(Object.keys(errorNumbers).sort()).toEqual([...errorCodes].sort())
+})
+
+test('the hand-written codec agrees with proto-loader: produce request', () => {
+  const codec = messageCodec<object, Record<string, unknown>>('log', 'ProduceRequest')
+  const names = { all: 'ACKS_ALL', 0: 'ACKS_NONE', 1: 'ACKS_LEADER' } as const
+  compare('produce', 'request', codec, ({ acks, partitions, ...transaction }) => ({
+    acks: names[acks],
+    transactionalId: '',
+    addsPartitions: false,
+    ...transaction,
+    partitions: partitions.map((entry) => ({ ...entry, records: Buffer.from(entry.records) })),
+  }))
+})
+
+test('the hand-written codec agrees with proto-loader: produce response', () => {
+  const codec = messageCodec<object, Record<string, unknown>>('log', 'ProduceResponse')
+  compare('produce', 'response', codec, ({ partitions }) => ({
+    partitions: partitions.map((result) => ({
+      ...result,
+      error: errorOf(result.error),
+      ...('logAppendTimeMs' in result && { _logAppendTimeMs: 'logAppendTimeMs' }),
+    })),
+  }))
+})
+
+test('the hand-written codec agrees with proto-loader: fetch request', () => {
+  const codec = messageCodec<object, Record<string, unknown>>('log', 'FetchRequest')
+  const names = { committed: 'ISOLATION_COMMITTED', uncommitted: 'ISOLATION_UNCOMMITTED' } as const
+  compare('fetch', 'request', codec, (request) => ({
+    ...request,
+    isolation: names[request.isolation],
+    partitions: request.partitions.map((entry) => ({
+      ...entry,
+      ...('leaderEpoch' in entry && { _leaderEpoch: 'leaderEpoch' }),
+      ...('isSuspect' in entry && { _isSuspect: 'isSuspect' }),
+    })),
+  }))
+})
+
+test('the hand-written codec agrees with proto-loader: fetch response', () => {
+  const codec = messageCodec<object, Record<string, unknown>>('log', 'FetchResponse')
+  compare('fetch', 'response', codec, ({ partitions }) => ({
+    partitions: partitions.map((fetched) => ({
+      ...fetched,
+      error: errorOf(fetched.error),
+      records: Buffer.from(concatBytes(fetched.records)),
+    })),
+  }))
+})
+
+test('the hand-written codec agrees with proto-loader: replica fetch request', () => {
+  const codec = messageCodec<object, Record<string, unknown>>('replication', 'ReplicaFetchRequest')
+  compare('replica-fetch', 'request', codec, (request) => ({
+    ...request,
+    positions: request.positions.map((entry) => ({
+      ...entry,
+      isDamaged: entry.isDamaged ?? false,
+      isFull: entry.isFull ?? false,
+      ...('lastFetchedEpoch' in entry && { _lastFetchedEpoch: 'lastFetchedEpoch' }),
+    })),
+  }))
+})
+
+test('the hand-written codec agrees with proto-loader: replica fetch response', () => {
+  const codec = messageCodec<object, Record<string, unknown>>('replication', 'ReplicaFetchResponse')
+  compare('replica-fetch', 'response', codec, ({ partitions }) => ({
+    partitions: partitions.map((fetched) => ({
+      ...fetched,
+      error: errorOf(fetched.error),
+      diverging: fetched.diverging ?? null,
+      mayRebuild: fetched.mayRebuild ?? false,
+      records: Buffer.from(concatBytes(fetched.records)),
+    })),
+  }))
+})
+
+test('records sent as several slices arrive concatenated', () => {
+  const { responseMessage, readResponse } = mappings.fetch
+  fc.assert(
+    fc.property(
+      fc.array(fc.uint8Array({ maxLength: 50 })),
+      arbitraries.fetch.response,
+      (slices, { partitions }) => {
+        const sliced = partitions.map((fetched) => ({ ...fetched, records: slices }))
+        const read = readResponse(bytesOf(responseMessage({ partitions: sliced })))
+        for (const { records } of read.partitions) {
+          expect(concatBytes(records)).toEqual(concatBytes(slices))
+        }
+      },
+    ),
+    { numRuns: 50 },
+  )
+})
+
+test('records are views of the frame, not copies', () => {
+  const request = fc.sample(arbitraries.produce.request, { numRuns: 50, seed: 1 })
+  for (const value of request) {
+    const bytes = bytesOf(mappings.produce.requestMessage(value))
+    for (const { records } of mappings.produce.readRequest(bytes).partitions) {
+      if (records.length > 0) expect(records.buffer).toBe(bytes.buffer)
+    }
+  }
+})
+
+test.each(apiNames)('a corrupt %s request either decodes or throws a decoding error', (api) => {
+  const { readRequest, requestMessage } = mappings[api] as Mapping<ApiName>
+  const request: fc.Arbitrary<Apis[ApiName]['request']> = arbitraries[api].request
+  const corrupted = fc
+    .tuple(request, fc.nat(), fc.nat(255), fc.boolean())
+    .map(([value, at, byte, isTruncated]) => {
+      const bytes = bytesOf(requestMessage(value))
+      if (bytes.length === 0) return bytes
+      if (isTruncated) return bytes.subarray(0, at % bytes.length)
+      bytes[at % bytes.length] = byte
+      return bytes
+    })
+  fc.assert(
+    fc.property(
+      fc.oneof(
+        corrupted,
+        fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.from(bytes)),
+      ),
+      (bytes) => {
+        try {
+          readRequest(bytes)
+        } catch (cause) {
+          expect(['MalformedBytesError', 'RangeError', 'Error']).toContain((cause as Error).name)
+        }
+      },
+    ),
+    runs,
+  )
+})
+
+// eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
+function expectRoundTrip<A extends ApiName>(api: A): void {
+  const mapping: Mapping<A> = mappings[api]
+  const { request, response } = arbitraries[api]
+  fc.assert(
+    fc.property(request, (value) => {
+      expectSame(mapping.readRequest(bytesOf(mapping.requestMessage(value))), value)
+    }),
+    runs,
+  )
+  fc.assert(
+    fc.property(response, (value) => {
+      expectSame(mapping.readResponse(bytesOf(mapping.responseMessage(value))), value)
+    }),
+    runs,
+  )
+}
+
+/**
+ * Checks that each codec decodes what the other encodes. `expected` returns the message as proto-loader represents it.
+ */
+function compare<A extends ApiName, S extends 'request' | 'response'>(
+  api: A,
+  side: S,
+  codec: {
+    readonly serialize: (message: object) => Buffer
+    readonly deserialize: (bytes: Buffer) => object
+  },
+  expected: (value: Apis[A][S]) => object,
+): void {
+  const mapping: Mapping<A> = mappings[api]
+  const write = side === 'request' ? mapping.requestMessage : mapping.responseMessage
+  const read = side === 'request' ? mapping.readRequest : mapping.readResponse
+  const values = arbitraries[api][side] as fc.Arbitrary<Apis[A][S]>
+  fc.assert(
+    fc.property(values, (value) => {
+      const message = expected(value)
+      expectSame(codec.deserialize(bytesOf(write(value as never))), message)
+      expectSame(read(codec.serialize(message)), value)
+    }),
+    runs,
+  )
+}
+
+function errorOf(error: Apis['produce']['response']['partitions'][number]['error']): object | null {
+  if (error === undefined) return null
+  const outcome = outcomeOf(error.code) === 'refused' ? 'OUTCOME_REFUSED' : 'OUTCOME_UNKNOWN'
+  return { ...error, outcome }
+}
+
+/** Compares by content. `expect` is slower than the codecs, so it runs only to report a difference. */
+function expectSame(read: unknown, written: unknown): void {
+  const [one, other] = [plain(read), plain(written)]
+  if (!isDeepStrictEqual(one, other)) expect(one).toEqual(other)
+}
+
+/** Converts Buffers to arrays, so that only their contents are compared. */
+function plain(value: unknown): unknown {
+  if (value instanceof Uint8Array) return [...value]
+  if (Array.isArray(value)) return value.map(plain)
+  if (typeof value !== 'object' || value === null) return value
+  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, plain(part)]))
+}
+
+function bytesOf(message: WireMessage): Buffer {
+  const bytes = Buffer.alloc(message.length)
+  message.copy(bytes, 0)
+  return bytes
+}

@@ -1,0 +1,115 @@
+/** A node does not hold responses indefinitely for a client that fetches records and never reads them. */
+import { connect as connectHttp2, constants } from 'node:http2'
+import { expect, test, vi } from 'vitest'
+import { offset, partitionIndex } from '../../../../../src/base/id.ts'
+import { type Apis } from '../../../../../src/core/api/apis.ts'
+import { type Outcome } from '../../../../../src/core/api/error-code.ts'
+import { helloFrame, requestFrame } from '../../../../../src/edge/grpc/codec/frame.ts'
+import { responseStallMsMax } from '../../../../../src/edge/grpc/limits.ts'
+import { mappings } from '../../../../../src/edge/grpc/mapping/table.ts'
+import { type Clock } from '../../../../../src/engine/ports/clock.ts'
+import { clientHello, waitTimeoutMs, serve, hostDeps, topic } from '../fixture.ts'
+
+const mib = 1024 * 1024
+const partition = {
+  topicId: topic,
+  partition: partitionIndex(0),
+  records: [new Uint8Array(mib)],
+  highWatermark: offset(1),
+  lastStableOffset: offset(1),
+  logStartOffset: offset(0),
+}
+const request = {
+  waitMsMax: 0,
+  bytesMin: 1,
+  bytesMax: mib,
+  isolation: 'uncommitted' as const,
+  partitions: [],
+}
+
+/** A real clock that `skip` can advance. Stall timers fire only on `skip`. */
+function skippingClock(): { readonly clock: Clock; readonly skip: (ms: number) => void } {
+  let skippedMs = 0
+  let due: (() => void)[] = []
+  const { clock } = hostDeps
+  return {
+    clock: {
+      ...clock,
+      nowMs: () => clock.nowMs() + skippedMs,
+      after: (delayMs, work) => {
+        if (delayMs < responseStallMsMax / 2 || delayMs > 2 * responseStallMsMax)
+          return clock.after(delayMs, work)
+        due.push(work)
+        return { cancel: () => (due = due.filter((each) => each !== work)) }
+      },
+    },
+    skip: (ms) => {
+      skippedMs += ms
+      for (const work of due.splice(0)) work()
+    },
+  }
+}
+
+const cases = [{ peer: 'a peer' }, { peer: 'a peer that has half-closed', isDone: true }]
+test.each(cases)(
+  'an unread stream of $peer is reset after the stall timeout, and another stream continues',
+  async ({ isDone }) => {
+    const { clock, skip } = skippingClock()
+    const response: Outcome<Apis['fetch']['response']> = {
+      ok: true,
+      value: { partitions: [partition] },
+    }
+    const listener = await serve({ fetch: async () => Promise.resolve(response) }, { clock })
+    const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
+    const open = (): { readonly send: (id: number) => void; readonly stream: typeof stream } => {
+      const { service, method } = mappings.fetch
+      const stream = session.request({
+        ':method': 'POST',
+        ':path': `/${service}/${method}`,
+        'content-type': 'application/grpc',
+        te: 'trailers',
+      })
+      stream.on('error', () => undefined)
+      stream.write(framed(helloFrame('log', clientHello)))
+      const send = (correlationId: number): void => {
+        stream.write(framed(requestFrame(mappings.fetch, { correlationId, timeoutMs: 0, request })))
+      }
+      return { send, stream }
+    }
+    const [stalled, reader] = [open(), open()]
+    let read = 0
+    reader.stream.on('data', (chunk: Buffer) => {
+      read += chunk.length
+    })
+    for (let id = 1; id <= 4; id++) stalled.send(id)
+    if (isDone === true) stalled.stream.end()
+    reader.send(1)
+    await vi.waitFor(() => {
+      expect(read).toBeGreaterThan(mib)
+    }, waitTimeoutMs)
+    skip(responseStallMsMax / 2)
+    await new Promise((resolve) => session.ping(resolve))
+    expect(stalled.stream.closed).toBe(false)
+    skip(responseStallMsMax * 3)
+    stalled.stream.resume() // Node reports the reset only after the buffered data is read.
+    await vi.waitFor(() => {
+      expect(stalled.stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
+    }, waitTimeoutMs)
+    reader.send(2)
+    await vi.waitFor(() => {
+      expect(read).toBeGreaterThan(2 * mib)
+    }, waitTimeoutMs)
+    session.destroy()
+    await listener.close({ graceMs: 0 })
+  },
+)
+
+function framed(message: {
+  readonly length: number
+  readonly copy: (out: Buffer, at: number) => void
+}): Buffer {
+  const bytes = Buffer.alloc(5 + message.length)
+  bytes.writeUInt32BE(message.length, 1)
+  message.copy(bytes, 5)
+  return bytes
+}

@@ -1,0 +1,60 @@
+/** Tests how `AlterPartitionManager` sends resignations. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect, test, vi } from 'vitest'
+import { type AlterPartitionRequest } from '../../../../../src/core/api/alter-partition.ts'
+import { type PartitionId, partitionKey } from '../../../../../src/core/replica/fetch-session.ts'
+import { AlterPartitionManager } from '../../../../../src/engine/broker/replication/alter-partition-manager.ts'
+import { Notifier } from '../../../../../src/engine/runtime/notifier.ts'
+
+test.each([
+  { corruptAt: undefined, isSupported: true, resignCount: 1 },
+  { corruptAt: 7, isSupported: true, resignCount: 0 },
+  { corruptAt: undefined, isSupported: false, resignCount: 0 },
+])(
+  'a leader transfers only with an intact log and controller support: corrupt from $corruptAt, supported $isSupported',
+  ({ corruptAt, isSupported, resignCount }) => {
+    const manager = new AlterPartitionManager({
+      clock: { nowMs: () => 0 },
+      mayTransferLeadership: () => isSupported,
+      telemetry: { log: () => undefined },
+    } as never)
+    const resign = vi.spyOn(manager, 'resign').mockReturnValue()
+    const none = (): undefined => undefined
+    const leader = { proposal: none, decideIsr: none, decideLeadershipTransfer: () => true }
+    const hosted = { state: { leader: () => leader }, log: { corruptFrom: () => corruptAt } }
+    manager.maybeUpdateIsr(hosted as never)
+    expect(resign).toHaveBeenCalledTimes(resignCount)
+  },
+)
+
+// Simulator seed 179826479372010, scenario `queues`.
+test('a late response to one resignation does not complete the partition’s next resignation', async () => {
+  const requestedEpochs: number[] = []
+  const responseGate = new Notifier()
+  const request = async (_api: string, { partitions }: AlterPartitionRequest): Promise<unknown> => {
+    requestedEpochs.push(...partitions.map(({ leaderEpoch }) => leaderEpoch))
+    await responseGate.wait()
+    return { ok: true, value: { partitions } }
+  }
+  const manager = new AlterPartitionManager({
+    connection: { request },
+    standing: { brokerEpoch: () => 1 },
+    telemetry: { log: () => undefined },
+  } as never)
+  const stop = new AbortController()
+  const running = manager.run(stop.signal)
+  let leaderEpoch = 0
+  const leader = { registration: () => ({ leaderEpoch, partitionEpoch: leaderEpoch, isr: [] }) }
+  const id = { topicId: 't', partition: 0 } as never as PartitionId
+  const hosted = { ...id, key: partitionKey(id), isDropped: () => false, state: leader }
+  for (leaderEpoch of [1, 2]) {
+    manager.resign(hosted as never, leader as never, false)
+    await nextTurn()
+  }
+  responseGate.notify()
+  await nextTurn()
+  expect(requestedEpochs).toEqual([1, 2])
+  stop.abort()
+  responseGate.notify()
+  await running
+})

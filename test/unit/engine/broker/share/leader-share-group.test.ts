@@ -1,0 +1,73 @@
+/** Tests a partition leader that receives the response to its share state claim late. */
+import { expect, test } from 'vitest'
+import { offset, partitionIndex } from '../../../../../src/base/id.ts'
+import { shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
+import { type Acknowledgement } from '../../../../../src/core/api/share-groups.ts'
+import { Notifier } from '../../../../../src/engine/runtime/notifier.ts'
+import { type Interceptor, interceptedTransport } from '../../client/start-cluster.ts'
+import { type BrokerFixture, withBrokers } from '../broker-fixture.ts'
+
+const groupId = 'g'
+const partition = partitionIndex(0)
+
+// Simulator seed 179823146026302, scenario `queues`.
+test('a claim that completes after its partition was reassigned does not redeliver accepted records', async () => {
+  const network = { isSlow: false, holdsResponse: false, isBack: new Notifier() }
+  const between: Interceptor = async (api, ask) => {
+    const outcome = await ask()
+    if (api !== 'claim-share-state' || !network.isSlow || !outcome.ok) return outcome
+    network.isSlow = false
+    network.holdsResponse = true
+    await network.isBack.wait()
+    return outcome
+  }
+  const play = async (fixture: BrokerFixture): Promise<void> => {
+    const reassign = async (topic: string, id: number): Promise<void> => {
+      const partitions = [{ topic, partition, replicas: [fixture.node(id).planned.id] as never }]
+      await fixture.request(1, 'alter-reassignments', { partitions })
+      await fixture.sleep(500)
+    }
+    const topicId = await fixture.topic('jobs', [2])
+    const otherId = await fixture.topic('other', [1])
+    const fetch = async (
+      id: number,
+      acknowledgements: readonly Acknowledgement[] = [],
+      of = topicId,
+    ) => {
+      const partitions = [{ topicId: of, partition, acknowledgements, from: 'earliest' as const }]
+      const limits = { waitMsMax: 0, bytesMax: 1e6, recordCountMax: 10 }
+      const request = { groupId, memberId: 'ann', partitions, ...limits }
+      const outcome = await fixture.request(id, 'share-fetch', request)
+      return outcome.ok ? outcome.value.partitions.flatMap(({ acquired }) => acquired) : outcome
+    }
+    await fixture.produce(2, topicId, { values: ['0', '1', '2'] })
+    await fixture.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+    await fixture.sleep(200)
+    for (const id of [1, 2])
+      await fixture.request(id, 'alter-share-offsets', { groupId, partitions: [] })
+    await fixture.sleep(200)
+    await reassign(shareStateTopic, 2)
+    expect(await fetch(2)).toMatchObject([{ first: 0, last: 2 }])
+    await fetch(2, [{ type: 'accept', first: offset(0), last: offset(2) }])
+    await reassign('jobs', 1)
+    network.isSlow = true
+    const late = fetch(1)
+    await fixture.until(() => network.holdsResponse)
+    await reassign('jobs', 2)
+    expect(fixture.replica(1, 'jobs')).toBeUndefined()
+    network.isBack.notify()
+    await late
+    await fetch(1, [], otherId) // Makes the former leader save all of the group's pending state.
+    await fixture.sleep(500)
+    await fixture.produce(2, topicId, { values: ['3'] })
+    expect(await fetch(2)).toMatchObject([{ first: 3, last: 3 }])
+  }
+  const settings = {
+    'offsets.topic.num.partitions': '1',
+    'share.coordinator.state.topic.num.partitions': '1',
+  }
+  await withBrokers(2, play, settings, (_, __, ports) => ({
+    ...ports,
+    transport: interceptedTransport(ports.transport, between),
+  }))
+})

@@ -1,0 +1,62 @@
+/** Tests the share coordinator when the first attempt of a request arrives long after its retry. */
+import { expect, test } from 'vitest'
+import { offset, partitionIndex } from '../../../../../src/base/id.ts'
+import { offsetsTopic, shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
+import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
+import { type Interceptor, interceptedTransport } from '../../client/start-cluster.ts'
+import { type BrokerFixture, withBrokers } from '../broker-fixture.ts'
+
+const groupId = 'g'
+const partition = partitionIndex(0)
+
+test.each(['its retry', 'a timeout'])(
+  'a delayed reset that arrives after %s and a later reset has no effect',
+  async (after) => {
+    const network: { isReset: boolean; late?: Parameters<Interceptor>[1] } = { isReset: false }
+    const between: Interceptor = async (api, ask, request) => {
+      if (api !== 'reset-share-state' || !network.isReset || !('changeId' in (request as object)))
+        return ask()
+      network.isReset = after === 'a timeout'
+      network.late = ask
+      throw new TransportFault('disconnected', 'the connection is reset')
+    }
+    const play = async (fixture: BrokerFixture): Promise<void> => {
+      const topicId = await fixture.topic('jobs', [1])
+      await fixture.produce(1, topicId, { values: ['0', '1', '2'] })
+      const setTo = async (start: number) => {
+        const partitions = [{ topicId, partition, startOffset: offset(start) }]
+        while (!(await fixture.request(1, 'alter-share-offsets', { groupId, partitions })).ok)
+          await fixture.sleep(50)
+      }
+      await fixture.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+      await fixture.request(1, 'alter-share-offsets', { groupId, partitions: [] })
+      await fixture.sleep(200)
+      const partitions = [offsetsTopic, shareStateTopic].map((topic, index) => ({
+        topic,
+        partition,
+        replicas: [fixture.node(index + 1).planned.id] as never,
+      }))
+      await fixture.request(1, 'alter-reassignments', { partitions })
+      await fixture.sleep(500)
+      network.isReset = true
+      await fixture.request(1, 'alter-share-offsets', {
+        groupId,
+        partitions: [{ topicId, partition, startOffset: offset(3) }],
+      })
+      network.isReset = false
+      await setTo(1)
+      expect(await network.late?.()).toMatchObject({ ok: true })
+      expect(await fixture.request(1, 'describe-share-offsets', { groupId })).toMatchObject({
+        value: { partitions: [{ startOffset: 1 }] },
+      })
+    }
+    const settings = {
+      'offsets.topic.num.partitions': '1',
+      'share.coordinator.state.topic.num.partitions': '1',
+    }
+    await withBrokers(2, play, settings, (_, __, ports) => ({
+      ...ports,
+      transport: interceptedTransport(ports.transport, between),
+    }))
+  },
+)

@@ -1,0 +1,129 @@
+/** Tests retention and segment rolling on running brokers. */
+import { expect, test } from 'vitest'
+import { batchOf, offsetsOf, withBrokers } from '../broker-fixture.ts'
+
+const settings = { 'log.retention.bytes': '0', 'log.retention.check.interval.ms': '200' }
+
+test('the leader enforces retention, and followers adopt its log start offset', async () => {
+  await withBrokers(
+    3,
+    async (fixture) => {
+      const id = await fixture.topic('t', [1, 2, 3])
+      for (let count = 0; count < 5; count++) await fixture.produce(1, id)
+      const logs = [1, 2, 3].map((on) => fixture.replica(on, 't')?.log)
+      while (logs.some((log) => log?.startOffset() !== 5)) await fixture.sleep(20)
+      while (logs.some((log) => log?.segments().length !== 0)) await fixture.sleep(20)
+      expect(await fixture.produce(1, id)).toMatchObject({ baseOffset: 5 })
+      expect(offsetsOf(await fixture.fetch(1, id, { from: 5 }))).toEqual([5])
+    },
+    settings,
+  )
+})
+
+test('a change to a topic’s retention applies without a restart', async () => {
+  await withBrokers(
+    3,
+    async (fixture) => {
+      const id = await fixture.topic('t', [1, 2, 3], { 'retention.ms': '-1' })
+      for (let count = 0; count < 5; count++) await fixture.produce(1, id)
+      const logs = [1, 2, 3].map((on) => fixture.replica(on, 't')?.log)
+      await fixture.sleep(1000)
+      expect(logs.map((log) => log?.startOffset())).toEqual([0, 0, 0])
+      const resource = { type: 'topic', name: 't' } as const
+      const changes = [{ key: 'retention.bytes', value: '0' }]
+      const request = { resources: [{ resource, changes }], validateOnly: false }
+      expect(await fixture.request(1, 'alter-configs', request)).toMatchObject({ ok: true })
+      await fixture.until(() => logs.every((log) => log?.startOffset() === 5))
+    },
+    { 'log.retention.check.interval.ms': '200' },
+  )
+})
+
+test('a segment rolls by the age of its first record, so retention deletes only the old records', async () => {
+  const hourMs = 3_600_000
+  const nowMs = Date.UTC(2026, 0, 1)
+  const value = 'x'.repeat(70_000)
+  const startAfter = async (segmentMs: number): Promise<number | undefined> => {
+    let start: number | undefined
+    await withBrokers(
+      1,
+      async (fixture) => {
+        const configs = { 'segment.ms': String(segmentMs), 'retention.ms': String(hourMs) }
+        const id = await fixture.topic('t', [1], configs)
+        for (const hoursAgo of [5, 5, 5, 0, 0]) {
+          await fixture.produce(1, id, { bytes: batchOf([value], nowMs - hoursAgo * hourMs) })
+          await fixture.sleep(200) // Records that wait in the journal together would end up in the same segment.
+        }
+        await fixture.sleep(4000)
+        start = fixture.replica(1, 't')?.log.startOffset()
+      },
+      { 'log.retention.check.interval.ms': '3000' },
+    )
+    return start
+  }
+  expect(await startAfter(hourMs)).toBe(3)
+  expect(await startAfter(24 * hourMs)).toBe(0)
+})
+
+test('a segment rolls on time even if the clock is set back', async () => {
+  await withBrokers(1, async (fixture) => {
+    const { machine } = fixture.node(1)
+    const id = await fixture.topic('t', [1], { 'segment.ms': '2000' })
+    const { clock } = fixture.cluster.clientPorts()
+    const value = 'x'.repeat(70_000)
+    for (let count = 0; count < 4; count++) {
+      const atMs = clock.wallMs() - count * 3_600_000
+      await fixture.produce(1, id, { bytes: batchOf([value], atMs) })
+      machine.wallSkewMs -= 3_600_000
+      await fixture.sleep(1500)
+    }
+    expect(fixture.replica(1, 't')?.log.segments().length).toBe(2)
+  })
+})
+
+test('deleting a topic frees its disk space on every replica', async () => {
+  await withBrokers(3, async (fixture) => {
+    const disks = [1, 2, 3].map((on) => fixture.node(on).machine.disk)
+    const segments = (): readonly number[] =>
+      disks.map((disk) => disk.filePaths().filter((path) => path.endsWith('.segment')).length)
+    const id = await fixture.topic('t', [1, 2, 3])
+    const before = segments()
+    const values = Array.from({ length: 100 }, () => 'x'.repeat(2000))
+    for (let count = 0; count < 10; count++) await fixture.produce(1, id, { values })
+    await fixture.sleep(1000) // Wait for the checkpoint.
+    expect(segments().every((count, at) => count > (before[at] ?? 0))).toBe(true)
+    const used = disks.map((disk) => disk.usedBytes())
+    expect(await fixture.request(1, 'delete-topics', { names: ['t'] })).toMatchObject({ ok: true })
+    await fixture.until(() => segments().every((count, at) => count <= (before[at] ?? 0)))
+    for (const [at, disk] of disks.entries())
+      expect((used[at] ?? 0) - disk.usedBytes()).toBeGreaterThan(1_900_000)
+  })
+})
+
+test('retention keeps recent records that are being checkpointed into an expired segment', async () => {
+  await withBrokers(
+    1,
+    async (fixture) => {
+      const { clock } = fixture.cluster.clientPorts()
+      const { wallSkewMs } = fixture.node(1).machine
+      const brokerMs = (): number => clock.wallMs() + wallSkewMs
+      const id = await fixture.topic('t', [1], { 'retention.ms': '2000' })
+      const log = fixture.replica(1, 't')?.log
+      await fixture.produce(1, id, { bytes: batchOf(['old'], brokerMs()) })
+      log?.checkpointSoon() // A full journal file does this for every log in it.
+      await fixture.sleep(1500)
+      await fixture.produce(1, id, { bytes: batchOf(['young'], brokerMs()) })
+      await fixture.sleep(1000) // The old record has expired, but the recent one in the same segment keeps it.
+      expect(log?.startOffset()).toBe(0)
+      fixture.cluster.slowDisks(20) // An fsync takes a few ms, so a retention check runs during it.
+      const value = 'x'.repeat(30_000)
+      for (let count = 0; count < 3; count++)
+        await fixture.produce(1, id, { bytes: batchOf([value], brokerMs()) }) // 90 KB triggers a checkpoint.
+      await fixture.sleep(200)
+      expect(log?.endOffset()).toBe(5)
+      expect(log?.startOffset()).toBe(0)
+      expect(offsetsOf(await fixture.fetch(1, id))).toEqual([0, 1, 2, 3, 4])
+    },
+    { 'log.retention.check.interval.ms': '1' },
+  )
+})

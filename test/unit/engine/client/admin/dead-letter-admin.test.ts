@@ -1,0 +1,92 @@
+/** Tests listing by reason, retrying and deleting the dead letters of `consumer.run`. */
+import { expect, test } from 'vitest'
+import { type Client } from '../../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
+import { textOf, utf8 } from '../../../../../src/base/bytes.ts'
+import { startCluster } from '../start-cluster.ts'
+
+/**
+ * Sends values to `jobs` and waits until all are dead-lettered. The handler fails each with its first word as the
+ * reason.
+ */
+async function deadLetterAll(
+  cluster: TestCluster,
+  client: Client,
+  values: readonly string[],
+): Promise<void> {
+  await client.admin.createTopic('jobs', { partitions: 2 })
+  await client.admin.createTopic('jobs.dead', {
+    partitions: 1,
+    config: { 'max.message.bytes': '2000' },
+  })
+  const records = values.map((value) => ({ key: 'k', value, partition: 1, headers: { own: 'x' } }))
+  await using producer = client.producer()
+  for (const record of records) await producer.send('jobs', record)
+  await using consumer = client.consumer({ group: 'resize', from: 'earliest' })
+  const stop = new AbortController()
+  const running = consumer.run(
+    'jobs',
+    ({ value }) => {
+      throw new Error(textOf(value ?? utf8('')).split(' ')[0])
+    },
+    { retry: { attempts: 1 }, deadLetter: 'jobs.dead', signal: stop.signal },
+  )
+  await cluster.waitUntil(async () => {
+    const [end] = await client.admin.listOffsets('jobs.dead', { type: 'latest' })
+    return end?.offset === values.length
+  })
+  stop.abort()
+  await running
+}
+
+async function jobsFrom(client: Client, from: number): Promise<readonly object[]> {
+  await using consumer = client.consumer()
+  const records = []
+  for await (const record of consumer.subscribe('jobs', { partitions: [1], from, until: 'end' }))
+    records.push({ key: record.key, value: record.value, headers: record.headers })
+  return records
+}
+
+test('dead letters are selected by reason or ID, and each is retried once as its original record', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const { deadLetters } = client.admin
+  await deadLetterAll(cluster, client, [
+    'timeout 1',
+    'corrupt 2',
+    'timeout 3',
+    'timeout 4',
+    'corrupt 5',
+  ])
+  const { count, reasons, letters } = await deadLetters.list('jobs.dead', { countMax: 1 })
+  expect({ count, reasons }).toEqual({
+    count: 5,
+    reasons: [
+      { reason: 'timeout', count: 3 },
+      { reason: 'corrupt', count: 2 },
+    ],
+  })
+  expect(letters).toMatchObject([{ id: '0@0', topic: 'jobs', group: 'resize' }])
+  expect(await deadLetters.retry('jobs.dead', { reason: 'time' })).toMatchObject({ count: 3 })
+  expect(await deadLetters.retry('jobs.dead', { reason: 'time' })).toMatchObject({ count: 0 })
+  expect(await deadLetters.delete('jobs.dead', { ids: ['0@1', '0@2'] })).toBe(1)
+  const headers = [{ name: 'own', value: utf8('x') }]
+  expect(await jobsFrom(client, 5)).toEqual(
+    [1, 3, 4].map((number) => ({ key: utf8('k'), value: utf8(`timeout ${number}`), headers })),
+  )
+  expect((await deadLetters.list('jobs.dead')).letters.map(({ id }) => id)).toEqual(['0@4'])
+  expect(await deadLetters.list('jobs')).toMatchObject({ count: 0, reasons: [], letters: [] })
+})
+
+test('a dead letter without its payload is not retried as an empty record, and a misspelt filter selects nothing', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  const { deadLetters } = client.admin
+  await deadLetterAll(cluster, client, [`large ${'x'.repeat(3000)}`, 'small'])
+  const misspelt: object = { id: '0@0' }
+  await expect(deadLetters.delete('jobs.dead', misspelt)).rejects.toThrow('no option id')
+  expect(await deadLetters.retry('jobs.dead')).toEqual({ count: 1, incompleteCount: 1 })
+  expect(await jobsFrom(client, 2)).toMatchObject([{ value: utf8('small') }])
+  await client.admin.deleteTopic('jobs')
+  expect(await deadLetters.delete('jobs.dead')).toBe(1)
+})

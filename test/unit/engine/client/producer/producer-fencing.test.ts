@@ -1,0 +1,239 @@
+/** A producer that a newer instance has fenced stays fenced. Every other interruption is recoverable. */
+import { describe, expect, test } from 'vitest'
+import { type Client } from '../../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
+import { reject } from '../../../../../src/core/api/error-code.ts'
+import { StreamsBuilder } from '../../../../../src/core/topology/builder/streams-builder.ts'
+import { type SluiceError } from '../../../../../src/engine/client/errors.ts'
+import { serde } from '../../../../../src/engine/client/serde.ts'
+import { topic } from '../../../../../src/engine/client/topic-handle.ts'
+import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
+import { StreamsApp } from '../../../../../src/engine/streams/streams-app.ts'
+import { interceptedClient, startCluster } from '../start-cluster.ts'
+import { valuesOf } from '../values-of.ts'
+
+const input = topic('in', { key: serde.string, value: serde.string })
+const output = topic('out', { key: serde.string, value: serde.string })
+/** The same timeout as Streams uses. */
+const transactionTimeoutMs = 10_000
+const expirationMs = 30_000
+const options = { transactionalId: 'copier', transactionTimeoutMs }
+
+/** Copies `input` to `output` until `signal`, and retries after every error. Reports the errors that are not retriable. */
+type Copier = (
+  client: Client,
+  how: { cluster: TestCluster; signal: AbortSignal; failed: (error: SluiceError) => void },
+) => Promise<void>
+
+const copiers: Record<string, Copier> = {
+  'producer.transaction': async (client, { cluster, signal, failed }) => {
+    const producer = client.producer(options)
+    await using consumer = client.consumer({ group: 'copiers', from: 'earliest' })
+    for await (const batch of consumer.batches(input, { signal })) {
+      const copying = producer.transaction(async (tx) => {
+        tx.commitOffsets(consumer)
+        for (const { key, value } of batch) await tx.send(output, { key, value })
+      })
+      await copying.catch(async (error: unknown) => {
+        if (!(error as SluiceError).isRetriable) failed(error as SluiceError)
+        await cluster.advance(500)
+      })
+    }
+  },
+  'consumer.run': async (client, { cluster, signal, failed }) => {
+    const how = { transaction: client.producer(options), signal, retry: { attempts: 2 } }
+    await using consumer = client.consumer({ group: 'copiers', from: 'earliest' })
+    while (!signal.aborted) {
+      await consumer
+        .run(input, async ({ key, value }, { tx }) => tx.send(output, { key, value }), how)
+        .catch(failed)
+      await cluster.advance(500)
+    }
+  },
+  Streams: async (client, { cluster, signal, failed }) => {
+    const builder = new StreamsBuilder()
+    builder.stream(input).to(output)
+    const how = { applicationId: 'copiers', guarantee: 'exactly-once' } as const
+    const app = new StreamsApp(client, builder.build(), how)
+    app.finished.catch(failed)
+    await app.start()
+    while (!signal.aborted) await cluster.advance(500)
+    await app.close().catch(() => undefined)
+  },
+}
+
+type Step =
+  | 'newer instance'
+  | 'timeout'
+  | 'operator abort'
+  | 'expiry'
+  | 'failover'
+  | 'lost responses'
+
+/** `at` is the copier's request before which the steps happen. `idle` means between two transactions. */
+const cases: readonly { at: 'idle' | 'produce' | 'end-transaction'; steps: readonly Step[] }[] = [
+  { at: 'idle', steps: ['newer instance'] },
+  { at: 'produce', steps: ['newer instance'] },
+  { at: 'end-transaction', steps: ['newer instance'] },
+  { at: 'end-transaction', steps: ['timeout'] },
+  { at: 'end-transaction', steps: ['timeout', 'newer instance'] },
+  { at: 'produce', steps: ['operator abort'] },
+  { at: 'end-transaction', steps: ['operator abort'] },
+  { at: 'end-transaction', steps: ['operator abort', 'newer instance'] },
+  { at: 'idle', steps: ['expiry'] },
+  { at: 'idle', steps: ['expiry', 'newer instance'] },
+  { at: 'end-transaction', steps: ['lost responses'] },
+  { at: 'end-transaction', steps: ['operator abort', 'lost responses'] },
+  { at: 'end-transaction', steps: ['newer instance', 'lost responses'] },
+  { at: 'end-transaction', steps: ['operator abort', 'failover'] },
+  { at: 'end-transaction', steps: ['newer instance', 'failover'] },
+]
+
+async function startWithTopics(brokers: number): Promise<TestCluster> {
+  const settings = {
+    'transaction.state.log.num.partitions': 1,
+    'transactional.id.expiration.ms': expirationMs,
+  }
+  const cluster = await startCluster(brokers, { settings })
+  await using client = cluster.client()
+  for (const { name } of [input, output]) await client.admin.createTopic(name, { partitions: 1 })
+  return cluster
+}
+
+describe.each(Object.entries(copiers))('%s', (_name, copy) => {
+  test.each(cases)('$steps, at $at', async ({ at, steps }) => {
+    await using cluster = await startWithTopics(steps.includes('failover') ? 3 : 1)
+    await using client = cluster.client()
+    const { transactions } = client.admin
+    let transactionalId = ''
+    let successor: ReturnType<Client['producer']> | undefined
+    let loseUntilMs = 0
+    const writeAsSuccessor = async (): Promise<unknown> => {
+      successor ??= client.producer({ transactionalId })
+      return successor.transaction(async (tx) => tx.send(output, { key: 'k', value: 'successor' }))
+    }
+    const actions: Record<Step, () => unknown> = {
+      'newer instance': writeAsSuccessor,
+      timeout: async () => cluster.advance(transactionTimeoutMs + 3000),
+      'operator abort': async () => {
+        // Before its first write, a transaction is open only if another partition has been added to it.
+        const { producerId, producerEpoch } = await transactions.describe(transactionalId)
+        const topics = [{ topic: 'in', partitions: [0 as never] }]
+        const add = { transactionalId, producerId, producerEpoch, topics }
+        const coordinator = await cluster.leaderOf('__transaction_state', 0)
+        await client.connection().request(coordinator as never, 'add-partitions-to-transaction', add, { timeoutMs: 1000 }) // prettier-ignore
+        expect(await transactions.abort(transactionalId)).toBe(true)
+      },
+      expiry: async () => {
+        await cluster.advance(expirationMs + 2000)
+        expect(await transactions.list()).toEqual([])
+      },
+      failover: async () => cluster.kill(await cluster.leaderOf('__transaction_state', 0)),
+      'lost responses': () => (loseUntilMs = cluster.nowMs() + 2.5 * transactionTimeoutMs),
+    }
+    let phase: 'before' | 'armed' | 'interrupting' | 'after' = 'before'
+    const interrupt = async (): Promise<void> => {
+      phase = 'interrupting'
+      for (const step of steps) await actions[step]()
+      phase = 'after'
+    }
+    await using zombie = interceptedClient(cluster, async (api, forward, request) => {
+      const isCoordinatorRequest = api === 'init-producer-id' || api === 'end-transaction'
+      if (isCoordinatorRequest) transactionalId ||= (request as typeof options).transactionalId
+      if (api === at && phase === 'armed') await interrupt()
+      const outcome = await forward()
+      if (isCoordinatorRequest && cluster.nowMs() < loseUntilMs)
+        throw new TransportFault('timeout', 'the response is lost')
+      return outcome
+    })
+    const stop = new AbortController()
+    const errors: SluiceError[] = []
+    const failed = (error: SluiceError): unknown => errors.push(error)
+    const copying = copy(zombie, { cluster, signal: stop.signal, failed }).catch(
+      (error: unknown) => {
+        expect(error).toMatchObject({ code: 'CANCELLED' })
+      },
+    )
+    const seen: string[] = []
+    const reader = client.consumer({ from: 'earliest' })
+    const reading = (async () => {
+      for await (const { value } of reader.subscribe(output)) seen.push(value)
+    })()
+    const send = async (value: string) => client.producer().send(input, { key: 'k', value })
+    await send('first')
+    await cluster.waitUntil(() => seen.includes('first'))
+    if (at === 'idle') await interrupt()
+    else phase = 'armed'
+    await send('second')
+    await cluster.waitUntil(() => phase === 'after' && cluster.nowMs() >= loseUntilMs)
+    await send('third')
+    const isFenced = steps.includes('newer instance')
+    await cluster.waitUntil(() => errors.length > 0 || seen.includes('third'))
+    if (isFenced) {
+      await cluster.advance(3000) // the zombie retries
+      await writeAsSuccessor()
+    }
+    stop.abort()
+    await Promise.all([copying, reader.close(), reading])
+    expect(await valuesOf(client, output.name)).toEqual(
+      isFenced ? ['first', 'successor', 'successor'] : ['first', 'second', 'third'],
+    )
+    expect([...new Set(errors.map(({ code }) => code))]).toEqual(
+      isFenced ? ['PRODUCER_FENCED'] : [],
+    )
+  })
+})
+
+test('an operator’s abort does not count as a failed attempt of the record', async () => {
+  await using cluster = await startWithTopics(1)
+  await using client = cluster.client()
+  await client.producer().send(input, { key: 'k', value: 'v' })
+  const stop = new AbortController()
+  const attempts: number[] = []
+  await client.consumer({ group: 'copiers', from: 'earliest' }).run(
+    input,
+    async (_, { tx, attempt }) => {
+      await tx.send(output, { key: 'k', value: 'one' })
+      if (attempts.push(attempt) === 1) await client.admin.transactions.abort('copier')
+      else stop.abort()
+      await cluster.advance(100)
+      await tx.send(output, { key: 'k', value: 'two' })
+    },
+    { transaction: client.producer(options), signal: stop.signal },
+  )
+  expect(attempts).toEqual([1, 1])
+  expect(await valuesOf(client, output.name)).toEqual(['one', 'two'])
+})
+
+test('a delayed duplicate of a producer’s first request does not fence that producer', async () => {
+  await using cluster = await startWithTopics(1)
+  let repeat: (() => Promise<unknown>) | undefined
+  await using client = interceptedClient(cluster, async (api, forward) => {
+    if (api === 'init-producer-id') repeat ??= forward
+    return forward()
+  })
+  const producer = client.producer(options)
+  await producer.transaction(async (tx) => {
+    await tx.send(output, { key: 'k', value: 'one' })
+    await repeat?.()
+  })
+  expect(await valuesOf(client, output.name)).toEqual(['one'])
+})
+
+test('a producer recovers from an abort at a coordinator of release 0.1.0, which accepts only the newest epoch', async () => {
+  await using cluster = await startWithTopics(1)
+  await using client = interceptedClient(cluster, async (api, forward, request) => {
+    const { current } = request as { current?: { producerEpoch: number } }
+    if (api !== 'init-producer-id' || current?.producerEpoch !== 0) return forward()
+    const message = 'The open transaction of “copier” was aborted, and its producer shut out. It took longer' // prettier-ignore
+    return reject('PRODUCER_FENCED', message)
+  })
+  const producer = client.producer(options)
+  const aborted = producer.transaction(async (tx) => {
+    await tx.send(output, { key: 'k', value: 'aborted' })
+    await client.admin.transactions.abort('copier')
+  })
+  await expect(aborted).rejects.toMatchObject({ code: 'PRODUCER_FENCED', isRetriable: true })
+  await producer.transaction(async (tx) => tx.send(output, { key: 'k', value: 'kept' }))
+  expect(await valuesOf(client, output.name)).toEqual(['kept'])
+})

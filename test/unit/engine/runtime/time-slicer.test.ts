@@ -1,0 +1,33 @@
+/** Tests that `TimeSlicer` keeps the event loop responsive. */
+import { expect, test } from 'vitest'
+import { type Clock } from '../../../../src/engine/ports/clock.ts'
+import { TimeSlicer } from '../../../../src/engine/runtime/time-slicer.ts'
+
+test('long-running work yields to the event loop at least every 5 ms', async () => {
+  let nowMs = 0
+  let sinceMs = 0
+  let longestMs = 0
+  const clock: Clock = {
+    nowMs: () => nowMs,
+    wallMs: () => nowMs,
+    after: (_, callback) => {
+      longestMs = Math.max(longestMs, nowMs - sinceMs)
+      queueMicrotask(() => {
+        sinceMs = nowMs
+        callback()
+      })
+      return { cancel: () => undefined }
+    },
+  }
+  function* work(): Generator<undefined, string> {
+    for (let step = 0; step < 100; step++) {
+      nowMs += 1
+      yield
+    }
+    return 'done'
+  }
+  expect(await new TimeSlicer(clock).run(work())).toBe('done')
+  longestMs = Math.max(longestMs, nowMs - sinceMs)
+  expect(longestMs).toBeGreaterThan(0)
+  expect(longestMs).toBeLessThanOrEqual(5)
+})

@@ -1,0 +1,30 @@
+/** Tests which of a log's newest batches stay in the tail cache. */
+import { expect, test } from 'vitest'
+import { epoch, offset } from '../../../../../src/base/id.ts'
+import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
+import { runOf } from '../../../../../src/engine/storage/log/run.ts'
+import { ChunkPool, LogTail, TailCache } from '../../../../../src/engine/storage/log/tail.ts'
+
+const batchBytes = 100_000
+
+function batchAt(at: number): Uint8Array {
+  return encodeBatch({
+    records: [{ value: new Uint8Array(batchBytes), timestampMs: 1 }],
+    baseOffset: offset(at),
+    leaderEpoch: epoch(0),
+  })
+}
+
+test('batches evicted from the cache retain no memory', () => {
+  const tail = new LogTail(new ChunkPool())
+  const cache = new TailCache(3 * batchBytes)
+  const entries = Array.from({ length: 10 }, (_, index) => {
+    const bytes = batchAt(index)
+    const entry = tail.push(runOf([bytes]), bytes)
+    cache.add(entry)
+    return entry
+  })
+  const held = entries.filter(({ bytes, cached }) => bytes.length > 0 || cached !== undefined)
+  expect(held).toEqual(entries.slice(-2))
+  expect([7, 8].map((at) => tail.find(offset(at)) !== undefined)).toEqual([false, true])
+})

@@ -1,0 +1,57 @@
+/** Tests the transaction recorder and checker together, on a scripted history of a real simulated cluster. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import {
+  TransactionChecker,
+  type TransactionEvent,
+} from '../../../../src/sim/checker/transaction-checker.ts'
+import { ClusterMonitor } from '../../../../src/sim/cluster/cluster-monitor.ts'
+import { withTransactionRecorder } from '../../../../src/sim/transactions/transaction-recorder.ts'
+import { wrapRequests } from '../../../../src/sim/network/wrap-requests.ts'
+import { onCluster } from '../../engine/client/cluster-fixture.ts'
+
+// Seed 179828510852236 of the scenario `transactions`.
+test("a deposed leader may answer a fenced producer's retry with the original offset", async () => {
+  const checker = new TransactionChecker()
+  const monitor = new ClusterMonitor(({ message }) => expect.fail(message))
+  const record = (event: TransactionEvent): void => {
+    checker.observe(event)
+  }
+  await onCluster(
+    3,
+    async ({ cluster, newClient, leaderOf, sleep }) => {
+      let retry: (() => Promise<unknown>) | undefined
+      const ports = cluster.clientPorts()
+      const recorded = withTransactionRecorder(ports.transport, ports.clock, { record, monitor })
+      const transport = wrapRequests(recorded, (channel) => async (api, request, how) => {
+        const copy = structuredClone(request)
+        if (api === 'produce') retry ??= async () => channel.request(api, copy, how)
+        return channel.request(api, request, how)
+      })
+      const [zombie, successor] = [
+        newClient({}, { ...ports, transport }),
+        newClient({}, { ...ports, transport: recorded }),
+      ]
+      await zombie.admin.createTopic('ledger', { partitions: 1 })
+      const stale = present((await leaderOf(zombie, 'ledger', 0)).machine.process(), 'a process')
+      const fenced = zombie.producer({ transactionalId: 'writer' }).transaction(async (tx) => {
+        await tx.send('ledger', { value: 'old' })
+        stale.pause()
+        await sleep(5000) // Another broker becomes the leader.
+        await successor
+          .producer({ transactionalId: 'writer' })
+          .transaction(async (next) => next.send('ledger', { value: 'new' }))
+        const response = present(retry, 'a write')()
+        await sleep(10)
+        stale.resume()
+        const outcome = await response
+        expect(outcome).toHaveProperty('value.partitions.0.baseOffset', 0)
+        expect(outcome).not.toHaveProperty('value.partitions.0.error')
+      })
+      await expect(fenced).rejects.toMatchObject({ code: 'PRODUCER_FENCED' })
+      await Promise.all([zombie.close(), successor.close()])
+    },
+    { watch: monitor },
+  )
+  expect(checker.finish()).toEqual([])
+})
