@@ -1,7 +1,7 @@
 /** The pages of the manual whose `ts` blocks are tested. To test a new page, add it to one list. All three lists are type-checked. */
 
 /**
- * Run by `unit/app/sdk/guide.test.ts`, in order, on one single-broker cluster per page. The first block is prepended to each later one.
+ * Run by `integration/app/sdk/guide.test.ts`, in order, on one single-broker cluster per page. The first block is prepended to each later one.
  * A comment after or below a `console.log` is its expected output. A block that mentions SIGTERM gets that signal once it has printed everything.
  */
 export const programPages = [
@@ -15,7 +15,7 @@ export const programPages = [
   'docs/guides/transactions.md',
 ]
 
-/** Each block is a Vitest file, run by `unit/app/testkit/doc-examples.test.ts`. */
+/** Each block is a Vitest file, run by `integration/app/testkit/doc-examples.test.ts`. */
 export const vitestPages = ['docs/guides/testing.md', 'docs/guides/stream-processing.md']
 
 /** Each block is a complete program. Some of these pages are also run, by a test in `e2e/`. */

@@ -19,6 +19,7 @@ const root = new URL('..', import.meta.url).pathname
 const computing = [
   'test/{golden,property,sim}/**/*.test.ts',
   'test/unit/{base,core,engine,sim}/**/*.test.ts',
+  'test/integration/engine/**/*.test.ts',
 ]
 
 /**
@@ -85,7 +86,7 @@ export default defineConfig({
       project('browser', 3, { globalSetup: bundled, include: [withBrowser] }),
       project('crash', 3, { include: ['test/crash/**/*.test.ts'] }),
       project('quick', 3, {
-        include: ['test/{unit,contract}/**/*.test.ts'],
+        include: ['test/{unit,integration,contract}/**/*.test.ts'],
         exclude: computing,
         testTimeout: 30_000,
       }),

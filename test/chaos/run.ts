@@ -85,7 +85,7 @@ class ChaosRun {
     this.#log = log
     this.#until = untilExcludingStarvation(async () => cluster.starvedMs())
     this.#admin = quietClient(this.#clientOptions('admin'), 'chaos')
-    this.#reassignmentRandom = seededRandom(`reassignment/${plan.seed}`)
+    this.#reassignmentRandom = seededRandom(`moves/${plan.seed}`)
     const isHealthy = async (): Promise<void> => this.#untilHealthy(recoveryMsMax)
     const operator = { client: this.#admin, until: this.#until, untilHealthy: isHealthy }
     this.#faults = {

@@ -13,7 +13,7 @@ import { TransportFault } from '../../src/engine/ports/fault.ts'
 import { mapBounded } from '../../src/engine/runtime/semaphore.ts'
 import { waitForMetadata } from '../processes/wait-for-metadata.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
-import { interceptedClient, warningsTo } from '../unit/engine/client/start-cluster.ts'
+import { interceptedClient, warningsTo } from '../integration/engine/client/start-cluster.ts'
 
 /**
  * The expected result of a command: it names broker 3, is rejected until all nodes are upgraded, succeeds because the

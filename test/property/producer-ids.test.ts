@@ -10,8 +10,8 @@ import { initProducerId } from '../../src/core/wire/apis/producer-ids.ts'
 import { consumerSubscription } from '../../src/core/wire/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../src/core/wire/versioned.ts'
 import { runPlan } from '../unit/core/wire/run-plan.ts'
-import { type BrokerFixture, withBrokers } from '../unit/engine/broker/broker-fixture.ts'
-import { startCluster } from '../unit/engine/client/start-cluster.ts'
+import { type BrokerFixture, withBrokers } from '../integration/engine/broker/broker-fixture.ts'
+import { startCluster } from '../integration/engine/client/start-cluster.ts'
 
 /** Any InitProducerId request. The numbers are small, so that claimed IDs collide with those of other producers. */
 const request = fc.record({

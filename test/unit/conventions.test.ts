@@ -129,10 +129,10 @@ test('every script that package.json names exists', () => {
   expect(named.filter((file) => !existsSync(join(root, file)))).toEqual([])
 })
 
-test('unit test directories mirror the directories that they test', () => {
-  const units = sources.filter((file) => file.startsWith('test/unit/') && file !== self)
+test('unit and integration test directories mirror the directories that they test', () => {
+  const units = sources.filter((file) => /^test\/(unit|integration)\//.test(file) && file !== self)
   const orphans = units.filter((file) => {
-    const directory = dirname(file).replace('test/unit/', '')
+    const directory = dirname(file).replace(/^test\/\w+\//, '')
     return !['.', 'src'].some((parent) => existsSync(join(root, parent, directory)))
   })
   expect(orphans).toEqual([])

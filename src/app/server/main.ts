@@ -7,8 +7,8 @@ import { prepareProcess } from './prepare-process.ts'
 
 prepareProcess()
 if (process.argv[2] === '--further-broker') {
-  const { runAdditionalBroker: runFurtherBroker } = await import('./additional-broker.ts')
-  runFurtherBroker()
+  const { runAdditionalBroker } = await import('./additional-broker.ts')
+  runAdditionalBroker()
 } else {
   const { serveFromArguments } = await import('./serve.ts')
   await serveFromArguments(process.argv.slice(2))

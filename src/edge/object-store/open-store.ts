@@ -29,8 +29,8 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
     )
   keepFreedMemory() // Blocks of 4 MiB are allocated and freed constantly.
   if (url.startsWith('file:///') && URL.canParse(url) && !/[?#]|%2f/i.test(url)) {
-    const { DirectoryStore: FolderStore } = await import('./directory-store.ts')
-    return new FolderStore(url, fileURLToPath(url))
+    const { DirectoryStore } = await import('./directory-store.ts')
+    return new DirectoryStore(url, fileURLToPath(url))
   }
   const [, bucket, path = ''] = /^s3:\/\/([\w][\w.-]*)((?:\/[^/]+)*)\/?$/.exec(url) ?? []
   if (bucket === undefined)

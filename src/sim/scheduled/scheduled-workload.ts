@@ -291,7 +291,7 @@ export class ScheduledWorkload implements ScenarioWorkload {
 
   #repeat(name: string, pauseMsMax: number, job: (random: Random) => Promise<void>): void {
     const { scheduler, clock } = this.#context.cluster
-    const random = scheduler.random.fork(`scheduled/${name}`)
+    const random = scheduler.random.fork(`later/${name}`)
     const work = new JobRunner({ runOnce: async () => job(random) }, { random, pauseMsMax })
     this.#jobs.push(work)
     this.#spawn(work.run(clock))

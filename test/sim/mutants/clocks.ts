@@ -10,7 +10,7 @@ export const clockMutants: readonly Mutant[] = [
     replacement: '(_, storedAtMs) => this.#deps.ports.clock.wallMs() - storedAtMs',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/cluster/clock-jumps.test.ts',
+    stagedIn: 'test/integration/engine/client/cluster/clock-jumps.test.ts',
   },
   {
     name: 'a temporary forward clock jump deletes records and offsets early',
@@ -19,7 +19,7 @@ export const clockMutants: readonly Mutant[] = [
     replacement: 'wallMs: this.#clock.wallMs()',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/cluster/clock-jumps.test.ts',
+    stagedIn: 'test/integration/engine/client/cluster/clock-jumps.test.ts',
   },
   {
     name: 'a temporary backward clock jump makes a broker reject timestamps as too far in the future',
@@ -28,7 +28,7 @@ export const clockMutants: readonly Mutant[] = [
     replacement: 'latestMs: this.#clock.wallMs()',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/cluster/clock-jumps.test.ts',
+    stagedIn: 'test/integration/engine/client/cluster/clock-jumps.test.ts',
   },
   {
     name: 'a tombstone keeps a delete horizon that was set while the clock was far ahead',
@@ -46,7 +46,7 @@ export const clockMutants: readonly Mutant[] = [
     replacement: '0',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/storage/retention.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/retention.test.ts',
   },
   {
     name: 'a scrubber pass is prolonged by a clock that was ahead when it started',
@@ -56,7 +56,7 @@ export const clockMutants: readonly Mutant[] = [
       this.#cursor.startedAtMs + this.#deps.settings.scrubIntervalMs - clock.wallMs()))`,
     scenario: 'storage',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/storage/maintenance/scrubber.test.ts',
+    stagedIn: 'test/integration/engine/storage/maintenance/scrubber.test.ts',
   },
   {
     name: 'wall-clock punctuation stalls after the clock is set back',
@@ -83,7 +83,7 @@ export const clockMutants: readonly Mutant[] = [
     replacement: '(_, storedAtMs) => ports.clock.wallMs() - storedAtMs',
     scenario: 'transactions',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/cluster/clock-jumps.test.ts',
+    stagedIn: 'test/integration/engine/client/cluster/clock-jumps.test.ts',
   },
   {
     name: 'compaction is delayed by a clock that was ahead when the records arrived',
@@ -92,7 +92,7 @@ export const clockMutants: readonly Mutant[] = [
     replacement: '(_, storedAtMs) => this.#deps.ports.clock.wallMs() - storedAtMs',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/cluster/clock-jumps.test.ts',
+    stagedIn: 'test/integration/engine/client/cluster/clock-jumps.test.ts',
   },
   {
     name: 'metadata log retention is delayed by a clock that was ahead when the log started',
@@ -101,7 +101,7 @@ export const clockMutants: readonly Mutant[] = [
     replacement: 'this.#deps.clock.wallMs() - oldestAtMs',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/cluster/quiet-log-clocks.test.ts',
+    stagedIn: 'test/integration/engine/client/cluster/quiet-log-clocks.test.ts',
   },
   {
     name: 'the checkpoint of an idle compacted log is delayed by a clock that was ahead',
@@ -110,6 +110,6 @@ export const clockMutants: readonly Mutant[] = [
     replacement: 'this.#deps.ports.clock.wallMs() - segment.firstTimestampMs > logPolicy(',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/cluster/quiet-log-clocks.test.ts',
+    stagedIn: 'test/integration/engine/client/cluster/quiet-log-clocks.test.ts',
   },
 ]

@@ -9,7 +9,7 @@ export const controllerMutants: readonly Mutant[] = [
     replacement: 'before?.isFenced === true &&',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/late-registration.test.ts',
+    stagedIn: 'test/integration/engine/broker/late-registration.test.ts',
   },
   {
     name: 'a fenced broker stays in the ISR and keeps its leaderships',

@@ -77,7 +77,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/coordinator/session-expiry.test.ts',
+    stagedIn: 'test/integration/engine/coordinator/session-expiry.test.ts',
     name: 'a timed-out member is removed although it has sent a heartbeat since',
     file: shardService,
     find: `why === 'silent' && !this.#sessions`,
@@ -118,7 +118,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/mirror/promotion.test.ts',
+    stagedIn: 'test/integration/engine/mirror/promotion.test.ts',
     name: "a late forward-only commit rewinds the group's offset",
     file: `${group}/offsets.ts`,
     find: 'if (request.onlyForward === true && isBehind(view, request, item)) return { topicId, partition }',
@@ -126,7 +126,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/client/group/commits.test.ts',
+    stagedIn: 'test/integration/engine/client/group/commits.test.ts',
     name: 'the SDK commits records that were delivered but not yet processed',
     file: 'src/engine/client/group/group-partition.ts',
     find: 'return this.unfinished ?? this.reader.position',
@@ -138,7 +138,7 @@ export const groupMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/handler-run.ts',
     find: 'return reader.isPaused || hasEnded() ? undefined',
     replacement: 'return reader.isPaused ? undefined',
-    stagedIn: 'test/unit/engine/client/group/group-run.test.ts',
+    stagedIn: 'test/integration/engine/client/group/group-run.test.ts',
   },
   {
     name: 'a stale heartbeat is applied after a newer one',
@@ -147,7 +147,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'true',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
+    stagedIn: 'test/integration/engine/client/group/lost-responses.test.ts',
   },
   {
     name: 'a new coordinator trusts a heartbeat that was meant for its predecessor',
@@ -156,7 +156,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'session.isInherited = false',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
+    stagedIn: 'test/integration/engine/client/group/lost-responses.test.ts',
   },
   {
     name: 'a member forgets that a commit without a response may have succeeded',
@@ -165,7 +165,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'if (offset < 0) partition.unacknowledged = offset',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
+    stagedIn: 'test/integration/engine/client/group/lost-responses.test.ts',
   },
   {
     name: 'a rejected backward commit blocks the commits of other partitions',
@@ -174,7 +174,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'throw new SluiceError(error.code, error.message)',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
+    stagedIn: 'test/integration/engine/client/group/lost-responses.test.ts',
   },
   {
     name: 'a stale commit is applied after a newer one',
@@ -183,12 +183,12 @@ export const groupMutants: readonly Mutant[] = [
     replacement: 'commitNumber < 0',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/group/lost-responses.test.ts',
+    stagedIn: 'test/integration/engine/client/group/lost-responses.test.ts',
   },
   {
     ...defaults,
     name: 'the process exits while its member waits for a coordinator response',
-    stagedIn: 'test/unit/engine/client/group/membership.test.ts',
+    stagedIn: 'test/integration/engine/client/group/membership.test.ts',
     file: 'src/engine/client/group/membership.ts',
     find: 'keepAlive(this.#ports.clock)',
     replacement: 'undefined',
@@ -196,7 +196,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a record overtakes records that are waiting for membership confirmation',
-    stagedIn: 'test/unit/engine/client/group/member-liveness.test.ts',
+    stagedIn: 'test/integration/engine/client/group/member-liveness.test.ts',
     file: 'src/engine/client/consumer/fetch-collector.ts',
     find: 'this.#yielding !== undefined || ',
     replacement: '',
@@ -204,7 +204,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a member that stalled for a session timeout resumes without confirming its membership',
-    stagedIn: 'test/unit/engine/client/group/member-liveness.test.ts',
+    stagedIn: 'test/integration/engine/client/group/member-liveness.test.ts',
     file: 'src/engine/client/consumer/fetch-collector.ts',
     find: 'await this.#confirmed?.(signal)',
     replacement: '',
@@ -212,7 +212,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a transaction commits offsets of unprocessed records when their partition is revoked',
-    stagedIn: 'test/unit/engine/client/group/transactional-run.test.ts',
+    stagedIn: 'test/integration/engine/client/group/transactional-run.test.ts',
     file: 'src/engine/client/group/transactional-run.ts',
     find: 'partition.redeliverFrom(record.offset)',
     replacement: "if (partition.phase === 'reading') partition.redeliverFrom(record.offset)",
@@ -220,7 +220,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a stale join is accepted while a newer one waits for its commit',
-    stagedIn: 'test/unit/engine/coordinator/sessions.test.ts',
+    stagedIn: 'test/integration/engine/coordinator/sessions.test.ts',
     file: 'src/engine/coordinator/sessions.ts',
     find: 'this.#joining.get(key) ?? 0, reportNumber)',
     replacement: 'reportNumber)',
@@ -228,7 +228,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a member that changes its subscription keeps fetching lost partitions forever',
-    stagedIn: 'test/unit/engine/client/group/member-liveness.test.ts',
+    stagedIn: 'test/integration/engine/client/group/member-liveness.test.ts',
     file: 'src/engine/client/group/group-session.ts',
     find: 'this.#updateReaders() // including those',
     replacement: '// including those',
@@ -236,7 +236,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'handlers that yielded together resume without checking how long the previous one ran',
-    stagedIn: 'test/unit/engine/client/group/member-liveness.test.ts',
+    stagedIn: 'test/integration/engine/client/group/member-liveness.test.ts',
     file: 'src/engine/client/group/handler-run.ts',
     find: 'while (collector.isYieldDue() && !hasEnded())',
     replacement: 'if (collector.isYieldDue() && !hasEnded())',
@@ -248,7 +248,7 @@ export const groupMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/client/group/transactional-run.test.ts',
+    stagedIn: 'test/integration/engine/client/group/transactional-run.test.ts',
   },
   {
     name: 'a new session does not record the sequence number of its join',
@@ -257,6 +257,6 @@ export const groupMutants: readonly Mutant[] = [
     replacement: '{}',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/coordinator/sessions.test.ts',
+    stagedIn: 'test/integration/engine/coordinator/sessions.test.ts',
   },
 ]

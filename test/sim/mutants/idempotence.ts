@@ -19,7 +19,7 @@ export const idempotenceMutants: readonly Mutant[] = [
       blank.fill(255, at + 43, at + 51)
     this.producers.appended(blank)`,
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/idempotence.test.ts',
+    stagedIn: 'test/integration/engine/broker/idempotence.test.ts',
   },
   {
     ...defaults,
@@ -70,7 +70,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     replacement: 'this.#log.endOffset()',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
+    stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
   },
   {
     name: 'a producer snapshot that a truncation deleted is treated as saved',
@@ -79,7 +79,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     replacement: '(isStored || !isStored) && this.#savedEnd',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
+    stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
   },
   {
     name: 'the last stable offset can be below the log start offset',
@@ -88,6 +88,6 @@ export const idempotenceMutants: readonly Mutant[] = [
     replacement: 'Math.max(start * 0, Math.min(stable',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replication/replica-transactions.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/replica-transactions.test.ts',
   },
 ]

@@ -74,7 +74,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/partitions/log-move.test.ts',
+    stagedIn: 'test/integration/engine/partitions/log-move.test.ts',
     name: 'a log directory move completes although the partition has left the broker',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'if (this.#isDropped) return undefined',
@@ -82,7 +82,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
     name: 'an empty log is created in place of one in an offline directory',
     file: 'src/engine/broker/absent-logs.ts',
     find: 'if (directories.unopened.length === 0) return false',
@@ -90,7 +90,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
     name: 'the old log of a move is deleted before the controller has recorded the new directory',
     file: 'src/engine/partitions/log-move-manager.ts',
     find: `if (await awaitDirectoryAssignment(hosted, signal))
@@ -99,7 +99,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
     name: 'startup deletes the old log of a move that the controller does not know about',
     file: 'src/engine/storage/log-directories.ts',
     find: 'if (!isMoveSource(loser))',
@@ -107,7 +107,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
     name: 'an empty log replaces the old log of a move while the partition has no leader',
     file: 'src/engine/broker/absent-logs.ts',
     find: ' || this.#isLastResort(image, id)',
@@ -115,7 +115,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/directory/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/storage/directory/log-moves.test.ts',
     name: "a log's unclean flag is cleared although the log was never reported",
     file: 'src/engine/storage/log-directory.ts',
     find: '(row) => !this.hasUnservedSource(row)',
@@ -123,7 +123,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/directory/reopen.test.ts',
+    stagedIn: 'test/integration/engine/storage/directory/reopen.test.ts',
     name: 'a waiting append fails without reporting that the disk is merely full',
     file: 'src/engine/storage/log/open-log.ts',
     find: 'this.deps.guard.failure() ?? new',
@@ -136,7 +136,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '!mayBeCompacted && future.endOffset()',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
   },
   {
     name: 'a move keeps its future log although the compacted source log was fetched again',
@@ -145,11 +145,11 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/partitions/log-move.test.ts',
+    stagedIn: 'test/integration/engine/partitions/log-move.test.ts',
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/stale-images.test.ts',
+    stagedIn: 'test/integration/engine/broker/stale-images.test.ts',
     name: 'a log takes its flush mode from a stale metadata image',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'if (!this.knowsPresent) return false',
@@ -157,7 +157,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/stale-images.test.ts',
+    stagedIn: 'test/integration/engine/broker/stale-images.test.ts',
     name: 'producers are expired according to a stale metadata image',
     file: 'src/engine/partitions/producer-maintenance.ts',
     find: ' && hosted.knowsPresent',
@@ -165,7 +165,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/storage/corruption.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/corruption.test.ts',
     name: 'a move retries corrupt records forever without reporting them',
     file: 'src/engine/partitions/log-move.ts',
     find: `,
@@ -174,7 +174,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/replication/unclean-election.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/unclean-election.test.ts',
     name: 'an empty log keeps the producer state of records lost in an unclean election',
     file: 'src/engine/broker/replication/replica-fetcher.ts',
     find: ' && !hasUnverifiedProducers(hosted, this.#deps.localId)',
@@ -182,7 +182,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
     name: 'the future log of a move is never deleted after its partition is gone',
     file: 'src/engine/broker/replica-manager.ts',
     find: ', ...directories.futureLogs()]',
@@ -194,7 +194,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     file: 'src/engine/storage/log-directory.ts',
     find: 'await this.#dropUnacknowledgedLogs(incarnation)',
     replacement: '',
-    stagedIn: 'test/unit/engine/storage/directory/reopen.test.ts',
+    stagedIn: 'test/integration/engine/storage/directory/reopen.test.ts',
   },
   {
     ...defaults,
@@ -202,7 +202,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     file: 'src/engine/storage/log-directories.ts',
     find: 'home.createLog({ ...options, copy })',
     replacement: 'home.createLog(options)',
-    stagedIn: 'test/unit/engine/storage/directory/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/storage/directory/log-moves.test.ts',
   },
   {
     ...defaults,
@@ -210,7 +210,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     file: 'src/engine/storage/log-directories.ts',
     find: '[first, ...rivals].toSorted(byLastRecord)[0] ?? first',
     replacement: 'first',
-    stagedIn: 'test/unit/engine/storage/directory/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/storage/directory/log-moves.test.ts',
   },
   {
     ...defaults,
@@ -218,7 +218,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     file: 'src/engine/storage/log-directory.ts',
     find: "opened.state.row.role !== 'current' && this.find(topicId, partition) === undefined",
     replacement: 'false',
-    stagedIn: 'test/unit/engine/storage/directory/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/storage/directory/log-moves.test.ts',
   },
   {
     ...defaults,
@@ -226,7 +226,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     file: 'src/engine/storage/log-directories.ts',
     find: 'directory.forgetLog({ topicId, partition })',
     replacement: 'continue',
-    stagedIn: 'test/unit/engine/broker/replication/reassignments.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/reassignments.test.ts',
   },
   {
     ...defaults,
@@ -234,7 +234,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     file: 'src/engine/broker/replica-manager.ts',
     find: ' || isCompacted(config)',
     replacement: '',
-    stagedIn: 'test/unit/engine/broker/replication/reassignments.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/reassignments.test.ts',
   },
   {
     ...defaults,
@@ -243,7 +243,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     find: `log.directory().state() === 'offline' ||
       (mayBeCompacted`,
     replacement: '(mayBeCompacted',
-    stagedIn: 'test/unit/engine/broker/replication/reassignments.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/reassignments.test.ts',
   },
   {
     ...defaults,
@@ -251,7 +251,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     file: 'src/engine/storage/maintenance/checkpointer.ts',
     find: 'log.takeHeld(log.policy.segmentMs)',
     replacement: 'log.takeHeld()',
-    stagedIn: 'test/unit/engine/broker/storage/compaction.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/compaction.test.ts',
   },
   {
     name: 'a temporary forward clock jump of an hour stops the mirror of a compacted topic',
@@ -260,7 +260,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '{ nowMs: steady.nowMs, wallMs }',
     scenario: 'mirror',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
+    stagedIn: 'test/integration/engine/mirror/compacted.test.ts',
   },
   {
     name: 'a backward clock jump hides how long the mirror of a compacted topic has lagged',
@@ -269,7 +269,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: 'now.wallMs - at.wallMs',
     scenario: 'mirror',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
+    stagedIn: 'test/integration/engine/mirror/compacted.test.ts',
   },
   {
     name: 'the recorded progress of a compacted mirror keeps a timestamp in the future',
@@ -278,7 +278,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: 'currentAtMs - (stored.currentAtMs ?? -Infinity)',
     scenario: 'mirror',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
+    stagedIn: 'test/integration/engine/mirror/compacted.test.ts',
   },
   {
     name: 'DescribeLogDirs lists the old log of a move as a replica',
@@ -288,7 +288,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
   },
   {
     name: 'moves resume from stale metadata images before the broker is serving',
@@ -299,7 +299,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
       await moves.run`,
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
   },
   {
     name: 'startup serves the old log of a move while the new directory is offline',
@@ -308,7 +308,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: 'if (false)',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/storage/directory/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/storage/directory/log-moves.test.ts',
   },
   {
     name: 'a move whose future log was deleted with its stray log is retried forever',
@@ -317,11 +317,11 @@ export const logLifecycleMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/storage/cancelled-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/cancelled-moves.test.ts',
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/storage/move-back.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/move-back.test.ts',
     name: 'a move back starts before the controller knows about the first move',
     file: 'src/engine/partitions/log-move-manager.ts',
     find: 'if (!(await awaitDirectoryAssignment(hosted, signal))) return true',
@@ -329,7 +329,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
     name: 'the old log of a move is never deleted, because deletion is tried before the broker is serving',
     file: 'src/engine/broker/broker.ts',
     find: 'this.#moveLogs(signal))',
@@ -337,7 +337,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/broker/storage/log-moves.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/log-moves.test.ts',
     name: 'a repeated move request cancels the deletion of the old log after a restart',
     file: 'src/engine/partitions/log-move-manager.ts',
     // The edit models the deletion as a pending move to the log's current directory, which `request` cancels.

@@ -52,6 +52,6 @@ export const mirrorMutants: readonly Mutant[] = [
     file: 'src/engine/coordinator/group-shard-service.ts',
     find: 'mirror !== undefined && mirror.fence !==',
     replacement: "mirror !== undefined && mirror.fence === '' && mirror.fence !==",
-    stagedIn: 'test/unit/engine/mirror/group-offsets.test.ts',
+    stagedIn: 'test/integration/engine/mirror/group-offsets.test.ts',
   },
 ]

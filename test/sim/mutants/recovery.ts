@@ -2,10 +2,10 @@
 import { type Mutant } from './mutant.ts'
 
 const scripted = { scenario: 'recovery', seedCountMax: 1 } as const
-const inOutage = { ...scripted, stagedIn: 'test/unit/engine/node/disk-loss.test.ts' }
+const inOutage = { ...scripted, stagedIn: 'test/integration/engine/node/disk-loss.test.ts' }
 const inMove = {
   ...scripted,
-  stagedIn: 'test/unit/engine/broker/storage/unreported-directory.test.ts',
+  stagedIn: 'test/integration/engine/broker/storage/unreported-directory.test.ts',
 }
 
 export const recoveryMutants: readonly Mutant[] = [

@@ -5,7 +5,7 @@ const leader = 'src/core/replica/leader.ts'
 const isrChange = 'src/core/replica/isr-change.ts'
 const fetchCheck = 'src/core/replica/fetch-check.ts'
 
-/** Edits of `core/replica` and `engine/broker`. */
+/** Edits of `core/replica` and `test/integration/engine/broker`. */
 export const replicaMutants: readonly Mutant[] = [
   {
     // With one fetch in flight, a follower's fetch offset is already durable when it is sent, so a leader that trusts
@@ -94,7 +94,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'if (isVerified || start > 0) return undefined',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/idempotence.test.ts',
+    stagedIn: 'test/integration/engine/broker/idempotence.test.ts',
   },
   {
     name: 'a high watermark from before an unclean election is trusted to validate old records',
@@ -103,7 +103,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: ' && uncleanElectionCount >= 0',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replication/replica-transactions.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/replica-transactions.test.ts',
   },
   {
     name: 'a leader that no follower can fetch from never transfers leadership',
@@ -112,7 +112,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: '= isOverdue && !isIsolated && ',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replication/leadership-transfer.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/leadership-transfer.test.ts',
   },
   {
     name: 'a leader transfers leadership although it has the only copy of acks=1 records',
@@ -121,7 +121,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'if (acks === 0) leader.ackedWithoutReplication',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replication/leadership-transfer.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/leadership-transfer.test.ts',
   },
   {
     name: 'a replica fetches before it knows whether its log is from an earlier assignment',
@@ -130,7 +130,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'followingOf(registration, this.#localId)',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replication/reassignments.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/reassignments.test.ts',
   },
   {
     name: 'a follower does not report its corrupt log to the leader',
@@ -139,7 +139,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/storage/corruption.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/corruption.test.ts',
   },
   {
     name: 'a corrupt replica stays in the ELR while the high watermark is unknown',
@@ -167,7 +167,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/storage/corruption.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/corruption.test.ts',
   },
   {
     name: 'a late response to one resignation completes the next one',
@@ -176,7 +176,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'code === undefined',
     scenario: 'queues',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replication/alter-partition-manager.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/alter-partition-manager.test.ts',
   },
   {
     name: 'the fetch offset of an empty log is rejected after it was once accepted',
@@ -194,7 +194,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'false',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/storage/failed-directories.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/failed-directories.test.ts',
   },
   {
     name: 'a leader accepts acks=1 records during a leadership transfer',
@@ -203,7 +203,7 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: 'if (false)',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replication/leadership-transfer.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/leadership-transfer.test.ts',
   },
   {
     name: 'a leader transfers leadership while a follower is catching up',
@@ -239,6 +239,6 @@ export const replicaMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/replication/alter-partition-manager.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/alter-partition-manager.test.ts',
   },
 ]

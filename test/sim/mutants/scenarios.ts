@@ -49,7 +49,7 @@ export const scenarioMutants: readonly Mutant[] = [
     scenario: 'streams',
     seedCountMax: 1,
     name: "a new coordinator times out a transaction by its predecessor's wall clock",
-    stagedIn: 'test/unit/engine/client/producer/transaction-clock-skew.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/transaction-clock-skew.test.ts',
     file: 'src/core/coordinator/transaction/transaction-state-machine.ts',
     find: 'ageOf(id, known.startedAtMs) >= known.timeoutMs',
     replacement: 'nowMs - known.startedAtMs >= known.timeoutMs',

@@ -3,7 +3,7 @@ import { type Mutant } from './mutant.ts'
 
 const defaults = { scenario: 'later', seedCountMax: 40 } as const
 
-/** Edits of `core/schedule` and `engine/schedule`. */
+/** Edits of `core/schedule` and `test/integration/engine/schedule`. */
 export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
@@ -52,7 +52,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a dead-letter record that may have been delivered can be cancelled or expedited',
-    stagedIn: 'test/unit/engine/schedule/in-doubt.test.ts',
+    stagedIn: 'test/integration/engine/schedule/in-doubt.test.ts',
     file: 'src/core/schedule/round.ts',
     find: 'sparesDoubtful === true && isInDoubt(entry)',
     replacement: 'sparesDoubtful === false && isInDoubt(entry)',
@@ -60,7 +60,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a retry forgets that a dead-letter record may have been delivered',
-    stagedIn: 'test/unit/engine/schedule/in-doubt.test.ts',
+    stagedIn: 'test/integration/engine/schedule/in-doubt.test.ts',
     file: 'src/core/schedule/entry-validator.ts',
     find: "markInDoubt('', isInDoubt(entry))",
     replacement: "''",
@@ -129,7 +129,7 @@ export const scheduledMutants: readonly Mutant[] = [
     replacement: 'topicDeletedReason(image, topic)',
     scenario: 'later',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/schedule/in-doubt.test.ts',
+    stagedIn: 'test/integration/engine/schedule/in-doubt.test.ts',
   },
   {
     name: 'dead-lettering a record again forgets that it may have been delivered',
@@ -138,6 +138,6 @@ export const scheduledMutants: readonly Mutant[] = [
     replacement: 'cause',
     scenario: 'later',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/schedule/in-doubt.test.ts',
+    stagedIn: 'test/integration/engine/schedule/in-doubt.test.ts',
   },
 ]

@@ -70,6 +70,6 @@ export const snapshotMutants: readonly Mutant[] = [
     file: 'src/engine/quorum/snapshot-receiver.ts',
     find: ' && isSameSnapshot(last.id, id)',
     replacement: '',
-    stagedIn: 'test/unit/engine/quorum/snapshots.test.ts',
+    stagedIn: 'test/integration/engine/quorum/snapshots.test.ts',
   },
 ]

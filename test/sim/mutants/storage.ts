@@ -139,7 +139,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
+    stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
     name: 'a read reports corruption in a truncated range as a loss of the preceding records',
     file: 'src/engine/storage/log/log-reader.ts',
     find: 'return extents.filter(({ first }) => first < log.tableEnd)',
@@ -147,7 +147,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
+    stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
     name: 'loading producer state skips the entire log after a failed read',
     file: 'src/engine/partitions/producer-state-manager.ts',
     find: 'if (range === undefined) throw cause',
@@ -155,7 +155,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/directory/reopen.test.ts',
+    stagedIn: 'test/integration/engine/storage/directory/reopen.test.ts',
     name: 'truncated records are checkpointed without their truncation',
     file: 'src/engine/storage/log/log-state.ts',
     find: ' && group > (lastTruncation?.group ?? -1)',
@@ -163,7 +163,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/files/shared-files.test.ts',
+    stagedIn: 'test/integration/engine/storage/files/shared-files.test.ts',
     name: 'on a full disk, an evacuation that moved nothing restarts immediately',
     file: 'src/engine/storage/files/shared-space.ts',
     find: 'isDiskFull ? !this.#isCheckedWhileFull : this.#mayWaste',
@@ -171,7 +171,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/maintenance/scrubber.test.ts',
+    stagedIn: 'test/integration/engine/storage/maintenance/scrubber.test.ts',
     name: 'truncating a corrupt range marks a log clean even if it was unclean for another reason',
     file: 'src/engine/storage/log/log-state.ts',
     find: `&& this.#isUncleanByCorruption)
@@ -180,7 +180,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/recovery/data-loss.test.ts',
+    stagedIn: 'test/integration/engine/storage/recovery/data-loss.test.ts',
     name: 'a broken log is truncated in the table before it is marked unclean',
     file: 'src/engine/storage/recovery/replay.ts',
     find: '  if (broken.size > 0) await deps',
@@ -189,7 +189,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/recovery/data-loss.test.ts',
+    stagedIn: 'test/integration/engine/storage/recovery/data-loss.test.ts',
     name: 'an in-place recovery detects a loss only if the log was not already unclean',
     file: 'src/engine/storage/log-directory.ts',
     find: 'losses.logIds.has(before.state.logId)',
@@ -197,7 +197,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/recovery/data-loss.test.ts',
+    stagedIn: 'test/integration/engine/storage/recovery/data-loss.test.ts',
     name: 'a replayed truncation extends a log',
     file: 'src/engine/storage/recovery/replay.ts',
     find: "entry.kind === 'truncate' && entry.offset > state.end",
@@ -205,7 +205,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/recovery/data-loss.test.ts',
+    stagedIn: 'test/integration/engine/storage/recovery/data-loss.test.ts',
     name: 'a partly truncated append is checkpointed without its truncations',
     file: 'src/engine/storage/log/log-state.ts',
     find: 'entry?.isGone !== false)',
@@ -213,7 +213,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/unit/engine/storage/recovery/data-loss.test.ts',
+    stagedIn: 'test/integration/engine/storage/recovery/data-loss.test.ts',
     name: 'a gap in the journal remains after the recovery that reported it',
     file: 'src/engine/storage/recovery/recovery.ts',
     find: 'await checkpointer.checkpoint(holding)',

@@ -105,7 +105,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'rows reach the changelog before their output records are acknowledged',
-    stagedIn: 'test/unit/engine/streams/state-stores.test.ts',
+    stagedIn: 'test/integration/engine/streams/state-stores.test.ts',
     file: 'src/engine/streams/state/change-logging-rows.ts',
     find: 'collector.addRow(row, stage)',
     replacement: 'collector.add(row)',
@@ -113,7 +113,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: "an idle fenced instance checkpoints past the new owner's changelog records",
-    stagedIn: 'test/unit/engine/streams/failover.test.ts',
+    stagedIn: 'test/integration/engine/streams/failover.test.ts',
     file: worker,
     find: 'ownsEnds ? endOffsets[at] : undefined',
     replacement: 'endOffsets[at]',
@@ -121,7 +121,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a fenced instance without remaining tasks leaves its transaction open',
-    stagedIn: 'test/unit/engine/streams/failover.test.ts',
+    stagedIn: 'test/integration/engine/streams/failover.test.ts',
     file: worker,
     find: 'if (isLost) await this.#transactions?.abort()',
     replacement: 'if (isLost) await (revoked.length > 0 && this.#transactions?.abort())',
@@ -129,7 +129,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a transaction that consumed nothing commits without being fenced by the group',
-    stagedIn: 'test/unit/engine/streams/failover.test.ts',
+    stagedIn: 'test/integration/engine/streams/failover.test.ts',
     file: 'src/engine/streams/group/task-group.ts',
     find: 'known.committed = undefined',
     replacement: '',
@@ -137,7 +137,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a standby resumes from a position that is a day old',
-    stagedIn: 'test/unit/engine/streams/state-stores.test.ts',
+    stagedIn: 'test/integration/engine/streams/state-stores.test.ts',
     file: 'src/core/client/catch-up.ts',
     find: 'wallMs - this.#completeAtMs >= incompleteMsMax',
     replacement: 'false',
@@ -153,7 +153,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a commit forgets a transaction that failed to begin',
-    stagedIn: 'test/unit/engine/streams/transactional-writer.test.ts',
+    stagedIn: 'test/integration/engine/streams/transactional-writer.test.ts',
     file: 'src/engine/streams/producer/transactional-writer.ts',
     find: '(this.#open ??= await this.#begin())',
     replacement: 'this.#open ?? (await this.#begin())',
@@ -161,7 +161,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'an instance retries a produce with unknown outcome before confirming its membership',
-    stagedIn: 'test/unit/engine/streams/failover.test.ts',
+    stagedIn: 'test/integration/engine/streams/failover.test.ts',
     file: 'src/engine/client/producer/produce-sender.ts',
     find: "if (outcome.outcome === 'unknown') this.#holdUntilConfirmed()",
     replacement: '',
@@ -169,7 +169,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a producer closed with an expired deadline still sends its pending records',
-    stagedIn: 'test/unit/engine/client/producer/producer.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/producer.test.ts',
     file: 'src/engine/client/producer/producer.ts',
     find: 'const hasTime = deadline.atMs > clock.nowMs()',
     replacement: 'const hasTime = true',
@@ -177,7 +177,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'the commit of a fenced instance continues with the next producer',
-    stagedIn: 'test/unit/engine/streams/failover.test.ts',
+    stagedIn: 'test/integration/engine/streams/failover.test.ts',
     file: 'src/engine/streams/producer/at-least-once-writer.ts',
     find: 'if (this.#isDropping) return',
     replacement: '',
@@ -185,7 +185,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'pending records are sent while the instance may have been fenced',
-    stagedIn: 'test/unit/engine/streams/failover.test.ts',
+    stagedIn: 'test/integration/engine/streams/failover.test.ts',
     file: 'src/engine/client/producer/produce-sender.ts',
     find: 'if (this.#guard?.isConfirmed() === false) this.#holdUntilConfirmed()',
     replacement: '',
@@ -193,7 +193,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a closing instance stops its heartbeats before its last records are sent',
-    stagedIn: 'test/unit/engine/streams/failover.test.ts',
+    stagedIn: 'test/integration/engine/streams/failover.test.ts',
     file: worker,
     find: 'await this.#atLeastOnceWriter?.close()',
     replacement: 'stopMember.abort(); await this.#atLeastOnceWriter?.close()',
@@ -219,7 +219,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: "a backward clock jump gets a task's output rejected as too far in the future",
-    stagedIn: 'test/unit/engine/streams/streams-app.test.ts',
+    stagedIn: 'test/integration/engine/streams/streams-app.test.ts',
     file: 'src/engine/streams/tasks/stream-task.ts',
     find: 'Math.max(this.#latestMs, nowMs)',
     replacement: 'nowMs',
@@ -227,7 +227,7 @@ export const streamsMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a closing instance sends its last records although it has been fenced',
-    stagedIn: 'test/unit/engine/streams/failover.test.ts',
+    stagedIn: 'test/integration/engine/streams/failover.test.ts',
     file: 'src/engine/streams/producer/at-least-once-writer.ts',
     find: 'this.#producer.close({ signal: this.#dropping.signal })',
     replacement: 'this.#producer.close()',

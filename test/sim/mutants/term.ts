@@ -4,7 +4,7 @@
  */
 import { type Mutant } from './mutant.ts'
 
-/** Edits of `engine/state-machine`, its users, and the parts of partitions and `engine/runtime` that it depends on. */
+/** Edits of `test/integration/engine/state-machine`, its users, and the parts of partitions and `engine/runtime` that it depends on. */
 export const termMutants: readonly Mutant[] = [
   {
     name: 'a read returns before the state that it saw is committed',
@@ -41,7 +41,7 @@ export const termMutants: readonly Mutant[] = [
       'if (!observed.isRead || !allowsStale || confirmLeadership === undefined) return outcome',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/state-machine/linearizable-reads.test.ts',
+    stagedIn: 'test/integration/engine/state-machine/linearizable-reads.test.ts',
   },
   {
     name: 'a leader serves reads after its broker session may have expired',
@@ -50,7 +50,7 @@ export const termMutants: readonly Mutant[] = [
     replacement: 'return this.isServing() && nowMs > 0',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/state-machine/linearizable-reads.test.ts',
+    stagedIn: 'test/integration/engine/state-machine/linearizable-reads.test.ts',
   },
   {
     name: 'a coordinator loads its shard over recovered records that are not committed',
@@ -59,7 +59,7 @@ export const termMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/state-machine/restored-records.test.ts',
+    stagedIn: 'test/integration/engine/state-machine/restored-records.test.ts',
   },
   {
     name: 'a follower with a full disk does not confirm reads',
@@ -68,7 +68,7 @@ export const termMutants: readonly Mutant[] = [
     replacement: 'false',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/state-machine/linearizable-reads.test.ts',
+    stagedIn: 'test/integration/engine/state-machine/linearizable-reads.test.ts',
   },
   {
     name: 'listing groups waits for an unresponsive follower',
@@ -77,7 +77,7 @@ export const termMutants: readonly Mutant[] = [
     replacement: 'const listed = await service.value.execute(',
     scenario: 'groups',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/state-machine/stale-listings.test.ts',
+    stagedIn: 'test/integration/engine/state-machine/stale-listings.test.ts',
   },
   {
     name: 'listing transactions waits for an unresponsive follower',
@@ -87,7 +87,7 @@ export const termMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/state-machine/stale-listings.test.ts',
+    stagedIn: 'test/integration/engine/state-machine/stale-listings.test.ts',
   },
   {
     name: 'a task that arrives late at a semaphore overtakes a waiting one',
@@ -106,6 +106,6 @@ export const termMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'counters',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/state-machine/restored-records.test.ts',
+    stagedIn: 'test/integration/engine/state-machine/restored-records.test.ts',
   },
 ]

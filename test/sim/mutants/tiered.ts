@@ -3,7 +3,7 @@ import { type Mutant } from './mutant.ts'
 
 const defaults = { scenario: 'tiered', seedCountMax: 20 } as const
 
-/** Edits of `engine/tiered`, `engine/backup` and the handlers that distinguish the local from the remote log start. */
+/** Edits of `test/integration/engine/tiered`, `test/integration/engine/backup` and the handlers that distinguish the local from the remote log start. */
 export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
@@ -83,7 +83,7 @@ export const tieredMutants: readonly Mutant[] = [
     file: 'src/core/tiered/manifest.ts',
     find: 'later?.startOffset ?? epochStart',
     replacement: 'epochStart',
-    stagedIn: 'test/unit/engine/tiered/leaders.test.ts',
+    stagedIn: 'test/integration/engine/tiered/leaders.test.ts',
   },
   {
     ...defaults,
@@ -92,7 +92,7 @@ export const tieredMutants: readonly Mutant[] = [
     find: 'const truncationCount = partition.producers.generation()',
     replacement:
       'const truncationCount = this.#refreshedTruncationCount = partition.producers.generation()',
-    stagedIn: 'test/unit/engine/tiered/leaders.test.ts',
+    stagedIn: 'test/integration/engine/tiered/leaders.test.ts',
   },
   {
     ...defaults,
@@ -100,7 +100,7 @@ export const tieredMutants: readonly Mutant[] = [
     file: 'src/engine/tiered/manifest-store.ts',
     find: 'plan(this.#inGeneration(manifest))',
     replacement: 'plan(manifest)',
-    stagedIn: 'test/unit/engine/tiered/topics.test.ts',
+    stagedIn: 'test/integration/engine/tiered/topics.test.ts',
   },
   {
     ...defaults,
@@ -108,7 +108,7 @@ export const tieredMutants: readonly Mutant[] = [
     file: 'src/engine/backup/backup-reader.ts',
     find: '{ ...known, open, aborted }',
     replacement: '{ ...known, open }',
-    stagedIn: 'test/unit/engine/backup/restore.test.ts',
+    stagedIn: 'test/integration/engine/backup/restore.test.ts',
   },
   {
     ...defaults,
@@ -130,7 +130,7 @@ export const tieredMutants: readonly Mutant[] = [
     file: 'src/engine/tiered/missing-store.ts',
     find: 'if (!isStoreRequired(image)) return undefined',
     replacement: 'return undefined',
-    stagedIn: 'test/unit/engine/tiered/unavailable.test.ts',
+    stagedIn: 'test/integration/engine/tiered/unavailable.test.ts',
   },
   {
     name: 'a restore gets an acknowledgement for batches that the log rejected',
@@ -139,6 +139,6 @@ export const tieredMutants: readonly Mutant[] = [
     replacement: 'appender.awaitCommit(hosted, { ...appended, endOffset: log.endOffset() }, ',
     scenario: 'tiered',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/broker/storage/rejected-appends.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/rejected-appends.test.ts',
   },
 ]

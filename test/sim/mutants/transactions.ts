@@ -74,7 +74,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: stateMachine,
     find: 'ageOf(id, known.startedAtMs) >= known.timeoutMs',
     replacement: 'ageOf(id, known.startedAtMs) >= known.timeoutMs * 1000',
-    stagedIn: 'test/unit/engine/client/cluster/clock-jumps.test.ts',
+    stagedIn: 'test/integration/engine/client/cluster/clock-jumps.test.ts',
   },
   {
     ...defaults,
@@ -105,7 +105,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/broker/handlers/write-transaction-markers.ts',
     find: 'endOffset = appender.append(hosted, leader, bytes).endOffset',
     replacement: 'appender.append(hosted, leader, bytes)\n    endOffset = hosted.log.endOffset()',
-    stagedIn: 'test/unit/engine/broker/storage/rejected-appends.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/rejected-appends.test.ts',
   },
   {
     ...defaults,
@@ -130,7 +130,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'value !== undefined && isEnding(value)',
     replacement: 'value !== undefined',
-    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
+    stagedIn: 'test/integration/engine/coordinator/transaction-coordinator.test.ts',
   },
   {
     ...defaults,
@@ -138,7 +138,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'ports.clock.nowMs() < atMs + leaseMs',
     replacement: 'ports.clock.nowMs() >= atMs',
-    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
+    stagedIn: 'test/integration/engine/coordinator/transaction-coordinator.test.ts',
   },
   {
     ...defaults,
@@ -146,7 +146,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/producer/transaction.ts',
     find: 'this.#sent.push(sent)\n    await sent',
     replacement: 'await sent',
-    stagedIn: 'test/unit/engine/client/producer/transactions.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/transactions.test.ts',
   },
   {
     ...defaults,
@@ -154,7 +154,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/producer/transaction.ts',
     find: 'isCommitRequested = hasSent() ||',
     replacement: 'isCommitRequested = transaction.isUsed || hasSent() ||',
-    stagedIn: 'test/unit/engine/client/producer/transactions.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/transactions.test.ts',
   },
   {
     ...defaults,
@@ -162,7 +162,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'if (ending.hasNewEpoch !== true) return',
     replacement: '',
-    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
+    stagedIn: 'test/integration/engine/coordinator/transaction-coordinator.test.ts',
   },
   {
     ...defaults,
@@ -170,7 +170,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/core/api/stale-marker.ts',
     find: 'coordinatorEpoch >= seen.coordinatorEpoch',
     replacement: 'coordinatorEpoch >= 0',
-    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
+    stagedIn: 'test/integration/engine/coordinator/transaction-coordinator.test.ts',
   },
   {
     ...defaults,
@@ -178,7 +178,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'partitions, ...numbered }',
     replacement: 'partitions }',
-    stagedIn: 'test/unit/engine/client/producer/transaction-commit-order.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/transaction-commit-order.test.ts',
   },
   {
     ...defaults,
@@ -186,7 +186,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'new Set(this.#deps.partitions())',
     replacement: 'new Set(this.#ranges.map(({ partition }) => partition))',
-    stagedIn: 'test/unit/engine/client/producer/transaction-revocation.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/transaction-revocation.test.ts',
   },
   {
     ...defaults,
@@ -194,7 +194,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: '|| !wasReleasedCleanly(each)',
     replacement: '',
-    stagedIn: 'test/unit/engine/client/producer/transaction-revocation.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/transaction-revocation.test.ts',
   },
   {
     ...defaults,
@@ -202,7 +202,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'this.#isAttempted = true',
     replacement: '',
-    stagedIn: 'test/unit/engine/client/producer/transaction-revocation.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/transaction-revocation.test.ts',
   },
   {
     ...defaults,
@@ -210,7 +210,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/offset-committer.ts',
     find: 'if (this.#due().some(conflicts)) await this.flush()',
     replacement: '',
-    stagedIn: 'test/unit/engine/client/producer/transaction-commit-order.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/transaction-commit-order.test.ts',
   },
   {
     ...defaults,
@@ -218,7 +218,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/offset-committer.ts',
     find: 'hasRewind ? all.filter(isRewind) : all',
     replacement: 'all',
-    stagedIn: 'test/unit/engine/client/producer/transaction-commit-order.test.ts',
+    stagedIn: 'test/integration/engine/client/producer/transaction-commit-order.test.ts',
   },
   {
     ...defaults,
@@ -226,7 +226,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/partitions/producer-state-manager.ts',
     find: 'if (!slices.some(hasCorruptMarker)) return slices',
     replacement: 'if (slices.length > 0) return slices',
-    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
+    stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
   },
   {
     ...defaults,
@@ -234,7 +234,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'deps.storage.checkCorruption(hosted)',
     replacement: 'void deps',
-    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     ...defaults,
@@ -242,7 +242,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'hosted.producers.firstUndecidedFrom(entry.fetchOffset)',
     replacement: 'undefined',
-    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     ...defaults,
@@ -250,7 +250,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/core/replica/producer-state.ts',
     find: 'state.#skipped = at.skipped ?? []',
     replacement: '',
-    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
+    stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
   },
   {
     ...defaults,
@@ -258,7 +258,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/partitions/producer-state-manager.ts',
     find: 'first < skip.next && skip.next <= next)',
     replacement: 'first < skip.next && skip.next <= next) && false',
-    stagedIn: 'test/unit/engine/partitions/producer-state-manager.test.ts',
+    stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
   },
   {
     ...defaults,
@@ -266,7 +266,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/core/replica/transactions.ts',
     find: 'this.#open.clear()',
     replacement: '',
-    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     ...defaults,
@@ -274,7 +274,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/core/coordinator/transaction/transaction-state-machine.ts',
     find: 'ageOf(id, known.startedAtMs) >=',
     replacement: 'nowMs - known.startedAtMs >=',
-    stagedIn: 'test/unit/engine/client/cluster/clock-jumps.test.ts',
+    stagedIn: 'test/integration/engine/client/cluster/clock-jumps.test.ts',
   },
   {
     ...defaults,
@@ -282,7 +282,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'return undecided !== undefined && undecided < stable ? undecided : stable',
     replacement: 'return stable',
-    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     ...defaults,
@@ -290,7 +290,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'aborted: withMarkers(records, aborted)',
     replacement: 'aborted',
-    stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
+    stagedIn: 'test/integration/engine/mirror/compacted.test.ts',
   },
   {
     ...defaults,
@@ -315,7 +315,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/partitions/producer-maintenance.ts',
     find: 'hosted.lastStableOffset()',
     replacement: '',
-    stagedIn: 'test/unit/engine/broker/replication/replica-transactions.test.ts',
+    stagedIn: 'test/integration/engine/broker/replication/replica-transactions.test.ts',
   },
   {
     ...defaults,
@@ -323,7 +323,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/tiered/uploader.ts',
     find: 'hosted.lastDecidedOffset()',
     replacement: 'hosted.lastStableOffset()',
-    stagedIn: 'test/unit/engine/broker/storage/corrupt-markers.test.ts',
+    stagedIn: 'test/integration/engine/broker/storage/corrupt-markers.test.ts',
   },
   {
     name: "a new coordinator probes the partitions before its predecessor's lease has expired",
@@ -332,6 +332,6 @@ export const transactionMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,
-    stagedIn: 'test/unit/engine/coordinator/transaction-coordinator.test.ts',
+    stagedIn: 'test/integration/engine/coordinator/transaction-coordinator.test.ts',
   },
 ]

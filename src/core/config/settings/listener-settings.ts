@@ -23,7 +23,7 @@ export function listenerKeyName(listener: string): string {
 }
 
 const keyPattern =
-  /^listener\.name\.([^.]+|[^.]+\.(?:plain|scram[-_]sha[-_](?:256|512))(?=\.con))\..(ssl\..+|connections\.max\.reauth\.ms)$/
+  /^listener\.name\.([^.]+|[^.]+\.(?:plain|scram[-_]sha[-_](?:256|512))(?=\.con))\.(ssl\..+|connections\.max\.reauth\.ms)$/
 
 /** Parses `listener.name.NAME.KEY`. Returns undefined for any other key. */
 export function parseListenerKey(text: string): ListenerSetting | undefined {

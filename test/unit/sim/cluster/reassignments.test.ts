@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { Reassignments } from '../../../../src/sim/cluster/reassignments.ts'
 import { JobRunner } from '../../../../src/sim/cluster/job-runner.ts'
-import { onCluster } from '../../engine/client/cluster-fixture.ts'
+import { onCluster } from '../../../integration/engine/client/cluster-fixture.ts'
 
 /** Static node settings, as a seed sets them. */
 const settings = {

@@ -9,7 +9,7 @@ import { type SimCluster } from '../../../../src/sim/sim-cluster.ts'
 import { lefts } from '../../../../src/sim/streams/planned-topology.ts'
 import { type StreamsPlan, StreamsWorkload } from '../../../../src/sim/streams/streams-workload.ts'
 import { wrapRequests } from '../../../../src/sim/network/wrap-requests.ts'
-import { onCluster } from '../../engine/client/cluster-fixture.ts'
+import { onCluster } from '../../../integration/engine/client/cluster-fixture.ts'
 
 const plan: StreamsPlan = {
   operators: {

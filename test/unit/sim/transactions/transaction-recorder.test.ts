@@ -8,7 +8,7 @@ import {
 import { ClusterMonitor } from '../../../../src/sim/cluster/cluster-monitor.ts'
 import { withTransactionRecorder } from '../../../../src/sim/transactions/transaction-recorder.ts'
 import { wrapRequests } from '../../../../src/sim/network/wrap-requests.ts'
-import { onCluster } from '../../engine/client/cluster-fixture.ts'
+import { onCluster } from '../../../integration/engine/client/cluster-fixture.ts'
 
 // Seed 179828510852236 of the scenario `transactions`.
 test("a deposed leader may answer a fenced producer's retry with the original offset", async () => {

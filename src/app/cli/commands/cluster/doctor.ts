@@ -76,12 +76,12 @@ async function connect(address: string | undefined, _: object, command: Command)
   const parsed = parseAddresses(address ?? shell.options.bootstrap)
   if (!parsed.ok) throw new CommandError('USAGE', parsed.message)
   const { checkConnection } = await import('../../../doctor/check-connection.ts')
-  const { probePort: askPort } = await import('../../../doctor/probe-port.ts')
+  const { probePort } = await import('../../../doctor/probe-port.ts')
   const { callerTlsOf } = await import('../../../sdk/client-tls.ts')
   const deps = { clock: systemClock(), telemetry: { log: () => undefined } }
   const tls = callerTlsOf(clientTls(shell.options.tls), deps)
   const timeoutMs = shell.options.timeoutMs ?? probeTimeoutMs
-  const probe: typeof askPort = async (one, ms) => askPort(one, ms, tls)
+  const probe: typeof probePort = async (one, ms) => probePort(one, ms, tls)
   const checked = await Promise.all(
     parsed.addresses.map(async (each) => checkConnection(each, { timeoutMs, probe })),
   )

@@ -77,10 +77,10 @@ async function selectRows(
   { topic, partition, metadata }: DumpOptions & { readonly metadata: string },
 ): Promise<readonly DumpedRow[]> {
   if (topic === undefined && partition === undefined) return rows
-  const { selectLogs: chooseLogs } = await import('../../../inspect/select-logs.ts')
+  const { selectLogs } = await import('../../../inspect/select-logs.ts')
   const index =
     partition === undefined ? undefined : parseInteger(partition, { what: '--partition' })
-  const logs = await chooseLogs(metadata, rows, { topic, partition: index })
+  const logs = await selectLogs(metadata, rows, { topic, partition: index })
   if (logs.length === 0)
     throw new Error(`${path} has no such log. To list its logs: sluice log dump ${path}`)
   const logIds = new Set(logs.map(({ logId }) => logId))

@@ -72,7 +72,7 @@ test.each(
   expect(letters).toHaveLength(row.count)
   await fail(topic, reasons)
   const others = (await idsOf(topic)).filter((id) => !letters.some((each) => each.id === id))
-  await admin.deadLetters[row.action](topic, { ../...row.choice, snapshot })
+  await admin.deadLetters[row.action](topic, { ...row.choice, snapshot })
   expect(await idsOf(topic)).toEqual(others)
 })
 

@@ -86,7 +86,7 @@ describe.each(programPages)('%s', (page) => {
 
 /** Tests are not type-checked, so their `expectTypeOf` assertions about the SDK only run here. */
 const typeAssertionFiles = [
-  'test/unit/app/sdk/schema-serdes.test.ts',
+  'test/integration/app/sdk/schema-serdes.test.ts',
   'test/unit/core/topology/test-driver.test.ts',
 ]
 

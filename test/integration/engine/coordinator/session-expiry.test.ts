@@ -12,7 +12,7 @@ import { Lifecycle } from '../../../../src/engine/runtime/lifecycle.ts'
 import { SteadyTime } from '../../../../src/engine/runtime/steady-time.ts'
 import { TimerWheel } from '../../../../src/engine/runtime/timer-wheel.ts'
 import { type CoordinatorShard } from '../../../../src/engine/state-machine/coordinator-shard.ts'
-import { CoordinatorFixture } from '../../core/coordinator/coordinator-fixture.ts'
+import { CoordinatorFixture } from '../../../unit/core/coordinator/coordinator-fixture.ts'
 import { withBrokers } from '../broker/broker-fixture.ts'
 
 const sessionTimeoutMs = 6000
