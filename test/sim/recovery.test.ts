@@ -15,3 +15,8 @@ test('resetOffsets waits for a new topic that the queried broker does not know y
   const seeds = { firstSeed: 179_836_967_162_005, seedCount: 1 }
   expect((await runSeeds(runRecoverySeed, seeds, openSimHost())).failed).toBeUndefined()
 })
+
+test('a running broker that lost only its metadata disk keeps its records when the recovered node starts', async () => {
+  const seeds = { firstSeed: 179_836_967_163_001, seedCount: 1 }
+  expect((await runSeeds(runRecoverySeed, seeds, openSimHost())).failed).toBeUndefined()
+})

@@ -32,6 +32,13 @@ export const recoveryMutants: readonly Mutant[] = [
     ...inOutage,
   },
   {
+    name: 'recovery: a stale ELR member leads before a broker that was declared lost can register',
+    file: 'src/core/controller/election/after-recovery.ts',
+    find: 'const elrGraceMs = 3000',
+    replacement: 'const elrGraceMs = 0',
+    ...inOutage,
+  },
+  {
     name: 'recovery: producer IDs that the lost controllers handed out are reused',
     file: 'src/core/controller/cluster/recovery.ts',
     find: 'image.nextProducerId + producerIdStep',

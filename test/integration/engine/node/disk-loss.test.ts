@@ -296,3 +296,22 @@ test('a recovery from stale metadata waits for the longest log, and reuses no le
     expect(await outage.recordCount()).toBe(4)
   })
 })
+
+test('after a recovery from stale metadata, a broker that was declared lost keeps its records if it starts just after an ELR member', async () => {
+  await inOutage(async (outage) => {
+    const { client, stage } = outage
+    const config = { 'min.insync.replicas': '1' }
+    await client.admin.createTopic('t', { assignments: [[3, 2, 1]], config })
+    await stage.sleep(500)
+    // Controller 4 does not learn that broker 3 leaves the ISR.
+    for (const id of [4, 3]) stage.cluster.stop(outage.node(id), 'kill')
+    await stage.until(() => outage.partition()?.leader === 2)
+    await client.producer().send('t', { value: 'not on broker 3' })
+    await outage.recover([1, 2])
+    await outage.start(3)
+    await stage.sleep(2000)
+    await outage.start(1)
+    expect(await outage.leader()).toBe(1)
+    expect(await outage.recordCount()).toBe(1)
+  })
+})
