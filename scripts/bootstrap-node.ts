@@ -133,15 +133,11 @@ async function requireMatchingConfig(options: NodeOptions): Promise<void> {
 /** Prints the plan, then formats the directories and writes the configuration. */
 async function prepare(options: NodeOptions): Promise<void> {
   const { id, seed, port = defaultPort, dir, isDryRun } = options
-  const requiredPorts = {
-    grpc: port,
-    http: port - 12,
-    ...(seed === undefined && { quorum: port + 1 }),
-  }
+  const isFirst = seed === undefined
+  const requiredPorts = { grpc: port, http: port - 12, ...(isFirst && { quorum: port + 1 }) }
   const used = await firstUsedPort([{ ports: requiredPorts }])
   if (used !== undefined)
     throw new Error(`port ${used} is in use on this host: choose another with --port`)
-  const isFirst = seed === undefined
   const overrides = await userSettings(options)
   const brokerListener = overrides['inter.broker.listener.name']?.trim() ?? 'CLIENT'
   const controllerListener =
@@ -159,8 +155,7 @@ async function prepare(options: NodeOptions): Promise<void> {
   const host = options.host ?? found?.localAddress ?? defaultAddress()
   const data = join(dir, 'data')
   const ports = storagePorts()
-  // Formatted directories without a configuration file come from an interrupted run. Reuse their cluster ID to resume
-  // it.
+  // Formatted directories without a configuration file come from an interrupted run, which their cluster ID resumes.
   const existingClusterId = await readClusterId(ports.files, join(data, 'metadata'))
   const cluster = existingClusterId ?? found?.clusterId ?? ports.entropy.uuid()
   if (found !== undefined && found.clusterId !== cluster)
@@ -179,11 +174,10 @@ async function prepare(options: NodeOptions): Promise<void> {
     'log.dirs': join(data, 'records'),
     'metadata.log.dir': join(data, 'metadata'),
   }
-  console.log(
-    seed === undefined
-      ? `Node ${id} creates cluster ${cluster} as broker and controller:`
-      : `Node ${id} joins cluster ${cluster} as a broker:`,
-  )
+  const role = isFirst
+    ? `creates cluster ${cluster} as broker and controller`
+    : `joins cluster ${cluster} as a broker`
+  console.log(`Node ${id} ${role}:`)
   console.log(`  advertised address: ${bracketed(host)}:${port} (override it with --host)`)
   console.log(`  configuration, log and data are in ${dir}, which is formatted first`)
   if (isDryRun) return

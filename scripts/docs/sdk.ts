@@ -62,7 +62,7 @@ const options: TypeDocOptions & PluginOptions = {
       'Present',
       'Topics',
       'clientCodes',
-      'facts',
+      'codeInfo',
     ],
     // Opaque values that one part of the package passes to another.
     ...[
@@ -75,13 +75,13 @@ const options: TypeDocOptions & PluginOptions = {
       'StoreSpec',
     ],
     ...[
-      'CoPartition',
-      'GlobalPlan',
+      'CopartitionGroup',
+      'GlobalKTablePlan',
       'GraphNode',
       'InternalTopic',
-      'StreamPlan',
+      'KStreamPlan',
       'Subtopology',
-      'TableFace',
+      'KTablePlan',
     ],
   ],
   hidePageHeader: true,

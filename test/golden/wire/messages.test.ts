@@ -34,7 +34,7 @@ interface MessageCases {
   readonly requestHeader: readonly HeaderCase[]
   readonly responseHeader: readonly HeaderCase[]
   readonly unsupportedVersion?: readonly {
-    readonly requestedVersion: number
+    readonly askedVersion: number
     readonly requestHeaderHex: string
     readonly responseHex: string
   }[]
@@ -105,10 +105,9 @@ describe.each(filesIn('messages'))('%s', (file) => {
 
   test.runIf(cases.unsupportedVersion)('an unsupported version gets a version 0 response', () => {
     const api = apiOf(cases.apiKey)
-    for (const { requestedVersion, requestHeaderHex, responseHex } of cases.unsupportedVersion ??
-      []) {
+    for (const { askedVersion, requestHeaderHex, responseHex } of cases.unsupportedVersion ?? []) {
       const header = readRequestHeader(new WireReader(fromHex(requestHeaderHex)), isFlexibleRequest)
-      expect(header.version).toBe(requestedVersion)
+      expect(header.version).toBe(askedVersion)
       const to = new WireWriter()
       writeResponseHeader(to, header.correlationId, false)
       const [minVersion, maxVersion] = cases.versions

@@ -82,11 +82,10 @@ async function handle(
   const setHeader = (header: string, value: string): void => {
     headers[header] = value
   }
-  // The casts are safe because the input was validated against the endpoint's schema.
   const call: EndpointCall<EndpointName> = {
     access,
     name,
-    input: requested as never,
+    input: requested,
     request,
     setHeader,
   }

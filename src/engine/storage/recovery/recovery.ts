@@ -111,14 +111,8 @@ export async function recover(
     for (const mode of modes) context.rings.push(await readJournal(mode, context))
     await syncOrMarkFailed(context, marker)
     const { strayFiles, emptyFiles } = await findStrays(context)
-    const obsolete = [...image.doomed, ...emptyFiles]
-    const incarnation = new DirectoryIncarnation({
-      ...deps,
-      ...image,
-      directoryId,
-      store,
-      doomed: obsolete,
-    })
+    const table = { ...image, doomed: [...image.doomed, ...emptyFiles] }
+    const incarnation = new DirectoryIncarnation({ ...deps, ...table, directoryId, store })
     closers.push(async () => incarnation.close())
     await restoreLogs(context, incarnation)
     if (!wasClean) await writeMarker(ports.files, path, running)

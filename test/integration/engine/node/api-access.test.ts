@@ -124,7 +124,7 @@ async function broker(current = image): Promise<{
   const ports = {
     clock,
     telemetry: { log: () => undefined },
-    openAudit: () => ({ tell: (line: AuditRecord) => records.push(line) }),
+    openAudit: () => ({ record: (line: AuditRecord) => records.push(line) }),
     listeners: { listen: async (listen: ListenOptions) => Promise.resolve(opened.push(listen)) },
   } as never
   const superUsers = new Set([localNodePrincipal])
@@ -181,11 +181,11 @@ test.each(paths)('without an ACL every %s operation is denied and audited', asyn
 function isOnCluster(api: ApiName): boolean {
   const resources = new Set<string>()
   const access = {
-    refusal: (_: string, { type }: { readonly type: string }) => void resources.add(type),
-    refusalAt: () => void resources.add('topic'),
-    maySome: () => true,
+    denial: (_: string, { type }: { readonly type: string }) => void resources.add(type),
+    denialByTopicId: () => void resources.add('topic'),
+    mayOnAny: () => true,
     mayCreate: () => false,
-    refusalToCreate: () => undefined,
+    denialToCreate: () => undefined,
   }
   const decision = guards[api](access as never, sample(apis[api].request) as never)
   return decision === undefined && resources.size === 1 && resources.has('cluster')

@@ -29,7 +29,9 @@ test('a record with the wrong schema is dead-lettered alone, and the rest of its
 
   const { reasons, letters } = await admin.deadLetters.list('orders')
   expect(letters.map(({ key }) => new TextDecoder().decode(key))).toEqual(wrong)
-  expect(reasons).toEqual([{ reason: expect.stringContaining('schema 99') as unknown, count: 4 }])
+  expect(reasons).toEqual([
+    { reason: expect.stringContaining('schema ID 99') as unknown, count: 4 },
+  ])
   const arrived: string[] = []
   const all = { from: 'earliest', until: 'end' } as const
   for await (const { key } of client.consumer().subscribe('orders', all))

@@ -1,7 +1,7 @@
 /** `sluice logdirs …`: lists the log directories of brokers, and moves replicas between them. */
 import { type Command } from 'commander'
 import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
-import { type ScrubProgress } from '../../../../core/api/log-directories.ts'
+import { type DescribedLogDir, type ScrubProgress } from '../../../../core/api/log-directories.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import {
@@ -86,26 +86,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
   if (only !== undefined && brokers.length === 0)
     throw new CommandError('FAILED', `Broker ${only} does not exist.`)
   const unreachable = brokers.filter(({ error }) => error !== undefined)
-  const rows = brokers.flatMap((one) =>
-    one.directories.flatMap(({ path, state, disk, logs, scrub }) => [
-      [
-        ...[String(one.broker), path, state],
-        ...[
-          megabytes(disk?.freeBytes),
-          megabytes(disk?.totalBytes),
-          ...scrubCells(scrub),
-          '',
-          '',
-          '',
-        ],
-      ],
-      ...logs.map((log) => {
-        const name = `${log.topic}-${log.partition}${log.isFuture ? ' (future)' : ''}`
-        const none = Array.from({ length: 8 }, () => '')
-        return [...none, name, megabytes(log.bytes), String(log.offsetLag)]
-      }),
-    ]),
-  )
+  const rows = brokers.flatMap((one) => one.directories.flatMap((each) => rowsOf(one.broker, each)))
   await shell.printTable(brokers, {
     head: [
       ...['BROKER', 'PATH', 'STATE', 'FREE MB', 'TOTAL MB', 'SCRUBBED', 'LAST SCRUB', 'CORRUPT'],
@@ -126,6 +107,20 @@ async function list(options: ListOptions, command: Command): Promise<void> {
     for (const { path, state } of directories)
       if (state === 'offline') noteOffline(shell, broker, path)
   }
+}
+
+/** Returns the table row of a log directory, followed by a row for each of its logs. */
+function rowsOf(broker: number, directory: DescribedLogDir): readonly string[][] {
+  const { path, state, disk, logs, scrub } = directory
+  const space = [megabytes(disk?.freeBytes), megabytes(disk?.totalBytes)]
+  const indent = Array.from({ length: 8 }, () => '')
+  return [
+    [String(broker), path, state, ...space, ...scrubCells(scrub), '', '', ''],
+    ...logs.map((log) => {
+      const name = `${log.topic}-${log.partition}${log.isFuture ? ' (future)' : ''}`
+      return [...indent, name, megabytes(log.bytes), String(log.offsetLag)]
+    }),
+  ]
 }
 
 /** A directory stays offline until its node restarts. The node's log gives the cause. */

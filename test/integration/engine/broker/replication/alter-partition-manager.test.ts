@@ -38,7 +38,7 @@ test('a late response to one resignation does not complete the partition’s nex
   }
   const manager = new AlterPartitionManager({
     connection: { request },
-    standing: { brokerEpoch: () => 1 },
+    registrationState: { brokerEpoch: () => 1 },
     telemetry: { log: () => undefined },
   } as never)
   const stop = new AbortController()

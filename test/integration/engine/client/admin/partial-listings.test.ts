@@ -59,8 +59,8 @@ test('the JSON API lists the remaining transactions while a transaction state pa
   await cluster.kill(dead)
   const headers = new Map<string, string>()
   const ports = cluster.parts().clientPorts()
-  const reach = { client: () => client, shared: { started: { ports } } }
-  const call = { reach, setHeader: headers.set.bind(headers) }
+  const access = { client: () => client, shared: { started: { ports } } }
+  const call = { access, setHeader: headers.set.bind(headers) }
   const listed = await groupHandlers['GET /transactions'](call as never)
   expect(listed.length).toBeGreaterThan(0)
   expect(listed.length).toBeLessThan(groupIds.length)
