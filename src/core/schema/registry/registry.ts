@@ -149,7 +149,7 @@ export class Registry implements StateMachine<RegistryRecord> {
    */
   tombstones(record: RegistryRecord): readonly RegistryRecord[] {
     const others = [...(this.#rawKeys.get(keyOf(record)) ?? [])]
-    return [...others.map((rawKey) => ({ ...record, spelledKey: rawKey })), record]
+    return [...others.map((rawKey) => ({ ...record, rawKey })), record]
   }
 
   #trackRawKey(record: RegistryRecord): void {

@@ -85,7 +85,7 @@ export class NodeListeners {
     }
     const topics = topicNamesOf(images)
     const brokerOptions = {
-      earlyMs: (address: string): number => this.#quotas.connectionDelayMs(address),
+      connectionThrottleMs: (address: string): number => this.#quotas.connectionDelayMs(address),
       topics,
       ...(authorization && {
         topicsSeenBy: topicsVisibleTo(topics, authorization, audit.lookupDenied),
