@@ -7,7 +7,10 @@ test('the token is read from every valid form of the client message', () => {
   expect(readBearer(bearerMessage('abc.d-e_f.~+/='))).toEqual({ token: 'abc.d-e_f.~+/=' })
   const read = (text: string): unknown => readBearer(utf8(text))
   expect(read('n,a=,\u0001auth=Bearer abc\u0001\u0001')).toEqual({ token: 'abc' })
-  expect(read('n,a=ann,\u0001auth=Bearer abc\u0001\u0001')).toEqual({ token: 'abc', actsAs: 'ann' })
+  expect(read('n,a=ann,\u0001auth=Bearer abc\u0001\u0001')).toEqual({
+    token: 'abc',
+    authzid: 'ann',
+  })
   // Extensions (KIP-342) can come before or after the token.
   expect(read('n,,\u0001x=1\u0001auth=bearer abc\u0001traceId=7\u0001\u0001')).toEqual({
     token: 'abc',
