@@ -9,7 +9,7 @@ import { type Settings } from '../../../core/config/settings.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type RequestHandler } from '../../ports/request-handler.ts'
-import { type Listener } from '../../ports/transport.ts'
+import { type Listener, type ListenOptions } from '../../ports/transport.ts'
 import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
 import { authorized, topicNamesOf, topicsVisibleTo } from './authorized-handler.ts'
 import { ClientQuotas } from './client-quotas.ts'
@@ -90,7 +90,7 @@ export class NodeListeners {
       ...(authorization && {
         topicsSeenBy: topicsVisibleTo(topics, authorization, audit.lookupDenied),
       }),
-    }
+    } satisfies Partial<ListenOptions>
     const options = isBrokerListener ? { ...common, ...brokerOptions } : common
     try {
       this.#open.push({ planned, listener: await ports.listeners.listen(options) })
