@@ -132,7 +132,12 @@ test('every script that package.json names exists', () => {
 test('unit and integration test directories mirror the directories that they test', () => {
   const units = sources.filter((file) => /^test\/(unit|integration)\//.test(file) && file !== self)
   const orphans = units.filter((file) => {
-    const directory = dirname(file).replace(/^test\/\w+\//, '')
+    // Integration tests span a component, such as `engine/broker`, and are grouped by feature below it.
+    const depth = file.startsWith('test/integration/') ? 2 : Infinity
+    const directory = dirname(file)
+      .split('/')
+      .slice(2, 2 + depth)
+      .join('/')
     return !['.', 'src'].some((parent) => existsSync(join(root, parent, directory)))
   })
   expect(orphans).toEqual([])

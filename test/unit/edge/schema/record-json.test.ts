@@ -63,7 +63,11 @@ const anyOf = (name: string) => protobufField(4, protobufField(1, Buffer.from(`x
 
 test.each([
   ['a message with the wire type of a number', Buffer.of(8, 0), 'wire type 0'],
-  ['an Any that is merged with another', Buffer.concat([anyOf('Wide'), anyOf('M')]), 'twice'],
+  [
+    'an Any that is merged with another',
+    Buffer.concat([anyOf('Wide'), anyOf('M')]),
+    'duplicate message field',
+  ],
 ])('%s is rejected, because the decoder would read other fields', (_, body, message) => {
   const record = Buffer.concat([protobuf.write('{}', undefined), body])
   expect(() => protobuf.read(record, new StepBudget())).toThrow(message)
