@@ -54,10 +54,10 @@ const anEntry: fc.Arbitrary<JournalEntry> = fc.oneof(
   fc.record({ kind: fc.constant('drop' as const), logId: word }),
 )
 const aHeader: fc.Arbitrary<GroupHeader> = fc.record({
-  life: count,
+  generation: count,
   number: count,
-  answered: count,
-  previousLife: count,
+  acknowledged: count,
+  previousGeneration: count,
   keptThrough: count,
   previousCrc: word,
 })
@@ -87,7 +87,7 @@ test('table rows survive the round trip, and an extent row with a flipped bit or
   const anExtent: fc.Arbitrary<Extent> = fc
     .record({ run: aRun, segmentId: word, fileId: word, position: count })
     .filter(({ run }) => run.next > 0)
-    .map(({ run, ...place }) => ({ ...run, ...place }))
+    .map(({ run, ...location }) => ({ ...run, ...location }))
   fc.assert(
     fc.property(word, anExtent, fc.nat(), (logId, extent, at) => {
       const row = extentRow(logId, extent)

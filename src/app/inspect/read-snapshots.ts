@@ -52,6 +52,6 @@ export async function verifySnapshots(directory: string): Promise<readonly Findi
 }
 
 function snapshotsIn(directory: string): SnapshotFiles | undefined {
-  const folder = `${resolve(directory)}/${snapshotDirectoryName}`
-  return existsSync(folder) ? SnapshotFiles.at(storagePorts(), folder) : undefined
+  const snapshotDirectory = `${resolve(directory)}/${snapshotDirectoryName}`
+  return existsSync(snapshotDirectory) ? SnapshotFiles.at(storagePorts(), snapshotDirectory) : undefined
 }

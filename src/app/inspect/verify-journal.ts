@@ -63,7 +63,7 @@ async function verifyRing(
   const { mode, directoryId } = options
   const mark = options.mark.rings[mode]
   const directory = `${path}/journal`
-  const { groups, ring, isHoled } = await readRing(
+  const { groups, ring, hasGap } = await readRing(
     files,
     { directory, directoryId, mode, isWritable: false },
     {
@@ -82,10 +82,10 @@ async function verifyRing(
     const name = `${group.file.path} group ${group.number}`
     broken.push({ what: 'journal', name, problem: 'the CRC of a batch is wrong' })
   }
-  for (const { file } of [...ring.lives, ...ring.freeFiles.map((file) => ({ file }))])
+  for (const { file } of [...ring.generations, ...ring.freeFiles.map((file) => ({ file }))])
     await file.file.close()
   const groupCount = groups.length
-  if (!isHoled) return { groupCount, findings: broken }
+  if (!hasGap) return { groupCount, findings: broken }
   const name = `${directory}/${mode}-* groups ${mark.floor} to ${mark.acknowledged}`
   const missing: Finding = { what: 'journal', name, problem: 'acknowledged groups are missing' }
   return { groupCount, findings: [missing, ...broken] }

@@ -88,9 +88,9 @@ async function findLog({ path, topic, partition, metadata }: SegmentExportOption
 }
 
 async function write(log: PartitionLog, target: string): Promise<WrittenSegment> {
-  const damagedFrom = log.corruptFrom()
-  if (damagedFrom !== undefined)
-    throw new Error(`The log is corrupt from offset ${damagedFrom} on: nothing was written`)
+  const corruptFrom = log.corruptFrom()
+  if (corruptFrom !== undefined)
+    throw new Error(`The log is corrupt from offset ${corruptFrom} on: nothing was written`)
   const startOffset = log.startOffset()
   if (target.endsWith('/')) await mkdir(target, { recursive: true })
   const isDirectory = await stat(target).then(

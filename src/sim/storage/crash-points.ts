@@ -87,8 +87,8 @@ export function crashPointsOf(directory: CrashedDirectory): ReadonlySet<FileCras
     const groups = files.flatMap((file) => file.groups)
     for (const group of groups)
       group.isVoid = groups.some(
-        ({ life: generation, keptThrough }) =>
-          generation > group.life && keptThrough < group.number,
+        ({ generation, keptThrough }) =>
+          generation > group.generation && keptThrough < group.number,
       )
     const isReusedTorn = files.some(
       (file) => file.groups.length > 0 && decodeGroup(file.bytes, 0, seed) === undefined,
@@ -124,7 +124,7 @@ function endsTorn(
 ): boolean {
   const last = groups.reduce<JournalGroup | undefined>(
     (newest, group) =>
-      newest === undefined || group.life > newest.life || group.number > newest.number
+      newest === undefined || group.generation > newest.generation || group.number > newest.number
         ? group
         : newest,
     undefined,
@@ -173,7 +173,7 @@ function pointsOfEntry(
   all: readonly LiveEntry[],
 ): readonly FileCrashPoint[] {
   if (isCheckpointed) {
-    const isNeeded = all.some((other) => !other.isCheckpointed && other.group.life === group.life)
+    const isNeeded = all.some((other) => !other.isCheckpointed && other.group.generation === group.generation)
     return isNeeded ? ['after the table batch, before the journal is used again'] : []
   }
   if (entry.kind === 'held') return ['after the journal write, before the checkpoint']

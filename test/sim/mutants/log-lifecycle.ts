@@ -141,7 +141,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'a move keeps its future log although the compacted source log was fetched again',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: 'this.copyInStep = undefined',
+    find: 'this.validFutureLogDirectory = undefined',
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,
@@ -152,7 +152,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/integration/engine/broker/stale-images.test.ts',
     name: 'a log takes its flush mode from a stale metadata image',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: 'if (!this.knowsPresent) return false',
+    find: 'if (!this.hasUpToDateImage) return false',
     replacement: '',
   },
   {
@@ -160,7 +160,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     stagedIn: 'test/integration/engine/broker/stale-images.test.ts',
     name: 'producers are expired according to a stale metadata image',
     file: 'src/engine/partitions/producer-maintenance.ts',
-    find: ' && hosted.knowsPresent',
+    find: ' && hosted.hasUpToDateImage',
     replacement: '',
   },
   {

@@ -33,7 +33,7 @@ export const scheduledMutants: readonly Mutant[] = [
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'const job = { ...inFlight,',
     replacement:
-      'const job = { ...inFlight, ...(isInherited && { shipment: { ...delivery, producerId: -1 } }),',
+      'const job = { ...inFlight, ...(isInherited && { delivery: { ...delivery, producerId: -1 } }),',
   },
   {
     ...defaults,

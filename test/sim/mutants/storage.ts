@@ -45,14 +45,14 @@ export const storageMutants: readonly Mutant[] = [
     ...defaults,
     name: 'recovery treats journal data that may be only in the page cache as durable',
     file: `${storage}/recovery/recovery.ts`,
-    find: 'await mapBounded(concurrentSyncsMax, lives, async ({ file }) => file.file.sync())',
+    find: 'await mapBounded(concurrentSyncsMax, generations, async ({ file }) => file.file.sync())',
     replacement: '',
   },
   {
     ...defaults,
     name: 'a journal file is reused before its entries are in the table',
     file: `${storage}/journal/journal-ring.ts`,
-    find: 'if (life.heldCount > 0 || index === this.#generations.length - 1) break',
+    find: 'if (generation.heldCount > 0 || index === this.#generations.length - 1) break',
     replacement: 'if (index === this.#generations.length - 1) break',
   },
   {

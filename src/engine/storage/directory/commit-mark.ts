@@ -43,7 +43,7 @@ export interface RingMark {
 export interface IdLimits {
   readonly file: number
   readonly log: number
-  readonly life: number
+  readonly generation: number
 }
 
 export interface MarkState {
@@ -59,7 +59,7 @@ const unused: RingMark = { acknowledged: 0, floor: 1 }
 const initial: MarkState = {
   rings: { ack: unused, interval: unused },
   tableNumber: 0,
-  ids: { file: 1, log: 1, life: 1 },
+  ids: { file: 1, log: 1, generation: 1 },
   end: undefined,
 }
 
@@ -97,7 +97,7 @@ export class CommitMark {
   readonly #clock: Clock
   readonly #changed = new Notifier()
   readonly #writes: Coalescer
-  readonly #next: { file: number; log: number; life: number }
+  readonly #next: { file: number; log: number; generation: number }
   #state: MarkState
   #written: MarkState
   #needsBothSlots = false
@@ -207,7 +207,7 @@ function encode(state: MarkState): Uint8Array {
   const { rings, ids, end } = state
   const writer = new ByteWriter(128).uint8(formatNumber)
   for (const ring of [rings.ack, rings.interval]) writer.int64(ring.acknowledged).int64(ring.floor)
-  writer.int64(state.tableNumber).int64(ids.file).int64(ids.log).int64(ids.life)
+  writer.int64(state.tableNumber).int64(ids.file).int64(ids.log).int64(ids.generation)
   writer.uint8(end === undefined ? 0 : 1)
   if (end !== undefined) writer.int32(end.epoch).int64(end.endOffset)
   return writer.finish()
@@ -220,7 +220,7 @@ function decode(bytes: Uint8Array): MarkState {
   return {
     rings: { ack: ring(), interval: ring() },
     tableNumber: reader.int64(),
-    ids: { file: reader.int64(), log: reader.int64(), life: reader.int64() },
+    ids: { file: reader.int64(), log: reader.int64(), generation: reader.int64() },
     end:
       reader.uint8() === 1
         ? { epoch: epoch(reader.int32()), endOffset: offset(reader.int64()) }

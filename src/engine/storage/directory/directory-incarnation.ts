@@ -124,7 +124,7 @@ export class DirectoryIncarnation {
       ...log,
       pool: this.#pool,
       sharedAllocator,
-      life: this.#recovered,
+      incarnation: this.#recovered,
     })
     const open = new OpenLog(state, commit, this.#logParts)
     this.#states.add(state)
@@ -144,7 +144,7 @@ export class DirectoryIncarnation {
     const { lifecycle, mark } = this.#recovered
     const { table, checkpointer, removal } = this
     const [interval, evacuation, scrubber] = [this.#interval, this.#evacuation, this.#scrubber]
-    const running = { mark, table, interval, settler: checkpointer, removal, evacuation, scrubber }
+    const running = { mark, table, interval, checkpointer, removal, evacuation, scrubber }
     for (const [name, part] of Object.entries(running))
       lifecycle.spawn(name, async (signal) => part.run(signal))
   }
@@ -269,7 +269,7 @@ export class DirectoryIncarnation {
     const { guard, mark } = this.#recovered
     const { acknowledged, floor } = mark.state().rings[mode]
     const lastGroup = Math.max(acknowledged, floor - 1)
-    const unused = { lives: [], freeFiles: [], lastLife: 0, lastCrc: 0, fileCount: 0 }
+    const unused = { generations: [], freeFiles: [], lastGeneration: 0, lastCrc: 0, fileCount: 0 }
     const recovered = { ...unused, lastGroup, nextGroup: lastGroup + 1 }
     await guard.run(async () => (await this.openRing(mode, recovered)).beginRetiring())
     return present(this.#commits.get(mode), 'the group commit of a ring')

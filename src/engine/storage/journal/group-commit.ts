@@ -58,7 +58,7 @@ interface SegmentReservation extends Reservation {
 interface WriteGroup {
   readonly journaled: readonly WaitingWrite[]
   readonly direct: readonly DirectWrite[]
-  readonly place: GroupLocation
+  readonly location: GroupLocation
   readonly slices: readonly Uint8Array[]
 }
 
@@ -164,22 +164,22 @@ export class GroupCommit {
       bodies.push(entry.bytes)
       bodiesBytes += entry.bytes.length
     }
-    const { bytes, place, isNewGeneration } = this.ring.encode(entries, bodiesBytes)
+    const { bytes, location, isNewGeneration } = this.ring.encode(entries, bodiesBytes)
     // Checkpoint every log that keeps a journal file other than the newest two in use.
     if (isNewGeneration) this.#deps.checkpointer.checkpointAllSoon(this.ring.staleGenerations())
-    return { journaled, direct, place, slices: [bytes, ...bodies] }
+    return { journaled, direct, location, slices: [bytes, ...bodies] }
   }
 
   /** True while appends must wait for journal capacity. Also triggers the checkpoints that free it. */
   #isThrottled(): boolean {
     const { settings, checkpointer, interval, table } = this.#deps
     const { uncheckpointedBytesMax, journalCountMax } = settings
-    const { unsettledBytes } = checkpointer
-    const isTooLong = this.ring.lives().length > journalCountMax
-    if (!isTooLong && unsettledBytes < uncheckpointedBytesMax * checkpointAllFraction) return false
+    const { uncheckpointedBytes } = checkpointer
+    const isTooLong = this.ring.generations().length > journalCountMax
+    if (!isTooLong && uncheckpointedBytes < uncheckpointedBytesMax * checkpointAllFraction) return false
     // Checkpoint the logs of both flush modes, because their uncheckpointed bytes count against the same limit.
     if (!checkpointer.isBehind) checkpointer.checkpointAllSoon()
-    if (!isTooLong && unsettledBytes < uncheckpointedBytesMax) return false
+    if (!isTooLong && uncheckpointedBytes < uncheckpointedBytesMax) return false
     if (isTooLong && this.ring.mode === 'interval') interval.expedite()
     table.expedite()
     return true
@@ -262,10 +262,10 @@ export class GroupCommit {
     const entries: TailEntry[] = []
     for (const { entry } of [...log.held, ...items])
       if (entry !== undefined && !entry.isGone) entries.push(entry)
-    const room = this.#reserveFor(log, entries)
-    if (room === undefined) return undefined
+    const reserved = this.#reserveFor(log, entries)
+    if (reserved === undefined) return undefined
     budget.entryCount = entryCount
-    const { handle, segmentId, position } = room
+    const { handle, segmentId, position } = reserved
     const extents = extentsOf(entries, { segmentId, fileId: handle.fileId, position })
     return { log, items, absorbed: log.takeHeld(), entries, extents, handle }
   }
@@ -288,10 +288,10 @@ export class GroupCommit {
       writer.prepareSoon()
       return undefined
     }
-    const place = log.sharedAllocator.reserve(bytes)
-    if (place === undefined) return undefined
+    const location = log.sharedAllocator.reserve(bytes)
+    if (location === undefined) return undefined
     writer.fill(request)
-    return { ...place, segmentId }
+    return { ...location, segmentId }
   }
 
   /** Returns how many of a log's writes fit into this journal group. */
@@ -315,9 +315,9 @@ export class GroupCommit {
 
   async #write(group: WriteGroup): Promise<void> {
     this.#inFlight = group
-    const { place, direct, journaled } = group
+    const { location, direct, journaled } = group
     const writes = this.#writeDirect(direct)
-    writes.push(place.life.file.file.write(place.position, group.slices))
+    writes.push(location.generation.file.file.write(location.position, group.slices))
     // While the disk is busy, copy small appends out of the large network frames that they arrived in.
     for (const { entry } of journaled) if (entry !== undefined) entry.tail.detach(entry)
     const failed = (await Promise.allSettled(writes)).find(({ status }) => status === 'rejected')
@@ -352,9 +352,9 @@ export class GroupCommit {
    * Records the group as acknowledged in the commit mark. For the metadata log, the acknowledgement waits until the
    * mark is written.
    */
-  async #updateMark({ place, journaled, direct }: WriteGroup): Promise<void> {
+  async #updateMark({ location, journaled, direct }: WriteGroup): Promise<void> {
     const { mark } = this.#deps
-    mark.recordRing('ack', { acknowledged: place.header.number })
+    mark.recordRing('ack', { acknowledged: location.header.number })
     if (!this.#deps.markEachGroup) return
     const items = [...journaled, ...direct.flatMap((each) => each.items)]
     const last = items.findLast(({ entry }) => entry !== undefined)?.entry
@@ -365,21 +365,21 @@ export class GroupCommit {
     await mark.write()
   }
 
-  #complete({ place, journaled, direct, slices }: WriteGroup): void {
+  #complete({ location, journaled, direct, slices }: WriteGroup): void {
     const { clock, checkpointer, interval, disk, settings } = this.#deps
-    const { life } = place
-    const done: CommittedGroup = { number: place.header.number, life }
+    const { generation } = location
+    const done: CommittedGroup = { number: location.header.number, generation }
     const atMs = clock.nowMs()
     let heldBytes = 0
     for (const item of journaled) {
       const { log, entry, commitTruncation } = item
-      this.ring.hold(life)
+      this.ring.hold(generation)
       if (commitTruncation?.kind === 'start') {
         this.#moveStart(log, commitTruncation.offset, done)
         continue
       }
       const bytes = entry?.bytes.length ?? 0
-      log.hold({ life, group: done.number, entry, bytes, atMs })
+      log.hold({ generation, group: done.number, entry, bytes, atMs })
       heldBytes += bytes
       advanceDurable(item)
     }
@@ -398,25 +398,25 @@ export class GroupCommit {
    * Applies a start offset change that is now in the journal: updates memory, and has the table drop the segments below
    * it.
    */
-  #moveStart(log: LogState, offset: Offset, { life }: CommittedGroup): void {
+  #moveStart(log: LogState, offset: Offset, { generation }: CommittedGroup): void {
     log.moveStart(offset)
     // An exclusive start change has switched the log to a new segment, so the last segment may be dropped too.
     const act = { type: 'start' as const, offset, mayDropLast: log.phase === 'alone' }
-    this.#deps.table.enqueue({ log, act, row: log.row, holds: [life] })
+    this.#deps.table.enqueue({ log, act, row: log.row, holds: [generation] })
   }
 
   /** Records the extents of a direct write. Returns the number of bytes that the journal no longer needs to hold. */
-  #completeDirect(direct: DirectWrite, { number, life }: CommittedGroup): number {
+  #completeDirect(direct: DirectWrite, { number, generation }: CommittedGroup): number {
     const { cache, interval, disk } = this.#deps
     const { log, items, absorbed, entries, extents, handle } = direct
-    log.place(extents)
+    log.location(extents)
     for (const entry of entries) cache.add(entry)
     for (const item of items) advanceDurable(item)
-    this.ring.hold(life)
-    const holds = [life]
+    this.ring.hold(generation)
+    const holds = [generation]
     let absorbedBytes = 0
     for (const held of absorbed) {
-      holds.push(held.life)
+      holds.push(held.generation)
       absorbedBytes += held.bytes
     }
     for (const { length } of extents) disk.recordWrite(length)

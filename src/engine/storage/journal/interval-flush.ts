@@ -20,7 +20,7 @@ interface DirtyFile {
   readonly file: File
   readonly syncing: Coalescer
   /** For a journal file, its current generation. Once that is retired, the file needs no sync. */
-  life: JournalGeneration | undefined
+  generation: JournalGeneration | undefined
   /** Held while the file is dirty. */
   handles: SegmentHandle[]
   writes: UnsyncedWrite[]
@@ -95,9 +95,9 @@ export class IntervalFlush {
    * Records that a group has reached the page cache. Its journal file waits for the next `flush`. By then most journal
    * files are retired, and so are never synced.
    */
-  recordGroup({ number, life }: CommittedGroup): void {
-    const dirty = this.#dirtyOf(life.file.file)
-    dirty.life = life
+  recordGroup({ number, generation }: CommittedGroup): void {
+    const dirty = this.#dirtyOf(generation.file.file)
+    dirty.generation = generation
     dirty.writeCount += 1
     this.#lastGroup = number
   }
@@ -153,7 +153,7 @@ export class IntervalFlush {
       const fresh: DirtyFile = {
         file,
         syncing: new Coalescer(async () => this.#deps.guard.run(async () => this.#sync(fresh))),
-        life: undefined,
+        generation: undefined,
         handles: [],
         writes: [],
         bytes: 0,
@@ -174,7 +174,7 @@ export class IntervalFlush {
 
   async #sync(dirty: DirtyFile): Promise<void> {
     if (this.#dirty.get(dirty.file) !== dirty) return
-    if (dirty.life?.isRetired === true) {
+    if (dirty.generation?.isRetired === true) {
       this.#dirty.delete(dirty.file)
       return
     }

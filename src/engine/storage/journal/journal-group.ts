@@ -71,11 +71,11 @@ export type TruncationEntry =
   | { readonly kind: 'drop' }
 
 export interface GroupHeader {
-  readonly life: number
+  readonly generation: number
   readonly number: number
   /** The last group that was acknowledged when this one was written. */
-  readonly answered: number
-  readonly previousLife: number
+  readonly acknowledged: number
+  readonly previousGeneration: number
   /** Groups of the previous generation with a higher number are void, because recovery discarded them. */
   readonly keptThrough: number
   readonly previousCrc: number
@@ -116,10 +116,10 @@ export function encodeGroup(
   const bytes = new Uint8Array(groupHeadBytes(entries.length))
   setInt32(bytes, 0, magic)
   setInt32(bytes, 4, formatNumber)
-  setInt64(bytes, 8, header.life)
+  setInt64(bytes, 8, header.generation)
   setInt64(bytes, 16, header.number)
-  setInt64(bytes, 24, header.answered)
-  setInt64(bytes, 32, header.previousLife)
+  setInt64(bytes, 24, header.acknowledged)
+  setInt64(bytes, 32, header.previousGeneration)
   setInt64(bytes, 40, header.keptThrough)
   setInt32(bytes, 48, entries.length)
   setInt32(bytes, 52, options.bodiesBytes)
@@ -162,10 +162,10 @@ export function decodeGroup(bytes: Uint8Array, at: number, seed: number): Decode
     entries.push(entry)
   }
   return {
-    life: int64At(bytes, at + 8),
+    generation: int64At(bytes, at + 8),
     number: int64At(bytes, at + 16),
-    answered: int64At(bytes, at + 24),
-    previousLife: int64At(bytes, at + 32),
+    acknowledged: int64At(bytes, at + 24),
+    previousGeneration: int64At(bytes, at + 32),
     keptThrough: int64At(bytes, at + 40),
     previousCrc: uint32At(bytes, at + 56),
     entries,

@@ -33,13 +33,13 @@ export interface RingFile {
 }
 
 interface FreeFile extends RingFile {
-  readonly life: number
+  readonly generation: number
 }
 
 /** One use of a journal file, from its first group until it is retired. */
 export interface JournalGeneration {
   readonly ring: JournalRing
-  readonly life: number
+  readonly generation: number
   readonly file: RingFile
   readonly firstGroup: number
   /** The position of the next group. */
@@ -53,15 +53,15 @@ export interface JournalGeneration {
 /** A group that is durable under its flush mode. */
 export interface CommittedGroup {
   readonly number: number
-  readonly life: JournalGeneration
+  readonly generation: JournalGeneration
 }
 
 /** The state of a ring after recovery. */
 export interface RecoveredRing {
   /** The generations that are still needed, oldest first. */
-  readonly lives: readonly Pick<JournalGeneration, 'life' | 'file' | 'firstGroup'>[]
+  readonly generations: readonly Pick<JournalGeneration, 'generation' | 'file' | 'firstGroup'>[]
   readonly freeFiles: readonly RingFile[]
-  readonly lastLife: number
+  readonly lastGeneration: number
   /** The last group that recovery kept. */
   readonly lastGroup: number
   /** Higher than every group number recorded anywhere, including those of discarded groups. */
@@ -72,7 +72,7 @@ export interface RecoveredRing {
 
 /** Where a group is to be written. */
 export interface GroupLocation {
-  readonly life: JournalGeneration
+  readonly generation: JournalGeneration
   readonly position: number
   readonly header: GroupHeader
 }
@@ -105,9 +105,9 @@ export class JournalRing {
     this.#deps = deps
     this.#directory = `${deps.path}/journal`
     this.#seed = ringSeed(directoryId, mode)
-    this.#generations = recovered.lives.map((life) => newGeneration(this, life))
+    this.#generations = recovered.generations.map((generation) => newGeneration(this, generation))
     this.#fileCount = recovered.fileCount
-    this.#previousGeneration = recovered.lastLife
+    this.#previousGeneration = recovered.lastGeneration
     this.#keptThrough = recovered.lastGroup
     this.#nextGroup = recovered.nextGroup
     this.#previousCrc = recovered.lastCrc
@@ -138,9 +138,9 @@ export class JournalRing {
     for (const file of spare) await this.#addFree(file)
     // Start small, because opening the directory waits for this file. Larger files follow on demand.
     if (this.#free.length === 0) await this.#prepare(this.#deps.settings.journalFirstBytes)
-    const { bytes, place } = this.encode([], 0)
-    await place.life.file.file.write(place.position, [bytes])
-    await place.life.file.file.sync()
+    const { bytes, location } = this.encode([], 0)
+    await location.generation.file.file.write(location.position, [bytes])
+    await location.generation.file.file.sync()
   }
 
   /** False for a file that is too short, because its allocation ran out of space or it was truncated externally. */
@@ -159,7 +159,7 @@ export class JournalRing {
   }
 
   /** Returns the generations in use, oldest first, including the current one. */
-  lives(): readonly JournalGeneration[] {
+  generations(): readonly JournalGeneration[] {
     return this.#generations
   }
 
@@ -196,41 +196,41 @@ export class JournalRing {
     bodiesBytes: number,
   ): {
     readonly bytes: Uint8Array
-    readonly place: GroupLocation
+    readonly location: GroupLocation
     readonly isNewGeneration: boolean
   } {
     const number = this.#nextGroup
     const length = aligned(groupHeadBytes(entries.length) + bodiesBytes)
     const generationCount = this.#generations.length
-    const life = this.#generationFor(length, number)
+    const generation = this.#generationFor(length, number)
     const header: GroupHeader = {
-      life: life.life,
+      generation: generation.generation,
       number,
-      answered: this.#deps.mark.state().rings[this.mode].acknowledged,
-      previousLife: this.#previousGeneration,
+      acknowledged: this.#deps.mark.state().rings[this.mode].acknowledged,
+      previousGeneration: this.#previousGeneration,
       keptThrough: this.#keptThrough,
       previousCrc: this.#previousCrc,
     }
     const { bytes, crc } = encodeGroup(header, entries, { bodiesBytes, seed: this.#seed })
-    const position = life.position
-    life.position += length
+    const position = generation.position
+    generation.position += length
     this.#keptThrough = number
     this.#nextGroup += 1
     this.#previousCrc = crc
     const isNewGeneration = this.#generations.length > generationCount
-    return { bytes, place: { life, position, header }, isNewGeneration }
+    return { bytes, location: { generation, position, header }, isNewGeneration }
   }
 
   /** Counts an entry against its generation, which stays in use until the table covers the entry. */
-  hold(life: JournalGeneration): void {
-    life.heldCount += 1
+  hold(generation: JournalGeneration): void {
+    generation.heldCount += 1
   }
 
   /** Releases an entry that a synced table batch now covers. */
-  release(life: JournalGeneration): void {
-    life.heldCount -= 1
-    assert(life.heldCount >= 0, 'a journal entry was released twice')
-    if (life === this.#generations[0]) this.#retireSoon()
+  release(generation: JournalGeneration): void {
+    generation.heldCount -= 1
+    assert(generation.heldCount >= 0, 'a journal entry was released twice')
+    if (generation === this.#generations[0]) this.#retireSoon()
   }
 
   /** Allows generations that hold no entries to retire. Called once recovery has counted the entries of all of them. */
@@ -252,7 +252,7 @@ export class JournalRing {
   }
 
   async close(): Promise<void> {
-    for (const { file } of [...this.#generations.map((life) => life.file), ...this.#free])
+    for (const { file } of [...this.#generations.map((generation) => generation.file), ...this.#free])
       await file.close()
   }
 
@@ -265,8 +265,8 @@ export class JournalRing {
     if (current !== undefined && current.position + length <= current.file.capacity) return current
     const file = this.#free.shift()
     assert(file !== undefined && length <= file.capacity, 'no journal file is ready')
-    this.#previousGeneration = current?.life ?? this.#previousGeneration
-    this.#current = newGeneration(this, { life: file.life, file, firstGroup: number })
+    this.#previousGeneration = current?.generation ?? this.#previousGeneration
+    this.#current = newGeneration(this, { generation: file.generation, file, firstGroup: number })
     this.#generations.push(this.#current)
     this.#retireSoon()
     return this.#current
@@ -286,9 +286,9 @@ export class JournalRing {
   /** Retires the oldest generations that hold no entries. Returns false if the oldest is still needed. */
   async #retireOldest(): Promise<boolean> {
     const retired: JournalGeneration[] = []
-    for (const [index, life] of this.#generations.entries()) {
-      if (life.heldCount > 0 || index === this.#generations.length - 1) break
-      retired.push(life)
+    for (const [index, generation] of this.#generations.entries()) {
+      if (generation.heldCount > 0 || index === this.#generations.length - 1) break
+      retired.push(generation)
     }
     const next = this.#generations[retired.length]
     if (retired.length === 0 || next === undefined) return false
@@ -300,9 +300,9 @@ export class JournalRing {
     })
     await this.#deps.mark.writeBoth()
     this.#generations.splice(0, retired.length)
-    for (const life of retired) {
-      const { file } = life
-      life.isRetired = true
+    for (const generation of retired) {
+      const { file } = generation
+      generation.isRetired = true
       const isSmall = file.capacity < this.#deps.settings.journalBytes && this.#free.length > 0
       if (isSmall || !this.#isUsable(file) || this.#free.length >= freeCountMax)
         await this.#discard(file)
@@ -335,8 +335,8 @@ export class JournalRing {
   }
 
   async #addFree(file: RingFile): Promise<void> {
-    const life = await this.#deps.mark.allocateId('life')
-    this.#free.push({ ...file, life })
+    const generation = await this.#deps.mark.allocateId('generation')
+    this.#free.push({ ...file, generation })
   }
 
   async #discard(file: RingFile): Promise<void> {
@@ -352,6 +352,6 @@ export interface OpenRingOptions {
   readonly recovered: RecoveredRing
 }
 
-function newGeneration(ring: JournalRing, life: RecoveredRing['lives'][number]): JournalGeneration {
-  return { ...life, ring, position: 0, heldCount: 0, isRetired: false }
+function newGeneration(ring: JournalRing, generation: RecoveredRing['generations'][number]): JournalGeneration {
+  return { ...generation, ring, position: 0, heldCount: 0, isRetired: false }
 }

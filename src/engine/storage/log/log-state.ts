@@ -32,7 +32,7 @@ import { maxOffset, minOffset, runOf, type RunSummary } from './run.ts'
 import { type ChunkPool, LogTail, type TailEntry } from './tail.ts'
 
 /**
- * A log that writes directly is not checkpointed until the journal holds 16 × `settleBytes` of it, because its next
+ * A log that writes directly is not checkpointed until the journal holds 16 × `checkpointBytes` of it, because its next
  * direct write will absorb those bytes.
  */
 const directCheckpointFactor = 16
@@ -55,7 +55,7 @@ export type LogPhase = 'replaying' | 'open' | 'resting' | 'alone' | 'dropped'
 
 /** A journal entry that no table batch covers yet. */
 export interface HeldEntry {
-  readonly life: JournalGeneration
+  readonly generation: JournalGeneration
   readonly group: number
   /** Undefined for a truncation or restart. */
   readonly entry: TailEntry | undefined
@@ -73,7 +73,7 @@ export interface LogDeps {
   readonly quarantined: readonly CorruptRange[]
   readonly pool: ChunkPool
   readonly sharedAllocator: SharedAllocator
-  readonly life: IncarnationDeps
+  readonly incarnation: IncarnationDeps
 }
 
 /** A range of offsets whose records cannot be read from disk. */
@@ -142,7 +142,7 @@ class MutableLogState {
     quarantined,
     pool,
     sharedAllocator,
-    life: incarnation,
+    incarnation,
   }: LogDeps) {
     this.logId = row.logId
     this.topicId = row.topicId
@@ -310,9 +310,9 @@ class MutableLogState {
   }
 
   /** True if the journal holds enough of this log for a checkpoint. See `directCheckpointFactor`. */
-  isCheckpointDue(settleBytes: number): boolean {
+  isCheckpointDue(checkpointBytes: number): boolean {
     return (
-      this.heldBytes >= (this.writesDirectly ? directCheckpointFactor * settleBytes : settleBytes)
+      this.heldBytes >= (this.writesDirectly ? directCheckpointFactor * checkpointBytes : checkpointBytes)
     )
   }
 

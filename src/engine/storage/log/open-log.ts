@@ -125,10 +125,10 @@ export class OpenLog {
   }
 
   /** Replays a start offset change from the journal during recovery. */
-  replayStart(offset: Offset, life: JournalGeneration): void {
-    life.ring.hold(life)
+  replayStart(offset: Offset, generation: JournalGeneration): void {
+    generation.ring.hold(generation)
     this.state.moveStart(offset)
-    this.#dropBelowStart([life])
+    this.#dropBelowStart([generation])
   }
 
   /**
@@ -316,7 +316,7 @@ export class OpenLog {
   #takeHeld(): readonly JournalGeneration[] {
     const held = this.state.takeHeld()
     this.deps.checkpointer.forget(held)
-    return held.map(({ life }) => life)
+    return held.map(({ generation }) => generation)
   }
 
   /**

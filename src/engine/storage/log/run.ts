@@ -102,10 +102,10 @@ export function batchesOf(bytes: Uint8Array): readonly Uint8Array[] {
 }
 
 /** True if `bytes` match `run`, by the CRC of the headers and optionally by each batch's CRC. */
-export function matchesRun(bytes: Uint8Array, run: RunSummary, provesBodies: boolean): boolean {
+export function matchesRun(bytes: Uint8Array, run: RunSummary, verifiesBodies: boolean): boolean {
   const found = describeRun([bytes], run.first)
   if (found?.headersCrc !== run.headersCrc || found.next !== run.next) return false
-  return !provesBodies || bodiesAreValid(bytes)
+  return !verifiesBodies || bodiesAreValid(bytes)
 }
 
 /** Returns the byte position of the batch that contains `offset`, or the run's length if the run ends before it. */

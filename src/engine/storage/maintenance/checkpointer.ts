@@ -61,7 +61,7 @@ export class Checkpointer {
   }
 
   /** The bytes that are in the journal but not yet in a segment file. */
-  get unsettledBytes(): number {
+  get uncheckpointedBytes(): number {
     return this.#uncheckpointedBytes
   }
 
@@ -97,7 +97,7 @@ export class Checkpointer {
   checkpointAllSoon(generations?: readonly JournalGeneration[]): void {
     for (const log of this.#deps.logs) {
       const [oldest] = log.held
-      if (oldest !== undefined && generations?.includes(oldest.life) !== false) this.#enqueue(log)
+      if (oldest !== undefined && generations?.includes(oldest.generation) !== false) this.#enqueue(log)
     }
     this.#isUrgent ||= this.#queue.size > 0
     this.#wake()
@@ -216,7 +216,7 @@ export class Checkpointer {
     log.place(extents)
     for (const entry of entries) this.#deps.cache.add(entry)
     const group = present(held.at(-1), 'what was settled').group
-    return { log, extents, group, holds: held.map(({ life }) => life) }
+    return { log, extents, group, holds: held.map(({ generation }) => generation) }
   }
 
   #finish(log: LogState): void {

@@ -22,11 +22,11 @@ import { scanGroups, type ScannedGroup } from './scan-journal.ts'
 /** The journal of one flush mode, as recovery found it. */
 export interface RingImage {
   readonly mode: FlushMode
-  /** The valid groups, oldest first. They are contiguous unless `isHoled`. */
+  /** The valid groups, oldest first. They are contiguous unless `hasGap`. */
   readonly groups: readonly ScannedGroup[]
   readonly ring: RecoveredRing
   /** True if acknowledged groups are missing or corrupt. */
-  readonly isHoled: boolean
+  readonly hasGap: boolean
 }
 
 /** The information from which `readRing` decides which groups are valid. */
@@ -77,23 +77,23 @@ export async function readRing(
     ? []
     : await mapBounded(concurrentFilesMax, found, async (file) => scanGroups(file, floor, seed))
   const groups = read.flat()
-  const lastGeneration = groups.reduce((most, { life }) => Math.max(most, life), 0)
+  const lastGeneration = groups.reduce((most, { generation }) => Math.max(most, generation), 0)
   // Discarded groups remain in their files, so their numbers must also end up below the floor.
   const lastFound = groups.reduce((most, { number }) => Math.max(most, number), 0)
   const chosen = await selectGroups(dropVoidGroups(groups), context)
   const last = chosen.groups.at(-1)
   const { mark, wasClean } = context
   const lastGroup = last?.number ?? Math.max(mark.floor - 1, wasClean ? mark.acknowledged : 0)
-  const usedBy = new Map<RingFile, RecoveredRing['lives'][number]>()
-  for (const { file, life, number } of chosen.groups)
-    if (!usedBy.has(file)) usedBy.set(file, { life, file, firstGroup: number })
+  const usedBy = new Map<RingFile, RecoveredRing['generations'][number]>()
+  for (const { file, generation, number } of chosen.groups)
+    if (!usedBy.has(file)) usedBy.set(file, { generation, file, firstGroup: number })
   return {
     mode,
     ...chosen,
     ring: {
-      lives: [...usedBy.values()],
+      generations: [...usedBy.values()],
       freeFiles: found.filter((file) => !usedBy.has(file)),
-      lastLife: lastGeneration,
+      lastGeneration,
       lastGroup,
       nextGroup: Math.max(lastGroup, lastFound, context.lastCheckpointed) + 1,
       lastCrc: last?.crc ?? 0,
@@ -121,16 +121,16 @@ export function heldRun(
 /** Sorts the groups into write order, and drops those that a later generation declared void. */
 function dropVoidGroups(groups: readonly ScannedGroup[]): readonly ScannedGroup[] {
   const sorted = [...groups].sort((a, b) =>
-    a.life === b.life ? b.number - a.number : b.life - a.life,
+    a.generation === b.generation ? b.number - a.number : b.generation - a.generation,
   )
   const kept: ScannedGroup[] = []
-  let life: number | undefined
+  let generation: number | undefined
   let keptThrough = Infinity
   let limit = Infinity
   for (const group of sorted) {
-    if (group.life !== life) {
+    if (group.generation !== generation) {
       limit = keptThrough
-      life = group.life
+      generation = group.generation
     }
     if (group.number > limit) continue
     keptThrough = Math.min(keptThrough, group.keptThrough)
@@ -142,29 +142,29 @@ function dropVoidGroups(groups: readonly ScannedGroup[]): readonly ScannedGroup[
 async function selectGroups(
   groups: readonly ScannedGroup[],
   context: RingContext,
-): Promise<Pick<RingImage, 'groups' | 'isHoled'>> {
-  if (context.wasClean) return { groups: [], isHoled: false }
+): Promise<Pick<RingImage, 'groups' | 'hasGap'>> {
+  if (context.wasClean) return { groups: [], hasGap: false }
   const { floor, acknowledged } = context.mark
   const kept: ScannedGroup[] = []
   let expected = floor
-  let isHoled = false
+  let hasGap = false
   for (const group of groups) {
     if (context.trustsOnlyMark && group.number > acknowledged)
-      return { groups: kept, isHoled: isHoled || expected <= acknowledged }
+      return { groups: kept, hasGap: hasGap || expected <= acknowledged }
     const previous = kept.at(-1)
     // The numbers of discarded groups are not reused, so a new generation records which group it follows.
     const isNext = group.number === expected || group.keptThrough === expected - 1
     const isMissing = !isNext || (previous !== undefined && previous.crc !== group.previousCrc)
     if (isMissing && context.mayHaveHoles && expected > acknowledged)
-      return { groups: kept, isHoled }
-    isHoled ||= isMissing
+      return { groups: kept, hasGap }
+    hasGap ||= isMissing
     // Replay verifies the bodies of acknowledged groups, and truncates a log where they are corrupt.
     const isKnownComplete = group.number <= acknowledged || isFollowed(groups, group, context)
-    if (!isKnownComplete && !(await isComplete(group, context))) return { groups: kept, isHoled }
+    if (!isKnownComplete && !(await isComplete(group, context))) return { groups: kept, hasGap }
     kept.push(group)
     expected = group.number + 1
   }
-  return { groups: kept, isHoled: isHoled || expected <= acknowledged }
+  return { groups: kept, hasGap: hasGap || expected <= acknowledged }
 }
 
 /** Verifies all parts of a group: its bodies in the journal, and the segment file ranges that it references. */

@@ -121,7 +121,7 @@ export async function readTable(
     ...numbers,
     hasGap,
     mayMissLogs: hasGap || wasHoled,
-    doomed: obsolete.map(({ key }) => idOf(key)),
+    obsolete: obsolete.map(({ key }) => idOf(key)),
     sharedFiles,
     repairs: [
       ...(hasGap ? [put(missingLogsRow())] : []),
@@ -139,10 +139,10 @@ export async function readTable(
 /** Reads the live bytes of each shared file. Recounts them from the extents if a row is corrupt or a batch was lost. */
 async function readShared(
   store: KeyValueStore,
-  isHoled: boolean,
+  hasGap: boolean,
 ): Promise<{ readonly files: Map<number, SharedUsage>; readonly isRecounted: boolean }> {
   const found = new Map<number, SharedUsage>()
-  let isKnown = !isHoled
+  let isKnown = !hasGap
   for (const entry of await allRows(store, rangeOfKind('shared'))) {
     const use = decodeSharedRow(entry)
     isKnown &&= use !== undefined

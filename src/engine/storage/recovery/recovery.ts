@@ -111,7 +111,7 @@ export async function recover(
     for (const mode of modes) context.rings.push(await readJournal(mode, context))
     await syncOrMarkFailed(context, marker)
     const { strayFiles, emptyFiles } = await findStrays(context)
-    const table = { ...image, doomed: [...image.doomed, ...emptyFiles] }
+    const table = { ...image, obsolete: [...image.obsolete, ...emptyFiles] }
     const incarnation = new DirectoryIncarnation({ ...deps, ...table, directoryId, store })
     closers.push(async () => incarnation.close())
     await restoreLogs(context, incarnation)
@@ -213,8 +213,8 @@ async function syncOrMarkFailed(context: RecoveryContext, found: DirectoryMarker
  */
 async function syncAll({ deps, rings, foundFiles }: RecoveryContext): Promise<void> {
   const { files, fileStore, path } = deps
-  const lives = rings.flatMap(({ ring }) => ring.lives)
-  await mapBounded(concurrentSyncsMax, lives, async ({ file }) => file.file.sync())
+  const generations = rings.flatMap(({ ring }) => ring.generations)
+  await mapBounded(concurrentSyncsMax, generations, async ({ file }) => file.file.sync())
   const present = new Set(foundFiles)
   const referenced = [...filesReferencedBy(rings)].filter((fileId) => present.has(fileId))
   await mapBounded(concurrentSyncsMax, referenced, async (fileId) =>
@@ -263,7 +263,7 @@ async function restoreLogs(
   }
   // Report a gap only once: after a checkpoint nothing is held, so the journal files that contain the gap retire.
   const holding = incarnation.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
-  if (rings.some(({ isHoled }) => isHoled)) await checkpointer.checkpoint(holding)
+  if (rings.some(({ hasGap }) => hasGap)) await checkpointer.checkpoint(holding)
   await table.flush()
   for (const { ring } of opened) mark.recordRing(ring.mode, { acknowledged: ring.lastGroup() })
   await mark.writeBoth()
@@ -273,7 +273,7 @@ async function restoreLogs(
 
 /** Logs why logs are unclean. An unclean replica cannot become leader until it has caught up from an intact one. */
 function logCorruption({ deps, image, rings, hasFailed }: RecoveryContext, logCount: number): void {
-  const corrupt = rings.filter(({ isHoled }) => isHoled).map(({ mode }) => mode)
+  const corrupt = rings.filter(({ hasGap }) => hasGap).map(({ mode }) => mode)
   const why = image.hasGap
     ? 'rows of the segment table are missing'
     : corrupt.length > 0
@@ -288,8 +288,8 @@ function logCorruption({ deps, image, rings, hasFailed }: RecoveryContext, logCo
 /** Returns a log's row, marked unclean if the table, the journal or the marker file gives a reason. */
 function rowWithUncleanFlag({ row, isDamaged }: TableLog, context: RecoveryContext): LogRow {
   const { image, rings, isOtherBoot, hasFailed } = context
-  const isHoled = rings.some((ring) => ring.mode === row.flush && ring.isHoled)
-  if (isDamaged || image.hasGap || hasFailed || isHoled) return { ...row, unclean: 'corrupt' }
+  const hasGap = rings.some((ring) => ring.mode === row.flush && ring.hasGap)
+  if (isDamaged || image.hasGap || hasFailed || hasGap) return { ...row, unclean: 'corrupt' }
   if (row.flush === 'interval' && isOtherBoot && row.unclean === undefined)
     return { ...row, unclean: 'interval' }
   return row
@@ -303,7 +303,7 @@ async function findStrays({ deps, image, rings, foundFiles }: RecoveryContext): 
   readonly emptyFiles: readonly number[]
 }> {
   const { files, telemetry, path } = deps
-  const referenced = new Set([...image.doomed, ...image.sharedFiles.keys()])
+  const referenced = new Set([...image.obsolete, ...image.sharedFiles.keys()])
   for (const { table } of image.logs)
     for (const { fileId } of table.segments) referenced.add(fileId)
   for (const fileId of filesReferencedBy(rings)) referenced.add(fileId)
@@ -331,7 +331,7 @@ function uncleanLog(state: LogState): readonly UncleanLog[] {
 
 async function closeRings(rings: readonly RingImage[]): Promise<void> {
   for (const { ring } of rings) {
-    for (const { file } of ring.lives) await file.file.close()
+    for (const { file } of ring.generations) await file.file.close()
     for (const { file } of ring.freeFiles) await file.close()
   }
 }

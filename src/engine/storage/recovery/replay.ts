@@ -36,7 +36,7 @@ export interface ReplayDeps {
 
 /** Replays one ring. A log whose entries cannot be applied ends at that point and is marked unclean. */
 export async function replay(image: RingImage, ring: JournalRing, deps: ReplayDeps): Promise<void> {
-  const lives = new Map(ring.lives().map((life) => [life.file.path, life]))
+  const generations = new Map(ring.generations().map((generation) => [generation.file.path, generation]))
   const broken = new Set<LogState>()
   const needsBody = (entry: JournalEntry, group: ScannedGroup): boolean =>
     entry.kind === 'held' && needsReplay(entry, group, image, deps)
@@ -44,13 +44,13 @@ export async function replay(image: RingImage, ring: JournalRing, deps: ReplayDe
     image.groups.filter((group) => group.entries.some((entry) => needsBody(entry, group))),
   )
   for (const group of image.groups) {
-    const life = lives.get(group.file.path)
-    if (life === undefined) continue
+    const generation = generations.get(group.file.path)
+    if (generation === undefined) continue
     const pending = group.entries.filter((entry) => needsReplay(entry, group, image, deps))
     if (pending.length === 0) continue
     const needsBodies = pending.some(({ kind }) => kind === 'held')
     const bodies = needsBodies ? await bodiesOf.read(group) : new Uint8Array(0)
-    const source = { life, group: group.number, bodies, mayKeepViews: isWellUsed(bodies, pending) }
+    const source = { generation, group: group.number, bodies, mayKeepViews: isWellUsed(bodies, pending) }
     for (const [log, entries] of byLog(pending, deps.logs)) {
       const { state } = log
       if (broken.has(state) || (await replayEntries(entries, log, source, deps))) continue
@@ -112,7 +112,7 @@ function needsReplay(
 }
 
 interface ReplayPosition {
-  readonly life: JournalGeneration
+  readonly generation: JournalGeneration
   readonly group: number
   readonly bodies: Uint8Array
   /** True if entries may remain views of `bodies`, because they use enough of that buffer. */
@@ -156,11 +156,11 @@ async function replayEntries(
     } else if (entry.kind === 'held') {
       if (!replayHeld(entry, state, source, deps)) return false
     } else if (entry.kind === 'start') {
-      log.replayStart(entry.offset, source.life)
+      log.replayStart(entry.offset, source.generation)
     } else if (state.phase !== 'dropped') {
       if (entry.kind === 'truncate' && entry.offset > state.end) return false
-      source.life.ring.hold(source.life)
-      state.hold({ life: source.life, group: source.group, entry: undefined, bytes: 0 })
+      source.generation.ring.hold(source.generation)
+      state.hold({ generation: source.generation, group: source.group, entry: undefined, bytes: 0 })
       await log.replay(entry, source.group)
     }
   }
@@ -170,7 +170,7 @@ async function replayEntries(
 function replayHeld(
   held: Extract<JournalEntry, { kind: 'held' }>,
   state: LogState,
-  { life, group, bodies, mayKeepViews }: ReplayPosition,
+  { generation, group, bodies, mayKeepViews }: ReplayPosition,
   deps: ReplayDeps,
 ): boolean {
   if (held.run.first !== state.end) return false
@@ -179,8 +179,8 @@ function replayHeld(
   const entry = state.appendRun(held.run, bytes)
   if (!mayKeepViews) state.tail.detach(entry)
   state.setDurable(state.end)
-  life.ring.hold(life)
-  state.hold({ life, group, entry, bytes: bytes.length })
+  generation.ring.hold(generation)
+  state.hold({ generation, group, entry, bytes: bytes.length })
   deps.checkpointer.addHeldBytes(bytes.length)
   return true
 }
@@ -192,7 +192,7 @@ function replayHeld(
 async function replayExtents(
   extents: readonly Extent[],
   state: LogState,
-  { life, group }: ReplayPosition,
+  { generation, group }: ReplayPosition,
   deps: ReplayDeps,
 ): Promise<boolean> {
   const [head] = extents
@@ -212,12 +212,12 @@ async function replayExtents(
   for (const extent of extents)
     if (isShared(extent)) deps.shared.recordReplayed(extent.fileId, extent.length)
   state.replayPlaced(extents)
-  life.ring.hold(life)
+  generation.ring.hold(generation)
   deps.table.enqueue({
     log: state,
     act: { type: 'extents', extents },
     settledThrough: group,
-    holds: [life, ...absorbed.map((each) => each.life)],
+    holds: [generation, ...absorbed.map((each) => each.generation)],
   })
   return true
 }

@@ -22,7 +22,7 @@ import { type KeyRange } from '../../ports/key-value-store.ts'
 const prefixes = {
   batch: 'b'.charCodeAt(0),
   scrub: 'c'.charCodeAt(0),
-  doomed: 'd'.charCodeAt(0),
+  obsolete: 'd'.charCodeAt(0),
   shared: 'f'.charCodeAt(0),
   log: 'l'.charCodeAt(0),
   missing: 'm'.charCodeAt(0),

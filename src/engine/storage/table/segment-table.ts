@@ -75,7 +75,7 @@ export interface RecoveredTable {
   readonly lastNumber: number
   readonly denseFrom: number
   /** Obsolete files that have not been deleted yet. */
-  readonly doomed: readonly number[]
+  readonly obsolete: readonly number[]
   /** The rows of dropped logs. Each is kept until no journal file can reference its log. */
   readonly dropped: readonly LogRow[]
 }
@@ -121,7 +121,7 @@ export class SegmentTable {
     this.#deps = deps
     this.#number = deps.lastNumber
     this.#denseFrom = deps.denseFrom
-    this.#obsolete = deps.doomed.map((fileId) => ({ fileId, delayMs: 0 }))
+    this.#obsolete = deps.obsolete.map((fileId) => ({ fileId, delayMs: 0 }))
     this.#dropped = new Map(deps.dropped.map((row) => [row.logId, row]))
     this.#writing = new Coalescer(async () => this.#writeAll())
   }
@@ -341,7 +341,7 @@ export class SegmentTable {
     for (const change of changes) {
       if ('rows' in change) continue
       const { log, act, holds = [] } = change
-      for (const life of holds) life.ring.release(life)
+      for (const generation of holds) generation.ring.release(generation)
       if (act.type === 'rewrite') log.applyRewrite(act.rewrite)
       log.endTableChange(act.type === 'extents' ? act.extents : undefined)
     }

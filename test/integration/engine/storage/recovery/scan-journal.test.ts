@@ -33,10 +33,10 @@ function journal(capacity: number, groups: readonly GroupSpec[]): Uint8Array {
     }
     const entry = { kind: 'held', logId: 1, run, position: 0 } as const
     const header = {
-      life: 1,
+      generation: 1,
       number,
-      answered: 0,
-      previousLife: 0,
+      acknowledged: 0,
+      previousGeneration: 0,
       keptThrough: 0,
       previousCrc: 0,
     }
