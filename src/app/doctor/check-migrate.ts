@@ -11,7 +11,7 @@ import { bad, type Finding, ok } from './finding.ts'
 type Configs = Readonly<Record<string, string | undefined>>
 
 export interface SourceInfo {
-  readonly surveyed: SourceScan
+  readonly scan: SourceScan
   readonly partitions: readonly SourcePartition[]
   readonly brokerCount: number
   /** The errors of the source brokers that did not respond. */
@@ -54,7 +54,7 @@ const brokerFeatures: Readonly<Record<string, RegExp>> = {
 }
 
 export function checkMigrate(source: SourceInfo, target: TargetInfo): readonly Finding[] {
-  if (source.surveyed.sourceId === target.clusterId)
+  if (source.scan.sourceId === target.clusterId)
     return [
       bad(
         'source',
@@ -75,10 +75,10 @@ export function checkMigrate(source: SourceInfo, target: TargetInfo): readonly F
 }
 
 function checkSource(
-  { surveyed, partitions, brokerCount, brokerErrors }: SourceInfo,
+  { scan, partitions, brokerCount, brokerErrors }: SourceInfo,
   { level }: TargetInfo,
 ): readonly Finding[] {
-  const sizes = `${surveyed.topics.length} topics with ${partitions.length} partitions on ${brokerCount} brokers`
+  const sizes = `${scan.topics.length} topics with ${partitions.length} partitions on ${brokerCount} brokers`
   const hasIds = partitions.every(({ topicId }) => topicId !== undefined)
   return [
     partitions.length === 0
@@ -110,7 +110,7 @@ function checkSource(
 }
 
 function checkTopics(
-  { surveyed, topicConfigs }: SourceInfo,
+  { scan, topicConfigs }: SourceInfo,
   target: TargetInfo,
 ): readonly Finding[] {
   const where = (
@@ -124,11 +124,11 @@ function checkTopics(
     return names.length === 0 ? [] : [bad(check, `${summarizeNames(names.toSorted())}: ${what}`)]
   }
   const findings = [
-    ...surveyed.problems.map((problem) => bad('settings', problem)),
+    ...scan.problems.map((problem) => bad('settings', problem)),
     ...where(
       'names',
       (_, name) =>
-        target.topics.includes(name) && target.mirrorTopics.get(name) !== surveyed.sourceId,
+        target.topics.includes(name) && target.mirrorTopics.get(name) !== scan.sourceId,
       'the topic already exists in this cluster. Delete it here, or exclude it with --except.',
     ),
     ...where(
@@ -199,12 +199,12 @@ function checkGroupsAndSecurity(
   source: SourceInfo,
   { hasAuthorizer, users }: TargetInfo,
 ): readonly Finding[] {
-  const { surveyed, groups, leftOutAclCount, quotaProblems } = source
+  const { scan, groups, leftOutAclCount, quotaProblems } = source
   const shared = groups
     .filter(({ protocolType }) => protocolType === 'share')
     .map(({ groupId }) => groupId)
-  const aclCount = surveyed.rights?.acls.length ?? 0
-  const missingUsers = surveyed.logins?.users.filter((name) => !users.includes(name)) ?? []
+  const aclCount = scan.rights?.acls.length ?? 0
+  const missingUsers = scan.logins?.users.filter((name) => !users.includes(name)) ?? []
   const when = (holds: boolean, check: string, message: string): readonly Finding[] =>
     holds ? [bad(check, message)] : []
   return [

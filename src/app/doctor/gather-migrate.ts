@@ -88,7 +88,7 @@ export async function gatherTarget(admin: Admin): Promise<TargetInfo> {
 async function inspectSource(source: SourceCluster, chosen: MirrorSelection): Promise<SourceInfo> {
   const layout = await source.fetchMetadata()
   const names = [...layout.topics.keys()].filter(chosen.topics)
-  const surveyed = await scanSource(layout, chosen, true)
+  const scan = await scanSource(layout, chosen, true)
   const responses = await Promise.all(
     [...layout.brokers].map(async ([id, address]) =>
       orFault(inspectBroker(source.link(address), id, layout)),
@@ -102,7 +102,7 @@ async function inspectSource(source: SourceCluster, chosen: MirrorSelection): Pr
   const acls = await describeAcls(layout.link)
   const described = await describeConfigs(layout.link, 'topic', names)
   return {
-    surveyed,
+    scan,
     partitions,
     brokerCount: layout.brokers.size,
     brokerErrors: responses.flatMap((response) =>

@@ -48,7 +48,7 @@ export interface InvalidBatch {
 export interface ImportedBatches {
   readonly ok: true
   readonly batches: Uint8Array
-  readonly stretches: readonly SourceEpochRange[]
+  readonly ranges: readonly SourceEpochRange[]
 }
 
 const magicAt = 16
@@ -79,7 +79,7 @@ export function validateImported(
     }
     at += batchBytes(bytes, at)
   }
-  return { ok: true, batches: bytes.subarray(from, at), stretches: ranges }
+  return { ok: true, batches: bytes.subarray(from, at), ranges }
 }
 
 /** The log end offset after appending all of these batches, if `validateImported` accepts them. Reads only headers. */

@@ -65,10 +65,10 @@ export interface BackupLoss {
   readonly reason: string
 }
 
-/** A run of complete batches. If `damage` is set, they are only placeholders for lost offsets. */
+/** A run of complete batches. If `loss` is set, they are only placeholders for lost offsets. */
 export interface BackupRun {
   readonly bytes: Uint8Array
-  readonly damage?: BackupLoss
+  readonly loss?: BackupLoss
 }
 
 /** A block of an object, or the reason why the offsets up to `next` cannot be read. */
@@ -171,7 +171,7 @@ export class BackupReader {
       const sliced = sliceRun(bytes, from, { upTo: next, bytesMax: Infinity, atLeastOne: true })
       const offsets = { from: maxOffset(at, from), to: next }
       const lost = result.type === 'lost' && {
-        damage: { partition, offsets, reason: result.reason },
+        loss: { partition, offsets, reason: result.reason },
       }
       if (sliced !== undefined) yield { bytes: sliced.slice, ...lost }
       at = next

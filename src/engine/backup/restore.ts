@@ -42,7 +42,7 @@ export interface RestoreOptions {
   /** Called with the size in bytes of each run of batches that the cluster has accepted. */
   readonly onCopied?: (bytes: number) => void
   /** If set, the restore skips corrupt or missing data. It is called for each loss before that loss is skipped. */
-  readonly onSkipped?: (damage: BackupLoss) => void
+  readonly onSkipped?: (loss: BackupLoss) => void
 }
 
 export interface RestoredTopic {
@@ -91,7 +91,7 @@ export async function restoreTopic(
 }
 
 /** Formats a loss, for example `offsets 10 to 19 of partition 2: REASON`. */
-export function describeDamage({ partition, offsets, reason }: BackupLoss): string {
+export function describeBackupLoss({ partition, offsets, reason }: BackupLoss): string {
   if (partition === undefined) return `the committed offsets of some groups: ${reason}`
   const which =
     offsets === undefined ? 'all records' : `offsets ${offsets.from} to ${offsets.to - 1}`
@@ -136,14 +136,14 @@ class Restore {
       admin.describeTopic(name),
     )
     const indexes = described.map(({ partition }) => partition)
-    for (const damage of [...backup.damaged, ...damaged]) this.#recordLoss(damage)
+    for (const loss of [...backup.damaged, ...damaged]) this.#recordLoss(loss)
     if (progress !== copied)
       await mapBounded(partitionConcurrencyMax, indexes, async (index) => this.#copy(index))
     const skipped = this.#losses.toSorted(
       (one, other) => (one.partition ?? -1) - (other.partition ?? -1),
     )
     if (skipped.length > 0 && this.#deps.options.onSkipped === undefined)
-      throw new ObjectStoreFault(skipped.map(describeDamage).join('\n'), 'damaged')
+      throw new ObjectStoreFault(skipped.map(describeBackupLoss).join('\n'), 'damaged')
     if (progress !== copied) await admin.alterConfig(resource, { [restoreKey]: copied })
     const partitions = await mapBounded(partitionConcurrencyMax, indexes, async (index) =>
       this.#finalize(index),
@@ -161,10 +161,10 @@ class Restore {
   }
 
   /** Records a loss. Returns true if the restore skips it and continues. */
-  #recordLoss(damage: BackupLoss): boolean {
+  #recordLoss(loss: BackupLoss): boolean {
     const { onSkipped } = this.#deps.options
-    this.#losses.push(damage)
-    onSkipped?.(damage)
+    this.#losses.push(loss)
+    onSkipped?.(loss)
     return onSkipped !== undefined
   }
 
@@ -226,8 +226,8 @@ class Restore {
     const start = backup.manifests.get(partition)?.start ?? offset(0)
     let reached = await this.#send(partition, { reached: offset(0), records: [] })
     const from = offset(Math.max(start, reached))
-    for await (const { bytes, damage } of backups.batches(backup, partition, from)) {
-      if (damage !== undefined && !this.#recordLoss(damage)) return
+    for await (const { bytes, loss } of backups.batches(backup, partition, from)) {
+      if (loss !== undefined && !this.#recordLoss(loss)) return
       reached = await this.#send(partition, { reached, records: [bytes] })
       options.onCopied?.(bytes.length)
     }

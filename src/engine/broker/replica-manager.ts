@@ -315,14 +315,14 @@ export class ReplicaManager {
     }
     this.#trackDirectory(hosted)
     hosted.isRestoring = image.configs.get(topicResource(topic.name))?.[restoreKey] !== undefined
-    hosted.knowsPresent = this.#isUpToDate(image)
+    hosted.hasUpToDateImage = this.#isUpToDate(image)
     if (hosted.configure(config))
       background.spawn('configure-log', async () => hosted.applyPolicy())
     const replicaCount = originalReplicas(registration).length
     const changed = hosted.replay({
       registration,
       minIsrCount: minInsyncReplicas(image, { name: topic.name, replicaCount }),
-      isUpToDate: hosted.knowsPresent,
+      isUpToDate: hosted.hasUpToDateImage,
       nowMs: ports.clock.nowMs(),
     })
     fetchers.assign(hosted)
@@ -448,12 +448,12 @@ export class ReplicaManager {
    *   an empty log in the assigned directory would be considered complete.
    */
   #isLeftOver(
-    { log, state, knowsPresent }: HostedPartition,
+    { log, state, hasUpToDateImage }: HostedPartition,
     registration: PartitionRegistration,
     mayBeCompacted: boolean,
   ): boolean {
     if (!this.#isUpToDate(this.#image)) return false
-    const before = knowsPresent ? state.registration() : undefined
+    const before = hasUpToDateImage ? state.registration() : undefined
     if (!mayHaveLeft(this.#deps.identity.nodeId, before, registration)) return false
     if (this.#directoryOf(this.#image, log) !== log.directory().directoryId) return true
     return (

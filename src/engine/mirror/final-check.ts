@@ -16,7 +16,7 @@ import { type SourceScan } from './source-scan.ts'
 export interface FinalCheckInput {
   readonly image: MetadataImage
   /** Undefined if the scan of the source did not complete. */
-  readonly survey: SourceScan | undefined
+  readonly scan: SourceScan | undefined
   readonly groups: GroupSyncResult
   readonly starts: ReadonlyMap<string, SourceEnds>
   readonly ends: ReadonlyMap<string, SourceEnds>
@@ -30,7 +30,7 @@ export function finishPromotion(
   input: FinalCheckInput,
 ): FinishedPromotion | undefined {
   const { topicId, sourceTopicId, isNow, phase } = mirrored
-  const { image, survey, groups } = input
+  const { image, scan, groups } = input
   assert(phase === 'promoting', 'only a topic that is being promoted is finished')
   const topic = image.topics.get(topicId)?.name
   if (topic === undefined) return undefined
@@ -41,9 +41,9 @@ export function finishPromotion(
   const bounds = sourceEnds && boundDifferences(mirrored, topic, input)
   const areGroupsBehind = !groups.isComplete(topic)
   const isCompared = bounds !== undefined && !areGroupsBehind
-  if (!isNow && (survey === undefined || !(isCompared || isGone))) return undefined
+  if (!isNow && (scan === undefined || !(isCompared || isGone))) return undefined
   const finished = { topicId, sourceEnds: sourceEnds?.map(offset) ?? [], areGroupsBehind }
-  if (survey === undefined) return finished
+  if (scan === undefined) return finished
   const unknown: MirrorDifference = isGone
     ? {
         kind: 'topic',
@@ -55,12 +55,12 @@ export function finishPromotion(
         topic,
         message: `The start offsets of ${topic} were not compared with the source.`,
       }
-  const found = [...survey.leftOut.differences, ...groups.differences]
+  const found = [...scan.leftOut.differences, ...groups.differences]
   const differences = [
     ...(bounds ?? [unknown]),
     ...found.filter((one) => (one.topic ?? topic) === topic),
   ]
-  const problems = [...survey.leftOut.problems, ...(areGroupsBehind ? groups.problems : [])]
+  const problems = [...scan.leftOut.problems, ...(areGroupsBehind ? groups.problems : [])]
   return { ...finished, report: limitedReport(topic, { differences, problems }) }
 }
 

@@ -68,11 +68,11 @@ export class HostedPartition {
   /** Metrics counters, since this broker began hosting the partition. */
   readonly counts = { records: 0, bytes: 0, isrShrinks: 0, isrExpands: 0 }
   /** The `uncleanElectionCount` at which this follower's log was last checked. */
-  uncleanElectionsMet = 0
+  uncleanElectionsChecked = 0
   /** True while the partition accepts only records from a backup. */
   isRestoring = false
   /** True if the last applied image contained this incarnation's registration. */
-  knowsPresent = false
+  hasUpToDateImage = false
   /**
    * The running compaction. A log directory move waits for it, because it may remove tombstones that the future log
    * needs.
@@ -82,7 +82,7 @@ export class HostedPartition {
    * The directory whose future log is known to be valid: since its creation, this log has not been truncated and has
    * kept its tombstones.
    */
-  copyInStep: DirectoryId | undefined
+  validFutureLogDirectory: DirectoryId | undefined
   /** How far the partition's state machine has replayed the log. Compaction keeps the tombstones after that offset. */
   replayedTo: (() => Offset) | undefined
   readonly #clock: Clock
@@ -175,7 +175,7 @@ export class HostedPartition {
   configure(config: TopicConfig): boolean {
     const before = this.#policy
     this.#config = config
-    if (!this.knowsPresent) return false
+    if (!this.hasUpToDateImage) return false
     this.#policy = logPolicy(config)
     return !isSamePolicy(before, this.#policy)
   }
@@ -368,7 +368,7 @@ export class HostedPartition {
         await operation(this.log)
       } finally {
         this.#lowestTruncation = Math.min(this.#lowestTruncation, this.log.endOffset())
-        this.copyInStep = undefined
+        this.validFutureLogDirectory = undefined
         this.producers.invalidate()
       }
       await this.producers.load()

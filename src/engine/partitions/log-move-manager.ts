@@ -50,7 +50,7 @@ export class LogMoveManager {
   /** Queues a move. Requesting the log's current directory cancels its move. */
   request(hosted: HostedPartition, to: DirectoryId): void {
     const isInTarget = hosted.log.directory().directoryId === to && !hosted.isPaused()
-    if (this.#targets.get(hosted.key) !== to) hosted.copyInStep = undefined
+    if (this.#targets.get(hosted.key) !== to) hosted.validFutureLogDirectory = undefined
     if (isInTarget) this.#targets.delete(hosted.key)
     else this.#targets.set(hosted.key, to)
     this.#seen.add(hosted.key)

@@ -36,7 +36,7 @@ export async function moveLog(move: LogMove): Promise<boolean> {
   const { hosted, to } = move
   if (hosted.log.directory() !== to && !(await copyAndSwitch(move))) return false
   // Otherwise the first up-to-date image applies the policy.
-  if (hosted.knowsPresent) await hosted.log.configure(hosted.policy())
+  if (hosted.hasUpToDateImage) await hosted.log.configure(hosted.policy())
   return true
 }
 
@@ -84,12 +84,12 @@ async function switchOver(move: LogMove, future: PartitionLog): Promise<boolean>
 async function reconcile(hosted: HostedPartition, future: PartitionLog): Promise<void> {
   const { log } = hosted
   const { directoryId } = future.directory()
-  if (hosted.copyInStep !== directoryId) {
+  if (hosted.validFutureLogDirectory !== directoryId) {
     // Epochs do not reveal compaction: the future log may hold a value whose tombstone the current log has removed.
     const mayBeCompacted = isCompacted(hosted.config()) || log.supersededBy() > log.startOffset()
     if (mayBeCompacted && future.endOffset() > future.startOffset())
       await future.restartAt(log.startOffset())
-    hosted.copyInStep = directoryId
+    hosted.validFutureLogDirectory = directoryId
   }
   for (;;) {
     const last = future.epochs().lastEpoch()

@@ -54,7 +54,7 @@ export class ProducerMaintenance {
       await this.#deps.directoryChanged.wait({ signal, timeout })
       const maintain = (hosted: HostedPartition): void => {
         // An old image may have a shorter expiration than the effective one.
-        if (round % expireEvery === 0 && hosted.knowsPresent)
+        if (round % expireEvery === 0 && hosted.hasUpToDateImage)
           hosted.producers.expire(this.#deps.expirationMs())
         // Called for its side effect of pruning ended transactions, since no consumer triggers that on a follower.
         hosted.lastStableOffset()

@@ -102,15 +102,15 @@ export class TransactionVerifier {
   ): Promise<T> {
     const key = queueKey(hosted, producerId(write.records, 0))
     const previous = this.#queues.get(key)
-    const turn = (async (): Promise<{ readonly placed: Promise<T> }> => {
+    const turn = (async (): Promise<{ readonly appended: Promise<T> }> => {
       await previous?.catch(() => undefined) // Its own caller handles that failure.
-      return { placed: append(await this.#verify(hosted, write)) }
+      return { appended: append(await this.#verify(hosted, write)) }
     })()
     this.#queues.set(key, turn)
     const token = { key }
     this.#inFlight.add(token)
     try {
-      const { placed: appended } = await turn.finally(() => {
+      const { appended } = await turn.finally(() => {
         if (this.#queues.get(key) === turn) this.#queues.delete(key)
       })
       return await appended

@@ -8,11 +8,11 @@ export interface ThreadSpec {
   readonly module: string
   /** The application's options, without functions. */
   readonly options: Readonly<Record<string, unknown>>
-  readonly heard: (message: ThreadNews) => void
+  readonly heard: (message: ThreadEvent) => void
 }
 
 /** Unsolicited messages from a thread. `ended` is sent exactly once, as the last message. */
-export type ThreadNews =
+export type ThreadEvent =
   | { readonly type: 'metrics'; readonly metrics: unknown }
   | { readonly type: 'event'; readonly event: unknown }
   | { readonly type: 'ended'; readonly failure: ThreadFailure | undefined }

@@ -19,7 +19,7 @@ import { type LeaderLookup } from '../state-machine/leader-calls.ts'
 import { type ScheduleDeps } from './schedule-deps.ts'
 
 export interface DeliveryJob {
-  readonly shipment: DeliveryBatch
+  readonly delivery: DeliveryBatch
   readonly entries: readonly StoredEntry[]
   /** An earlier leader created the batch and may have sent it. */
   readonly isInherited: boolean
@@ -54,7 +54,7 @@ export async function deliver(
   const topic = job.entries[0]?.entry.topic
   // After an unclean election, a compacted log may contain a delivery batch but neither its tombstone nor its entries.
   if (topic === undefined) return {}
-  const { topicId, partition, ids } = job.shipment
+  const { topicId, partition, ids } = job.delivery
   const leader: LeaderLookup = () =>
     deps.metadata.current().topics.get(topicId)?.partitions.at(partition)?.leader
   const retries = deps.leaderCalls.retries(leader, { signal })
@@ -104,7 +104,7 @@ async function sendOnce(
   leader: LeaderLookup,
   signal: AbortSignal,
 ): Promise<ItemError | undefined> {
-  const { topicId, partition } = job.shipment
+  const { topicId, partition } = job.delivery
   const to = leader()
   if (to === undefined)
     return { code: 'LEADER_NOT_AVAILABLE', message: 'the partition has no leader' }
@@ -118,7 +118,7 @@ async function sendOnce(
 }
 
 /** Encodes the batch again for each attempt, because a leader takes ownership of the bytes that it appends. */
-function batchOf({ shipment: delivery, entries, timeOfDayMs }: DeliveryJob): Uint8Array {
+function batchOf({ delivery, entries, timeOfDayMs }: DeliveryJob): Uint8Array {
   const nowMs = timeOfDayMs()
   return encodeBatch({
     records: entries.map(({ entry: { key, value, headers, timestampMs } }) => ({

@@ -49,7 +49,7 @@ interface ChangeRequest extends ChangeScheduledRequest {
 
 /** A delivery batch that this dispatcher is sending or has sent. */
 interface InFlightDelivery {
-  readonly shipment: DeliveryBatch
+  readonly delivery: DeliveryBatch
   readonly entries: readonly StoredEntry[]
   end?: DeliveryResult | undefined
 }
@@ -136,7 +136,7 @@ export class Dispatcher {
     }
     const now = this.#options.now()
     const round = new Round(this.index.schedule, newEntryValidator(this.#options.deps), now)
-    for (const { shipment: delivery, entries, end } of this.#inFlight.values()) {
+    for (const { delivery, entries, end } of this.#inFlight.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
       round.finishDelivery(delivery, end.canSplit === true ? [] : entries, end.reason)
@@ -160,12 +160,12 @@ export class Dispatcher {
   async #send(): Promise<void> {
     const { deps, now, wake } = this.#options
     const { deliveries } = this.index.schedule
-    for (const [key, { shipment: delivery }] of this.#inFlight)
+    for (const [key, { delivery }] of this.#inFlight)
       if (deliveries.get(key) !== delivery) this.#inFlight.delete(key)
     for (const [key, delivery] of deliveries) {
       if (this.#inFlight.has(key)) continue
       const inFlight: InFlightDelivery = {
-        shipment: delivery,
+        delivery,
         entries: await this.index.entries(delivery.ids),
       }
       this.#inFlight.set(key, inFlight)

@@ -31,7 +31,7 @@ import { type StoredManifest, type StoredPartition } from './stored-partition.ts
 import { type TierDeps } from './tier-deps.ts'
 
 /** Thrown when this broker no longer leads the partition. */
-export class DeposedError extends Error {
+export class LeadershipLostError extends Error {
   override readonly name = 'DeposedError'
 }
 
@@ -102,7 +102,7 @@ export class ManifestStore {
 
   /**
    * Takes ownership of the manifest if necessary, then writes the result of `plan` unless it is the same object.
-   * Returns the manifest that the bucket then holds. Rejects with `ObjectStoreFault` or `DeposedError`, or with
+   * Returns the manifest that the bucket then holds. Rejects with `ObjectStoreFault` or `LeadershipLostError`, or with
    * whatever `onStart` throws before anything is done.
    */
   async change(
@@ -127,11 +127,11 @@ export class ManifestStore {
     return objectName(kind, { base, leaderEpoch, uuid: this.#deps.ports.entropy.uuid() })
   }
 
-  /** Returns the topic's spec from the latest metadata image. Throws `DeposedError` if the topic was deleted. */
+  /** Returns the topic's spec from the latest metadata image. Throws `LeadershipLostError` if the topic was deleted. */
   topicSpec(leader: Leader): TopicSpec {
     const image = this.#deps.image()
     const topic = image.topics.get(this.#hosted.topicId)
-    if (topic === undefined) throw new DeposedError()
+    if (topic === undefined) throw new LeadershipLostError()
     return {
       name: topic.name,
       partitionCount: topic.partitions.length,
@@ -141,9 +141,9 @@ export class ManifestStore {
     }
   }
 
-  /** Throws `DeposedError` unless this leader still leads. */
+  /** Throws `LeadershipLostError` unless this leader still leads. */
   assertLeader(leader: Leader): void {
-    if (this.#hosted.state.leader() !== leader || !this.#deps.isServing()) throw new DeposedError()
+    if (this.#hosted.state.leader() !== leader || !this.#deps.isServing()) throw new LeadershipLostError()
   }
 
   /**

@@ -22,7 +22,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Backoff } from '../runtime/backoff.ts'
 import { minOffset } from '../storage/log/run.ts'
-import { DeposedError, ManifestStore } from './manifest-store.ts'
+import { LeadershipLostError, ManifestStore } from './manifest-store.ts'
 import { RemoteReader } from './remote-reader.ts'
 import { StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-deps.ts'
@@ -166,13 +166,13 @@ export class TieredPartition implements RemoteRecords {
   async deleteBefore(start: Offset, deadlineAtMs: number): Promise<string | undefined> {
     const leader = this.#hosted.state.leader()
     try {
-      if (leader === undefined) throw new DeposedError()
+      if (leader === undefined) throw new LeadershipLostError()
       await this.#withDeadline(deadlineAtMs, async (assertInTime) =>
         this.#manifests.change(leader, (found) => withStart(found, start), assertInTime),
       )
       return undefined
     } catch (cause) {
-      if (cause instanceof DeposedError) return 'it is no longer led by this broker'
+      if (cause instanceof LeadershipLostError) return 'it is no longer led by this broker'
       if (cause instanceof ObjectStoreFault) return cause.message
       throw cause
     } finally {
@@ -229,7 +229,7 @@ export class TieredPartition implements RemoteRecords {
         if (cause.code !== 'not-found') storage.readFailed(this.#hosted, cause)
         if (cause.code === 'corrupt') this.#recordFailure(cause.message)
       } else if (cause instanceof ObjectStoreFault) this.#recordFailure(cause.message)
-      else if (!(cause instanceof DeposedError)) throw cause
+      else if (!(cause instanceof LeadershipLostError)) throw cause
       this.#maintenance.sweeper.listSoon()
       return this.#backoff.nextMs()
     }

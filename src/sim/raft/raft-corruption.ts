@@ -8,7 +8,7 @@ import { type RaftMembers } from './raft-members.ts'
 import { type SimRaftNode } from './raft-node.ts'
 import { type RaftOperator } from './raft-operator.ts'
 
-export interface DamageDeps {
+export interface CorruptionDeps {
   readonly members: RaftMembers
   readonly operator: RaftOperator
   readonly checker: RaftChecker
@@ -22,10 +22,10 @@ export interface DamageDeps {
 }
 
 export class RaftCorruption {
-  readonly #deps: DamageDeps
+  readonly #deps: CorruptionDeps
   #hasLostState = false
 
-  constructor(deps: DamageDeps) {
+  constructor(deps: CorruptionDeps) {
     this.#deps = deps
   }
 

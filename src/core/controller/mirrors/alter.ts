@@ -56,7 +56,7 @@ export function decideAlterMirror(
 /** Stores each reported state independently, and ignores stale ones. */
 export function decideNoteCopies(
   view: ClusterView,
-  { partitions, promoted, survey }: NoteCopiesRequest,
+  { partitions, promoted, survey: scan }: NoteCopiesRequest,
 ): Decision<NoteCopiesResponse> {
   const { topics, mirrors } = view.image
   const draft = new Draft(view)
@@ -78,7 +78,7 @@ export function decideNoteCopies(
     const topic = mirrors.topics.get(result.topicId)
     return topic !== undefined && isSealed(view.image, topic) ? [{ ...result, topic }] : []
   })
-  const reports = applyFinalScan(draft, done, survey)
+  const reports = applyFinalScan(draft, done, scan)
   for (const { topicId, sourceEnds, areGroupsBehind } of done) {
     const topic = present(draft.view().image.mirrors.topics.get(topicId), `topic ${topicId}`)
     const report = reports.get(topicId)

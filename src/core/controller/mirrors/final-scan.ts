@@ -30,23 +30,23 @@ interface SealedTopic {
 export function applyFinalScan(
   draft: Draft,
   sealed: readonly SealedTopic[],
-  survey: SyncMirrorRequest | undefined,
+  scan: SyncMirrorRequest | undefined,
 ): ReadonlyMap<TopicId, PromotionReport> {
   const reports = new Map<TopicId, PromotionReport>()
-  const mirror = survey && draft.view().image.mirrors.sources.get(survey.sourceId)
-  if (survey === undefined || mirror === undefined || sealed.length === 0) return reports
-  recordMissingTopics(draft, mirror, survey)
-  const aclProblems = syncAccess(draft, mirror, survey)
+  const mirror = scan && draft.view().image.mirrors.sources.get(scan.sourceId)
+  if (scan === undefined || mirror === undefined || sealed.length === 0) return reports
+  recordMissingTopics(draft, mirror, scan)
+  const aclProblems = syncAccess(draft, mirror, scan)
   for (const { topic, report } of sealed) {
-    if (report === undefined || topic.sourceId !== survey.sourceId) continue
+    if (report === undefined || topic.sourceId !== scan.sourceId) continue
     assert(topic.phase === 'promoting', 'only a topic that is being promoted gets a final scan')
     const { name } = present(draft.view().image.topics.get(topic.topicId), `topic ${topic.topicId}`)
-    const scanned = survey.topics.find((one) => one.name === name && isSameTopic(topic, one))
+    const scanned = scan.topics.find((one) => one.name === name && isSameTopic(topic, one))
     const configProblems = scanned === undefined ? [] : syncConfigs(draft, topic, scanned)
     const differences = [
       ...(scanned === undefined ? [] : configDifferences(draft.view().image, scanned)),
       ...report.differences,
-      ...aclDifferences(draft.view(), survey, name),
+      ...aclDifferences(draft.view(), scan, name),
     ]
     const problems = [...report.problems, ...configProblems, ...aclProblems]
     reports.set(topic.topicId, limitedReport(name, { differences, problems }))

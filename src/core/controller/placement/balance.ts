@@ -33,7 +33,7 @@ export interface BalanceInput {
 }
 
 /** Returns the partitions whose assignment changes, or undefined if there are too few brokers for some partition. */
-export function planEvenOut(input: BalanceInput): readonly PlacedReplicas[] | undefined {
+export function planBalanceMoves(input: BalanceInput): readonly PlacedReplicas[] | undefined {
   const layout = new Layout(input)
   if (!layout.drainUnlisted()) return undefined
   layout.spreadAcrossHosts()
@@ -43,7 +43,7 @@ export function planEvenOut(input: BalanceInput): readonly PlacedReplicas[] | un
 }
 
 /** Like `planBalance`, but only moves the replicas of unlisted brokers. */
-export function planLeave(input: BalanceInput): readonly PlacedReplicas[] | undefined {
+export function planDrainMoves(input: BalanceInput): readonly PlacedReplicas[] | undefined {
   const layout = new Layout(input)
   return layout.drainUnlisted() ? layout.changed() : undefined
 }

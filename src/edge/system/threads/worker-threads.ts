@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads'
 import {
   type Thread,
   type ThreadFailure,
-  type ThreadNews,
+  type ThreadEvent,
   type Threads,
 } from '../../../engine/ports/threads.ts'
 import { optionsForThread } from './token-channel.ts'
@@ -20,7 +20,7 @@ export interface ThreadData {
 /** A message from the thread: the result of a call, or an event. */
 export type ThreadMessage =
   | { readonly id: number; readonly value?: unknown; readonly failure?: ThreadFailure }
-  | ThreadNews
+  | ThreadEvent
 
 /**
  * The thread's entry script. It loads both modules with a real `import`, which the CommonJS build of this package
@@ -52,7 +52,7 @@ export function workerThreads(program: string, clientOptions: object): Threads {
   }
 }
 
-function threadOf(worker: Worker, onEvent: (news: ThreadNews) => void): Thread {
+function threadOf(worker: Worker, onEvent: (event: ThreadEvent) => void): Thread {
   const calls = new Map<number, ThreadCall>()
   let callCount = 0
   let hasEnded = false

@@ -387,26 +387,26 @@ export class ReplicaFetchSessions {
 
   #readUpdate(
     hosted: HostedPartition,
-    want: {
+    target: {
       readonly position: ReplicaPosition
       readonly bytesMax: number
       readonly followerId: NodeId
     },
   ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
-    const { fetchOffset, highWatermark, logStartOffset } = want.position
+    const { fetchOffset, highWatermark, logStartOffset } = target.position
     if (hosted.log.endOffset() <= fetchOffset) {
       const hasMoved =
         hosted.state.highWatermark() > highWatermark || hosted.log.startOffset() > logStartOffset
-      return hasMoved || hasPendingRound(hosted, want.followerId)
+      return hasMoved || hasPendingRound(hosted, target.followerId)
         ? fetchedOf(hosted, {})
         : undefined
     }
     try {
       // Verify the CRCs of batches read from disk, so that corruption is not replicated.
-      const query = { from: fetchOffset, bytesMax: want.bytesMax, verifiesBodies: true }
+      const query = { from: fetchOffset, bytesMax: target.bytesMax, verifiesBodies: true }
       const read = hosted.log.read(query)
-      if (read instanceof Promise) return this.#awaitRead(hosted, read, want)
-      return this.#withRecords(hosted, want.followerId, read)
+      if (read instanceof Promise) return this.#awaitRead(hosted, read, target)
+      return this.#withRecords(hosted, target.followerId, read)
     } catch (cause) {
       return this.#readError(hosted, cause)
     }

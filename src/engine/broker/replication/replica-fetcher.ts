@@ -393,15 +393,15 @@ export class ReplicaFetcher {
    */
   #resetIfUnsafe(hosted: HostedPartition): boolean {
     const count = hosted.state.registration()?.uncleanElectionCount ?? 0
-    if (hosted.uncleanElectionsMet >= count) return false
+    if (hosted.uncleanElectionsChecked >= count) return false
     const isWhole = hosted.log.endOffset() >= hosted.log.supersededBy()
     if (isWhole && !hasUnverifiedProducers(hosted, this.#deps.localId)) {
-      hosted.uncleanElectionsMet = count
+      hosted.uncleanElectionsChecked = count
       return false
     }
     const restart = async (log: PartitionLog): Promise<void> => {
       await log.restartAt(log.startOffset())
-      hosted.uncleanElectionsMet = count
+      hosted.uncleanElectionsChecked = count
     }
     this.#deps.background.spawn('start-anew', async () =>
       this.#orRetry(hosted, this.#truncate(hosted, restart)),

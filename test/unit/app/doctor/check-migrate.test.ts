@@ -14,14 +14,14 @@ const partition = {
   leaderEpoch: 0,
   replicaCount: 3,
 }
-const surveyed = {
+const scan = {
   sourceId: 'kafka',
   topics: [],
   problems: [],
   leftOut: { differences: [], problems: [] },
 }
 const source: SourceInfo = {
-  surveyed,
+  scan,
   partitions: [partition],
   brokerCount: 3,
   brokerErrors: [],
@@ -75,8 +75,8 @@ const cases: readonly (readonly [string, Partial<SourceInfo>, Partial<TargetInfo
   ['feature', { brokerConfigs: { 'authorizer.class.name': 'org.example.Ranger' } }, {}],
   ['feature', { brokerConfigs: {} }, {}],
   ['share-groups', { groups: [{ groupId: 'jobs', protocolType: 'share' }] }, {}],
-  ['acls', { surveyed: { ...surveyed, rights: { acls: [entry] } } }, {}],
-  ['users', { surveyed: { ...surveyed, logins: { users: ['ann', 'bob'] } } }, {}],
+  ['acls', { scan: { ...scan, rights: { acls: [entry] } } }, {}],
+  ['users', { scan: { ...scan, logins: { users: ['ann', 'bob'] } } }, {}],
   ['quotas', { quotaProblems: ['Quotas are not copied: 2, the first of user ann.'] }, {}],
 ]
 

@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
-  planEvenOut,
+  planBalanceMoves,
   type BalanceBroker,
   type PlacedReplicas,
 } from '../../../../src/core/controller/placement/balance.ts'
@@ -46,7 +46,7 @@ function copyCount(before: readonly PlacedReplicas[], next: readonly PlacedRepli
 
 test('a new broker gets its share of replicas and leaders, and nothing else moves', () => {
   const partitions = topic(...Array.from({ length: 8 }, (_, at) => rotated([1, 2, 3], at)))
-  const next = after(partitions, planEvenOut({ brokers: brokers(1, 2, 3, 4), partitions }))
+  const next = after(partitions, planBalanceMoves({ brokers: brokers(1, 2, 3, 4), partitions }))
   expect(counts(next, [1, 2, 3, 4])).toEqual([6, 6, 6, 6])
   expect(leaderCounts(next, [1, 2, 3, 4])).toEqual([2, 2, 2, 2])
   expect(copyCount(partitions, next)).toBe(6)
@@ -54,21 +54,21 @@ test('a new broker gets its share of replicas and leaders, and nothing else move
 
 test('a balanced cluster needs no reassignment', () => {
   const partitions = topic([1, 2], [2, 3], [3, 1])
-  expect(planEvenOut({ brokers: brokers(1, 2, 3), partitions })).toEqual([])
+  expect(planBalanceMoves({ brokers: brokers(1, 2, 3), partitions })).toEqual([])
 })
 
 test('an unlisted broker is drained, and there is no plan if too few brokers remain', () => {
   const partitions = topic([1, 2, 3], [2, 3, 1])
-  const next = after(partitions, planEvenOut({ brokers: brokers(1, 2, 4), partitions }))
+  const next = after(partitions, planBalanceMoves({ brokers: brokers(1, 2, 4), partitions }))
   expect(counts(next, [1, 2, 3, 4])).toEqual([2, 2, 0, 2])
-  expect(planEvenOut({ brokers: brokers(1, 2), partitions })).toBeUndefined()
+  expect(planBalanceMoves({ brokers: brokers(1, 2), partitions })).toBeUndefined()
 })
 
 test('a broker that is temporarily down neither gains nor loses replicas', () => {
   const partitions = topic([1, 2], [1, 2], [1, 2], [1, 2])
   const next = after(
     partitions,
-    planEvenOut({ brokers: brokers(2, 3), resting: brokers(1), partitions }),
+    planBalanceMoves({ brokers: brokers(2, 3), resting: brokers(1), partitions }),
   )
   expect(counts(next, [1, 2, 3])).toEqual([4, 2, 2])
 })
@@ -76,7 +76,7 @@ test('a broker that is temporarily down neither gains nor loses replicas', () =>
 test('partitions stay spread across racks', () => {
   const racks = [1, 2, 3, 4].map((id) => ({ id, rack: id < 3 ? 'a' : 'b' }))
   const partitions = topic([1, 3], [1, 3], [1, 3], [1, 3])
-  const next = after(partitions, planEvenOut({ brokers: racks, partitions }))
+  const next = after(partitions, planBalanceMoves({ brokers: racks, partitions }))
   expect(counts(next, [1, 2, 3, 4])).toEqual([2, 2, 2, 2])
   for (const { replicas } of next)
     expect(new Set(replicas.map((id) => (id < 3 ? 'a' : 'b'))).size).toBe(2)
@@ -88,7 +88,7 @@ test('any layout is balanced by moving only the excess replicas', () => {
   fc.assert(
     fc.property(fc.array(replicas, { maxLength: 30 }), (layout) => {
       const partitions = topic(...layout)
-      const next = after(partitions, planEvenOut({ brokers: brokers(...ids), partitions }))
+      const next = after(partitions, planBalanceMoves({ brokers: brokers(...ids), partitions }))
       const before = counts(partitions, ids)
       const now = counts(next, ids)
       expect(Math.max(...now) - Math.min(...now)).toBeLessThan(2)

@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
-import { planEvenOut, planLeave } from '../../../../src/core/controller/placement/balance.ts'
+import { planBalanceMoves, planDrainMoves } from '../../../../src/core/controller/placement/balance.ts'
 import {
   placeReplicas,
   type PlacementBroker,
@@ -48,8 +48,8 @@ test('placement, balancing and draining never put two replicas on one host', () 
       const brokers = brokersOf(each)
       const placed = placeReplicas(brokers, { ...spec, seed })
       const onFirstBrokers = named(placeReplicas(brokersOf(each.map(() => 1)), { ...spec, seed }))
-      const balanced = planEvenOut({ brokers, partitions: onFirstBrokers })
-      const drained = planLeave({
+      const balanced = planBalanceMoves({ brokers, partitions: onFirstBrokers })
+      const drained = planDrainMoves({
         brokers: brokers.filter(({ id }) => id % 1000 !== 1),
         partitions: named(placed),
       })
@@ -79,15 +79,15 @@ test('the leaders of a small topic are on different hosts', () => {
 
 test('brokers added to every host get their share, with each partition at one rank', () => {
   const partitions = named(placeReplicas(brokersOf([1, 1, 1]), spec))
-  const moves = planEvenOut({ brokers: brokersOf([2, 2, 2]), partitions }) ?? []
+  const moves = planBalanceMoves({ brokers: brokersOf([2, 2, 2]), partitions }) ?? []
   expect(moves.filter(({ replicas }) => replicas.some((id) => id > 1000))).toHaveLength(12)
   expect(new Set(moves.map(({ replicas }) => ranksOf(replicas)))).toEqual(new Set([1]))
 })
 
 test('balancing separates two replicas on one host, and draining never creates such a pair', () => {
-  const moves = planEvenOut({ brokers: brokersOf([2, 1]), partitions: named([[1, 1001]]) })
+  const moves = planBalanceMoves({ brokers: brokersOf([2, 1]), partitions: named([[1, 1001]]) })
   expect(moves?.map(({ replicas }) => replicas)).toEqual([[1, 2]])
-  expect(planLeave({ brokers: brokersOf([2]), partitions: named([[1, 2]]) })).toBeUndefined()
+  expect(planDrainMoves({ brokers: brokersOf([2]), partitions: named([[1, 2]]) })).toBeUndefined()
 })
 
 test('the number of hosts sets the default and the maximum replication factor', () => {

@@ -29,7 +29,7 @@ test('an offset gap belongs to the following range, and duplicate and partial ba
   expect(validateImported(bytes, offset(4))).toEqual({
     ok: true,
     batches: concatBytes(fresh),
-    stretches: [
+    ranges: [
       { epoch: 3, startOffset: 4, endOffset: 22 },
       { epoch: 5, startOffset: 22, endOffset: 32 },
       { epoch: 0, startOffset: 32, endOffset: 40 },

@@ -3,8 +3,8 @@ import { readFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import { type MetadataResponse } from '../../../../core/api/metadata.ts'
 import {
-  planEvenOut,
-  planLeave,
+  planBalanceMoves,
+  planDrainMoves,
   type PlacedReplicas,
 } from '../../../../core/controller/placement/balance.ts'
 import { countHosts } from '../../../../core/metadata/hosts.ts'
@@ -55,7 +55,7 @@ export async function planBalance({ admin }: Client, options: PlanOptions): Prom
       ? cluster.brokers.filter(({ isFenced, isDraining }) => !isFenced && isDraining !== true)
       : cluster.brokers.filter(({ id }) => selected.includes(id))
   const resting = selected === undefined ? pinnedBrokers(cluster) : []
-  const changed = planEvenOut({ brokers, resting, partitions })
+  const changed = planBalanceMoves({ brokers, resting, partitions })
   if (changed === undefined) throw tooFewBrokersError(partitions, [...brokers, ...resting])
   const next = new Map(changed.map((one) => [nameOf(one), one]))
   const then = partitions.map((one) => next.get(nameOf(one)) ?? one)
@@ -87,7 +87,7 @@ export function planDrain(
   const brokers = others.filter(({ isFenced, isDraining }) => !isFenced && isDraining !== true)
   // Replicas on other draining brokers stay where they are: the drain of that broker moves them.
   const resting = others.filter((broker) => !brokers.includes(broker))
-  const moves = planLeave({ brokers, resting, partitions })
+  const moves = planDrainMoves({ brokers, resting, partitions })
   if (moves === undefined)
     throw tooFewBrokersError(partitions, brokers, brokersDown({ brokers: others }))
   return moves

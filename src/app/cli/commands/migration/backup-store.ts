@@ -11,7 +11,7 @@ import {
   type BackupListing,
   type TopicBackup,
 } from '../../../../engine/backup/backup-reader.ts'
-import { describeDamage } from '../../../../engine/backup/restore.ts'
+import { describeBackupLoss } from '../../../../engine/backup/restore.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { Bucket } from '../../../../engine/tiered/bucket.ts'
 import { readConfig } from '../../../config/read-config.ts'
@@ -56,7 +56,7 @@ export async function findBackups(
 }
 
 export function describeLoss(name: string, corruption: BackupLoss): string {
-  return `The backup of ${name} has lost ${describeDamage(corruption)}.`
+  return `The backup of ${name} has lost ${describeBackupLoss(corruption)}.`
 }
 
 /**
