@@ -23,9 +23,9 @@ function plain(value: Uint8Array | undefined): readonly number[] | undefined {
   return value === undefined ? undefined : [...value]
 }
 
-function contentOf({ key, value, headers, ...place }: PrintableRecord): object {
+function contentOf({ key, value, headers, ...rest }: PrintableRecord): object {
   const list = headers.map((header) => [header.name, plain(header.value)])
-  const { partition, timestampMs } = place
+  const { partition, timestampMs } = rest
   return { partition, timestampMs, key: plain(key), value: plain(value), headers: list }
 }
 

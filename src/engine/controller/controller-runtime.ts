@@ -194,7 +194,7 @@ export class ControllerRuntime {
         newTopicId: () => topicId(entropy.uuid()),
         controllers: () => controllersOf(quorum),
         logReports: {
-          of: (broker, place) => heartbeats.logOf(broker, place),
+          of: (broker, topicPartition) => heartbeats.logOf(broker, topicPartition),
           isActiveFor: (id, ms) => heartbeats.isStable(id, clock.nowMs(), ms),
         },
       },

@@ -65,11 +65,11 @@ export class HeartbeatManager {
   }
 
   /** See `LogReports.of`. */
-  logOf(...[broker, place]: Parameters<LogReports['of']>): ReturnType<LogReports['of']> {
+  logOf(...[broker, topicPartition]: Parameters<LogReports['of']>): ReturnType<LogReports['of']> {
     const session = this.#sessions.get(broker.id)
     if (session?.epoch !== broker.epoch) return 'pending'
     if (session.logs === 'unsupported') return session.logs
-    return session.logs.get(`${place.topicId}/${place.partition}`) ?? 'pending'
+    return session.logs.get(`${topicPartition.topicId}/${topicPartition.partition}`) ?? 'pending'
   }
 
   /** Marks a heartbeat as held until the returned function is called. */

@@ -128,7 +128,7 @@ class PartitionLeaderClient implements PartitionLeaders {
 }
 
 function checkTopicId(topic: KnownTopic, leaderQueries: readonly Located<PartitionQuery>[]): void {
-  if (leaderQueries.every(({ place }) => place.topicId === topic.id)) return
+  if (leaderQueries.every(({ topicIdPartition }) => topicIdPartition.topicId === topic.id)) return
   throw new SluiceError('INCONSISTENT_TOPIC_ID', `The topic ${topic.name} was recreated.`)
 }
 

@@ -44,17 +44,17 @@ export class QueueMember {
   #running: Promise<void> = Promise.resolve()
 
   constructor(
-    place: QueueMemberContext,
+    context: QueueMemberContext,
     { name, random }: { readonly name: string; readonly random: Random },
   ) {
-    const { cluster } = place
+    const { cluster } = context
     const { machine, ports } = cluster.clientMachine()
     this.machine = machine
-    this.#context = place
+    this.#context = context
     this.#name = name
     this.#random = random
     this.#clock = ports.clock
-    const recorder = { ...place, member: name, clock: cluster.clock, random: random.fork('line') }
+    const recorder = { ...context, member: name, clock: cluster.clock, random: random.fork('line') }
     const transport = withQueueRecorder(ports.transport, recorder)
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, clientId: name })

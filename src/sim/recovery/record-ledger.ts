@@ -82,10 +82,10 @@ export class RecordLedger {
         found.set(`${topic}-${partition}@${offset}`, textOf(value ?? new Uint8Array()))
     }
     return [...this.#expected].flatMap(({ topic, partition, offset, value }) => {
-      const place = `${topic}-${partition}@${offset}`
-      if (found.get(place) === value) return []
+      const label = `${topic}-${partition}@${offset}`
+      if (found.get(label) === value) return []
       const survivors = this.survivorsOf(`${topic}-${partition}`).join(', ')
-      const message = `${place} is ${found.get(place) ?? 'missing'}, not ${value}; the disks of broker ${survivors} survived`
+      const message = `${label} is ${found.get(label) ?? 'missing'}, not ${value}; the disks of broker ${survivors} survived`
       return [{ rule: 'recovery', message }]
     })
   }

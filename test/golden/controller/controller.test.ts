@@ -109,8 +109,8 @@ function uncleanLogs(harness: ControllerHarness, text: string | undefined): read
     .split('/')
     .filter((item) => item !== '')
     .map((item) => {
-      const [place = '', reason, lastEpoch, end] = item.split(':')
-      const [name = '', partition] = place.split('-')
+      const [topicPartition = '', reason, lastEpoch, end] = item.split(':')
+      const [name = '', partition] = topicPartition.split('-')
       return {
         topicId: harness.image().topicIds.get(name) ?? topicId('A'.repeat(22)),
         partition: partitionIndex(Number(partition)),
@@ -121,8 +121,8 @@ function uncleanLogs(harness: ControllerHarness, text: string | undefined): read
     })
 }
 
-function show(harness: ControllerHarness, place: string): string {
-  const [topic = '', partition] = place.split('-')
+function show(harness: ControllerHarness, topicPartition: string): string {
+  const [topic = '', partition] = topicPartition.split('-')
   return printPartition(harness.partition(topic, Number(partition)))
 }
 

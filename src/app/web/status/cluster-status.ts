@@ -39,7 +39,7 @@ export interface GroupPosition {
 
 export interface PolledGroup {
   readonly described: DescribedGroup
-  readonly places: readonly GroupPosition[]
+  readonly positions: readonly GroupPosition[]
   /** Set if the entry was carried over from an earlier poll, because its coordinator may be unavailable. */
   readonly isOld?: true
 }

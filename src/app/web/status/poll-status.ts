@@ -87,7 +87,7 @@ export async function pollStatus(
   for (const group of found.flatMap((each) => each?.groups ?? [])) {
     const { groupId } = group.described
     const positions = positionsOf(group, topics, { atMs, before: previous?.groups.get(groupId) })
-    groups.set(groupId, { described: group.described, places: positions })
+    groups.set(groupId, { described: group.described, positions })
   }
   const markers = await findTrailingMarkers(access, {
     topics: cluster.topics,
@@ -227,7 +227,7 @@ function positionsOf(
       ),
   )
   const owners = new Map(owned.map((position) => [keyOf(position), position.memberId]))
-  const earlier = new Map(previous?.places.map((position) => [keyOf(position), position]))
+  const earlier = new Map(previous?.positions.map((position) => [keyOf(position), position]))
   const all = new Map<string, FetchedOffset>(
     [...owned, ...offsets].map((position) => [keyOf(position), position]),
   )

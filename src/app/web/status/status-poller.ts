@@ -101,7 +101,7 @@ export class StatusPoller {
 
   /** The topics that the group consumed in the last poll. */
   topicsOf(group: string): readonly string[] {
-    const positions = this.#last?.groups.get(group)?.places ?? []
+    const positions = this.#last?.groups.get(group)?.positions ?? []
     const ids = new Set(positions.map(({ topicId }) => topicId))
     return [...ids].flatMap((id) => this.#last?.topics.get(id)?.name ?? [])
   }
@@ -192,7 +192,7 @@ function valuesOf({ topics, groups }: ClusterStatus): ReadonlyMap<string, number
     add(seriesName('rate', { topic }), rate)
     if (!isInternalTopic(topic)) add('rate', rate)
   }
-  for (const [group, { places: positions }] of groups)
+  for (const [group, { positions }] of groups)
     for (const { topicId, lag = 0 } of positions) {
       const topic = topics.get(topicId)?.name
       if (topic === undefined || lag === 0) continue

@@ -34,7 +34,7 @@ export async function findTrailingMarkers(
 ): Promise<ClusterStatus['markers']> {
   const markers = new Map<string, boolean>()
   const pending = new Map<string, GroupPosition>()
-  for (const { described, places: positions } of input.groups.values())
+  for (const { described, positions } of input.groups.values())
     for (const progress of positions.filter(({ lag = 0 }) => lag > 0 && lag <= lagMax)) {
       const known = input.before?.get(keyOf(progress))
       const isUnchanged = described.members.length === 0 || progress.stillSinceMs < input.atMs
@@ -78,7 +78,7 @@ export function skipTrailingMarkers(
       ? { ...progress, offset: progress.offset + (progress.lag ?? 0), hasOnlyMarkers: true }
       : progress
   return new Map(
-    Array.from(groups, ([name, group]) => [name, { ...group, places: group.places.map(skipped) }]),
+    Array.from(groups, ([name, group]) => [name, { ...group, positions: group.positions.map(skipped) }]),
   )
 }
 

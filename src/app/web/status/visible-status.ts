@@ -144,7 +144,7 @@ export class VisibleStatus {
 
   groupRow(group: PolledGroup): GroupRow {
     const { groupId, protocolType, members } = group.described
-    const topics = new Set(group.places.flatMap(({ topicId }) => this.#names.get(topicId) ?? []))
+    const topics = new Set(group.positions.flatMap(({ topicId }) => this.#names.get(topicId) ?? []))
     const names = [...topics].map((topic) => seriesName('lag', { group: groupId, topic }))
     const trend = this.#history.trend(names, this.#status.atMs)
     return {
@@ -159,8 +159,8 @@ export class VisibleStatus {
   group(group: PolledGroup): GroupView {
     const { assignor: protocol, members, topology } = group.described
     const partitions = this.#progressOf(group).map(
-      ({ topic, partition, place, end = null, stillMs }) => {
-        const { committed = null, lag = null, memberId: member = null, shared = null } = place
+      ({ topic, partition, place: position, end = null, stillMs }) => {
+        const { committed = null, lag = null, memberId: member = null, shared = null } = position
         return { topic, partition, committed, end, lag, member, stillMs, shared }
       },
     )
@@ -220,7 +220,7 @@ export class VisibleStatus {
   #readersByTopic(): ReadonlyMap<TopicId, ReadonlyMap<string, number>> {
     if (this.#readers !== undefined) return this.#readers
     this.#readers = new Map()
-    for (const { described, places: positions } of this.groups)
+    for (const { described, positions } of this.groups)
       for (const { topicId, lag = 0 } of positions) {
         const lags = this.#readers.get(topicId) ?? new Map<string, number>()
         this.#readers.set(
@@ -236,17 +236,17 @@ export class VisibleStatus {
   ): Pick<GroupView, 'group' | 'type' | 'state' | 'lag' | 'standstill' | 'shared'> {
     const { groupId, type, state, members } = group.described
     const progress = this.#progressOf(group)
-    const sumOf = (count: (place: GroupPosition) => number | undefined): number =>
-      progress.reduce((sum, { place }) => sum + (count(place) ?? 0), 0)
+    const sumOf = (count: (position: GroupPosition) => number | undefined): number =>
+      progress.reduce((sum, { place: position }) => sum + (count(position) ?? 0), 0)
     const shared =
       type === 'share'
         ? {
-            inFlight: sumOf((place) => place.shared?.inFlight),
-            retrying: sumOf((place) => place.shared?.retrying),
-            dead: sumOf((place) => place.shared?.dead),
+            inFlight: sumOf((position) => position.shared?.inFlight),
+            retrying: sumOf((position) => position.shared?.retrying),
+            dead: sumOf((position) => position.shared?.dead),
           }
         : null
-    const summary = { group: groupId, type, lag: sumOf((place) => place.lag), shared }
+    const summary = { group: groupId, type, lag: sumOf((position) => position.lag), shared }
     if (group.isOld === true) return { ...summary, state: 'Unknown', standstill: null }
     const standstill = diagnoseStuckGroup({ state, memberCount: members.length }, progress) ?? null
     return { ...summary, state, standstill }
@@ -254,11 +254,11 @@ export class VisibleStatus {
 
   #progressOf({
     described,
-    places: positions,
+    positions,
   }: PolledGroup): readonly (PartitionProgress & { readonly place: GroupPosition })[] {
     const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
-    return positions.flatMap((place) => {
-      const { topicId, partition, offset, memberId = '', stillSinceMs } = place
+    return positions.flatMap((position) => {
+      const { topicId, partition, offset, memberId = '', stillSinceMs } = position
       const topic = this.#names.get(topicId)
       const { end, stable: lastStableOffset } =
         this.#status.topics.get(topicId)?.partitions[partition] ?? {}
@@ -266,7 +266,7 @@ export class VisibleStatus {
       const owner = clients.get(memberId)
       return topic === undefined
         ? []
-        : { topic, partition, offset, end, lastStableOffset, owner, stillMs, place }
+        : { topic, partition, offset, end, lastStableOffset, owner, stillMs, place: position }
     })
   }
 }

@@ -42,6 +42,6 @@ export function replan(
   matches: (partition: PartitionRegistration, topic: TopicImage) => boolean,
 ): void {
   const view = draft.view()
-  const changes = partitionsWhere(view.image, matches).map((place) => planChange(view, place, {}))
+  const changes = partitionsWhere(view.image, matches).map((target) => planChange(view, target, {}))
   draft.add(changes.filter((change) => change !== undefined))
 }

@@ -138,10 +138,10 @@ function uncleanLogsOf(view: ClusterView, request: RegisterBrokerRequest): reado
   const known = new Set(reported.map(nameOf))
   const lost = new Set(view.image.brokers.get(brokerId)?.uncleanLogs.filter(isLostLog).map(nameOf))
   const missing = partitionsWhere(view.image, ({ replicas }) => replicas.includes(brokerId))
-    .map((place) => {
-      const { replicas, directories: replicaDirectories } = registrationAt(place)
+    .map((target) => {
+      const { replicas, directories: replicaDirectories } = registrationAt(target)
       const replicaDirectory = replicaDirectories[replicas.indexOf(brokerId)]
-      const id = { topicId: place.topic.id, partition: place.partition }
+      const id = { topicId: target.topic.id, partition: target.partition }
       const isGone =
         replicaDirectory !== undefined &&
         (incomplete.has(replicaDirectory) || isRemoved(replicaDirectory, request))
@@ -151,7 +151,7 @@ function uncleanLogsOf(view: ClusterView, request: RegisterBrokerRequest): reado
     .filter((id) => !known.has(nameOf(id)))
   return [
     ...reported,
-    ...missing.map((place) => ({ ...place, reason: 'corrupt' as const, endOffset: offset(0) })),
+    ...missing.map((target) => ({ ...target, reason: 'corrupt' as const, endOffset: offset(0) })),
   ]
 }
 
@@ -175,14 +175,14 @@ function endPreviousIncarnation(
   const unclean = new Set(uncleanLogs.map(nameOf))
   const placement = new DirectoryPlacement(view.image)
   const isHere = ({ replicas }: PartitionRegistration): boolean => replicas.includes(brokerId)
-  const changes = partitionsWhere(view.image, isHere).map((place) => {
-    const directories = movedDirectories(place, request, placement)
-    const isUnclean = unclean.has(nameOf({ topicId: place.topic.id, partition: place.partition }))
+  const changes = partitionsWhere(view.image, isHere).map((target) => {
+    const directories = movedDirectories(target, request, placement)
+    const isUnclean = unclean.has(nameOf({ topicId: target.topic.id, partition: target.partition }))
     const intent: ChangeIntent = {
       ...(isUnclean && { unclean: brokerId }),
       ...(directories !== undefined && { assignment: { directories } }),
     }
-    return planChange(view, place, intent)
+    return planChange(view, target, intent)
   })
   draft.add(changes.filter((change) => change !== undefined))
 }
@@ -190,11 +190,11 @@ function endPreviousIncarnation(
 // Assigns a new directory to a replica whose directory was removed from the configuration. The replica starts empty
 // there.
 function movedDirectories(
-  place: ImagePartition,
+  target: ImagePartition,
   request: RegisterBrokerRequest,
   placement: DirectoryPlacement,
 ): readonly DirectoryId[] | undefined {
-  const { replicas, directories } = registrationAt(place)
+  const { replicas, directories } = registrationAt(target)
   const at = replicas.indexOf(request.brokerId)
   const ids = request.directories.map(({ directoryId }) => directoryId)
   const present = directories[at]

@@ -42,7 +42,7 @@ export function decideElectLeaders(
         partition,
       }),
     )
-  const places: ImagePartition[] = []
+  const targets: ImagePartition[] = []
   const partitions = requested.map((one): PartitionResult => {
     const id = view.image.topicIds.get(one.topic)
     const topic = id === undefined ? undefined : view.image.topics.get(id)
@@ -62,10 +62,10 @@ export function decideElectLeaders(
       const message = `The preferred replica, broker ${known.replicas[0] ?? ''}, is not in the ISR.`
       return failed(one, 'PREFERRED_LEADER_NOT_AVAILABLE', message)
     }
-    places.push(place)
+    targets.push(place)
     return { topic: one.topic, partition: one.partition }
   })
-  electAll(draft, places, isUnclean ? { mayBeUnclean: true, isForced } : { wantsPreferred: true })
+  electAll(draft, targets, isUnclean ? { mayBeUnclean: true, isForced } : { wantsPreferred: true })
   return decided(draft.records(), { partitions })
 }
 
@@ -152,8 +152,8 @@ function canElectPreferred(image: MetadataImage, partition: PartitionRegistratio
   )
 }
 
-function electAll(draft: Draft, places: readonly ImagePartition[], intent: ChangeIntent): void {
+function electAll(draft: Draft, targets: readonly ImagePartition[], intent: ChangeIntent): void {
   const view = draft.view()
-  const changes = places.map((place) => planChange(view, place, intent))
+  const changes = targets.map((place) => planChange(view, place, intent))
   draft.add(changes.filter((change) => change !== undefined))
 }

@@ -20,7 +20,7 @@ export interface LogReports {
    */
   readonly of: (
     broker: BrokerRegistration,
-    place: Pick<LeaderlessLog, 'topicId' | 'partition'>,
+    topicPartition: Pick<LeaderlessLog, 'topicId' | 'partition'>,
   ) => LeaderlessLog | 'pending' | 'unsupported'
   /** Whether the broker has been unfenced for at least `ms`. */
   readonly isActiveFor: (id: NodeId, ms: number) => boolean

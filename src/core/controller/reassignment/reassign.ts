@@ -51,7 +51,7 @@ export function decideAlterReassignments(
     seen.add(name)
     if ('code' in outcome)
       return { topic, partition, error: { code: outcome.code, message: outcome.message } }
-    const change = planChange(view, outcome.place, { assignment: outcome.assignment })
+    const change = planChange(view, outcome.target, { assignment: outcome.assignment })
     if (change !== undefined) records.push(change)
     return { topic, partition }
   })
@@ -63,15 +63,15 @@ export function decideListReassignments(
   { image }: ClusterView,
   { partitions: requested }: ListReassignmentsRequest,
 ): Decision<ListReassignmentsResponse> {
-  const places =
+  const targets =
     requested === undefined
       ? partitionsWhere(image, isReassigning)
       : requested.flatMap((one) => findPartition(image, one) ?? [])
-  const partitions = places.flatMap((place) => {
-    const registration = registrationAt(place)
+  const partitions = targets.flatMap((target) => {
+    const registration = registrationAt(target)
     if (!isReassigning(registration)) return []
     const { replicas, addingReplicas, removingReplicas } = registration
-    const name = { topic: place.topic.name, partition: place.partition }
+    const name = { topic: target.topic.name, partition: target.partition }
     return [{ ...name, replicas, addingReplicas, removingReplicas }]
   })
   return decided([], { partitions })
@@ -99,7 +99,7 @@ function findPartition(
 }
 
 interface PlannedAssignment {
-  readonly place: ImagePartition
+  readonly target: ImagePartition
   readonly assignment: Assignment
 }
 
@@ -109,10 +109,10 @@ function assignmentFor(
   options: { readonly directories: DirectoryPlacement; readonly keepsReplicaCount: boolean },
 ): PlannedAssignment | Rejection {
   const name = `${reassignment.topic}-${reassignment.partition}`
-  const place = findPartition(image, reassignment)
-  if (place === undefined)
+  const imagePartition = findPartition(image, reassignment)
+  if (imagePartition === undefined)
     return reject('UNKNOWN_TOPIC_OR_PARTITION', `There is no partition ${name}.`)
-  const partition = registrationAt(place)
+  const partition = registrationAt(imagePartition)
   if (reassignment.replicas === undefined && !isReassigning(partition))
     return reject(
       'NO_REASSIGNMENT_IN_PROGRESS',
@@ -126,7 +126,7 @@ function assignmentFor(
       `${name} has ${original.length} replicas, not ${target.length}, and the request does not allow changing the replication factor.`,
     )
   const rejection = rejectTarget(image, { name, partition, target })
-  return rejection ?? { place, assignment: assignmentTo(target, partition, options.directories) }
+  return rejection ?? { target: imagePartition, assignment: assignmentTo(target, partition, options.directories) }
 }
 
 function rejectTarget(

@@ -58,15 +58,15 @@ function alter(
       partitionEpoch: alteration.partitionEpoch,
     }
   }
-  const place = { topic, partition: alteration.partition }
-  const rejection = validateAlteration(view, { place, before, alteration, from })
+  const target = { topic, partition: alteration.partition }
+  const rejection = validateAlteration(view, { target, before, alteration, from })
   if (rejection !== undefined) {
     const { code, message } = rejection
-    return resultOf(place, before, { error: { code, message } })
+    return resultOf(target, before, { error: { code, message } })
   }
   const change = planChange(
     view,
-    place,
+    target,
     alteration.resigns
       ? { leaderResigns: alteration.hasAll === true ? 'whole' : 'unclean' }
       : {
@@ -74,19 +74,19 @@ function alter(
           ...(alteration.lacking !== undefined && { unclean: alteration.lacking }),
         },
   )
-  if (change === undefined) return resultOf(place, before, {})
+  if (change === undefined) return resultOf(target, before, {})
   draft.add([change])
-  return resultOf(place, changedPartition(before, change), {})
+  return resultOf(target, changedPartition(before, change), {})
 }
 
 function resultOf(
-  place: ImagePartition,
+  target: ImagePartition,
   partition: PartitionRegistration,
   error: Pick<PartitionResult, 'error'>,
 ): PartitionResult {
   return {
-    topicId: place.topic.id,
-    partition: place.partition,
+    topicId: target.topic.id,
+    partition: target.partition,
     ...error,
     ...(partition.leader !== undefined && { leader: partition.leader }),
     leaderEpoch: partition.leaderEpoch,
@@ -96,7 +96,7 @@ function resultOf(
 }
 
 interface RequestedAlteration {
-  readonly place: ImagePartition
+  readonly target: ImagePartition
   readonly before: PartitionRegistration
   readonly alteration: PartitionAlteration
   readonly from: NodeId
@@ -110,12 +110,12 @@ function validateAlteration(
 }
 
 function rejectStaleLeader({
-  place,
+  target,
   before,
   alteration,
   from,
 }: RequestedAlteration): Rejection | undefined {
-  const name = `${place.topic.name}-${place.partition}`
+  const name = `${target.topic.name}-${target.partition}`
   if (alteration.leaderEpoch < before.leaderEpoch) {
     return reject(
       'FENCED_LEADER_EPOCH',
@@ -143,10 +143,10 @@ function rejectStaleLeader({
 
 function rejectInvalidIsr(
   { image }: ClusterView,
-  { place, before, alteration, from }: RequestedAlteration,
+  { target, before, alteration, from }: RequestedAlteration,
 ): Rejection | undefined {
   if (alteration.resigns) return undefined
-  const name = `${place.topic.name}-${place.partition}`
+  const name = `${target.topic.name}-${target.partition}`
   const ids = alteration.newIsr.map(({ brokerId }) => brokerId)
   if (
     !ids.includes(from) ||

@@ -40,9 +40,9 @@ export interface ImagePartition {
   readonly partition: PartitionIndex
 }
 
-export function registrationAt(place: ImagePartition): PartitionRegistration {
+export function registrationAt(target: ImagePartition): PartitionRegistration {
   return present(
-    place.topic.partitions[place.partition],
-    `partition ${place.partition} of ${place.topic.name}`,
+    target.topic.partitions[target.partition],
+    `partition ${target.partition} of ${target.topic.name}`,
   )
 }

@@ -12,11 +12,11 @@ export function partitionsWhere(
   image: MetadataImage,
   matches: (partition: PartitionRegistration, topic: TopicImage) => boolean,
 ): readonly ImagePartition[] {
-  const places: ImagePartition[] = []
+  const targets: ImagePartition[] = []
   for (const topic of image.topics.values()) {
     topic.partitions.forEach((partition, index) => {
-      if (matches(partition, topic)) places.push({ topic, partition: partitionIndex(index) })
+      if (matches(partition, topic)) targets.push({ topic, partition: partitionIndex(index) })
     })
   }
-  return places
+  return targets
 }

@@ -47,31 +47,31 @@ export interface ChangeIntent {
 /** Returns the partition change record, or undefined if nothing changes. */
 export function planChange(
   view: ClusterView,
-  place: ImagePartition,
+  target: ImagePartition,
   intent: ChangeIntent,
 ): PartitionChangeRecord | undefined {
-  const before = registrationAt(place)
+  const before = registrationAt(target)
   const { assignment } = intent
   const requested = {
-    place,
+    target,
     partition: assignment === undefined ? before : { ...before, ...assignment },
   }
   const resigned = intent.leaderResigns === undefined ? undefined : before.leader
   if (resigned !== undefined && isEligible(view.image, before, resigned)) {
     const left = intent.leaderResigns === 'whole' ? { leaving: resigned } : { unclean: resigned }
     const without = outcomeOf(view, requested, { ...intent, ...left })
-    if (without.elected?.isUnclean === false) return recordOf(place, before, without)
+    if (without.elected?.isUnclean === false) return recordOf(target, before, without)
     // No other replica can lead without data loss. The same broker continues, in a higher epoch than the one whose
     // records it failed to write.
     const kept = outcomeOf(view, requested, intent)
-    return { ...recordOf(place, before, kept), ...emptyChange(place), leader: resigned }
+    return { ...recordOf(target, before, kept), ...emptyChange(target), leader: resigned }
   }
-  return recordOf(place, before, outcomeOf(view, requested, intent))
+  return recordOf(target, before, outcomeOf(view, requested, intent))
 }
 
 /** A partition with the requested assignment applied. */
 interface ChangeTarget {
-  readonly place: ImagePartition
+  readonly target: ImagePartition
   readonly partition: PartitionRegistration
 }
 
@@ -85,22 +85,22 @@ interface ChangeOutcome {
 
 function outcomeOf(view: ClusterView, target: ChangeTarget, intent: ChangeIntent): ChangeOutcome {
   const outcome = membersOf(view, target, intent)
-  const { place, partition } = target
+  const { target: imagePartition, partition } = target
   const completed = completeReassignment(partition, outcome.isr, (replicaCount) =>
-    minInsyncReplicas(view.image, { name: place.topic.name, replicaCount }),
+    minInsyncReplicas(view.image, { name: imagePartition.topic.name, replicaCount }),
   )
   if (completed === undefined) return outcome
-  return membersOf(view, { place, partition: { ...partition, ...completed } }, intent)
+  return membersOf(view, { target: imagePartition, partition: { ...partition, ...completed } }, intent)
 }
 
 function membersOf(
   view: ClusterView,
-  { place, partition }: ChangeTarget,
+  { target, partition }: ChangeTarget,
   intent: ChangeIntent,
 ): ChangeOutcome {
   const { replicas } = partition
   const minIsr = minInsyncReplicas(view.image, {
-    name: place.topic.name,
+    name: target.topic.name,
     replicaCount: originalReplicas(partition).length,
   })
   const mayStay = (id: NodeId): boolean =>
@@ -117,7 +117,7 @@ function membersOf(
     (id) => partition.lastKnownElr.includes(id) || (id === intent.unclean && members.includes(id)),
   )
   const elected = elect({
-    ...electionContextOf(view, { place, partition }, intent),
+    ...electionContextOf(view, { target, partition }, intent),
     isr,
     elr,
     lastKnownElr: lost,
@@ -138,13 +138,13 @@ function membersOf(
 }
 
 function emptyChange(
-  place: ImagePartition,
+  target: ImagePartition,
 ): Pick<PartitionChangeRecord, 'type' | 'topicId' | 'partition'> {
-  return { type: 'partition-change', topicId: place.topic.id, partition: place.partition }
+  return { type: 'partition-change', topicId: target.topic.id, partition: target.partition }
 }
 
 function recordOf(
-  place: ImagePartition,
+  target: ImagePartition,
   before: PartitionRegistration,
   outcome: ChangeOutcome,
 ): PartitionChangeRecord | undefined {
@@ -161,7 +161,7 @@ function recordOf(
     ...((leader !== before.leader || isReplicaRemoved) && { leader: leader ?? 'none' }),
     ...(outcome.elected?.isUnclean === true && { isUnclean: true }),
   }
-  return Object.keys(changes).length === 0 ? undefined : { ...emptyChange(place), ...changes }
+  return Object.keys(changes).length === 0 ? undefined : { ...emptyChange(target), ...changes }
 }
 
 function changedLists(before: Assignment, after: Assignment): Partial<Assignment> {

@@ -131,19 +131,19 @@ export interface NewPartitionContext {
  */
 export function newPartition(
   image: MetadataImage,
-  place: NewPartitionContext,
+  context: NewPartitionContext,
   replicas: readonly NodeId[],
 ): PartitionRecord {
   const isr = replicas.filter((id) => isActive(image.brokers.get(id)))
-  const minIsr = minInsyncReplicas(image, { name: place.topicName, replicaCount: replicas.length })
+  const minIsr = minInsyncReplicas(image, { name: context.topicName, replicaCount: replicas.length })
   const [leader] = isr
   return {
     type: 'partition',
-    topicId: place.topicId,
-    partition: partitionIndex(place.index),
+    topicId: context.topicId,
+    partition: partitionIndex(context.index),
     replicas,
     directories: replicas.map((id) =>
-      present(place.directories.take(id), `directory of broker ${id}`),
+      present(context.directories.take(id), `directory of broker ${id}`),
     ),
     isr,
     elr: isr.length < minIsr ? replicas.filter((id) => !isr.includes(id)) : [],

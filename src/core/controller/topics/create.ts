@@ -86,9 +86,9 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
   draft.add([{ type: 'topic', name: topic.name, topicId }, ...configs])
   const { image } = draft.view()
   const directories = new DirectoryPlacement(image)
-  const place = { topicId, topicName: topic.name, directories }
+  const partitionContext = { topicId, topicName: topic.name, directories }
   draft.add(
-    plan.replicas.map((replicas, index) => newPartition(image, { ...place, index }, replicas)),
+    plan.replicas.map((replicas, index) => newPartition(image, { ...partitionContext, index }, replicas)),
   )
   return { name: topic.name, topicId, partitionCount, replicationFactor }
 }

@@ -116,10 +116,10 @@ export function growTopic(
   })
   if (!plan.ok) return plan
   const directories = new DirectoryPlacement(image)
-  const place = { topicId: topic.id, topicName: topic.name, directories }
+  const context = { topicId: topic.id, topicName: topic.name, directories }
   draft.add(
     plan.replicas.map((replicas, index) =>
-      newPartition(image, { ...place, index: currentCount + index }, replicas),
+      newPartition(image, { ...context, index: currentCount + index }, replicas),
     ),
   )
   return newCount

@@ -50,8 +50,8 @@ export class TopicHistorian implements Historian {
       }
     }
     const changes = [...grouped.values()].map(({ what, why, partitions }) => {
-      const place = `${this.#name}-${partitions.join(',')}`
-      return { atMs, what: `${place}: ${what}`, ...(why !== undefined && { why }) }
+      const label = `${this.#name}-${partitions.join(',')}`
+      return { atMs, what: `${label}: ${what}`, ...(why !== undefined && { why }) }
     })
     return [...topicEvents, ...changes]
   }
@@ -78,8 +78,8 @@ export class TopicHistorian implements Historian {
 
   #readPartition({ partition, replicas, leader, isr }: PartitionRecord): string {
     this.#partitions.set(partition, { replicas, leader, isr })
-    const place = `${this.#name}-${partition} was created on brokers ${replicas.join(', ')}`
-    return leader === undefined ? `${place}, without a leader` : `${place}, with leader ${leader}`
+    const label = `${this.#name}-${partition} was created on brokers ${replicas.join(', ')}`
+    return leader === undefined ? `${label}, without a leader` : `${label}, with leader ${leader}`
   }
 
   #readChange(record: PartitionChangeRecord, causes: BrokerCauses): readonly DescribedChange[] {

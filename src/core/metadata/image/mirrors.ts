@@ -30,9 +30,9 @@ const initialState: MirrorPartitionState = { version: 0, stretches: [], isSealed
 /** The mirroring state that a partition's leader last reported. */
 export function mirrorStateAt(
   { copies }: MirrorsImage,
-  place: { readonly topicId: TopicId; readonly partition: PartitionIndex },
+  topicPartition: { readonly topicId: TopicId; readonly partition: PartitionIndex },
 ): MirrorPartitionState {
-  return copies.get(place.topicId)?.get(place.partition) ?? initialState
+  return copies.get(topicPartition.topicId)?.get(topicPartition.partition) ?? initialState
 }
 
 export function topicsOfMirror(

@@ -75,9 +75,9 @@ function* brokerRecords(broker: BrokerRegistration): Generator<MetadataRecord> {
 function* topicRecords({ id: topicId, name, partitions }: TopicImage): Generator<MetadataRecord> {
   yield { type: 'topic', topicId, name }
   for (const [index, registration] of partitions.entries()) {
-    const place = { topicId, partition: partitionIndex(index) }
+    const topicPartition = { topicId, partition: partitionIndex(index) }
     const { leaderEpoch, partitionEpoch, uncleanElectionCount, ...rest } = registration
-    yield { type: 'partition', ...place, ...rest }
-    yield { type: 'partition-state', ...place, leaderEpoch, partitionEpoch, uncleanElectionCount }
+    yield { type: 'partition', ...topicPartition, ...rest }
+    yield { type: 'partition-state', ...topicPartition, leaderEpoch, partitionEpoch, uncleanElectionCount }
   }
 }

@@ -46,9 +46,9 @@ const recordBytesMax = 64 * 1024
 export function* encodeSnapshot({ image, voters }: SnapshotContents): Generator<Uint8Array> {
   let end = offset(0)
   const batch = (records: readonly RecordToEncode[], isControlBatch: boolean): Uint8Array => {
-    const place = { baseOffset: end, leaderEpoch: image.epoch, isControl: isControlBatch }
+    const batchHeader = { baseOffset: end, leaderEpoch: image.epoch, isControl: isControlBatch }
     end = offset(end + records.length)
-    return encodeBatch({ records, ...place })
+    return encodeBatch({ records, ...batchHeader })
   }
   yield batch([encodeControlRecord({ type: 'voters', voters: voters.voters }, 0)], true)
   let [records, bytes]: [RecordToEncode[], number] = [[], 0]
@@ -124,7 +124,7 @@ export class SnapshotReader {
       if (!decoded.ok) throw new MalformedBytesError(decoded.message)
       records.push(decoded.record)
     }
-    const place = { offset: this.#image.offset, epoch: epochOf(0) }
-    this.#image = applyRecords(this.#image, records, place).image
+    const batchHeader = { offset: this.#image.offset, epoch: epochOf(0) }
+    this.#image = applyRecords(this.#image, records, batchHeader).image
   }
 }

@@ -65,12 +65,12 @@ export function mapPartitions<T extends NamedTopic, E extends object>(
   }
   const slotsByTopic = topics.map((topic) => {
     const id = topicIdOf(names, topic)
-    return { topic, places: topic.partitions.map((partition) => slotFor(topic, id, partition)) }
+    return { topic, slots: topic.partitions.map((partition) => slotFor(topic, id, partition)) }
   })
   return {
     entries,
     mapResults: (outcome, toResponse) =>
-      slotsByTopic.map(({ topic, places: slots }) => ({
+      slotsByTopic.map(({ topic, slots }) => ({
         topic,
         results: slots.map(({ partition, indexOrError }) => {
           if (typeof indexOrError !== 'number')

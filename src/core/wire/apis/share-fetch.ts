@@ -120,7 +120,7 @@ function planShareRequest<P>(
   const requestPartitions = partitionsOf(request, options)
   if ('errorCode' in requestPartitions) return respond(requestPartitions)
   const items = requestPartitions.map((requestPartition) => ({
-    place: requestPartition,
+    requestPartition,
     entry: entryOf(requestPartition, options.surroundings),
   }))
   const partitions = items.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
@@ -145,7 +145,7 @@ function planShareRequest<P>(
           result,
         ]),
       )
-      const results = items.flatMap(({ place: requestPartition, entry }) => {
+      const results = items.flatMap(({ requestPartition, entry }) => {
         const error = 'code' in entry ? entry : outcome.ok ? undefined : outcome
         return resultOf(requestPartition, error ?? byKey.get(partitionKey(requestPartition)))
       })

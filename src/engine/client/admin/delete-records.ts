@@ -65,8 +65,8 @@ async function requestDeletions(
     // The leader may or may not have applied the deletion.
     onFault: 'UNKNOWN_OUTCOME',
     send: async (leader, leaderQueries) => {
-      const partitions = leaderQueries.map(({ place, before }) => ({
-        ...place,
+      const partitions = leaderQueries.map(({ topicIdPartition, before }) => ({
+        ...topicIdPartition,
         before: before === 'end' ? ('high-watermark' as const) : offset(before),
       }))
       const request = { partitions, waitMsMax }

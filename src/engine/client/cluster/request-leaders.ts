@@ -31,7 +31,7 @@ export interface TopicIdPartition {
 }
 
 /** A query with its topic ID resolved. */
-export type Located<I> = I & { readonly place: TopicIdPartition }
+export type Located<I> = I & { readonly topicIdPartition: TopicIdPartition }
 
 /** Sends the queries for one leader in one request. */
 export type SendToLeader<I, T> = (
@@ -54,9 +54,9 @@ export async function requestLeaders<I extends PartitionQuery, T>(
     const known = cluster.cache.leaderOf(query.topic, query.partition)
     const described = cluster.cache.topic(query.topic)?.partitions[query.partition]
     if (known?.leader === undefined || described === undefined) continue
-    const place = { topicId: known.topicId, partition: described.partition }
+    const topicIdPartition = { topicId: known.topicId, partition: described.partition }
     const of = byLeader.get(known.leader) ?? []
-    of.push({ index, inquiry: { ...query, place } })
+    of.push({ index, inquiry: { ...query, topicIdPartition } })
     byLeader.set(known.leader, of)
   }
   const requests = Array.from(byLeader, async ([leader, leaderQueries]) => {

@@ -32,8 +32,8 @@ export function handleFailure(
   const decision = checkedDecision(typeof onError === 'function' ? onError(failure) : onError)
   if (record !== undefined) Object.assign(record, readAt) // the task resumes after this offset
   if (decision === 'fail') throw error
-  const place = record && `${record.topic}-${record.partition} at offset ${record.offset}`
-  telemetry.log('warn', 'streams-record-failed', { operator, phase, place, cause })
+  const label = record && `${record.topic}-${record.partition} at offset ${record.offset}`
+  telemetry.log('warn', 'streams-record-failed', { operator, phase, place: label, cause })
   if (decision === 'skip' || record === undefined || original === undefined) return
   const origin = { error: cause, operator, group: applicationId }
   const headers = [...original.headers, ...deadLetterHeaders(record, origin)]

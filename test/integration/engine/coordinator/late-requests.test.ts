@@ -23,10 +23,10 @@ test.each([
   for (const value of ['a', 'b', 'c']) await client.producer().send('t', { value })
   const consumer = client.consumer({ group: 'g', from: 'earliest', commitIntervalMs: 60_000 })
   for await (const record of consumer.subscribe('t')) if (await record.commit()) break
-  const place = { topic: 't', partition: 0 }
+  const topicPartition = { topic: 't', partition: 0 }
   const commitAt = async (to: number): Promise<void> => {
-    consumer.seek(place, to)
-    await cluster.waitUntil(() => consumer.position(place) === to)
+    consumer.seek(topicPartition, to)
+    await cluster.waitUntil(() => consumer.position(topicPartition) === to)
     await consumer.commit()
   }
   await commitAt(late)
@@ -78,9 +78,9 @@ test('a replaced coordinator’s marker does not end the next transaction, for e
           producer: { id: identity.producerId, epoch: identity.producerEpoch, baseSequence },
           isTransactional: true,
         })
-        const place = { topicId, partition }
-        await fixture.request(1, 'produce', { acks: 'all', transactionalId, partitions: [{ ...place, records }] }) // prettier-ignore
-        const partitions = [{ ...place, offset: offset(baseSequence + 1), metadata: '' }]
+        const topicPartition = { topicId, partition }
+        await fixture.request(1, 'produce', { acks: 'all', transactionalId, partitions: [{ ...topicPartition, records }] }) // prettier-ignore
+        const partitions = [{ ...topicPartition, offset: offset(baseSequence + 1), metadata: '' }]
         await fixture.request(1, 'commit-offsets', {
           groupId: 'g',
           transaction: producer,

@@ -46,8 +46,8 @@ function commit(
   member?: GroupMemberIdentity,
   transaction?: TransactionIdentity,
 ): string | undefined {
-  const place = { topicId: topicIdOf('a'), partition: partitionIndex(partition) }
-  const partitions = [{ ...place, offset: offset(7), metadata: '' }]
+  const topicPartition = { topicId: topicIdOf('a'), partition: partitionIndex(partition) }
+  const partitions = [{ ...topicPartition, offset: offset(7), metadata: '' }]
   const outcome = fixture.execute((view) =>
     decideCommitOffsets(view, {
       groupId: 'g',

@@ -20,8 +20,8 @@ const retentionMs = groupSettings.offsetsRetentionMs
 function committed(): CoordinatorFixture {
   const fixture = new CoordinatorFixture()
   fixture.setTopic('a', 1)
-  const place = { topicId: topicIdOf('a'), partition: partitionIndex(0) }
-  const partitions = [{ ...place, offset: offset(7), metadata: '' }]
+  const topicPartition = { topicId: topicIdOf('a'), partition: partitionIndex(0) }
+  const partitions = [{ ...topicPartition, offset: offset(7), metadata: '' }]
   expect(
     fixture.errorOf((view) => decideCommitOffsets(view, { groupId: 'g', partitions })),
   ).toBeUndefined()

@@ -6,7 +6,7 @@ import { decideCompleteTransaction } from '../../../../src/core/coordinator/grou
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
 
-const place = { groupId: 'billing', topic: 'orders', partition: partitionIndex(0) }
+const topicPartition = { groupId: 'billing', topic: 'orders', partition: partitionIndex(0) }
 
 /** The state of a coordinator that has just loaded these records and has no other memory. */
 function groupsAfter(records: readonly GroupRecord[]): GroupStateMachine {
@@ -22,7 +22,7 @@ function groupsAfter(records: readonly GroupRecord[]): GroupStateMachine {
 function pendingIn(producerEpoch?: number): GroupRecord {
   const value = { offset: offset(42), metadata: '', committedAtMs: 1 }
   const producer = { producerId: 7, ...(producerEpoch !== undefined && { producerEpoch }) }
-  return { type: 'pending-offset', ...producer, ...place, value }
+  return { type: 'pending-offset', ...producer, ...topicPartition, value }
 }
 
 /** Ends the transaction of an epoch. Returns the committed offset and whether an offset is still pending. */
@@ -34,7 +34,7 @@ function afterEnd(
   const end = { producerId: 7, producerEpoch: endedEpoch + 1, isCommit, hasNewEpoch: true } as const
   const decision = decideCompleteTransaction({ groups }, end)
   if (decision.ok) for (const record of decision.records) groups.replay(record)
-  const { groupId, topic, partition } = place
+  const { groupId, topic, partition } = topicPartition
   return [
     groups.offset(groupId, topic, partition)?.offset,
     groups.isPending(groupId, topic, partition),

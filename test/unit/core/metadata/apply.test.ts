@@ -86,12 +86,12 @@ test('unchanged topics and partitions are shared with the previous image', () =>
 })
 
 test('every change bumps the partition epoch, and every leader field bumps the leader epoch', () => {
-  const place = { type: 'partition-change', topicId: one, partition: partitionIndex(0) } as const
+  const change = { type: 'partition-change', topicId: one, partition: partitionIndex(0) } as const
   const image = after(
     start,
-    { ...place, elr: [] },
-    { ...place, leader: nodeId(1) },
-    { ...place, isr: [], elr: [nodeId(2)], leader: 'none' },
+    { ...change, elr: [] },
+    { ...change, leader: nodeId(1) },
+    { ...change, isr: [], elr: [nodeId(2)], leader: 'none' },
   )
   const changed = image.topics.get(one)?.partitions[0]
   expect(changed?.partitionEpoch).toBe(3)
@@ -114,16 +114,16 @@ test('the broker epoch is the offset of the registration, and a change with anot
 
 test('a log is no longer unclean once its replica rejoins the ISR', () => {
   const registered = after(start, registration)
-  const place = { type: 'partition-change', topicId: one, partition: partitionIndex(1) } as const
-  const out = after(registered, { ...place, isr: [nodeId(2)], leader: nodeId(2) })
+  const change = { type: 'partition-change', topicId: one, partition: partitionIndex(1) } as const
+  const out = after(registered, { ...change, isr: [nodeId(2)], leader: nodeId(2) })
   expect(out.brokers.get(nodeId(1))?.uncleanLogs).toHaveLength(1)
-  const back = after(out, { ...place, isr: [nodeId(2), nodeId(1)] })
+  const back = after(out, { ...change, isr: [nodeId(2), nodeId(1)] })
   expect(back.brokers.get(nodeId(1))?.uncleanLogs).toEqual([])
 })
 
 test('joining the ISR does not clear the unclean logs of a later registration in the same batch', () => {
-  const place = { type: 'partition-change', topicId: one, partition: partitionIndex(1) } as const
-  const image = after(start, registration, { ...place, isr: [nodeId(1)] }, registration)
+  const change = { type: 'partition-change', topicId: one, partition: partitionIndex(1) } as const
+  const image = after(start, registration, { ...change, isr: [nodeId(1)] }, registration)
   expect(image.brokers.get(nodeId(1))?.uncleanLogs).toHaveLength(1)
 })
 
@@ -154,9 +154,9 @@ test('equal configs serialize identically regardless of the order in which they 
 test('a record that contradicts the image fails an assertion', () => {
   expect(() => after(start, { type: 'topic', name: 'one', topicId: two })).toThrow(Defect)
   expect(() => after(start, partition(one, 3))).toThrow(Defect)
-  const place = { type: 'partition-change', topicId: one, partition: partitionIndex(0) } as const
-  expect(() => after(start, { ...place, isr: [nodeId(2)] })).toThrow('a leader outside the ISR')
-  expect(() => after(start, { ...place, elr: [nodeId(2)] })).toThrow('an ELR member in the ISR')
+  const change = { type: 'partition-change', topicId: one, partition: partitionIndex(0) } as const
+  expect(() => after(start, { ...change, isr: [nodeId(2)] })).toThrow('a leader outside the ISR')
+  expect(() => after(start, { ...change, elr: [nodeId(2)] })).toThrow('an ELR member in the ISR')
   expect(() => applyRecords(start, [], { offset: offset(2), epoch: epoch(3) })).toThrow(Defect)
 })
 
