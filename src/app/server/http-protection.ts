@@ -11,7 +11,7 @@ import { type SystemNode } from './system-node.ts'
 
 export interface HttpProtection {
   readonly rules: AdmissionRules
-  readonly logins: Authenticator | undefined
+  readonly authenticator: Authenticator | undefined
   readonly tls: ServerTls | undefined
 }
 
@@ -26,13 +26,13 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
     sorted[0]
   const other = listeners.find(({ tls }) => tls !== undefined)?.tls
   const tls = strictest?.tls ?? (other && { ...other, clientAuth: 'none' as const })
-  const logins = strictest?.listen.authenticator
+  const authenticator = strictest?.listen.authenticator
   const names = [...settings['http.host.names'], ...node.endpoints().map(({ host }) => host)]
   return {
-    logins,
+    authenticator,
     tls,
     rules: {
-      requiresCredentials: logins !== undefined,
+      requiresCredentials: authenticator !== undefined,
       requiresCertificate: tls?.clientAuth === 'required',
       allowsAnonymous: settings['http.anonymous.enable'] && candidates.some(allowsAnonymous),
       hasTls: tls !== undefined,

@@ -36,7 +36,7 @@ interface WebService {
 /** The connections and services that all HTTP requests of a node share. */
 export class WebContext {
   /** Creates and ends console sessions. */
-  readonly logins: WebAuthenticator
+  readonly authenticator: WebAuthenticator
   readonly rules: AdmissionRules
   /** The kind of secret that the heap of this process may contain, if any. */
   readonly secretInHeap: () => string | undefined
@@ -49,8 +49,8 @@ export class WebContext {
   readonly #channels = new Map<string, Channel>()
   readonly #services = new Map<unknown, WebService>()
 
-  constructor(started: SystemNode, deps: Pick<WebContext, 'logins' | 'rules' | 'secretInHeap'>) {
-    this.logins = deps.logins
+  constructor(started: SystemNode, deps: Pick<WebContext, 'authenticator' | 'rules' | 'secretInHeap'>) {
+    this.authenticator = deps.authenticator
     this.rules = deps.rules
     this.secretInHeap = deps.secretInHeap
     const { listeners, ports } = started

@@ -29,12 +29,12 @@ export function openWeb(
 ): Web {
   const { clock, telemetry } = started.ports
   const protection = httpProtection(started)
-  const logins = new WebAuthenticator({ clock, logins: protection.logins, consumeKey })
-  const shared = new WebContext(started, { logins, rules: protection.rules, secretInHeap })
+  const authenticator = new WebAuthenticator({ clock, authenticator: protection.authenticator, consumeKey })
+  const shared = new WebContext(started, { authenticator, rules: protection.rules, secretInHeap })
   if (shared.listen.topics !== undefined) shared.service(StatusPoller)
   const server = new WebServer({
     rules: protection.rules,
-    logins,
+    authenticator,
     telemetry,
     bodyBudget: new ItemBudget(clock, itemLimitsOf(memoryLimits().heapBytes)),
     familyOf,

@@ -12,7 +12,7 @@ import { type Settings } from './settings.ts'
 /** A Kafka security feature that Sluice does not support. */
 interface UnsupportedFeature {
   /** The values that leave the feature off or at Kafka's default. */
-  readonly idleValues: readonly string[]
+  readonly defaultValues: readonly string[]
   /** Whether the feature would apply, given the node's other settings. */
   readonly applies: (settings: Settings) => boolean
   /** The end of the error message: what Sluice offers instead, and which setting to change. */
@@ -23,28 +23,28 @@ const kafka = 'org.apache.kafka.common.security'
 
 const unsupportedFeatures: Readonly<Record<string, UnsupportedFeature>> = {
   'alter.config.policy.class.name': {
-    idleValues: [''],
+    defaultValues: [''],
     applies: () => true,
     instead: 'only the AlterConfigs permission controls who can change configs. Remove the setting',
   },
   'config.providers': {
-    idleValues: [''],
+    defaultValues: [''],
     applies: () => true,
     instead:
       'a password such as ${file:…} would be used literally. Specify the value directly or in an environment variable',
   },
   'create.topic.policy.class.name': {
-    idleValues: [''],
+    defaultValues: [''],
     applies: () => true,
     instead: 'only the Create permission controls who can create topics. Remove the setting',
   },
   'principal.builder.class': {
-    idleValues: ['', `${kafka}.authenticator.DefaultKafkaPrincipalBuilder`],
+    defaultValues: ['', `${kafka}.authenticator.DefaultKafkaPrincipalBuilder`],
     applies: (settings) => settings['authorizer.class.name'] !== '',
     instead: 'use ssl.principal.mapping.rules to map certificates to principals',
   },
   'sasl.server.callback.handler.class': {
-    idleValues: [
+    defaultValues: [
       '',
       `${kafka}.oauthbearer.OAuthBearerValidatorCallbackHandler`,
       `${kafka}.oauthbearer.secured.OAuthBearerValidatorCallbackHandler`,
@@ -53,7 +53,7 @@ const unsupportedFeatures: Readonly<Record<string, UnsupportedFeature>> = {
     instead: 'users are stored in the cluster metadata. Remove the setting',
   },
   'sasl.oauthbearer.jwt.validator.class': {
-    idleValues: [
+    defaultValues: [
       '',
       `${kafka}.oauthbearer.DefaultJwtValidator`,
       `${kafka}.oauthbearer.BrokerJwtValidator`,
@@ -63,7 +63,7 @@ const unsupportedFeatures: Readonly<Record<string, UnsupportedFeature>> = {
       'tokens are validated by signature, validity period, issuer and audience. Remove the setting',
   },
   'ssl.engine.factory.class': {
-    idleValues: ['', `${kafka}.ssl.DefaultSslEngineFactory`],
+    defaultValues: ['', `${kafka}.ssl.DefaultSslEngineFactory`],
     applies: (settings) => hasListener(settings, isEncrypted),
     instead: 'configure TLS with the ssl.keystore… and ssl.truststore… settings',
   },
@@ -139,7 +139,7 @@ export function missingProtection(
       ? undefined
       : `cannot be set per listener: use ${key} for all listeners`
   const protection = unsupportedFeatures[key]
-  const isDefault = protection === undefined || protection.idleValues.includes(value.trim())
+  const isDefault = protection === undefined || protection.defaultValues.includes(value.trim())
   if (isDefault || !protection.applies(settings)) return undefined
   return `requires a feature that Sluice does not support: ${protection.instead}`
 }

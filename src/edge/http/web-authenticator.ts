@@ -17,7 +17,7 @@ import { HttpError } from './routes.ts'
 export interface WebAuthenticatorOptions {
   readonly clock: Clock
   /** Absent if the cluster does not use SASL. */
-  readonly logins: Authenticator | undefined
+  readonly authenticator: Authenticator | undefined
   /** Returns true if `key` is the printed key. The key is valid only once. */
   readonly consumeKey: (key: string) => boolean
 }
@@ -63,8 +63,8 @@ export class WebAuthenticator {
 
   /** Returns the client's principal. Throws `HttpError`. */
   async identify(authorization: string, peer: string): Promise<string> {
-    const { logins } = this.#options
-    if (logins === undefined) return anonymous
+    const { authenticator } = this.#options
+    if (authenticator === undefined) return anonymous
     const given = parseAuthorization(authorization)
     const { scheme, value } =
       given.scheme === 'session'
@@ -72,12 +72,12 @@ export class WebAuthenticator {
         : given
     const exchange =
       scheme === 'basic'
-        ? logins.beginByPassword?.(peer)
+        ? authenticator.beginByPassword?.(peer)
         : scheme === 'bearer'
-          ? logins.begin('OAUTHBEARER', peer)
+          ? authenticator.begin('OAUTHBEARER', peer)
           : undefined
     if (exchange === undefined) {
-      const token = logins.mechanisms.includes('OAUTHBEARER') ? ', or an access token (Bearer)' : ''
+      const token = authenticator.mechanisms.includes('OAUTHBEARER') ? ', or an access token (Bearer)' : ''
       const message = `This cluster requires authentication: send a user name and password (Basic)${token}. While a running cluster is being secured, http.anonymous.enable=true accepts requests without credentials.`
       throw HttpError.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
     }

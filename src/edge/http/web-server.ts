@@ -35,7 +35,7 @@ import { type WebAuthenticator } from './web-authenticator.ts'
 
 export interface WebServerOptions<Context> {
   readonly rules: AdmissionRules
-  readonly logins: WebAuthenticator
+  readonly authenticator: WebAuthenticator
   readonly telemetry: Telemetry
   /** Limits the large bodies that are in memory together. */
   readonly bodyBudget: ItemBudget
@@ -136,7 +136,7 @@ export class WebServer<Context> {
 
   /** Runs the access checks and returns the client's principal. Throws `HttpError`. */
   async #admit(request: IncomingMessage, { audience }: RouteFamily<Context>): Promise<string> {
-    const { logins: authenticator } = this.#options
+    const { authenticator } = this.#options
     const requestInfo = requestInfoOf(request)
     const authorization = headerOf(request, 'authorization')
     const rules = authenticator.hasCredentials(authorization)

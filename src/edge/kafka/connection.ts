@@ -84,16 +84,16 @@ export class KafkaConnection {
     this.peer = `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`
     this.#socket = socket
     this.#options = options
-    const { authenticator: logins, sessionLifetimeMsMax = () => 0 } = service.listen
+    const { authenticator: auth, sessionLifetimeMsMax = () => 0 } = service.listen
     const onAuthenticated = (): void => {
       service.pendingConnections.remove(this.peer)
       memory.markAuthenticated()
     }
     const { clock } = service
     const authenticator =
-      logins &&
+      auth &&
       new KafkaAuthenticator({
-        logins,
+        authenticator: auth,
         sessionLifetimeMsMax,
         clock,
         peer: this.peer,

@@ -31,7 +31,7 @@ export type SaslReply =
 export interface KafkaAuthenticatorOptions extends Required<
   Pick<ListenOptions, 'sessionLifetimeMsMax'>
 > {
-  readonly logins: Authenticator
+  readonly authenticator: Authenticator
   readonly clock: Clock
   /** The client's address and port. */
   readonly peer: string
@@ -103,11 +103,11 @@ export class KafkaAuthenticator {
   }
 
   #onHandshake({ mechanism }: Read<typeof saslHandshakeApi.request>): Exclude<SaslReply, 'later'> {
-    const { logins, peer } = this.#options
-    const { mechanisms } = logins
+    const { authenticator, peer } = this.#options
+    const { mechanisms } = authenticator
     const isSameMechanism = this.#session === undefined || this.#session.mechanism === mechanism
     const exchange =
-      isSameMechanism && mechanisms.includes(mechanism) ? logins.begin(mechanism, peer) : undefined
+      isSameMechanism && mechanisms.includes(mechanism) ? authenticator.begin(mechanism, peer) : undefined
     this.#handshake = exchange && { mechanism, exchange }
     const code = isSameMechanism ? 'UNSUPPORTED_SASL_MECHANISM' : 'ILLEGAL_SASL_STATE'
     const errorCode = exchange === undefined ? errorNumber(code) : 0

@@ -22,11 +22,11 @@ export type CertificateSource =
 
 export interface CertificateOptions {
   /** The sources of this side's certificate and key. If empty, this side presents no certificate. */
-  readonly own: readonly CertificateSource[]
+  readonly keystore: readonly CertificateSource[]
   /** Password of an encrypted PEM key. */
   readonly keyPassword?: string | undefined
   /** The trusted CAs. Default: the CAs that Node trusts. */
-  readonly trusted?: CertificateSource | undefined
+  readonly truststore?: CertificateSource | undefined
   /** The allowed TLS versions and ciphers. Default: Node's defaults. */
   readonly allowed?: AllowedTls
 }
@@ -96,7 +96,7 @@ export class Certificates {
   }
 
   #load(): LoadedCertificates {
-    const { own: keystore, keyPassword, trusted: truststore, allowed } = this.#options
+    const { keystore, keyPassword, truststore, allowed } = this.#options
     const parts = keystore.map(partsOf)
     const certificates = parts.flatMap((each) => each.certificates)
     const [key] = parts.flatMap((each) => each.keys)
@@ -165,7 +165,7 @@ function partsOf(source: CertificateSource): PemParts {
 }
 
 /** Returns a string that changes whenever one of the files is written or replaced. */
-function fileStampOf({ own: keystore, trusted: truststore }: CertificateOptions): string {
+function fileStampOf({ keystore, truststore }: CertificateOptions): string {
   return [...keystore, truststore]
     .map((source) => {
       if (source === undefined || !('path' in source)) return ''

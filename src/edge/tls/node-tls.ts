@@ -48,7 +48,7 @@ export function openNodeTls(
     if (!isEncrypted(protocolOf(settings, listener))) continue
     principalMapperOf(settings, listener)
     const options = sourcesOf(settings, listener)
-    if (ownListeners.includes(listener) && options.own.length === 0)
+    if (ownListeners.includes(listener) && options.keystore.length === 0)
       throw new CertificateError(
         `The listener ${listener} uses TLS, but the node has no certificate for it: set ssl.keystore.location to a file with the certificate and its key.`,
       )
@@ -118,8 +118,8 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
     settingOfListener(settings, listener, 'ssl.cipher.suites'),
   )
   return {
-    own: keySources,
-    trusted,
+    keystore: keySources,
+    truststore: trusted,
     keyPassword: keyPassword === '' ? undefined : keyPassword,
     allowed,
   }

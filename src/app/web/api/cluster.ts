@@ -57,10 +57,10 @@ export const clusterHandlers = {
   },
 
   'POST /session': async ({ access, request }) =>
-    Promise.resolve({ token: access.shared.logins.createSession(request.header('authorization')) }),
+    Promise.resolve({ token: access.shared.authenticator.createSession(request.header('authorization')) }),
 
   'DELETE /session': async ({ access, request }) => {
-    access.shared.logins.endSession(request.header('authorization'))
+    access.shared.authenticator.endSession(request.header('authorization'))
     return Promise.resolve({})
   },
 

@@ -56,7 +56,7 @@ export interface SaslSessionsOptions {
   /** Returns the maximum session lifetime for a mechanism. 0 means that sessions last as long as their connection. */
   readonly loginMsMax: (mechanism: string) => number
   /** Absent if the listener does not use SASL. */
-  readonly logins: Authenticator | undefined
+  readonly authenticator: Authenticator | undefined
   /** Returns the principal of the peer's client certificate, or undefined if it presented none. */
   readonly certificatePrincipalOf: (peer: string) => string | undefined
   /** Returns an object whose identity is unique to the peer's connection. */
@@ -76,8 +76,8 @@ export class SaslSessions {
 
   /** Resolves the principal of a call from the session ID in its metadata. */
   identify(peer: string, metadata: Metadata): Identity | AuthenticationFailure {
-    const { logins, certificatePrincipalOf, connectionOf, clock } = this.#options
-    if (logins === undefined) return { ok: true, principal: certificatePrincipalOf(peer) }
+    const { authenticator, certificatePrincipalOf, connectionOf, clock } = this.#options
+    if (authenticator === undefined) return { ok: true, principal: certificatePrincipalOf(peer) }
     const sessionId = String(metadata.get(sessionKey)[0] ?? '')
     if (sessionId === '') return notAuthenticated()
     const session = this.#connections.get(connectionOf(peer))?.get(sessionId)
@@ -100,11 +100,11 @@ export class SaslSessions {
   ): void {
     const [header] = metadata.get('authorization')
     const credentials = parseAuthorization(String(header ?? ''))
-    if (this.#options.logins === undefined || credentials === undefined) {
+    if (this.#options.authenticator === undefined || credentials === undefined) {
       callback(this.identify(peer, metadata))
       return
     }
-    const exchange = this.#options.logins.begin(credentials.mechanism, peer)
+    const exchange = this.#options.authenticator.begin(credentials.mechanism, peer)
     if (exchange === undefined) {
       callback(this.#refuseMechanism(credentials.mechanism))
       return
@@ -130,8 +130,8 @@ export class SaslSessions {
     peer: string,
     message: SaslMessage,
   ): Promise<SaslResult | AuthenticationFailure> {
-    const { logins, connectionOf } = this.#options
-    if (logins === undefined) {
+    const { authenticator, connectionOf } = this.#options
+    if (authenticator === undefined) {
       const message =
         'This listener does not use SASL: omit the username and password, or use another listener.'
       return reject('ILLEGAL_SASL_STATE', message)
@@ -146,7 +146,7 @@ export class SaslSessions {
     if (sessions.size >= sessionCountMax && !sessions.has(sessionId))
       return reject('THROTTLED', 'There are too many authentication attempts on this connection.')
     if (session.exchange === undefined) {
-      session.exchange = logins.begin(message.mechanism, peer)
+      session.exchange = authenticator.begin(message.mechanism, peer)
       if (session.exchange === undefined) return this.#refuseMechanism(message.mechanism)
       session.mechanism = message.mechanism
     }
@@ -188,7 +188,7 @@ export class SaslSessions {
   }
 
   #refuseMechanism(mechanism: string): Rejection {
-    const known = this.#options.logins?.mechanisms.join(', ') ?? ''
+    const known = this.#options.authenticator?.mechanisms.join(', ') ?? ''
     const message = `This listener supports the SASL mechanisms ${known}, not ${mechanism.slice(0, 50)}.`
     return reject('UNSUPPORTED_SASL_MECHANISM', message)
   }

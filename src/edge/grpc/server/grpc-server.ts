@@ -142,7 +142,7 @@ function serviceOf(service: ListenerService, sessions: Http2Sessions): GrpcListe
   const { listen, clock } = service
   const saslSessions = new SaslSessions({
     clock,
-    logins: listen.authenticator,
+    authenticator: listen.authenticator,
     connectionOf: memoryOf,
     loginMsMax: listen.sessionLifetimeMsMax ?? (() => 0),
     certificatePrincipalOf: (peer) => sessions.principalOf(peer),

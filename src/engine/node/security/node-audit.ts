@@ -120,13 +120,13 @@ export class NodeAudit {
   }
 
   /** Wraps the authenticator to audit failed attempts. Returns it unchanged if auditing is disabled. */
-  wrapAuthenticator(logins: Authenticator | undefined): Authenticator | undefined {
-    if (this.#ports.openAudit === undefined || logins === undefined) return logins
-    const byPassword = logins.beginByPassword?.bind(logins)
+  wrapAuthenticator(authenticator: Authenticator | undefined): Authenticator | undefined {
+    if (this.#ports.openAudit === undefined || authenticator === undefined) return authenticator
+    const byPassword = authenticator.beginByPassword?.bind(authenticator)
     return {
-      mechanisms: logins.mechanisms,
+      mechanisms: authenticator.mechanisms,
       begin: (mechanism, peer) => {
-        const login = logins.begin(mechanism, peer)
+        const login = authenticator.begin(mechanism, peer)
         return login && this.#wrapExchange(login, { mechanism, peer })
       },
       ...(byPassword && {

@@ -92,7 +92,7 @@ export async function serve(
     readonly topics?: TopicNames
     readonly tls?: ServerTls
     readonly telemetry?: Telemetry
-    readonly logins?: Authenticator
+    readonly authenticator?: Authenticator
     readonly loginMsMax?: ListenOptions['sessionLifetimeMsMax']
     readonly earlyMs?: (address: string) => number
   } = {},
@@ -116,7 +116,7 @@ export async function serve(
     protocol: options.tls === undefined ? 'PLAINTEXT' : 'SSL',
     handler: handlerOf(handlers),
     ...(options.topics && { topics: options.topics }),
-    ...(options.logins && { authenticator: options.logins }),
+    ...(options.authenticator && { authenticator: options.authenticator }),
     ...(options.earlyMs && { connectionThrottleMs: options.earlyMs }),
     ...(options.loginMsMax !== undefined && { sessionLifetimeMsMax: options.loginMsMax }),
   })

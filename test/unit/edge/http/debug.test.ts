@@ -18,7 +18,7 @@ const server = new WebServer({
     allowsPlaintextAuth: false,
     hostNames: ['sluice.example.com'],
   },
-  logins: new WebAuthenticator({ clock: systemClock(), logins: undefined, consumeKey: () => true }),
+  authenticator: new WebAuthenticator({ clock: systemClock(), authenticator: undefined, consumeKey: () => true }),
   telemetry: { log: () => undefined },
   bodyBudget: new ItemBudget(systemClock(), {
     requestCountMax: 250_000,

@@ -114,12 +114,12 @@ async function serve(
   const keys = new Set(['the-key'])
   const authenticator = new WebAuthenticator({
     clock: deps.clock,
-    logins: rules.requiresCredentials ? users : undefined,
+    authenticator: rules.requiresCredentials ? users : undefined,
     consumeKey: (key) => keys.delete(key),
   })
   const server = new WebServer({
     rules,
-    logins: authenticator,
+    authenticator,
     telemetry: deps.telemetry,
     bodyBudget: new ItemBudget(deps.clock, {
       requestCountMax: 250_000,

@@ -19,7 +19,7 @@ function textOf(bytes: Uint8Array): string {
 }
 
 /** A two-step mechanism: the server responds to `hello` with `secret?`, then accepts `ann` or `eve`. */
-const logins: Authenticator = {
+const authenticator: Authenticator = {
   mechanisms: ['TWO'],
   begin: (mechanism) =>
     mechanism === 'TWO'
@@ -58,7 +58,7 @@ test.each([0, 1])(
   async (version) => {
     const listener = await serve(
       { produce: async () => Promise.resolve(producedAt(4)) },
-      { logins, topics },
+      { authenticator, topics },
     )
     const peer = await TestKafkaClient.connect(listener.endpoint.port)
     peer.send(apiVersionsApi, 0, 1, { clientSoftwareName: 'old', clientSoftwareVersion: '1' })
@@ -99,7 +99,7 @@ async function authenticatedClient(): Promise<{
   const clock = { ...hostDeps.clock, nowMs: () => elapsedMs }
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(4)) },
-    { logins, topics, clock, loginMsMax: (mechanism: string) => (mechanism === 'TWO' ? 1000 : 0) },
+    { authenticator, topics, clock, loginMsMax: (mechanism: string) => (mechanism === 'TWO' ? 1000 : 0) },
   )
   const peer = await TestKafkaClient.connect(listener.endpoint.port)
   const authenticate = async (name = 'ann', mechanism = 'TWO'): Promise<unknown> => {

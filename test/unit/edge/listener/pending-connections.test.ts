@@ -21,7 +21,7 @@ import { producedAt, serve } from '../grpc/fixture.ts'
 import { TestKafkaClient } from '../kafka/test-kafka-client.ts'
 
 /** A mechanism that accepts any message. */
-const logins: Authenticator = {
+const authenticator: Authenticator = {
   mechanisms: ['ANY'],
   begin: () => ({
     evaluate: async () =>
@@ -55,7 +55,7 @@ test('a flood of idle connections neither locks out new clients nor evicts authe
   const events: string[] = []
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(4)) },
-    { logins, topics, telemetry: { log: (_, event) => events.push(event) } },
+    { authenticator, topics, telemetry: { log: (_, event) => events.push(event) } },
   )
   const { port } = listener.endpoint
   const early = await TestKafkaClient.connect(port)
@@ -83,7 +83,7 @@ test('a flood of idle connections neither locks out new clients nor evicts authe
 })
 
 test('unauthenticated clients that stall in a large frame take no memory from authenticated ones', async () => {
-  const listener = await serve({}, { logins, topics, heldBytesMax: 8 * 1024 * 1024 })
+  const listener = await serve({}, { authenticator, topics, heldBytesMax: 8 * 1024 * 1024 })
   const { port } = listener.endpoint
   const half = Buffer.alloc(20_000)
   half.writeInt32BE(500_000)
@@ -105,7 +105,7 @@ test('unauthenticated clients that stall in a large frame take no memory from au
 })
 
 test('an unauthenticated client may send only small frames', async () => {
-  const listener = await serve({}, { logins, topics })
+  const listener = await serve({}, { authenticator, topics })
   const long = longRequest(600_000)
   const unauthenticated = await TestKafkaClient.connect(listener.endpoint.port)
   unauthenticated.socket.write(long)

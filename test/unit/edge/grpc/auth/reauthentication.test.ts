@@ -39,7 +39,7 @@ async function open(
   const elapsedMs = { server: 0, client: 0 }
   let authenticationCount = 0
   let hasUser = true
-  const logins = new NodeAuthenticator({
+  const auth = new NodeAuthenticator({
     clock,
     passwords: systemPasswords,
     mechanisms: [],
@@ -54,11 +54,11 @@ async function open(
   const options = {
     clock: { ...clock, nowMs: () => clock.nowMs() + elapsedMs.server },
     loginMsMax: () => 60_000,
-    logins: {
-      mechanisms: logins.mechanisms,
+    authenticator: {
+      mechanisms: auth.mechanisms,
       begin: (mechanism: string) => {
         if (mechanism === 'SCRAM-SHA-512') authenticationCount++
-        return logins.begin(mechanism)
+        return auth.begin(mechanism)
       },
     },
   }
