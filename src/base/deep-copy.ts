@@ -2,7 +2,7 @@
  * Defensive deep copies, so that a user function can mutate its arguments without corrupting stored state. A copy costs
  * about a tenth as much as parsing the object from JSON.
  */
-import { isReader, type Serde } from './serde.ts'
+import { isReadOnlySerde, type Serde } from './serde.ts'
 
 /**
  * An object that is nested deeper than this is assumed to be cyclic, and is copied again with slower cycle tracking.
@@ -69,7 +69,7 @@ export function pooledBytes(length: number): Uint8Array {
  * serialized, and bytes before they are deserialized.
  */
 export function defensiveSerde<T>(serde: Serde<T>): Serde<T> {
-  if (isReader(serde)) return serde
+  if (isReadOnlySerde(serde)) return serde
   return {
     serialize: (value) => serde.serialize(copyOf(value)),
     deserialize: (bytes) => serde.deserialize(bytes && copyOfBytes(bytes)),

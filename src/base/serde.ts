@@ -25,7 +25,7 @@ export function markReadOnly<T>(serde: Serde<T>): Serde<T> {
 }
 
 /** Returns false for user-defined serdes, which may mutate their input. */
-export function isReader(serde: object): boolean {
+export function isReadOnlySerde(serde: object): boolean {
   return readOnlySerdes.has(serde)
 }
 
@@ -154,7 +154,7 @@ export function windowedSerde<K>(key: Serde<K>, sizeMs?: number): Serde<Windowed
     },
   }
   registerWrapper(serde, key, (other) => windowedSerde(other, sizeMs))
-  return isReader(key) ? markReadOnly(serde) : serde
+  return isReadOnlySerde(key) ? markReadOnly(serde) : serde
 }
 
 function describeSize(bytes: Uint8Array | undefined): string {

@@ -21,7 +21,7 @@ export class ApiError extends Error {
 export interface ApiRequest<E extends EndpointName> {
   /** The endpoint's path parameter. */
   readonly name?: string
-  readonly asked?: EndpointRequest<E>
+  readonly input?: EndpointRequest<E>
   readonly dryRun?: boolean
   readonly signal?: AbortSignal
   /** An `Authorization` header to use instead of the session token. */
@@ -106,7 +106,7 @@ async function send<E extends EndpointName>(
   endpoint: E,
   request: ApiRequest<E>,
 ): Promise<Response> {
-  const { name = '', asked: requested = {}, dryRun = false } = request
+  const { name = '', input: requested = {}, dryRun = false } = request
   const [method = '', path = ''] = endpoint.split(' ')
   const parameters = method === 'GET' ? Object.entries(requested) : dryRun ? [['dryRun', true]] : []
   const query = new URLSearchParams(parameters.map((pair) => pair.map(String)))

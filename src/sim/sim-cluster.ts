@@ -209,10 +209,10 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   }
 
   /** Ends a node's process immediately. The page cache survives `kill`, but not `power-loss`. */
-  stop(node: ClusterNode, how: 'kill' | 'power-loss'): void {
+  stop(node: ClusterNode, mode: 'kill' | 'power-loss'): void {
     node.shouldRun = false
     node.node = undefined
-    if (how === 'kill') node.machine.kill()
+    if (mode === 'kill') node.machine.kill()
     else {
       this.network.powerOff(node.host)
       node.machine.powerOff()
@@ -236,7 +236,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       ...ports,
       ...this.network.portsOf(machine.name, process),
       compressor: simCompressor(),
-      schemaChecker: async (question) => Promise.resolve(checkSchema(question)),
+      schemaChecker: async (request) => Promise.resolve(checkSchema(request)),
       openObjectStore: async () => Promise.resolve(this.objectStore.portOf(process)),
     }
   }

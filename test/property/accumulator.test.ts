@@ -112,7 +112,7 @@ class Model {
     if (frame !== undefined) this.#frames.push(frame)
   }
 
-  respond(how: {
+  respond(options: {
     readonly ok: boolean
     readonly isUnknown: boolean
     readonly isTooLarge: boolean
@@ -121,11 +121,11 @@ class Model {
     if (frame === undefined) return
     this.accumulator.finishFrame(frame)
     for (const run of frame.runs) {
-      if (how.ok) {
+      if (options.ok) {
         this.#accept(run)
         this.accumulator.complete(run, 'taken')
-      } else if (!how.isTooLarge || !this.#cut(run)) {
-        this.accumulator.reenqueue(run, { atMs: this.#nowMs + 3, mayHaveHappened: how.isUnknown })
+      } else if (!options.isTooLarge || !this.#cut(run)) {
+        this.accumulator.reenqueue(run, { atMs: this.#nowMs + 3, mayHaveHappened: options.isUnknown })
       }
     }
   }
@@ -227,8 +227,8 @@ class IdempotentModel {
     const topic = present(this.accumulator.topic('t'), 'the topic')
     const record = recordOf(new Uint8Array(bytes))
     const token = this.put.length
-    const how = this.accumulator.append({ topic, partition: 0 }, record, () => this.#nowMs, token)
-    if (how !== 'full') this.put.push(token)
+    const options = this.accumulator.append({ topic, partition: 0 }, record, () => this.#nowMs, token)
+    if (options !== 'full') this.put.push(token)
   }
 
   /** Sends the next request, which either reaches the broker or is lost. */
@@ -272,12 +272,12 @@ class IdempotentModel {
   }
 
   #arrives(run: Run<number>): boolean {
-    const how = this.#sequences.check(run)
-    if (how === 'next')
+    const options = this.#sequences.check(run)
+    if (options === 'next')
       this.taken.push(
         ...run.batches.flatMap(({ tokens }) => (tokens ?? []).map((token) => token ?? -1)),
       )
-    return how !== 'gap'
+    return options !== 'gap'
   }
 }
 

@@ -85,7 +85,7 @@ async function steps(scenario: Scenario): Promise<number> {
  */
 async function roll(
   scenario: Scenario,
-  how: {
+  options: {
     readonly to: Build
     readonly killsFirst?: true
     readonly triesToRaise?: boolean
@@ -98,19 +98,19 @@ async function roll(
     const node = nextNode(letter, left, await activeController(client))
     assert(node !== undefined, `no node is left for the letter ${letter}`)
     left = left.filter((other) => other !== node)
-    const isLastOldNode = how.triesToRaise === true && left.length === 0
+    const isLastOldNode = options.triesToRaise === true && left.length === 0
     if (isLastOldNode) await expectRaiseRejected(scenario, node.id, await activeController(client))
     if (isLastOldNode) await expectCommandRejected(scenario, node.id)
-    if (how.killsFirst === true && done.length === 0) await cluster.kill(node.id)
+    if (options.killsFirst === true && done.length === 0) await cluster.kill(node.id)
     else await cluster.stop(node.id)
     if (isLastOldNode)
       await expectRaiseRejected(scenario, node.id, await activeController(client, node.id))
-    await commandOf(how.to, ['cluster', 'start', String(node.id), '--dir', dir])
+    await commandOf(options.to, ['cluster', 'start', String(node.id), '--dir', dir])
     await waitForHealthy(cluster, client)
     await load.waitForProgress()
     done.push(node.id)
   }
-  report(`  nodes ${done.join(', ')} run ${how.to.name}`)
+  report(`  nodes ${done.join(', ')} run ${options.to.name}`)
 }
 
 async function activeController({ admin }: Client, stoppedId?: number): Promise<number> {

@@ -221,9 +221,9 @@ const threadProgram = new URL(`../streams/thread.${extension}`, import.meta.url)
 
 /** Loads LevelDB only when a program opens a state store. */
 const lazyStores: KeyValueStores = {
-  open: async (path, how) => {
+  open: async (path, options) => {
     const { levelStores } = await import('../../edge/leveldb/level-stores.ts')
-    return levelStores().open(path, how)
+    return levelStores().open(path, options)
   },
 }
 

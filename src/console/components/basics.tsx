@@ -17,10 +17,10 @@ export function PageHeader(
   props: Parent & {
     readonly title: string
     readonly above?: string
-    readonly facts?: readonly ComponentChildren[] | undefined
+    readonly details?: readonly ComponentChildren[] | undefined
   },
 ): VNode {
-  const { title, above, facts: details = [], children } = props
+  const { title, above, details = [], children } = props
   useEffect(() => {
     document.title = `${title} · Sluice`
   }, [title])

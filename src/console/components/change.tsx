@@ -159,7 +159,7 @@ function confirmed(
   shown: ChangeView | undefined,
 ): ApiRequest<ChangeName> {
   const snapshot = shown?.snapshot
-  return snapshot === undefined ? request : { ...request, asked: { ...request.asked, snapshot } }
+  return snapshot === undefined ? request : { ...request, input: { ...request.input, snapshot } }
 }
 
 function initialValues(fields: Readonly<Record<string, Field>>): Values {

@@ -25,7 +25,7 @@ export function History({
 }: {
   readonly of: { readonly topic?: string; readonly group?: string }
 }): VNode {
-  const result = useQuery('GET /history', { asked: { ...of, range: range.value } }, 3000)
+  const result = useQuery('GET /history', { input: { ...of, range: range.value } }, 3000)
   const options = { recent: '15 minutes', day: 'Day' }
   const aside = (
     <Choice

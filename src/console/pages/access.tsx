@@ -34,7 +34,7 @@ const password = { label: 'Password', is: 'password', isNeeded: true } as const
 export function Access(): VNode {
   return (
     <>
-      <PageHeader title="Access" facts={['Users, ACLs and quotas']} />
+      <PageHeader title="Access" details={['Users, ACLs and quotas']} />
       <Users />
       <Acls />
       <Quotas />
@@ -50,7 +50,7 @@ function Users(): VNode {
       title="Add user"
       endpoint={endpoint}
       fields={{ name: { label: 'Name', isNeeded: true }, password }}
-      request={({ name, ...requested }) => ({ name, asked: requested })}
+      request={({ name, ...requested }) => ({ name, input: requested })}
     />
   )
   return (
@@ -79,7 +79,7 @@ function Users(): VNode {
                       title={`Set the password of ${name}`}
                       endpoint={endpoint}
                       fields={{ password }}
-                      request={(requested) => ({ name, asked: requested })}
+                      request={(requested) => ({ name, input: requested })}
                     />
                     <ChangeButton
                       isDangerous
@@ -118,7 +118,7 @@ function Acls(): VNode {
         host: { label: 'Host', value: '*', isNeeded: true },
       }}
       request={(values) => ({
-        asked: {
+        input: {
           ...values,
           ...(values.resourceType === 'cluster' && { name: 'kafka-cluster' }),
         } as Acl,
@@ -175,7 +175,7 @@ const aclColumns: readonly Column<Acl>[] = [
         label="Remove"
         title="Remove ACL"
         endpoint="POST /acls/remove"
-        request={() => ({ asked: requested })}
+        request={() => ({ input: requested })}
       />
     ),
   },
@@ -197,7 +197,7 @@ function Quotas(): VNode {
       request={({ type, name, key, value }) => {
         if (!Number.isFinite(Number(value))) throw new Error(`${value} is not a number.`)
         const [owner = ''] = Object.entries(entityTypes).find(([, label]) => label === type) ?? []
-        return { asked: { [owner]: name, quotas: { [key]: Number(value) } } }
+        return { input: { [owner]: name, quotas: { [key]: Number(value) } } }
       }}
     />
   )
@@ -239,7 +239,7 @@ function Quotas(): VNode {
                     label="Unset"
                     title={`Unset ${key}`}
                     endpoint="PATCH /quotas"
-                    request={() => ({ asked: { ...owner, quotas: { [key]: null } } })}
+                    request={() => ({ input: { ...owner, quotas: { [key]: null } } })}
                   />
                 ),
               },

@@ -27,7 +27,7 @@ export function Group({ name }: { readonly name: string }): VNode {
   ]
   return (
     <>
-      <PageHeader above="Groups" title={name} facts={details}>
+      <PageHeader above="Groups" title={name} details={details}>
         {loaded && <Buttons group={loaded} />}
       </PageHeader>
       <Loaded result={result}>
@@ -89,7 +89,7 @@ function Buttons({ group: { group: name, partitions } }: { readonly group: Group
         }}
         request={({ to, topic, partition }) => ({
           name,
-          asked: {
+          input: {
             ...(/^[+-]\d+$/.test(to) ? { shift: Number(to) } : { to }),
             ...(topic !== every && { topic }),
             ...numberField('partition', partition),

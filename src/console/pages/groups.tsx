@@ -28,7 +28,7 @@ export function Groups(): VNode {
   ]
   return (
     <>
-      <PageHeader title="Groups" facts={details} />
+      <PageHeader title="Groups" details={details} />
       <UnresponsiveBrokers />
       <div class="toolbar">
         <FilterInput label="Find a group by name or topic" />

@@ -38,7 +38,7 @@ export function Overview(): VNode {
     ]
   return (
     <>
-      <PageHeader title="Overview" facts={details} />
+      <PageHeader title="Overview" details={details} />
       <section aria-label="Health" class="notes">
         <Loaded result={doctor}>
           {({ findings }) =>

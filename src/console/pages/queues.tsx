@@ -40,7 +40,7 @@ export function Queues({ name }: { readonly name: string | undefined }): VNode {
       <PageHeader
         above="Queues"
         title={name}
-        facts={[
+        details={[
           <>
             Scheduled and dead-letter records in <ResourceLink to="topics" name={name} />
           </>,
@@ -62,7 +62,7 @@ function AllQueues(): VNode {
     <>
       <PageHeader
         title="Queues"
-        facts={['Share groups, scheduled records and dead-letter topics']}
+        details={['Share groups, scheduled records and dead-letter topics']}
       />
       <Section title="Share groups">
         <UnresponsiveBrokers />
@@ -311,13 +311,13 @@ function RecordActions(props: {
       <ChangeButton
         title={retryLabel}
         endpoint="POST /topics/{topic}/queue/retry"
-        request={() => ({ name, asked: requested })}
+        request={() => ({ name, input: requested })}
       />
       <ChangeButton
         isDangerous
         title={deleteLabel}
         endpoint="POST /topics/{topic}/queue/delete"
-        request={() => ({ name, asked: requested })}
+        request={() => ({ name, input: requested })}
       />
     </>
   )

@@ -27,7 +27,7 @@ export function Quorum(): VNode {
   ]
   return (
     <>
-      <PageHeader title="Quorum" facts={details} />
+      <PageHeader title="Quorum" details={details} />
       <Loaded result={result}>{(quorum) => <Replicas quorum={quorum} />}</Loaded>
       {roles.includes('broker') ? (
         <div class="beside">
@@ -123,7 +123,7 @@ function Replicas({
 
 /** One node of the metadata tree. Its children are fetched when they are expanded. */
 function Branch({ path }: { readonly path: string }): VNode {
-  const result = useQuery('GET /metadata', { asked: { path } }, 0)
+  const result = useQuery('GET /metadata', { input: { path } }, 0)
   const shownCount = useSignal(childCountMax)
   return (
     <Loaded result={result}>

@@ -14,7 +14,7 @@ export function Streams(): VNode {
     <>
       <PageHeader
         title="Streams"
-        facts={result.value && [counted(result.value.length, 'application')]}
+        details={result.value && [counted(result.value.length, 'application')]}
       />
       <UnresponsiveBrokers />
       <Loaded result={result}>

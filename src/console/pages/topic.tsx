@@ -55,7 +55,7 @@ export function Topic({
   ]
   return (
     <>
-      <PageHeader above="Topics" title={name} facts={details}>
+      <PageHeader above="Topics" title={name} details={details}>
         {topic?.isInternal === false && <Buttons name={name} />}
       </PageHeader>
       <Loaded result={result}>
@@ -109,7 +109,7 @@ function Buttons({ name }: { readonly name: string }): VNode {
             ...(all.length > 0 && { headers: Object.fromEntries(all) }),
             ...numberField('partition', partition),
           }
-          return { name, asked: { records: [record] } }
+          return { name, input: { records: [record] } }
         }}
       />
       <ChangeButton
@@ -151,7 +151,7 @@ function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView
         }}
         request={({ total }) => ({
           name,
-          asked: { partitions: 0, ...numberField('partitions', total) },
+          input: { partitions: 0, ...numberField('partitions', total) },
         })}
       />
     </span>
@@ -297,7 +297,7 @@ function settingColumns(
                 label="Unset"
                 title={`Unset ${key}`}
                 endpoint={endpoint}
-                request={() => ({ name, asked: { [key]: null } })}
+                request={() => ({ name, input: { [key]: null } })}
               />
             )}
             <ChangeButton
@@ -305,7 +305,7 @@ function settingColumns(
               title={`Set ${key}`}
               endpoint={endpoint}
               fields={{ next: { label: key, value } }}
-              request={({ next }) => ({ name, asked: { [key]: next } })}
+              request={({ next }) => ({ name, input: { [key]: next } })}
             />
           </>
         ),

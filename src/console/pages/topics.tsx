@@ -19,7 +19,7 @@ import { count, counted, rate, short, size, sum } from '../format.ts'
 
 export function Topics(): VNode {
   const internal = route.value.query['internal'] === 'on'
-  const result = useQuery('GET /topics', { asked: { internal } })
+  const result = useQuery('GET /topics', { input: { internal } })
   const all = result.value
   const details = all && [
     counted(all.length, 'topic'),
@@ -27,7 +27,7 @@ export function Topics(): VNode {
   ]
   return (
     <>
-      <PageHeader title="Topics" facts={details}>
+      <PageHeader title="Topics" details={details}>
         <ChangeButton
           isMain
           title="Create topic"
@@ -39,7 +39,7 @@ export function Topics(): VNode {
             config: { label: 'Settings', is: 'lines', hint: 'retention.ms=86400000' },
           }}
           request={({ name, partitions, copies, config }) => ({
-            asked: {
+            input: {
               name,
               ...numberField('partitions', partitions),
               ...numberField('replicationFactor', copies),

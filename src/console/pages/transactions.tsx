@@ -25,7 +25,7 @@ export function Transactions(): VNode {
   ]
   return (
     <>
-      <PageHeader title="Transactions" facts={details} />
+      <PageHeader title="Transactions" details={details} />
       {unheardBrokers.length > 0 && (
         <Note tone="warn">
           No response from broker {unheardBrokers.join(' and ')}, so transactions may be missing.

@@ -33,7 +33,7 @@ export function Why(): VNode {
         ]
   return (
     <>
-      <PageHeader title="Why" facts={details} />
+      <PageHeader title="Why" details={details} />
       <div class="toolbar">
         <FilterInput label="Find an event" />
       </div>
@@ -43,7 +43,7 @@ export function Why(): VNode {
 }
 
 export function Timeline({ of }: { readonly of: Subject }): VNode {
-  const result = useQuery('GET /why', { asked: of }, 10_000)
+  const result = useQuery('GET /why', { input: of }, 10_000)
   const shownCount = useSignal(30)
   return (
     <Loaded result={result}>

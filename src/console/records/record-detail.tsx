@@ -79,7 +79,7 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
           }}
           request={({ to }) => ({
             name: to,
-            asked: { records: [{ key, value, headers, ...(headerOrder && { headerOrder }) }] },
+            input: { records: [{ key, value, headers, ...(headerOrder && { headerOrder }) }] },
           })}
         />
       </div>

@@ -108,7 +108,7 @@ async function search(
     }
     const step = await callApi('POST /topics/{topic}/search', {
       name: topic,
-      asked: { ...input, ...more },
+      input: { ...input, ...more },
       signal,
     })
     signal.throwIfAborted()
@@ -163,7 +163,7 @@ async function followOnce(
     'GET /topics/{topic}/records',
     {
       name: topic,
-      asked: { ...kept, ...(cursor !== null && { cursor }), follow: true, max: liveRate },
+      input: { ...kept, ...(cursor !== null && { cursor }), follow: true, max: liveRate },
       signal,
     },
     (event, json, id = '') => {

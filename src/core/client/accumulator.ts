@@ -80,12 +80,12 @@ export class TopicQueues<T> {
 
   constructor(
     name: string,
-    how: { readonly frameBytesMax: number; readonly isBusy: () => boolean },
+    options: { readonly frameBytesMax: number; readonly isBusy: () => boolean },
   ) {
     this.name = name
-    this.#runBytesMax = how.frameBytesMax * stickyShare
-    this.#fullBytes = how.frameBytesMax * fullShare
-    this.#isBusy = how.isBusy
+    this.#runBytesMax = options.frameBytesMax * stickyShare
+    this.#fullBytes = options.frameBytesMax * fullShare
+    this.#isBusy = options.isBusy
   }
 
   /** The topic's current partition count. */
@@ -350,10 +350,10 @@ export class Accumulator<T> {
   }
 
   /** Completes a run that was acknowledged or has failed permanently. The caller settles its promises. */
-  complete(run: Run<T>, how: 'taken' | 'given-up'): void {
+  complete(run: Run<T>, options: 'taken' | 'given-up'): void {
     for (const batch of run.batches) this.#forget(batch)
     run.queue.failureCount = 0
-    if (how === 'taken') run.queue.acknowledged()
+    if (options === 'taken') run.queue.acknowledged()
     run.queue.complete(run)
     this.#afterRequest(run.queue)
   }

@@ -108,7 +108,7 @@ export function planFetches(input: {
   const cancels: NodeId[] = []
   for (const [broker, { hot, cold }] of fetchable) {
     const count = counts.get(broker)
-    hot.sort((left, right) => left.servedAtMs - right.servedAtMs)
+    hot.sort((left, right) => left.lastFetchedAtMs - right.lastFetchedAtMs)
     for (const readers of share(hot, each.count - (count?.hot ?? 0), each.bytesMax)) {
       if (aheadBytes >= fetchBytesMax) break
       if (bufferedBytes > 0 && bufferedBytes + fetchBytesMax > limits.bufferBytesMax) break
@@ -153,13 +153,13 @@ function share(
 ): readonly (readonly PartitionReader[])[] {
   const requests = readers
     .slice(0, Math.max(0, count))
-    .map((reader) => ({ readers: [reader], bytes: reader.servedBytes }))
+    .map((reader) => ({ readers: [reader], bytes: reader.lastFetchedBytes }))
   for (const reader of readers.slice(requests.length)) {
     const least = Math.min(...requests.map(({ bytes }) => bytes))
     const request = requests.find(({ bytes }) => bytes === least)
     if (request === undefined || least >= bytesMax / 2) break
     request.readers.push(reader)
-    request.bytes += reader.servedBytes
+    request.bytes += reader.lastFetchedBytes
   }
   return requests.map((request) => request.readers)
 }

@@ -99,7 +99,7 @@ export class PartitionQueue<T> {
   constructor(
     topicPartition: { readonly topic: string; readonly partition: PartitionIndex },
     pool: ChunkPool,
-    how: {
+    options: {
       readonly batchBytesMax: number
       /** Present for an idempotent producer. */
       readonly sequences: ProducerSequences | undefined
@@ -108,9 +108,9 @@ export class PartitionQueue<T> {
     this.topic = topicPartition.topic
     this.partition = topicPartition.partition
     this.#pool = pool
-    this.#configuredBatchBytesMax = how.batchBytesMax
-    this.#batchBytesMax = how.batchBytesMax
-    this.#sequences = how.sequences
+    this.#configuredBatchBytesMax = options.batchBytesMax
+    this.#batchBytesMax = options.batchBytesMax
+    this.#sequences = options.sequences
   }
 
   /** Bytes of sealed batches that are waiting to be sent or retried. */
@@ -179,12 +179,12 @@ export class PartitionQueue<T> {
    */
   take(
     bytesMax: number,
-    how: { readonly sealsOpen: boolean; readonly takesOne: boolean },
+    options: { readonly sealsOpen: boolean; readonly takesOne: boolean },
   ): Run<T> | undefined {
     assert(this.canSend, 'a run was taken that may not be sent now')
     const [retry] = this.#retries
-    if (retry === undefined) return this.#takeSealed(bytesMax, how)
-    if (retry.bytes.length > bytesMax && !how.takesOne) return undefined
+    if (retry === undefined) return this.#takeSealed(bytesMax, options)
+    if (retry.bytes.length > bytesMax && !options.takesOne) return undefined
     this.#retries.shift()
     this.#sealedBytes -= retry.bytes.length
     return this.#send(retry)
@@ -192,17 +192,17 @@ export class PartitionQueue<T> {
 
   #takeSealed(
     bytesMax: number,
-    how: { readonly sealsOpen: boolean; readonly takesOne: boolean },
+    options: { readonly sealsOpen: boolean; readonly takesOne: boolean },
   ): Run<T> | undefined {
     // The open batch is sealed early only if it fits in this run.
     const openBytes = this.#open?.writer.length ?? 0
-    if (how.sealsOpen && (this.#sealed.length === 0 || this.#sealedBytes + openBytes <= bytesMax)) {
+    if (options.sealsOpen && (this.#sealed.length === 0 || this.#sealedBytes + openBytes <= bytesMax)) {
       this.seal()
     }
     const first = this.#sealed[0]
     if (first === undefined) return undefined
     let length = first.writer.length
-    if (length > bytesMax && !how.takesOne) return undefined
+    if (length > bytesMax && !options.takesOne) return undefined
     let count = 1
     for (; count < this.#sealed.length; count++) {
       const next = present(this.#sealed[count], 'a sealed batch')

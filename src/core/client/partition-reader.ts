@@ -39,9 +39,9 @@ export class PartitionReader {
   isHeld = false
   isInFlight = false
   /** When the last records arrived. The reader that has waited longest goes first in the next request. */
-  servedAtMs = 0
+  lastFetchedAtMs = 0
   /** Size of the records that arrived at `lastFetchedAtMs`. */
-  servedBytes = 0
+  lastFetchedBytes = 0
   /** True if more data is known to be available: the latest response ended below the high watermark. */
   isBehind = true
   /** After a failed fetch, the partition is not fetched before this time. */

@@ -137,7 +137,7 @@ export function effectiveQuota(
   const userAndClient: QuotaEntity = { type: 'user', name: user, clientId }
   const userOnly: QuotaEntity = { type: 'user', name: user }
   const client: QuotaEntity = { type: 'client', name: clientId }
-  const order: readonly (readonly [sharedBy: QuotaEntity, ofWhom: QuotaEntity])[] = [
+  const order: readonly (readonly [sharedBy: QuotaEntity, configuredOn: QuotaEntity])[] = [
     [userAndClient, userAndClient],
     [userAndClient, { ...userAndClient, clientId: '' }],
     [userOnly, userOnly],

@@ -14,9 +14,9 @@ export interface EarlierVersion {
   readonly version: number
   readonly source: TypedSource
   /** Backward compatibility: the new schema must be able to read this version's records. */
-  readonly isRead: boolean
+  readonly checksBackward: boolean
   /** Forward compatibility: this version must be able to read the new schema's records. */
-  readonly isReader: boolean
+  readonly checksForward: boolean
 }
 
 export type CheckRequest =

@@ -99,9 +99,9 @@ const formats: Readonly<Record<SchemaType, FormatChecker>> = {
     stored: protoText,
     forms: protoForms,
     // Another registry may have stored a descriptor instead of .proto text.
-    parse: ({ text, imports }, how) => {
+    parse: ({ text, imports }, options) => {
       const texts = imports.map((one) => ({ name: one.name, text: protoText(one.text) }))
-      return linkProto({ text: protoText(text), imports: texts }, how)
+      return linkProto({ text: protoText(text), imports: texts }, options)
     },
     incompatibilities: protoIncompatibilities,
   }),
@@ -113,8 +113,8 @@ function checkerFor<S>({ stored, forms, parse, incompatibilities }: Format<S>): 
     const against = ({
       version,
       source,
-      isRead: checksBackward,
-      isReader: checksForward,
+      checksBackward,
+      checksForward,
     }: EarlierVersion): readonly string[] => {
       if (source.type !== schema.type)
         return [`Version ${version} is ${source.type}, not ${schema.type}.`]

@@ -51,7 +51,7 @@ interface StructField extends Nested {
 type ScalarField = readonly [
   type: ScalarName | `[]${ScalarName}`,
   versions: Versions,
-  facts?: FieldOptions,
+  options?: FieldOptions,
 ]
 
 export type Field = ScalarField | EachField | StructField

@@ -29,10 +29,10 @@ export function formatText(bytes: Uint8Array): string | undefined {
 export function formatObject(
   name: string,
   fields: Readonly<Record<string, () => unknown>>,
-  how: { readonly options: unknown; readonly inspect: Inspect },
+  options: { readonly options: unknown; readonly inspect: Inspect },
 ): string {
   const formatted = Object.entries(fields).map(([key, read]) => [key, readable(read)])
-  return `${name} ${how.inspect(Object.fromEntries(formatted), how.options)}`
+  return `${name} ${options.inspect(Object.fromEntries(formatted), options.options)}`
 }
 
 function readable(read: () => unknown): unknown {

@@ -7,7 +7,7 @@ import { textOf, utf8 } from '../../base/bytes.ts'
 import {
   registerWrapper,
   int64Serde,
-  isReader,
+  isReadOnlySerde,
   withFormat,
   markReadOnly,
   windowedSerde,
@@ -90,7 +90,7 @@ function nullableSerde<T>(inner: Serde<T>): Serde<T | undefined> {
     deserialize: (bytes) => (bytes === undefined ? undefined : inner.deserialize(bytes)),
   }
   registerWrapper(created, inner, nullableSerde)
-  return isReader(inner) ? markReadOnly(created) : created
+  return isReadOnlySerde(inner) ? markReadOnly(created) : created
 }
 
 /** The basic serdes. `app/sdk/serde.ts` adds the schema registry serdes, and has the public documentation of each. */

@@ -35,18 +35,18 @@ export function localTransport(
       const other = transport.connect({ ...options, listener: listen.endpoint.listener })
       return {
         ...other,
-        request: async (api, request, how) => {
-          if (api === 'metadata') return local.request(api, request, how)
+        request: async (api, request, requestOptions) => {
+          if (api === 'metadata') return local.request(api, request, requestOptions)
           if (writesToScheduled(listen, request)) {
             const message = `${scheduledTopic} accepts records only from the SDK, with deliverAtMs or delayMs`
             return reject('INVALID_TOPIC_EXCEPTION', message)
           }
           // The other broker sees this node as its caller, so the real caller's ACLs and quotas are applied here.
           const forwarder: RequestHandler = {
-            handle: async (same, part) => other.request(same, part, how),
+            handle: async (same, part) => other.request(same, part, requestOptions),
           }
           const guarded = listen.guard?.(forwarder) ?? forwarder
-          return guarded.handle(api, request, contextOf(listen, clock, how))
+          return guarded.handle(api, request, contextOf(listen, clock, requestOptions))
         },
         peer: () => other.peer(),
         close: async () => other.close(),
@@ -74,9 +74,9 @@ function localChannel(listen: ListenOptions, clock: Clock): Channel {
     request: async <A extends ApiName>(
       api: A,
       request: Apis[A]['request'],
-      how: RequestOptions,
+      options: RequestOptions,
     ): Promise<Outcome<Apis[A]['response']>> => {
-      const outcome = await listen.handler.handle(api, request, contextOf(listen, clock, how))
+      const outcome = await listen.handler.handle(api, request, contextOf(listen, clock, options))
       if (outcome.ok && isMetadata(outcome.value)) {
         const brokers = outcome.value.brokers.map((broker) => withReachableEndpoint(listen, broker))
         return { ok: true, value: { ...outcome.value, brokers } }

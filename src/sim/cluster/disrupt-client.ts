@@ -7,9 +7,9 @@ import { type SimMachine } from '../runtime/sim-machine.ts'
 export async function disruptClient(
   cluster: SimCluster,
   machine: SimMachine,
-  { how, ms }: { readonly how: 'stall' | 'cut'; readonly ms: number },
+  { fault, ms }: { readonly fault: 'stall' | 'cut'; readonly ms: number },
 ): Promise<void> {
-  if (how === 'stall') {
+  if (fault === 'stall') {
     const process = machine.process()
     process?.pause()
     await sleep(cluster.clock, ms)

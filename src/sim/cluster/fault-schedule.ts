@@ -198,9 +198,9 @@ export class FaultSchedule {
     }
   }
 
-  #stop(nodes: readonly ClusterNode[], how: 'kill' | 'power-loss'): void {
+  #stop(nodes: readonly ClusterNode[], mode: 'kill' | 'power-loss'): void {
     for (const node of nodes) {
-      this.#cluster.stop(node, how)
+      this.#cluster.stop(node, mode)
       this.#afterRandomDelay(downMsMax, () => {
         this.#cluster.start(node)
       })

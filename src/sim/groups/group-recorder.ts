@@ -21,10 +21,10 @@ export interface RecorderOptions {
 
 /** Wraps a transport, so that heartbeats, commits and offset fetches are recorded. */
 export function withGroupRecorder(transport: Transport, options: RecorderOptions): Transport {
-  return wrapRequests(transport, (channel) => async (api, request, how) => {
+  return wrapRequests(transport, (channel) => async (api, request, requestOptions) => {
     const sentAtMs = options.clock.nowMs()
     recordRequest(options, api, request)
-    const outcome = await channel.request(api, request, how)
+    const outcome = await channel.request(api, request, requestOptions)
     if (outcome.ok) recordResponse(options, { api, request, outcome, sentAtMs })
     return outcome
   })

@@ -224,7 +224,7 @@ class GroupDriver {
       case 'cut': {
         // Often longer than the session timeout.
         const ms = random.next() * 2 * this.#plan.timeouts.sessionTimeoutMs
-        await disruptClient(this.#context.cluster, member.machine, { how: fault, ms })
+        await disruptClient(this.#context.cluster, member.machine, { fault, ms })
         return true
       }
     }

@@ -135,13 +135,13 @@ export class SimNetwork {
     const helloResponse = (): SimConnection['helloResponse'] => connection?.helloResponse
     let peer: SimConnection['helloResponse']
     return {
-      request: async (api, request, how) => {
+      request: async (api, request, requestOptions) => {
         if (isClosed) throw new TransportFault('closed', 'the channel is closed')
-        if (how.signal?.aborted === true)
+        if (requestOptions.signal?.aborted === true)
           throw new TransportFault('cancelled', 'aborted before sending')
         peer = helloResponse() ?? peer
         if (connection?.isUsable !== true) connection = this.#connect(from, options)
-        return connection.request(api, request, how)
+        return connection.request(api, request, requestOptions)
       },
       peer: () => helloResponse() ?? peer,
       close: async () => {

@@ -31,18 +31,18 @@ const delayMsMax = 1500
 /** Wraps a transport, so that share fetches are recorded and sometimes fail. */
 export function withQueueRecorder(transport: Transport, recorder: QueueRecorder): Transport {
   const { clock, random, faultChance } = recorder
-  return wrapRequests(transport, (channel) => async (api, request, how) => {
-    if (api !== 'share-fetch') return channel.request(api, request, how)
+  return wrapRequests(transport, (channel) => async (api, request, options) => {
+    if (api !== 'share-fetch') return channel.request(api, request, options)
     const sent = { request: request as ShareFetchRequest, sentAtMs: clock.nowMs() }
     const hasAcknowledgements = recordAcknowledgements(recorder, sent)
     if (hasAcknowledgements && random.chance(faultChance / 2)) {
       clock.after(random.next() * delayMsMax, () => {
         const ignore = (): void => undefined
-        channel.request(api, request, { timeoutMs: how.timeoutMs }).then(ignore, ignore)
+        channel.request(api, request, { timeoutMs: options.timeoutMs }).then(ignore, ignore)
       })
       throw new TransportFault('disconnected', 'the request is delayed')
     }
-    const outcome = await channel.request(api, request, how)
+    const outcome = await channel.request(api, request, options)
     const response = outcome as Outcome<ShareFetchResponse>
     if (!response.ok || response.value.partitions.length === 0) return outcome
     recordResponse(recorder, { ...sent, broker: String(channel.peer()?.nodeId) }, response.value)

@@ -129,7 +129,7 @@ export class QueueWorkload implements ScenarioWorkload {
     else if (fault === 'kill') member.machine.kill()
     else
       await disruptClient(cluster, member.machine, {
-        how: fault,
+        fault,
         ms: random.next() * 2 * this.#plan.lockMs,
       })
     return member.machine.process() !== undefined

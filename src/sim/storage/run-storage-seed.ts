@@ -112,8 +112,8 @@ class StorageRun {
     return this.#fixture.open(undefined, ({ files, stores }) => ({
       files,
       stores: {
-        open: async (path, how) => {
-          const store = await stores.open(path, how)
+        open: async (path, options) => {
+          const store = await stores.open(path, options)
           for (const point of crashPointsOf(this.#fixture.rawContents())) this.#count(point)
           return store
         },
@@ -180,13 +180,13 @@ class StorageRun {
     this.#count('clean closes')
   }
 
-  #end(how: 'kill' | 'power'): void {
-    if (how === 'power' && this.#isSinceKill) this.#count('killed, opened again, then power lost')
-    this.#isSinceKill = how === 'kill'
-    this.#lastProcessEnd = how === 'power' || this.#lastProcessEnd === 'power' ? 'power' : 'kill'
-    if (how === 'power') this.#losePower()
+  #end(options: 'kill' | 'power'): void {
+    if (options === 'power' && this.#isSinceKill) this.#count('killed, opened again, then power lost')
+    this.#isSinceKill = options === 'kill'
+    this.#lastProcessEnd = options === 'power' || this.#lastProcessEnd === 'power' ? 'power' : 'kill'
+    if (options === 'power') this.#losePower()
     else this.#fixture.kill()
-    this.#count(how)
+    this.#count(options)
   }
 
   #losePower(): void {

@@ -66,8 +66,8 @@ export class TieredWorkload implements ScenarioWorkload {
     }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     const ports = cluster.clientPorts()
-    const transport = wrapRequests(ports.transport, (channel) => async (api, request, how) => {
-      const outcome = await channel.request(api, request, how)
+    const transport = wrapRequests(ports.transport, (channel) => async (api, request, options) => {
+      const outcome = await channel.request(api, request, options)
       if (api === 'fetch' && outcome.ok && context.shape.rot === undefined)
         this.#checker.fetched(outcome.value as FetchResponse)
       return outcome

@@ -23,11 +23,11 @@ export function withTransactionRecorder(
   clock: Clock,
   { record, monitor }: TransactionRecorder,
 ): Transport {
-  return wrapRequests(transport, (channel) => async (api, request, how) => {
+  return wrapRequests(transport, (channel) => async (api, request, options) => {
     const sentAtMs = clock.nowMs()
     // Parses the request before it is sent, because its buffers are reused.
     const acceptancesIn = responseReaderOf(api, request)
-    const outcome = await channel.request(api, request, how)
+    const outcome = await channel.request(api, request, options)
     if (!outcome.ok) return outcome
     for (const acceptance of acceptancesIn(outcome.value))
       record({ type: 'acted', sentAtMs, api, ...acceptance })

@@ -37,8 +37,8 @@ export const queueHandlers = {
         }
       },
     )
-    const letters = dead.letters.map(({ group = null, key, value, ...letter }) => {
-      return { ...letter, group, key: jsonBytes(key), value: jsonBytes(value) }
+    const letters = dead.letters.map(({ group = null, key, value, ...deadLetter }) => {
+      return { ...deadLetter, group, key: jsonBytes(key), value: jsonBytes(value) }
     })
     const count = counts.find(({ topic }) => topic === name)?.waitingCount ?? 0
     return {

@@ -143,7 +143,7 @@ export class PartitionSearch {
         ? undefined
         : await access.shared.service(Scanner).scan({ ...order, range, bytes })
     this.readBytes += Math.max(fetchedBytes, scanned?.plainBytes ?? 0)
-    this.problems.push(...(scanned?.damages ?? []))
+    this.problems.push(...(scanned?.batchErrors ?? []))
     if (scanned !== undefined && scanned.reached > range.from) return scanned
     this.problems.push(
       transientErrorMessage(error === undefined ? emptyFetch : { ok: false, ...error }),

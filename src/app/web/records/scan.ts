@@ -35,7 +35,7 @@ export interface ScanResult {
   /** The number of bytes scanned, after decompression. */
   readonly plainBytes: number
   /** One message for each batch that was skipped as unreadable. */
-  readonly damages: readonly string[]
+  readonly batchErrors: readonly string[]
 }
 
 /**
@@ -84,7 +84,7 @@ export async function scan(request: ScanRequest, compressor: Compressor): Promis
     reached = Math.min(range.to, Math.max(reached, next))
   }
   const found = request.order === 'oldest' ? oldest : newestOf(request, kept)
-  return { found, hasOlder: found.length < kept.length, reached, plainBytes, damages: batchErrors }
+  return { found, hasOlder: found.length < kept.length, reached, plainBytes, batchErrors }
 }
 
 /** The newest records that fit in a page. Only those are converted to JSON. */

@@ -32,7 +32,7 @@ export interface GroupPosition {
   readonly hasOnlyMarkers?: true
   readonly memberId: string | undefined
   /** Since when the group has been at this offset with records waiting. */
-  readonly stillSinceMs: number
+  readonly stuckSinceMs: number
   /** Set only for share groups, whose `committed` is the share-partition start offset. */
   readonly shared?: SharedProgress | undefined
 }
@@ -41,7 +41,7 @@ export interface PolledGroup {
   readonly described: DescribedGroup
   readonly positions: readonly GroupPosition[]
   /** Set if the entry was carried over from an earlier poll, because its coordinator may be unavailable. */
-  readonly isOld?: true
+  readonly isStale?: true
 }
 
 export interface ClusterStatus {

@@ -83,7 +83,7 @@ export async function pollStatus(
   const offsets = cluster.topics.find(({ name }) => name === offsetsTopic)
   for (const [name, group] of previous?.groups ?? [])
     if (isAnyUnresponsive || lacksCoordinator(name, offsets))
-      groups.set(name, { ...group, isOld: true })
+      groups.set(name, { ...group, isStale: true })
   for (const group of found.flatMap((each) => each?.groups ?? [])) {
     const { groupId } = group.described
     const positions = positionsOf(group, topics, { atMs, before: previous?.groups.get(groupId) })
@@ -245,7 +245,7 @@ function positionsOf(
     const isUnchanged = hadBacklog && was.committed === committed && lag !== 0
     // A share group can make progress past an unacknowledged record, so a fixed start offset does not mean that it is
     // stuck.
-    const stillSinceMs = isUnchanged && shared === undefined ? was.stillSinceMs : atMs
+    const stuckSinceMs = isUnchanged && shared === undefined ? was.stuckSinceMs : atMs
     return {
       topicId,
       partition,
@@ -253,7 +253,7 @@ function positionsOf(
       offset,
       lag,
       memberId: owners.get(key),
-      stillSinceMs,
+      stuckSinceMs,
       shared,
     }
   })

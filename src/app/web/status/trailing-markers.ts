@@ -37,7 +37,7 @@ export async function findTrailingMarkers(
   for (const { described, positions } of input.groups.values())
     for (const progress of positions.filter(({ lag = 0 }) => lag > 0 && lag <= lagMax)) {
       const known = input.before?.get(keyOf(progress))
-      const isUnchanged = described.members.length === 0 || progress.stillSinceMs < input.atMs
+      const isUnchanged = described.members.length === 0 || progress.stuckSinceMs < input.atMs
       if (known !== undefined) markers.set(keyOf(progress), known)
       else if (isUnchanged && pending.size < fetchCountMax) pending.set(keyOf(progress), progress)
     }

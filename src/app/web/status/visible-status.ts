@@ -247,7 +247,7 @@ export class VisibleStatus {
           }
         : null
     const summary = { group: groupId, type, lag: sumOf((position) => position.lag), shared }
-    if (group.isOld === true) return { ...summary, state: 'Unknown', standstill: null }
+    if (group.isStale === true) return { ...summary, state: 'Unknown', standstill: null }
     const standstill = diagnoseStuckGroup({ state, memberCount: members.length }, progress) ?? null
     return { ...summary, state, standstill }
   }
@@ -258,11 +258,11 @@ export class VisibleStatus {
   }: PolledGroup): readonly (PartitionProgress & { readonly place: GroupPosition })[] {
     const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
     return positions.flatMap((position) => {
-      const { topicId, partition, offset, memberId = '', stillSinceMs } = position
+      const { topicId, partition, offset, memberId = '', stuckSinceMs } = position
       const topic = this.#names.get(topicId)
       const { end, stable: lastStableOffset } =
         this.#status.topics.get(topicId)?.partitions[partition] ?? {}
-      const stillMs = Math.round(this.#status.atMs - stillSinceMs)
+      const stillMs = Math.round(this.#status.atMs - stuckSinceMs)
       const owner = clients.get(memberId)
       return topic === undefined
         ? []

@@ -97,9 +97,9 @@ function membersBy(
     Array.from(tasksIn(member.target), (task) => ({ role: task.role, task, member })),
   )
   return new Map(
-    roles.flatMap((wanted) =>
+    roles.flatMap((targetRole) =>
       assignments
-        .filter(({ role }) => role === wanted)
+        .filter(({ role }) => role === targetRole)
         .map(({ task, member }) => [taskName(task), member] as const),
     ),
   )
@@ -181,9 +181,9 @@ function setQuotas(
   const ownOf = ({ tasks }: AssignedMember): readonly SourcedTask[] => tasks.filter(isOfKind)
   const isAbove = (holder: AssignedMember): boolean => holder.count + ownOf(holder).length > base
   const receivers = holders.filter((holder) => !isAbove(holder))
-  const leastLag = (some: readonly AssignedMember[], wanted: readonly SourcedTask[]): number =>
+  const leastLag = (some: readonly AssignedMember[], role: readonly SourcedTask[]): number =>
     some
-      .flatMap(({ member }) => wanted.map((task) => lagOf(member.id, task)))
+      .flatMap(({ member }) => role.map((task) => lagOf(member.id, task)))
       .reduce((min, lag) => Math.min(min, lag), Infinity)
   const order = (holder: AssignedMember): readonly number[] => [
     holder.count > base ? 0 : 1,

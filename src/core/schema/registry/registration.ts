@@ -141,8 +141,8 @@ export function planCheck(
     earlier.push({
       version: one.version,
       source: old.value,
-      isRead: checksBackward,
-      isReader: checksForward,
+      checksBackward,
+      checksForward,
     })
   }
   return {

@@ -198,9 +198,9 @@ function bucketMsOf(window: TimeWindow | SessionWindow): number {
  */
 function windowPlan<K, A>(
   spec: StoreSpec<WindowStore<K, A>>,
-  made: { readonly isSession: boolean; readonly value: Serde<A> },
+  storeSpec: { readonly isSession: boolean; readonly value: Serde<A> },
 ): MaterializationPlan<Windowed<K>, A> {
-  const { isSession } = made
+  const { isSession } = storeSpec
   let sendsOld = false
   return {
     store: () => spec,
@@ -217,7 +217,7 @@ function windowPlan<K, A>(
         const get = ({ key, startMs, endMs }: Windowed<K>) => {
           const row = store.get(key, isSession ? endMs : startMs)
           if (row === undefined || (isSession && row.secondaryMs !== startMs)) return undefined
-          const value = copyWith(made.value, row.value)
+          const value = copyWith(storeSpec.value, row.value)
           return { value, timestampMs: isSession ? endMs : row.secondaryMs }
         }
         return { get, getAsOf: undefined }

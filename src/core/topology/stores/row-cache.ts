@@ -5,7 +5,7 @@
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
-import { isReader, type Serde } from '../../../base/serde.ts'
+import { isReadOnlySerde, type Serde } from '../../../base/serde.ts'
 import { textFromBytes } from './sort-key.ts'
 import { RowSerializationError, type Rows } from './rows.ts'
 
@@ -168,7 +168,7 @@ export class RowCache<K, T> {
 
 /** Serializes a key. The result is empty if the serde returns `undefined`, which it does only for invalid keys. */
 export function bytesOf<K>(serde: Serde<K>, key: K): Uint8Array {
-  const isShared = typeof key !== 'object' || isReader(serde)
+  const isShared = typeof key !== 'object' || isReadOnlySerde(serde)
   return serde.serialize(isShared ? key : copyOf(key)) ?? new Uint8Array(0)
 }
 

@@ -26,12 +26,12 @@ export const fetch = kafkaApi(fetchApi, {
     const fetchContext = context.sessions.open(request)
     if (typeof fetchContext === 'number')
       return { response: { errorCode: fetchContext, responses: [] } }
-    const asked = fetchContext.partitions.map((requested) => ({
-      wanted: requested,
+    const items = fetchContext.partitions.map((requested) => ({
+      requested,
       entry: entryOf(requested, context),
     }))
-    const entries = asked.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
-    const hasErrors = entries.length < asked.length
+    const entries = items.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
+    const hasErrors = entries.length < items.length
     return {
       operation: 'fetch',
       request: {
@@ -48,7 +48,7 @@ export const fetch = kafkaApi(fetchApi, {
         const fetched = new Map(
           outcome.ok ? outcome.value.partitions.map((update) => [keyOf(update), update]) : [],
         )
-        const results = asked.map(({ wanted: requested, entry }): PartitionResult => {
+        const results = items.map(({ requested, entry }): PartitionResult => {
           if ('code' in entry) return { requested, response: failed(requested, entry) }
           if (error !== undefined) return { requested, response: failed(requested, error) }
           const update = fetched.get(keyOf(entry))

@@ -27,14 +27,14 @@ export function mapItems<T, E extends object>(
   const entries: Exclude<E, ItemError>[] = []
   const slots = items.map((item) => {
     const entry = entryOf(item)
-    if (isEntry(entry)) return { item, asked: entries.push(entry) - 1 }
-    return { item, asked: entry as unknown as ItemError }
+    if (isEntry(entry)) return { item, indexOrError: entries.push(entry) - 1 }
+    return { item, indexOrError: entry as unknown as ItemError }
   })
   return {
     entries,
     mapResults: (outcome, resultsIn, toResponse) => {
       const results = outcome.ok ? resultsIn(outcome.value) : []
-      return slots.map(({ item, asked: indexOrError }) => {
+      return slots.map(({ item, indexOrError }) => {
         if (typeof indexOrError !== 'number') return toResponse(item, indexOrError, undefined)
         return toResponse(
           item,

@@ -62,10 +62,10 @@ export const alterUserScramCredentials = kafkaApi(alterUserScramCredentialsApi, 
       next: (outcome) => ({
         response: {
           results: names.map((user) => {
-            const answered = outcome.ok
+            const results = outcome.ok
               ? outcome.value.users.find(({ name }) => name === user)?.error
               : outcome
-            return { user, ...errorFields(unsupportedUsers.has(user) ? unsupported : answered) }
+            return { user, ...errorFields(unsupportedUsers.has(user) ? unsupported : results) }
           }),
         },
       }),

@@ -118,12 +118,12 @@ export class DeadLetterAdmin {
     const letters: DeadLetter[] = []
     let count = 0
     const note = (found: FoundRecord): void => {
-      const { letter } = found
-      snapshot.add(letter, found.type === 'topic' ? found.topic.id : undefined)
-      const isKnown = counts.has(letter.reason) || counts.size < reasonCountMax
-      const reason = isKnown ? letter.reason : '(other reasons)'
+      const { letter: deadLetter } = found
+      snapshot.add(deadLetter, found.type === 'topic' ? found.topic.id : undefined)
+      const isKnown = counts.has(deadLetter.reason) || counts.size < reasonCountMax
+      const reason = isKnown ? deadLetter.reason : '(other reasons)'
       counts.set(reason, (counts.get(reason) ?? 0) + 1)
-      if (count++ < countMax) letters.push(letter)
+      if (count++ < countMax) letters.push(deadLetter)
     }
     try {
       for await (const chunk of this.#pages(nameOf(topic), isSelected, options)) chunk.forEach(note)
@@ -230,7 +230,7 @@ export class DeadLetterAdmin {
     options: CallOptions,
   ): Promise<void> {
     const partitionCounts = new Map<string, number>()
-    for (const name of new Set(letters.map((letter) => letter.topic))) {
+    for (const name of new Set(letters.map((deadLetter) => deadLetter.topic))) {
       const origin = await existingTopic(this.#cluster, name, this.#deadline(options))
       const message = `the source topic ${name} no longer exists: create it, or delete its dead-letter records`
       if (origin === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
@@ -257,8 +257,8 @@ export class DeadLetterAdmin {
       for await (const page of this.#scheduled.deadPages(name, scheduledPartition, options)) {
         const letters = page.map((entry) => fromScheduled(entry, name, scheduledPartition))
         yield letters
-          .filter((letter) => isSelected(letter, undefined))
-          .map((letter) => ({ type: 'scheduled', letter }))
+          .filter((deadLetter) => isSelected(deadLetter, undefined))
+          .map((deadLetter) => ({ type: 'scheduled', letter: deadLetter }))
       }
     }
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
@@ -267,10 +267,10 @@ export class DeadLetterAdmin {
     let chunk: FoundRecord[] = []
     let bytes = 0
     for await (const stored of topic.unhandled()) {
-      const letter = fromTopic(stored)
-      if (!isSelected(letter, topic.id)) continue
-      chunk.push({ type: 'topic', letter, stored, topic })
-      bytes += letter.valueBytes
+      const deadLetter = fromTopic(stored)
+      if (!isSelected(deadLetter, topic.id)) continue
+      chunk.push({ type: 'topic', letter: deadLetter, stored, topic })
+      bytes += deadLetter.valueBytes
       if (chunk.length < pageCountMax && bytes < pageBytesMax) continue
       yield chunk
       chunk = []

@@ -76,7 +76,7 @@ export class DeadLetterTopic {
    */
   async resourcesFor(
     action: DeadLetterAction,
-    isSelected: (letter: StoredDeadLetter) => boolean,
+    isSelected: (deadLetter: StoredDeadLetter) => boolean,
   ): Promise<UsedResources> {
     const topics = [this.#topic.name]
     const origins = new Set<string>()
@@ -87,9 +87,9 @@ export class DeadLetterTopic {
         return new Map<number, Range[]>()
       })
     })
-    for await (const letter of letters) {
+    for await (const deadLetter of letters) {
       if (action === 'list') break
-      if (isSelected(letter)) origins.add(letter.topic)
+      if (isSelected(deadLetter)) origins.add(deadLetter.topic)
     }
     if (origins.size === 0) return { topics }
     const settled = { name: this.#settledName, mayBeNew: !this.#settledTopicExists }
@@ -101,14 +101,14 @@ export class DeadLetterTopic {
   ): AsyncGenerator<StoredDeadLetter> {
     let settled: Map<number, Range[]> | undefined
     for await (const record of this.#read(this.#topic.name)) {
-      const letter = parseDeadLetter(record)
-      if (letter === undefined && settled === undefined) return
+      const deadLetter = parseDeadLetter(record)
+      if (deadLetter === undefined && settled === undefined) return
       settled ??= await readSettled()
       // Offsets ascend within a partition and the ranges are sorted in descending order, so passed ranges are popped
       // from the end.
       const ranges = settled.get(record.partition) ?? []
       while ((ranges.at(-1)?.[1] ?? Infinity) <= record.offset) ranges.pop()
-      if (letter !== undefined && record.offset < (ranges.at(-1)?.[0] ?? Infinity)) yield letter
+      if (deadLetter !== undefined && record.offset < (ranges.at(-1)?.[0] ?? Infinity)) yield deadLetter
     }
   }
 

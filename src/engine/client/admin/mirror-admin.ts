@@ -120,18 +120,18 @@ export class MirrorAdmin {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, Infinity)
     const pollUntil = async (
       waitsFor: (mirror: MirrorStatus) => string | undefined,
-      how: {
+      requestOptions: {
         readonly from: string | undefined
         readonly pauseMs: number
         readonly findsTorn?: true
       },
     ): Promise<MirrorStatus> => {
       for (;;) {
-        const all = await this.#describe(this.#deadline(callOptions), how.findsTorn)
-        const mirror = filterTopics(selectMirror(all, how.from), pattern)
+        const all = await this.#describe(this.#deadline(callOptions), requestOptions.findsTorn)
+        const mirror = filterTopics(selectMirror(all, requestOptions.from), pattern)
         const reason = waitsFor(mirror)
         if (reason === undefined) return mirror
-        await this.#pause(reason, how.pauseMs, { deadline, options })
+        await this.#pause(reason, requestOptions.pauseMs, { deadline, options })
       }
     }
     const first = { from: options.from, pauseMs: readinessPollMs }

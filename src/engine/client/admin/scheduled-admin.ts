@@ -268,8 +268,8 @@ export class ScheduledClient {
         send: async (leader) => {
           const request = { ...call.request, partition: scheduledPartition } as Apis[A]['request'] // restores the one omitted field
           const timeoutMs = Math.min(attemptMs, remainingMs(cluster.ports.clock, deadline))
-          const how = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
-          return { ok: true, value: [await cluster.request(leader, api, request, how)] }
+          const options = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
+          return { ok: true, value: [await cluster.request(leader, api, request, options)] }
         },
       })
       attempts.isSure &&= outcomes.every((each) => each.ok || outcomeOf(each.code) === 'refused')

@@ -49,19 +49,19 @@ export async function requestLeaders<I extends PartitionQuery, T>(
   { send, onFault }: { readonly send: SendToLeader<I, T>; readonly onFault: ErrorCode },
 ): Promise<readonly Outcome<T>[]> {
   const results = queries.map((query): Outcome<T> => noLeader(query))
-  const byLeader = new Map<NodeId, { readonly index: number; readonly inquiry: Located<I> }[]>()
+  const byLeader = new Map<NodeId, { readonly index: number; readonly query: Located<I> }[]>()
   for (const [index, query] of queries.entries()) {
     const known = cluster.cache.leaderOf(query.topic, query.partition)
     const described = cluster.cache.topic(query.topic)?.partitions[query.partition]
     if (known?.leader === undefined || described === undefined) continue
     const topicIdPartition = { topicId: known.topicId, partition: described.partition }
     const of = byLeader.get(known.leader) ?? []
-    of.push({ index, inquiry: { ...query, topicIdPartition } })
+    of.push({ index, query: { ...query, topicIdPartition } })
     byLeader.set(known.leader, of)
   }
   const requests = Array.from(byLeader, async ([leader, leaderQueries]) => {
     const outcome = await sendOne(leader, {
-      queries: leaderQueries.map(({ inquiry: query }) => query),
+      queries: leaderQueries.map(({ query }) => query),
       send,
       onFault,
     })

@@ -309,14 +309,14 @@ export class Consumer {
   async #currentEndOffsets(signal: AbortSignal | undefined): Promise<EndOffsets> {
     const ending = combineSignals(this.#lifecycle.signal, signal)
     const { isolation, requestTimeoutMs: timeoutMs } = this.#options
-    const how = { timeoutMs, isolation, signal: ending.signal }
+    const options = { timeoutMs, isolation, signal: ending.signal }
     const deadline = { atMs: Infinity, signal: ending.signal }
     const question = { type: 'latest' } as const
     const { readers } = this.#collector
     try {
       const found = await retryUntilDone(this.#cluster, readers, deadline, async (pending) => {
         const queries = pending.map(({ topic, partition }) => ({ topic, partition, question }))
-        return requestOffsets(this.#cluster, queries, how)
+        return requestOffsets(this.#cluster, queries, options)
       })
       return new Map(Array.from(found, ([reader, { offset: end }]) => [reader, end ?? offset(0)]))
     } finally {

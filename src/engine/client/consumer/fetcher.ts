@@ -318,8 +318,8 @@ export class Fetcher {
       return
     }
     if (run.length > 0) {
-      reader.servedAtMs = this.#cluster.ports.clock.nowMs()
-      reader.servedBytes = run.length
+      reader.lastFetchedAtMs = this.#cluster.ports.clock.nowMs()
+      reader.lastFetchedBytes = run.length
     }
     const end = this.#options.isolation === 'committed' ? lastStableOffset : highWatermark
     reader.isBehind = (reader.fetchOffset ?? end) < end

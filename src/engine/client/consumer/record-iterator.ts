@@ -21,7 +21,7 @@ export interface IteratorHost {
   /**
    * Called once. `hasExited` is true if the application exited the loop, most likely while it was processing a record.
    */
-  readonly end: (how: { readonly hasExited: boolean }) => void
+  readonly end: (options: { readonly hasExited: boolean }) => void
 }
 
 /** Yields records one at a time. Within a batch, `next` only advances the cursor and wraps the record. */
@@ -150,8 +150,8 @@ export class RecordIterator<K, V> implements AsyncIterableIterator<ConsumedRecor
     this.#current = { reader, generation, records, stored, owner }
   }
 
-  #end(how = { hasExited: false }): void {
-    if (this.#hasBegun && !this.#hasEnded) this.#host.end(how)
+  #end(options = { hasExited: false }): void {
+    if (this.#hasBegun && !this.#hasEnded) this.#host.end(options)
     this.#hasEnded = true
     this.#current = undefined
   }

@@ -248,7 +248,7 @@ export class GroupConsumer {
     const { recordCountMax = Infinity, signal, transaction: producer } = options
     const { ports, waits } = this.#cluster
     const limits = { recordCountMax: Math.min(firstRecordCountMax, recordCountMax) }
-    this.#session.marksWork = true // from the first transaction on
+    this.#session.tracksCompletion = true // from the first transaction on
     const instrumented: TransactionalHandler<K, V> = this.#instrument(handler)
     const parts = {
       ports,
@@ -272,7 +272,7 @@ export class GroupConsumer {
     const handles = handlesOf<K, V>(topics)
     const { signal } = options
     await this.#begin(handles, signal)
-    this.#session.marksWork = true
+    this.#session.tracksCompletion = true
     let producer: Producer | undefined
     const instrumented: RecordHandler<K, V> = this.#instrument(handler)
     const { ports } = this.#cluster

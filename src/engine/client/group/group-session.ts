@@ -50,7 +50,7 @@ export class GroupSession implements MemberHost {
   /** Notified when partitions are added or start being released. */
   readonly changed = new Notifier()
   /** True once the application marks records as done. Only then does a revocation wait for unfinished records. */
-  marksWork = false
+  tracksCompletion = false
   /** If true, newly assigned partitions start paused. */
   isPaused = false
   /** Whether any partition was taken away with records in progress since the last `forTransaction`. */
@@ -186,7 +186,7 @@ export class GroupSession implements MemberHost {
 
   /** Returns the offsets of delivered, unfinished records, for a transaction to commit. */
   forTransaction(): TransactionalOffsets {
-    this.marksWork = true // revocations now wait for the transaction
+    this.tracksCompletion = true // revocations now wait for the transaction
     let hasLostWork = this.#hasLostWork
     this.#hasLostWork = false
     for (const partition of this.#partitions.values()) {
@@ -382,7 +382,7 @@ export class GroupSession implements MemberHost {
       commit: async (one) => this.commits.commit(one),
       defer: (mark) => this.commits.defer(mark),
       marked: () => {
-        this.marksWork = true
+        this.tracksCompletion = true
         this.#keepAliveTimer ??= this.#keepAliveForCommit()
       },
     })
@@ -448,7 +448,7 @@ export class GroupSession implements MemberHost {
     partition.revoke()
     this.reading.fetcher.remove(partition.reader)
     this.#updateReaders()
-    if (this.marksWork && !partition.isIdle()) {
+    if (this.tracksCompletion && !partition.isIdle()) {
       const { clock } = this.#cluster.ports
       const within = (ms: number) => ({ timeout: { clock, ms } })
       const rebalanceWait = within(this.#options.rebalanceTimeoutMs)

@@ -132,14 +132,14 @@ export class TransactionalRun<K, V> {
 
   async #processBatch(
     batch: RecordBatch<K, V>,
-    how: {
+    options: {
       readonly transaction: Transaction
       readonly progress: TransactionProgress<K, V>
       readonly producer: Producer
       readonly signal: AbortSignal | undefined
     },
   ): Promise<void> {
-    const { transaction, progress, producer, signal } = how
+    const { transaction, progress, producer, signal } = options
     const { collector } = this.#deps
     const { partition } = progress
     if (partition === undefined) return // the transaction will fail, since its records may belong to another member
@@ -181,13 +181,13 @@ export class TransactionalRun<K, V> {
 
   async #process(
     record: ConsumedRecord<K, V>,
-    how: {
+    options: {
       readonly signal: AbortSignal
       readonly transaction: Transaction
       readonly restore: RecordRestorer<K, V>
     },
   ): Promise<void> {
-    const { signal, transaction, restore } = how
+    const { signal, transaction, restore } = options
     const { handler, failures } = this.#deps
     const failing = this.#failing.get(partitionText(record))
     const known = failing?.offset === record.offset ? failing : undefined
@@ -275,14 +275,14 @@ export class TransactionalRun<K, V> {
 
   #countFailure(
     record: ConsumedRecord<K, V>,
-    how: {
+    options: {
       readonly error: unknown
       readonly errorClass: ErrorClass
       readonly partition: GroupPartition | undefined
     },
   ): void {
     const { ports, collector, failures } = this.#deps
-    const { error, errorClass, partition } = how
+    const { error, errorClass, partition } = options
     const partitionName = partitionText(record)
     const previous = this.#failing.get(partitionName)
     const known = previous?.offset === record.offset ? previous : undefined

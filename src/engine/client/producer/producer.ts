@@ -410,13 +410,13 @@ export class Producer {
   #acceptLater(
     producerTopic: ProducerTopic,
     input: RecordInput,
-    how: { readonly partition: number | undefined; readonly awaited: PendingIds | undefined },
+    options: { readonly partition: number | undefined; readonly awaited: PendingIds | undefined },
     delivery: Delivery,
   ): void {
     const copy = copyOf(input)
     const append = (queues: TopicQueues<Delivery>): Progress =>
-      this.#append(queues, copy, how.partition, delivery) ? 'done' : 'no-memory'
-    const proceed = afterIds(how.awaited, append, copy)
+      this.#append(queues, copy, options.partition, delivery) ? 'done' : 'no-memory'
+    const proceed = afterIds(options.awaited, append, copy)
     const progressAtMs = this.#cluster.ports.clock.nowMs()
     const { bytesMax: bytes } = copy
     this.#wait(producerTopic, {
@@ -456,9 +456,9 @@ export class Producer {
     }
     const { accumulator } = this.#sender
     const { nowMs } = this.#cluster.ports.clock
-    const how = accumulator.append({ topic: queues, partition }, input, nowMs, delivery)
-    if (how === 'opened') this.#sender.pumpSoon()
-    return how !== 'full'
+    const options = accumulator.append({ topic: queues, partition }, input, nowMs, delivery)
+    if (options === 'opened') this.#sender.pumpSoon()
+    return options !== 'full'
   }
 
   #wait(producerTopic: ProducerTopic, call: WaitingCall): void {

@@ -164,14 +164,14 @@ export class Queue<K, V> {
   /** Waits for the cluster, then checks permissions and topics. Returns the topics to consume. */
   async #prepare(
     options: QueueRunOptions<K, V>,
-    how: {
+    requestOptions: {
       readonly retryTopic: string
       readonly deadLetter: string | undefined
       readonly use: (name: string) => Promise<TopicDescription>
       readonly signal: AbortSignal
     },
   ): Promise<readonly SharedTopic<K, V>[]> {
-    const { retryTopic, deadLetter, use, signal } = how
+    const { retryTopic, deadLetter, use, signal } = requestOptions
     const cluster = this.#cluster
     const { group, from } = this.#options
     const topic = this.#topic

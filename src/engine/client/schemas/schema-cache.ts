@@ -71,9 +71,9 @@ export class SchemaCache {
   /** Registers or looks up a schema and the files that it imports, and returns its ID. */
   async idOf(
     { type, file }: Pick<SchemaCodec<unknown>, 'type' | 'file'>,
-    how: { readonly subject: string; readonly registers: boolean; readonly deadline: Deadline },
+    options: { readonly subject: string; readonly registers: boolean; readonly deadline: Deadline },
   ): Promise<number> {
-    const { registers, deadline } = how
+    const { registers, deadline } = options
     const done = new Map<string, SubjectVersion>()
     const versionOf = async (
       subject: string,
@@ -99,7 +99,7 @@ export class SchemaCache {
       done.set(subject, found)
       return found
     }
-    return (await versionOf(how.subject, file)).id
+    return (await versionOf(options.subject, file)).id
   }
 
   async #fetch(id: number, { atMs }: Deadline): Promise<void> {

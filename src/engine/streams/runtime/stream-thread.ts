@@ -144,12 +144,12 @@ export class StreamThread {
     if (isExactlyOnce) {
       const transactionalId = this.#transactionalIdOf(this.#group.memberId)
       const timeoutMs = Math.max(transactionTimeoutMs, 3 * options.commitIntervalMs)
-      const how = {
+      const requestOptions = {
         lingerMs: producerOptions.lingerMs,
         transactionalId,
         transactionTimeoutMs: timeoutMs,
       }
-      this.#transactions = new TransactionalWriter(client.producer(how))
+      this.#transactions = new TransactionalWriter(client.producer(requestOptions))
       this.#collector = new RecordCollector(this.#transactions, client.admin)
     } else {
       const { writePermit: guard } = this.#group

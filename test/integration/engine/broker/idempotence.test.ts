@@ -120,8 +120,8 @@ test('a new leader detects duplicates of the previous leader’s appends', async
   })
 })
 
-for (const how of ['kill', 'power-loss'] as const)
-  test(`after a ${how}, producer state is rebuilt from the snapshot and the log`, async () => {
+for (const mode of ['kill', 'power-loss'] as const)
+  test(`after a ${mode}, producer state is rebuilt from the snapshot and the log`, async () => {
     await withBrokers(1, async (fixture) => {
       const id = await fixture.topic('t', [1])
       await fixture.produce(1, id, { bytes: numbered(0) })
@@ -129,7 +129,7 @@ for (const how of ['kill', 'power-loss'] as const)
       await fixture.sleep(3000) // A snapshot is taken and the log is checkpointed up to here.
       await fixture.produce(1, id, { bytes: numbered(2) })
       await fixture.sleep(3000) // This batch is only in the journal.
-      fixture.cluster.stop(fixture.node(1), how)
+      fixture.cluster.stop(fixture.node(1), mode)
       fixture.cluster.start(fixture.node(1))
       await fixture.until(() => fixture.replica(1, 't')?.producers.isCurrent() === true)
       await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
@@ -141,13 +141,13 @@ for (const how of ['kill', 'power-loss'] as const)
     })
   })
 
-for (const [before, how] of [
+for (const [before, mode] of [
   [3, 'kill'],
   [3, 'power-loss'],
   [2, 'kill'],
   [2, 'power-loss'],
 ] as const)
-  test(`after a ${how}, producer state survives the deletion of ${before} of 3 records`, async () => {
+  test(`after a ${mode}, producer state survives the deletion of ${before} of 3 records`, async () => {
     await withBrokers(1, async (fixture) => {
       const id = await fixture.topic('t', [1])
       for (const sequence of [0, 1, 2]) await fixture.produce(1, id, { bytes: numbered(sequence) })
@@ -157,7 +157,7 @@ for (const [before, how] of [
       ).toMatchObject({
         value: { partitions: [{ lowWatermark: before }] },
       })
-      fixture.cluster.stop(fixture.node(1), how)
+      fixture.cluster.stop(fixture.node(1), mode)
       fixture.cluster.start(fixture.node(1))
       await fixture.until(() => fixture.replica(1, 't')?.producers.isCurrent() === true)
       await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)

@@ -43,8 +43,8 @@ export async function onTestCluster(
   await work({
     cluster: {
       nodes: cluster.nodes,
-      stop: (node, how) => {
-        cluster.stop(node, how)
+      stop: (node, mode) => {
+        cluster.stop(node, mode)
       },
       start: (node) => {
         cluster.start(node)
@@ -98,8 +98,8 @@ export function interceptedTransport<T extends Pick<Transport, 'connect'>>(
 ): T {
   const connect: Transport['connect'] = (to) => {
     const channel = transport.connect(to)
-    const request = async (...[api, body, how]: Parameters<Channel['request']>) =>
-      interceptor(api, async () => channel.request(api, body, how), body)
+    const request = async (...[api, body, mode]: Parameters<Channel['request']>) =>
+      interceptor(api, async () => channel.request(api, body, mode), body)
     return { ...channel, request: request as Channel['request'] }
   }
   return { ...transport, connect }

@@ -115,9 +115,9 @@ test('a promotion restarts the retention period of the mirrored offsets', async 
 function towardsOlderBrokers(ports: Ports): Ports {
   const connect: Ports['transport']['connect'] = (to) => {
     const channel = ports.transport.connect(to)
-    const request = async (...[api, body, how]: Parameters<Channel['request']>) => {
+    const request = async (...[api, body, options]: Parameters<Channel['request']>) => {
       const { fencesOffsets: _, mirror: __, ...known } = body as Record<string, unknown>
-      return channel.request(api, known, how)
+      return channel.request(api, known, options)
     }
     return { ...channel, request: request as Channel['request'] }
   }

@@ -146,9 +146,9 @@ export class QuorumFixture {
   }
 
   /** Kills a node's process like `kill -9`, or cuts the power to its host. */
-  stop(node: FixtureNode, how: 'kill' | 'power-loss' = 'kill'): void {
+  stop(node: FixtureNode, mode: 'kill' | 'power-loss' = 'kill'): void {
     node.quorum = undefined
-    if (how === 'kill') {
+    if (mode === 'kill') {
       node.machine.kill()
       return
     }

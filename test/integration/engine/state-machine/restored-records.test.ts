@@ -32,8 +32,8 @@ async function counterOn(fixture: BrokerFixture, ids: readonly number[]) {
   const request = async (id: number, type: CounterOperation['type']): Promise<number | string> => {
     const shard = shardOf(id)
     const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
-    const how = { deadlineAtMs: fixture.nowMs() + 1000, allowsStale: true } as const
-    const outcome = shard.ok ? await shard.value.execute(decide, how) : shard
+    const options = { deadlineAtMs: fixture.nowMs() + 1000, allowsStale: true } as const
+    const outcome = shard.ok ? await shard.value.execute(decide, options) : shard
     return outcome.ok ? outcome.value.count : outcome.code
   }
   /** Makes another write in the directory hit a full disk while the next append is being synced. */
@@ -68,9 +68,9 @@ test('a coordinator serves nothing from restored records until they are committe
       const controller = described.ok ? described.value.leaderId : undefined
       const [old = 0, next = 0, third = 0] = [1, 2, 3, 4].filter((id) => id !== controller)
       const counter = await counterOn(fixture, [old, next, third])
-      const setLinks = (id: number, how: 'cut' | 'heal'): void => {
-        fixture.cluster.network.links[how](fixture.node(id).host, fixture.node(third).host)
-        fixture.cluster.network.links[how](fixture.node(third).host, fixture.node(id).host)
+      const setLinks = (id: number, options: 'cut' | 'heal'): void => {
+        fixture.cluster.network.links[options](fixture.node(id).host, fixture.node(third).host)
+        fixture.cluster.network.links[options](fixture.node(third).host, fixture.node(id).host)
       }
       setLinks(old, 'cut')
       const filled = [old, next].map(counter.fillDuringAppend)

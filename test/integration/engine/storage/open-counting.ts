@@ -11,8 +11,8 @@ export async function openCounting(world: StorageFixture): Promise<{
   const directory = await world.open(undefined, (disk) => ({
     ...disk,
     stores: {
-      open: async (path, how) => {
-        const store = await disk.stores.open(path, how)
+      open: async (path, requestOptions) => {
+        const store = await disk.stores.open(path, requestOptions)
         return {
           get: async (key) => store.get(key),
           getNow: (key) => store.getNow(key),

@@ -31,10 +31,10 @@ async function newDirectory() {
     open: async (...args) => {
       const database = await levelStores().open(...args)
       const batch = database.batch.bind(database)
-      const counted: typeof batch = async (operations, how) => {
+      const counted: typeof batch = async (operations, options) => {
         if (disk.batchesLeft-- <= 0) throw new StorageFault('no-space', 'the disk is full')
         disk.rowCount += operations.filter(({ key }) => key[0] === 1).length
-        await batch(operations, how)
+        await batch(operations, options)
       }
       return Object.assign(database, { batch: counted })
     },

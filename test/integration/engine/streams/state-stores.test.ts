@@ -43,8 +43,8 @@ function clientWith(cluster: TestCluster, change: (database: KeyValueStore) => v
   const { clientPorts, cluster: brokers } = cluster.parts()
   const bootstrap = brokers.bootstrap().map(({ host, port }) => `${host}:${port}`)
   const ports = clientPorts()
-  const open: KeyValueStores['open'] = async (path, how) => {
-    const database = await (ports.stores as KeyValueStores).open(path, how)
+  const open: KeyValueStores['open'] = async (path, options) => {
+    const database = await (ports.stores as KeyValueStores).open(path, options)
     if (path.endsWith('0_0')) change(database)
     return database
   }

@@ -135,7 +135,7 @@ test('partitions that share requests are served fairly, even if a response only 
     for (const { readers: group } of plan(readers).groups) {
       const [first] = group
       if (first === undefined) continue
-      first.servedAtMs = ++nowMs
+      first.lastFetchedAtMs = ++nowMs
       counts.set(first, (counts.get(first) ?? 0) + 1)
     }
   expect([...counts.values()]).toEqual([10, 10, 10, 10, 10, 10])

@@ -17,7 +17,7 @@ function verdict(
 ): string {
   const source = { type, text: textOf(writer), imports }
   const earlier =
-    writer === undefined ? [] : [{ version: 1, source, isRead: true, isReader: false }]
+    writer === undefined ? [] : [{ version: 1, source, checksBackward: true, checksForward: false }]
   const outcome = checkSchema({
     type: 'compare',
     schema: { type, text: textOf(reader), imports },
@@ -334,7 +334,7 @@ describe('Protobuf', () => {
         { name: 'money.proto', text: `syntax = "proto3"; message Money { ${type} cents = 1; }` },
       ],
     })
-    const earlier = [{ version: 4, source: source('int64'), isRead: false, isReader: true }]
+    const earlier = [{ version: 4, source: source('int64'), checksBackward: false, checksForward: true }]
     expect(checkSchema({ type: 'compare', schema: source('double'), earlier })).toMatchObject({
       value: {
         problems: [

@@ -118,8 +118,8 @@ test('an expiring certificate is logged daily, and is reloaded when its symbolic
 
 test('every wrong key password is reported as a wrong password', () => {
   const text = readFileSync(node, 'utf8')
-  const how = { type: 'sec1', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' } as const
-  const key = createPrivateKey(text).export(how).toString()
+  const options = { type: 'sec1', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' } as const
+  const key = createPrivateKey(text).export(options).toString()
   const both = write('any.pem', `${text.split('-----BEGIN PRIVATE')[0] ?? ''}${key}`)
   const results = Array.from({ length: 600 }, (_, index) =>
     resultOf(both, { keyPassword: `${index}` }),

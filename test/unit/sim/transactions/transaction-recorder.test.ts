@@ -23,10 +23,10 @@ test("a deposed leader may answer a fenced producer's retry with the original of
       let retry: (() => Promise<unknown>) | undefined
       const ports = cluster.clientPorts()
       const recorded = withTransactionRecorder(ports.transport, ports.clock, { record, monitor })
-      const transport = wrapRequests(recorded, (channel) => async (api, request, how) => {
+      const transport = wrapRequests(recorded, (channel) => async (api, request, options) => {
         const copy = structuredClone(request)
-        if (api === 'produce') retry ??= async () => channel.request(api, copy, how)
-        return channel.request(api, request, how)
+        if (api === 'produce') retry ??= async () => channel.request(api, copy, options)
+        return channel.request(api, request, options)
       })
       const [zombie, successor] = [
         newClient({}, { ...ports, transport }),

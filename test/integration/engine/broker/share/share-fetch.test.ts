@@ -183,10 +183,10 @@ test('the admin API lists the dead-letter records of the broker, and retries tho
   await cluster.advance(1000)
   await fetch('ann', ack('reject', 1))
   await cluster.advance(1000)
-  const letter = { reason: 'Offset rejected by client.', topic: 'jobs', group: 'g' }
+  const deadLetter = { reason: 'Offset rejected by client.', topic: 'jobs', group: 'g' }
   expect((await admin.deadLetters.list('dlq')).letters).toMatchObject([
-    { ...letter, id: '0@0', valueBytes: 0 },
-    { ...letter, id: '0@1', valueBytes: 6 },
+    { ...deadLetter, id: '0@0', valueBytes: 0 },
+    { ...deadLetter, id: '0@1', valueBytes: 6 },
   ])
   expect(await admin.deadLetters.retry('dlq')).toEqual({ count: 1, incompleteCount: 1 })
   const retried: unknown[] = []

@@ -95,9 +95,9 @@ test('a failing record is retried, then dead-lettered with the details of the fa
   stop.abort()
   await running
   expect(attempts).toEqual(['a1', 'bad1', 'bad2', 'bad3', 'c1'])
-  for await (const letter of client.consumer({ from: 'earliest' }).subscribe('jobs.dlq')) {
-    expect(textOf(letter.value ?? utf8(''))).toBe('bad')
-    const headers = letter.headers.map(({ name, value }) => [name, textOf(value ?? utf8(''))])
+  for await (const deadLetter of client.consumer({ from: 'earliest' }).subscribe('jobs.dlq')) {
+    expect(textOf(deadLetter.value ?? utf8(''))).toBe('bad')
+    const headers = deadLetter.headers.map(({ name, value }) => [name, textOf(value ?? utf8(''))])
     expect(Object.fromEntries(headers)).toEqual({
       'dead-letter-reason': 'no such customer',
       'dead-letter-topic': 'jobs',

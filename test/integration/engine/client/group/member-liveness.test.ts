@@ -35,10 +35,10 @@ function flakyClient(cluster: TestCluster) {
     return {
       peer: () => channel?.peer(),
       close: async () => channel?.close(),
-      request: async (api, request, how) => {
+      request: async (api, request, options) => {
         if (isDisconnected) throw new TransportFault('disconnected', 'the network is down')
         channel ??= transport.connect(to)
-        return channel.request(api, request, how)
+        return channel.request(api, request, options)
       },
     }
   }

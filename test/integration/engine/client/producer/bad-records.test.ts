@@ -25,14 +25,14 @@ type Bytes = ProducerRecord<Uint8Array, Uint8Array>
  */
 async function sendTen(
   client: Client,
-  how: { readonly topic: string; readonly badIndex: number; readonly bad: Partial<Bytes> },
+  options: { readonly topic: string; readonly badIndex: number; readonly bad: Partial<Bytes> },
 ): Promise<readonly string[]> {
   const producer = client.producer()
   const results = await Promise.all(
     Array.from({ length: 10 }, async (_, index) => {
       const good: Bytes = { key: utf8(`k${index}`), value: utf8(`v${index}`) }
-      const record = index === how.badIndex ? { ...good, ...how.bad } : good
-      return producer.send(how.topic, record).then(
+      const record = index === options.badIndex ? { ...good, ...options.bad } : good
+      return producer.send(options.topic, record).then(
         () => 'stored',
         (cause: unknown) => (cause instanceof SluiceError ? cause.code : String(cause)),
       )

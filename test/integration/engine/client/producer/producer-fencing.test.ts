@@ -22,7 +22,7 @@ const options = { transactionalId: 'copier', transactionTimeoutMs }
 /** Copies `input` to `output` until `signal`, and retries after every error. Reports the errors that are not retriable. */
 type Copier = (
   client: Client,
-  how: { cluster: TestCluster; signal: AbortSignal; failed: (error: SluiceError) => void },
+  requestOptions: { cluster: TestCluster; signal: AbortSignal; failed: (error: SluiceError) => void },
 ) => Promise<void>
 
 const copiers: Record<string, Copier> = {
@@ -41,11 +41,11 @@ const copiers: Record<string, Copier> = {
     }
   },
   'consumer.run': async (client, { cluster, signal, failed }) => {
-    const how = { transaction: client.producer(options), signal, retry: { attempts: 2 } }
+    const requestOptions = { transaction: client.producer(options), signal, retry: { attempts: 2 } }
     await using consumer = client.consumer({ group: 'copiers', from: 'earliest' })
     while (!signal.aborted) {
       await consumer
-        .run(input, async ({ key, value }, { tx }) => tx.send(output, { key, value }), how)
+        .run(input, async ({ key, value }, { tx }) => tx.send(output, { key, value }), requestOptions)
         .catch(failed)
       await cluster.advance(500)
     }
@@ -53,8 +53,8 @@ const copiers: Record<string, Copier> = {
   Streams: async (client, { cluster, signal, failed }) => {
     const builder = new StreamsBuilder()
     builder.stream(input).to(output)
-    const how = { applicationId: 'copiers', guarantee: 'exactly-once' } as const
-    const app = new StreamsApp(client, builder.build(), how)
+    const requestOptions = { applicationId: 'copiers', guarantee: 'exactly-once' } as const
+    const app = new StreamsApp(client, builder.build(), requestOptions)
     app.finished.catch(failed)
     await app.start()
     while (!signal.aborted) await cluster.advance(500)

@@ -26,8 +26,8 @@ test('an abandoned transaction times out on time under a new coordinator whose c
       })
       machine.kill()
       const stableOffset = async (): Promise<number | undefined> => {
-        const how = { isolation: 'committed' } as const
-        return (await client.admin.listOffsets('ledger', { type: 'latest' }, how))[0]?.offset
+        const options = { isolation: 'committed' } as const
+        return (await client.admin.listOffsets('ledger', { type: 'latest' }, options))[0]?.offset
       }
 
       const coordinator = await leaderOf(client, transactionsTopic, 0)

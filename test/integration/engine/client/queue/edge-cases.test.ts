@@ -200,7 +200,7 @@ test('a worker decompresses a limited part of a response and retains only its re
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 2 })
   const producer = client.producer({ compression: 'gzip' })
-  const pair = ['a', 'b'].map((letter) => ({ value: letter.repeat(200) }))
+  const pair = ['a', 'b'].map((deadLetter) => ({ value: deadLetter.repeat(200) }))
   for (const partition of [0, 0, 0, 1, 1, 1]) {
     await producer.sendMany(
       'jobs',

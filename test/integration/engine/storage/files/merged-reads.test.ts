@@ -30,8 +30,8 @@ class WatchedReads {
   wrap(files: FileStore): FileStore {
     return {
       ...files,
-      open: async (path, how) => {
-        const file = await files.open(path, how)
+      open: async (path, options) => {
+        const file = await files.open(path, options)
         const read = async (position: number, length: number): Promise<Uint8Array> => {
           const isRecordRead = path.endsWith('.segment') && length > 100
           if (isRecordRead) this.lengths.push(length)

@@ -17,8 +17,8 @@ const host = openSimHost()
 function watched(files: FileStore, open: Set<string>): FileStore {
   return {
     ...bound(files),
-    open: async (path, how) => {
-      const file = await files.open(path, how)
+    open: async (path, options) => {
+      const file = await files.open(path, options)
       open.add(path)
       return {
         read: async (position, length) => file.read(position, length),
@@ -37,7 +37,7 @@ function watched(files: FileStore, open: Set<string>): FileStore {
 
 function bound(files: FileStore): FileStore {
   return {
-    open: async (path, how) => files.open(path, how),
+    open: async (path, options) => files.open(path, options),
     list: async (directory) => files.list(directory),
     makeDirectory: async (directory) => files.makeDirectory(directory),
     syncDirectory: async (directory) => files.syncDirectory(directory),

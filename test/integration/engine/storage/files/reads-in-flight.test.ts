@@ -27,8 +27,8 @@ class HeldReads {
   wrap(files: FileStore): FileStore {
     return {
       ...files,
-      open: async (path, how) => {
-        const file = await files.open(path, how)
+      open: async (path, options) => {
+        const file = await files.open(path, options)
         return {
           read: async (position, length) => {
             if (this.isHolding) {

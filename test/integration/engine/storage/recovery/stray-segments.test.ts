@@ -30,8 +30,8 @@ class TornGroup {
   wrap(files: Ports['files']): Ports['files'] {
     return {
       ...files,
-      open: async (path, how) => {
-        const file = await files.open(path, how)
+      open: async (path, options) => {
+        const file = await files.open(path, options)
         return {
           read: async (position, length) => file.read(position, length),
           write: async (position, slices) => this.#write(path, file, [position, slices]),
