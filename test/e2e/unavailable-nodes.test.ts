@@ -339,9 +339,9 @@ test('a call reports the missing controller even if its request to the broker ti
   await reach('no controller')
   await using behind = interceptedClient(
     cluster,
-    async (api, ask) => {
+    async (api, forward) => {
       if (api === 'describe-quorum') throw new TransportFault('timeout', 'no answer in time')
-      return ask()
+      return forward()
     },
     { logger: warningsTo(() => undefined) },
   )

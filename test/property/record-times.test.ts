@@ -56,7 +56,7 @@ interface LogFixture {
   readonly lookup: TimestampLookup
 }
 
-async function onLog(of: History, work: (stage: LogFixture) => Promise<void>): Promise<void> {
+async function onLog(of: History, work: (fixture: LogFixture) => Promise<void>): Promise<void> {
   const isOnDisk = of.where !== 'memory'
   const settings = isOnDisk ? { tailCacheBytes: 0, checkpointBytes: 1 } : {}
   const world = new StorageFixture({ seed: 1, host, settings })

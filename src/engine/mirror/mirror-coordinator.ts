@@ -189,7 +189,7 @@ export class MirrorCoordinator {
       'earliest',
     )
     const ends = await this.#source.listOffsets(sourceMetadata, isSealedName, timeoutMs)
-    const context = { image: this.#deps.metadata.current(), survey: scan, groups, starts, ends }
+    const context = { image: this.#deps.metadata.current(), scan, groups, starts, ends }
     const promoted = sealed.flatMap((topic) => finishPromotion(topic, context) ?? [])
     await this.#promote({ promoted, ...(scan && { survey: syncRequestOf(scan) }) }, signal)
   }

@@ -289,7 +289,7 @@ export class MirrorFetcher {
       else {
         updates.push({
           mirror,
-          copy: withEpochRanges(mirror.stored(), checked.stretches, mirror.leaderEpoch),
+          copy: withEpochRanges(mirror.stored(), checked.ranges, mirror.leaderEpoch),
         })
         deferred.push({ requested, checked })
       }
@@ -338,7 +338,7 @@ export class MirrorFetcher {
   }
 
   /** Returns false if the source epochs of the batches are not stored yet. */
-  #append({ requested, checked: { batches, stretches: ranges } }: ValidatedFetch): boolean {
+  #append({ requested, checked: { batches, ranges } }: ValidatedFetch): boolean {
     const { mirror } = requested
     const { appender, announcer, background, ports } = this.#deps
     const bytes = batches.length

@@ -5,7 +5,7 @@
 
 /** Thrown by `Semaphore.run` when the queue is full. The task was not started. */
 export class SemaphoreFullError extends Error {
-  override readonly name = 'GateFullError'
+  override readonly name = 'SemaphoreFullError'
 }
 
 export class Semaphore {

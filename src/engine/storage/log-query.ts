@@ -32,7 +32,7 @@ export interface LogQuery {
 
 /**
  * Complete batches in offset order, with gaps only where compaction removed records. The slices are never modified, so
- * the caller may keep them. Calling `letGo` (`base/buffer-refcount.ts`) on each slice after use reduces garbage collection.
+ * the caller may keep them. Calling `releaseSlice` (`base/buffer-refcount.ts`) on each slice after use reduces garbage collection.
  */
 export interface LogRead {
   readonly slices: readonly Uint8Array[]

@@ -32,7 +32,7 @@ import { type TierDeps } from './tier-deps.ts'
 
 /** Thrown when this broker no longer leads the partition. */
 export class LeadershipLostError extends Error {
-  override readonly name = 'DeposedError'
+  override readonly name = 'LeadershipLostError'
 }
 
 export class ManifestStore {

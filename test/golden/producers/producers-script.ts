@@ -26,13 +26,13 @@ interface Replica {
 
 /** The state of one script run. */
 export class ProducersScript {
-  readonly #clerk = new ControllerHarness()
+  readonly #controller = new ControllerHarness()
   readonly #replicas = new Map<string, Replica>()
   #leader = '1'
   #nowMs = 0
 
   constructor() {
-    this.#clerk.startBrokers(1, 2, 3)
+    this.#controller.startBrokers(1, 2, 3)
     for (const id of ['1', '2', '3'])
       this.#replicas.set(id, { log: [], producers: newState(), snapshot: undefined })
   }
@@ -74,9 +74,9 @@ export class ProducersScript {
   }
 
   #init(id: number): string {
-    const broker = present(this.#clerk.image().brokers.get(nodeId(id)), 'a broker')
+    const broker = present(this.#controller.image().brokers.get(nodeId(id)), 'a broker')
     const request = { brokerId: broker.id, brokerEpoch: broker.epoch }
-    const outcome = this.#clerk.request('allocate-producer-ids', request)
+    const outcome = this.#controller.request('allocate-producer-ids', request)
     if (!outcome.ok) return `broker ${id} gets ${outcome.code}`
     const { firstProducerId, producerIdCount } = outcome.value
     return `broker ${id} gets ids ${firstProducerId} to ${firstProducerId + producerIdCount - 1}`

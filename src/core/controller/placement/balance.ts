@@ -42,7 +42,7 @@ export function planBalanceMoves(input: BalanceInput): readonly PlacedReplicas[]
   return layout.changed()
 }
 
-/** Like `planBalance`, but only moves the replicas of unlisted brokers. */
+/** Like `planBalanceMoves`, but only moves the replicas of unlisted brokers. */
 export function planDrainMoves(input: BalanceInput): readonly PlacedReplicas[] | undefined {
   const layout = new Layout(input)
   return layout.drainUnlisted() ? layout.changed() : undefined

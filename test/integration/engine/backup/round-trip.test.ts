@@ -55,27 +55,27 @@ const aTopic = fc.record({
   ),
 })
 
-function coordinatorOf(stage: TieredFixture, group: string) {
-  const calls = new CoordinatorClient(stage.client.connection(), { type: 'group', key: group })
-  return { calls, deadline: { atMs: stage.on.nowMs() + 30_000 } }
+function coordinatorOf(fixture: TieredFixture, group: string) {
+  const calls = new CoordinatorClient(fixture.client.connection(), { type: 'group', key: group })
+  return { calls, deadline: { atMs: fixture.on.nowMs() + 30_000 } }
 }
 
 async function commit(
-  stage: TieredFixture,
+  fixture: TieredFixture,
   groupId: string,
   committed: { partition: number; at: number; metadata: string; isFromStart?: true },
 ): Promise<void> {
   const { partition, at, ...rest } = committed
-  const topicId = (await stage.admin.describeTopic('t')).id
+  const topicId = (await fixture.admin.describeTopic('t')).id
   const partitions = [
     { topicId, partition: partitionIndex(partition), offset: offset(at), ...rest },
   ]
-  const { calls, deadline } = coordinatorOf(stage, groupId)
+  const { calls, deadline } = coordinatorOf(fixture, groupId)
   expect((await calls.request('commit-offsets', { groupId, partitions }, deadline)).ok).toBe(true)
 }
 
-async function commitsOf(stage: TieredFixture, groupId: string) {
-  const { calls, deadline } = coordinatorOf(stage, groupId)
+async function commitsOf(fixture: TieredFixture, groupId: string) {
+  const { calls, deadline } = coordinatorOf(fixture, groupId)
   const request = { groupId, partitions: 'all', isStableRequired: false } as const
   const fetched = await calls.request('fetch-offsets', request, deadline)
   if (!fetched.ok) throw new Error(fetched.message)
@@ -83,10 +83,10 @@ async function commitsOf(stage: TieredFixture, groupId: string) {
 }
 
 /** Returns everything that a client can observe of the topic. */
-async function observe(stage: TieredFixture) {
+async function observe(fixture: TieredFixture) {
   const records = []
   for (const isolation of ['committed', 'uncommitted'] as const) {
-    await using consumer = stage.client.consumer({ from: 'earliest', isolation })
+    await using consumer = fixture.client.consumer({ from: 'earliest', isolation })
     const read = []
     for await (const record of consumer.subscribe('t', { until: 'end' })) {
       const { partition, offset: at, timestampMs, key, value, headers } = record
@@ -103,16 +103,16 @@ async function observe(stage: TieredFixture) {
   }
   return {
     records,
-    starts: (await stage.admin.listOffsets('t', { type: 'earliest' })).map((one) => one.offset),
-    config: (await stage.admin.describeConfig(topic)).map(({ key, value }) => [key, value]),
-    commits: await Promise.all(groups.map(async (group) => commitsOf(stage, group))),
+    starts: (await fixture.admin.listOffsets('t', { type: 'earliest' })).map((one) => one.offset),
+    config: (await fixture.admin.describeConfig(topic)).map(({ key, value }) => [key, value]),
+    commits: await Promise.all(groups.map(async (group) => commitsOf(fixture, group))),
   }
 }
 
-async function restoreAndReport(stage: TieredFixture) {
-  const { backups, backup } = await stage.openBackup()
-  const restored = await restoreTopic(stage.client, { backups, backup }, { timeoutMs: 30_000 })
-  const deps = { admin: stage.admin, backups }
+async function restoreAndReport(fixture: TieredFixture) {
+  const { backups, backup } = await fixture.openBackup()
+  const restored = await restoreTopic(fixture.client, { backups, backup }, { timeoutMs: 30_000 })
+  const deps = { admin: fixture.admin, backups }
   const source = { clusterId: backup.clusterId, done: [{ backup, restored }], hasSchemas: true }
   return [
     ...(await topicDifferences(deps, { backup, restored })),
@@ -124,8 +124,8 @@ test('restore(backup(x)) equals x: records, transactions, start offsets, configu
   const property = fc.asyncProperty(aTopic, async ({ config, writes, deletedCount, commits }) => {
     let original: unknown
     await afterDisaster(
-      async (stage) => {
-        const { admin, client } = stage
+      async (fixture) => {
+        const { admin, client } = fixture
         await admin.alterConfig(cluster, { 'log.retention.ms': '-1' })
         await admin.createTopic('t', {
           partitions: partitionCount,
@@ -149,7 +149,7 @@ test('restore(backup(x)) equals x: records, transactions, start offsets, configu
                 if (!(cause instanceof RangeError)) throw cause
               })
         }
-        await stage.on.sleep(500)
+        await fixture.on.sleep(500)
         const ends = (await admin.listOffsets('t', { type: 'latest' })).map(
           (one) => one.offset ?? 0,
         )
@@ -157,17 +157,17 @@ test('restore(backup(x)) equals x: records, transactions, start offsets, configu
           { partition: 0, before: Math.min(deletedCount, ends[0] ?? 0) },
         ])
         for (const { group, partition, behind, metadata } of commits)
-          await commit(stage, group, {
+          await commit(fixture, group, {
             partition,
             metadata,
             at: Math.max(0, (ends[partition] ?? 0) - behind),
           })
-        await stage.on.sleep(2000)
-        original = await observe(stage)
+        await fixture.on.sleep(2000)
+        original = await observe(fixture)
       },
-      async (stage) => {
-        const differences = await restoreAndReport(stage)
-        expect(await observe(stage)).toEqual(original)
+      async (fixture) => {
+        const differences = await restoreAndReport(fixture)
+        expect(await observe(fixture)).toEqual(original)
         expect(differences.map(({ kind }) => kind)).toEqual(['cluster-config', 'unchecked'])
       },
     )
@@ -177,19 +177,19 @@ test('restore(backup(x)) equals x: records, transactions, start offsets, configu
 
 test('a restore lists everything that it does not bring back', async () => {
   await afterDisaster(
-    async (stage) => {
-      const { admin, client } = stage
+    async (fixture) => {
+      const { admin, client } = fixture
       await admin.alterConfig(cluster, { 'message.max.bytes': '5000000' })
       await admin.alterConfig(
         { type: 'group', name: 'workers' },
         { 'share.auto.offset.reset': 'earliest' },
       )
       await admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1000 })
-      await stage.create([1])
+      await fixture.create([1])
       await admin.createTopic('plain', { partitions: 1 })
       for (const name of ['prices', 'app-counts-changelog', 'app-tasks'])
         await admin.createTopic(name, { partitions: 1, config: { 'cleanup.policy': 'compact' } })
-      await stage.send(0, 3)
+      await fixture.send(0, 3)
       await client.producer().send('t', { value: 'later', delayMs: 3_600_000 })
       const stop = new AbortController()
       await client.queue('t', { group: 'workers' }).run(
@@ -198,7 +198,7 @@ test('a restore lists everything that it does not bring back', async () => {
         },
         { signal: stop.signal },
       )
-      await commit(stage, 'app', { partition: 0, at: 3, metadata: '' })
+      await commit(fixture, 'app', { partition: 0, at: 3, metadata: '' })
       await client.producer({ transactionalId: 'x' }).transaction(async (committed) => {
         await committed.send('t', { value: 'committed' })
         await new Promise((begun) => {
@@ -206,17 +206,17 @@ test('a restore lists everything that it does not bring back', async () => {
             .producer({ transactionalId: 'y' })
             .transaction(async (open) => {
               begun(await open.send('t', { value: 'open' }))
-              await stage.on.sleep(50_000)
+              await fixture.on.sleep(50_000)
             })
             .catch(() => undefined)
         })
       })
-      await commit(stage, 'ahead', { partition: 0, at: 5, metadata: '' })
-      await stage.on.sleep(2000)
-      expect(endOf(present(stage.manifest(), 'a manifest'))).toBe(4)
+      await commit(fixture, 'ahead', { partition: 0, at: 5, metadata: '' })
+      await fixture.on.sleep(2000)
+      expect(endOf(present(fixture.manifest(), 'a manifest'))).toBe(4)
     },
-    async (stage) => {
-      const found = await restoreAndReport(stage)
+    async (fixture) => {
+      const found = await restoreAndReport(fixture)
       expect(Object.fromEntries(found.map(({ kind, names }) => [kind, names]))).toEqual({
         transactions: ['t-0'],
         'group-offsets': ['ahead'],
@@ -240,42 +240,42 @@ test('a restore lists everything that it does not bring back', async () => {
 
 test('a backup of an older release is restored, with a warning that its gaps cannot be listed', async () => {
   await afterDisaster(
-    async (stage) => {
-      await stage.create([1])
-      await stage.send(0, 3)
-      await commit(stage, 'billing', { partition: 0, at: 2, metadata: 'dropped' })
-      await stage.on.sleep(1000)
-      const { objects } = stage.store
-      for (const key of stage.keys('inventory.json')) objects.delete(key)
-      for (const key of stage.keys('.json')) {
+    async (fixture) => {
+      await fixture.create([1])
+      await fixture.send(0, 3)
+      await commit(fixture, 'billing', { partition: 0, at: 2, metadata: 'dropped' })
+      await fixture.on.sleep(1000)
+      const { objects } = fixture.store
+      for (const key of fixture.keys('inventory.json')) objects.delete(key)
+      for (const key of fixture.keys('.json')) {
         const text = textOf(present(objects.get(key), key))
         objects.set(key, utf8(text.replaceAll(/,"metadata":"dropped"|,"generation":\d+/g, '')))
       }
     },
-    async (stage) => {
-      const [first] = await restoreAndReport(stage)
+    async (fixture) => {
+      const [first] = await restoreAndReport(fixture)
       expect(first).toMatchObject({
         kind: 'unchecked',
         message: expect.stringContaining('streams reset') as unknown,
       })
-      expect(await stage.values()).toEqual(['0', '1', '2'])
-      expect(await commitsOf(stage, 'billing')).toEqual([{ partition: 0, offset: 2, metadata: '' }])
+      expect(await fixture.values()).toEqual(['0', '1', '2'])
+      expect(await commitsOf(fixture, 'billing')).toEqual([{ partition: 0, offset: 2, metadata: '' }])
     },
   )
 })
 
 test('a group that starts at the beginning of the log resumes at the start of the backup', async () => {
   await afterDisaster(
-    async (stage) => {
-      await stage.create([1])
-      await stage.send(0, 5)
-      await stage.admin.deleteRecords('t', [{ partition: 0, before: 2 }])
-      await commit(stage, 'billing', { partition: 0, at: 0, metadata: '', isFromStart: true })
-      await stage.on.sleep(1000)
+    async (fixture) => {
+      await fixture.create([1])
+      await fixture.send(0, 5)
+      await fixture.admin.deleteRecords('t', [{ partition: 0, before: 2 }])
+      await commit(fixture, 'billing', { partition: 0, at: 0, metadata: '', isFromStart: true })
+      await fixture.on.sleep(1000)
     },
-    async (stage) => {
-      await restoreAndReport(stage)
-      expect(await commitsOf(stage, 'billing')).toMatchObject([{ offset: 2 }])
+    async (fixture) => {
+      await restoreAndReport(fixture)
+      expect(await commitsOf(fixture, 'billing')).toMatchObject([{ offset: 2 }])
     },
   )
 })
@@ -288,25 +288,25 @@ test.each([
 ])(
   'a name does not select a deleted topic when the manifest of its successor is %s (inventory: %s)',
   async (how, hasInventory) => {
-    await withTieredCluster(1, async (stage) => {
+    await withTieredCluster(1, async (fixture) => {
       const ids = []
       for (const isDeleted of [true, false]) {
-        await stage.create([1])
-        await stage.send(0, 1)
-        await stage.on.sleep(1000)
-        ids.push((await stage.admin.describeTopic('t')).id)
-        if (isDeleted) await stage.admin.deleteTopic('t')
+        await fixture.create([1])
+        await fixture.send(0, 1)
+        await fixture.on.sleep(1000)
+        ids.push((await fixture.admin.describeTopic('t')).id)
+        if (isDeleted) await fixture.admin.deleteTopic('t')
       }
       const [deletedId = '', liveId = ''] = ids
-      stage.on.cluster.stop(stage.node(1), 'kill')
-      const { objects } = stage.store
-      const [manifest = ''] = stage.keys(`${liveId}/0/manifest.json`)
+      fixture.on.cluster.stop(fixture.node(1), 'kill')
+      const { objects } = fixture.store
+      const [manifest = ''] = fixture.keys(`${liveId}/0/manifest.json`)
       if (how === 'corrupt') objects.set(manifest, utf8('{"format":1,"obj'))
       if (how === 'missing') objects.delete(manifest)
       if (how === 'failing')
-        stage.store.faults = ({ key }) => (key === manifest ? 'refused' : undefined)
-      if (!hasInventory) for (const key of stage.keys('inventory.json')) objects.delete(key)
-      const found = await (await stage.openBackup()).backups.list()
+        fixture.store.faults = ({ key }) => (key === manifest ? 'refused' : undefined)
+      if (!hasInventory) for (const key of fixture.keys('inventory.json')) objects.delete(key)
+      const found = await (await fixture.openBackup()).backups.list()
       const choose = (name: string) => chooseBackups(found, { names: [name], liveIds: new Set() })
       expect(choose('t')).toEqual({
         why: 'unavailable',

@@ -185,14 +185,14 @@ test('a timestamp lookup stops at a batch that cannot be decoded', async () => {
     const records = new Uint8Array([1, 2, 3])
     const bytes = withCompressedRecords(batchOf(['x', 'y']), 0, { codec: 'lz4', records })
     await fixture.produce(1, id, { bytes })
-    const ask = async (query: OffsetQuestion): Promise<unknown> => {
+    const list = async (query: OffsetQuestion): Promise<unknown> => {
       const entry = { topicId: id, partition: partitionIndex(0), question: query }
       const outcome = await fixture.request(1, 'list-offsets', { partitions: [entry] })
       return outcome.ok ? outcome.value.partitions[0]?.offset : outcome
     }
-    expect(await ask({ type: 'at-time', timestampMs: 1 })).toBe(0)
+    expect(await list({ type: 'at-time', timestampMs: 1 })).toBe(0)
     await fixture.replica(1, 't')?.log.startAt(offset(1))
-    expect(await ask({ type: 'at-time', timestampMs: 1 })).toBe(1)
+    expect(await list({ type: 'at-time', timestampMs: 1 })).toBe(1)
   })
 })
 

@@ -161,8 +161,8 @@ test('a retry that arrives while the original is being recompressed is not appen
     const batch = batchOf(['once'])
     const producer = { id: 7, epoch: 0, baseSequence: 0 }
     const length = batch.length
-    const facts = { batchBytes: length, lastOffsetDelta: 0, recordCount: 1, producer }
-    header.writeBatchHeader(batch, 0, { ...facts, baseTimestampMs: 1, maxTimestampMs: 1 })
+    const info = { batchBytes: length, lastOffsetDelta: 0, recordCount: 1, producer }
+    header.writeBatchHeader(batch, 0, { ...info, baseTimestampMs: 1, maxTimestampMs: 1 })
     const results = await send(fixture, id, [batch, batch.slice(), batch.slice()])
     expect(results.map(({ baseOffset, error }) => error?.code ?? baseOffset)).toEqual([0, 0, 0])
     expect(fixture.replica(1, 't')?.log.endOffset()).toBe(1)

@@ -15,9 +15,9 @@ test.each([
 ])('after a coordinator failover, a late commit does not undo $what', async ({ late, later }) => {
   await using cluster = await startCluster(1)
   const commits: CommitOffsetsRequest[] = []
-  await using client = interceptedClient(cluster, async (api, ask, request) => {
+  await using client = interceptedClient(cluster, async (api, forward, request) => {
     if (api === 'commit-offsets') commits.push(request as CommitOffsetsRequest)
-    return ask()
+    return forward()
   })
   await client.admin.createTopic('t', { partitions: 1 })
   for (const value of ['a', 'b', 'c']) await client.producer().send('t', { value })

@@ -59,10 +59,10 @@ async function openService(
 }
 
 test('an expired member that sends a heartbeat before its removal is written stays in the group', async () => {
-  await withBrokers(1, async (stage) => {
+  await withBrokers(1, async (clusterFixture) => {
     const fixture = new CoordinatorFixture()
     const log = { isRejecting: false }
-    const service = await openService(stage.cluster.clientPorts(), fixture, log)
+    const service = await openService(clusterFixture.cluster.clientPorts(), fixture, log)
     const heartbeat = async (memberId: string, memberEpoch: number): Promise<number> => {
       const joining = memberEpoch === 0 && { rebalanceTimeoutMs: 60_000, topicNames: ['a'] }
       const outcome = await service.consumerGroupHeartbeat(
@@ -76,11 +76,11 @@ test('an expired member that sends a heartbeat before its removal is written sta
     await heartbeat('dead', 0)
     const memberEpoch = await heartbeat('back', 0)
     log.isRejecting = true
-    await stage.sleep(sessionTimeoutMs + 500)
+    await clusterFixture.sleep(sessionTimeoutMs + 500)
     expect(members()).toHaveLength(2)
     await heartbeat('back', memberEpoch)
     log.isRejecting = false
-    await stage.sleep(2000)
+    await clusterFixture.sleep(2000)
     expect(members()).toEqual(['back'])
   })
 })

@@ -11,7 +11,7 @@ const transactionalId = 'transfers'
 const partition = partitionIndex(0)
 
 interface CoordinatorCluster {
-  readonly stage: BrokerFixture
+  readonly fixture: BrokerFixture
   readonly controller: number
   readonly coordinator: number
   readonly followers: readonly number[]
@@ -62,7 +62,7 @@ async function onCoordinator(work: (play: CoordinatorCluster) => Promise<void>):
           fixture.cluster.network.links[action](fixture.node(one).host, fixture.node(id).host)
     }
     await work({
-      stage: fixture,
+      fixture,
       controller,
       coordinator,
       followers,
@@ -79,7 +79,7 @@ const topicsOf = (...names: string[]) => names.map((topic) => ({ topic, partitio
 
 test('no marker is written before its decision is committed, even when an earlier record commits', async () => {
   await onCoordinator(
-    async ({ stage: fixture, coordinator, followers, other, producer, setLinks }) => {
+    async ({ fixture, coordinator, followers, other, producer, setLinks }) => {
       await fixture.topic('debits', [other])
       await fixture.sleep(50)
       setLinks('cut', followers, [coordinator])
@@ -102,7 +102,7 @@ test('no marker is written before its decision is committed, even when an earlie
 })
 
 test('ListTransactions does not wait for unresponsive followers', async () => {
-  await onCoordinator(async ({ stage: fixture, coordinator, followers, setLinks }) => {
+  await onCoordinator(async ({ fixture, coordinator, followers, setLinks }) => {
     await fixture.sleep(50)
     setLinks('cut', followers, [coordinator])
     const listed = await fixture.request(coordinator, 'list-transactions', {}, { timeoutMs: 300 })
@@ -113,7 +113,7 @@ test('ListTransactions does not wait for unresponsive followers', async () => {
 test('a coordinator that was replaced without knowing it lets no transaction begin', async () => {
   await onCoordinator(async (play) => {
     const {
-      stage: fixture,
+      fixture,
       controller,
       coordinator: old,
       followers,
@@ -153,7 +153,7 @@ test('a coordinator that was replaced without knowing it lets no transaction beg
 test('a new coordinator probes partitions for a next transaction only after the old one’s lease has expired', async () => {
   await onCoordinator(async (play) => {
     const {
-      stage: fixture,
+      fixture,
       controller,
       coordinator: old,
       followers,
@@ -189,7 +189,7 @@ test('a new coordinator probes partitions for a next transaction only after the 
 test('neither the new coordinator nor the old one ends the next transaction of a producer that keeps its epoch', async () => {
   await onCoordinator(async (play) => {
     const {
-      stage: fixture,
+      fixture,
       controller,
       coordinator: old,
       followers,

@@ -23,14 +23,14 @@ async function localAcls({ brokers, client }: MirrorFixture): Promise<readonly s
 test('the source neither adds nor removes ACLs of a promoted topic', async () => {
   await withKafkaSource(
     1,
-    async (stage) => {
-      for (const name of ['orders', 'audit']) stage.log(name)
-      stage.kafka.acls = [acl('ann', 'orders'), acl('ann', 'audit')]
-      await stage.start()
-      await stage.mirrors.promote({ topics: 'orders' })
-      stage.kafka.acls = [acl('ann', 'orders', 'deny'), acl('bob', 'orders')]
-      expect(await localAcls(stage)).toEqual(['User:ann orders'])
-      expect(await stage.client.admin.acls.list()).toMatchObject([{ permission: 'allow' }])
+    async (fixture) => {
+      for (const name of ['orders', 'audit']) fixture.log(name)
+      fixture.kafka.acls = [acl('ann', 'orders'), acl('ann', 'audit')]
+      await fixture.start()
+      await fixture.mirrors.promote({ topics: 'orders' })
+      fixture.kafka.acls = [acl('ann', 'orders', 'deny'), acl('bob', 'orders')]
+      expect(await localAcls(fixture)).toEqual(['User:ann orders'])
+      expect(await fixture.client.admin.acls.list()).toMatchObject([{ permission: 'allow' }])
     },
     aclSettings,
   )
@@ -40,24 +40,24 @@ test('users of a promoted topic keep their group and transactional ID ACLs, whil
   const on = (resourceType: Acl['resourceType'], acl: Acl): Acl => ({ ...acl, resourceType })
   await withKafkaSource(
     1,
-    async (stage) => {
-      for (const name of ['orders', 'audit']) stage.log(name)
-      stage.kafka.acls = [
+    async (fixture) => {
+      for (const name of ['orders', 'audit']) fixture.log(name)
+      fixture.kafka.acls = [
         acl('ann', 'orders'),
         on('group', acl('ann', 'billing')),
         on('transactional-id', acl('ann', 'billing-1')),
         acl('bob', 'audit'),
         on('group', acl('bob', 'auditors')),
       ]
-      await stage.start()
-      await stage.mirrors.promote({ topics: 'orders' })
-      stage.kafka.acls = [
+      await fixture.start()
+      await fixture.mirrors.promote({ topics: 'orders' })
+      fixture.kafka.acls = [
         on('group', acl('ann', '*', 'deny')),
         on('group', acl('*', 'billing', 'deny')),
         acl('bob', 'audit'),
         on('group', acl('bob', 'inspectors')),
       ]
-      expect(await localAcls(stage)).toEqual([
+      expect(await localAcls(fixture)).toEqual([
         'User:ann billing',
         'User:ann billing-1',
         'User:ann orders',
@@ -72,12 +72,12 @@ test('users of a promoted topic keep their group and transactional ID ACLs, whil
 test('a mirror topic keeps its ACLs when the source topic is deleted', async () => {
   await withKafkaSource(
     1,
-    async (stage) => {
-      stage.log()
-      stage.kafka.acls = [acl('eve', 'orders', 'deny')]
-      await stage.start()
-      stage.kafka.topics.delete('orders')
-      expect(await localAcls(stage)).toEqual(['User:eve orders'])
+    async (fixture) => {
+      fixture.log()
+      fixture.kafka.acls = [acl('eve', 'orders', 'deny')]
+      await fixture.start()
+      fixture.kafka.topics.delete('orders')
+      expect(await localAcls(fixture)).toEqual(['User:eve orders'])
     },
     aclSettings,
   )
@@ -86,13 +86,13 @@ test('a mirror topic keeps its ACLs when the source topic is deleted', async () 
 test('a new source topic grants no permissions on a local topic with the same name', async () => {
   await withKafkaSource(
     1,
-    async (stage) => {
-      stage.log()
-      await stage.client.admin.createTopic('salaries')
-      await stage.start()
-      stage.log('salaries')
-      stage.kafka.acls = [acl('eve', 'salaries'), acl('eve', 'orders')]
-      expect(await localAcls(stage)).toEqual(['User:eve orders'])
+    async (fixture) => {
+      fixture.log()
+      await fixture.client.admin.createTopic('salaries')
+      await fixture.start()
+      fixture.log('salaries')
+      fixture.kafka.acls = [acl('eve', 'salaries'), acl('eve', 'orders')]
+      expect(await localAcls(fixture)).toEqual(['User:eve orders'])
     },
     aclSettings,
   )

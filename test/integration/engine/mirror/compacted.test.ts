@@ -8,31 +8,31 @@ import { withKafkaSource, type MirrorFixture } from './mirror-fixture.ts'
 test('Kafka clients see an aborted transaction only while its marker exists, so that they do not skip the producer’s next one', async () => {
   await withKafkaSource(
     1,
-    async (stage) => {
+    async (fixture) => {
       const eagerCompaction = {
         'segment.ms': '100',
         'delete.retention.ms': '0',
         'min.cleanable.dirty.ratio': '0',
       }
-      stage.kafka.create('orders', 1, { 'cleanup.policy': 'compact', ...eagerCompaction })
+      fixture.kafka.create('orders', 1, { 'cleanup.policy': 'compact', ...eagerCompaction })
       const producer = { id: 7, epoch: 0 }
       for (const isCommit of [false, true]) {
-        const timestampMs = stage.wallMs()
-        stage
+        const timestampMs = fixture.wallMs()
+        fixture
           .log()
           .write({ values: [String(isCommit)], timestampMs, producer, isTransactional: true })
-        stage.log().writeMarker(producer, isCommit, timestampMs)
+        fixture.log().writeMarker(producer, isCommit, timestampMs)
       }
-      await stage.start()
-      await stage.awaitState('caught-up')
+      await fixture.start()
+      await fixture.awaitState('caught-up')
       const { topicId, partition } = present(
-        stage.brokers.replica(1, 'orders'),
+        fixture.brokers.replica(1, 'orders'),
         'the mirror partition',
       )
       const fetch = async () => {
         const partitions = [{ topicId, partition, fetchOffset: offset(0), bytesMax: 100_000 }]
         const request = { waitMsMax: 0, bytesMin: 0, bytesMax: 100_000, partitions }
-        const response = await stage.brokers.request(1, 'fetch', {
+        const response = await fixture.brokers.request(1, 'fetch', {
           ...request,
           isolation: 'committed',
           skipsAborted: true,
@@ -40,13 +40,13 @@ test('Kafka clients see an aborted transaction only while its marker exists, so 
         return response.ok ? response.value.partitions[0] : undefined
       }
       expect((await fetch())?.aborted).toMatchObject([{ producerId: 7, first: 0 }])
-      const compacted = await stage.eventually(async () => {
-        stage.fill(stage.log(), 1)
+      const compacted = await fixture.eventually(async () => {
+        fixture.fill(fixture.log(), 1)
         const fetched = await fetch()
         return offsetsOf(fetched)[0] === 2 && fetched
       })
       expect(compacted.aborted).toEqual([])
-      expect((await stage.read())[0]).toBe('2:true')
+      expect((await fixture.read())[0]).toBe('2:true')
     },
     { 'log.cleaner.backoff.ms': '100' },
   )
@@ -59,46 +59,46 @@ const compactedConfig = {
 }
 
 /** Writes two records, of which compaction has removed the first. */
-function leaveGap(stage: MirrorFixture, topic: string): void {
-  stage.log(topic).write({ values: ['gone'], timestampMs: stage.wallMs() }).isCompacted = true
-  stage.fill(stage.log(topic), 1)
+function leaveGap(fixture: MirrorFixture, topic: string): void {
+  fixture.log(topic).write({ values: ['gone'], timestampMs: fixture.wallMs() }).isCompacted = true
+  fixture.fill(fixture.log(topic), 1)
 }
 
 test('a compacted mirror that lagged for longer than delete.retention.ms stops at a gap, and only at a gap', async () => {
-  await withKafkaSource(1, async (stage) => {
-    for (const name of ['orders', 'no-gap']) stage.kafka.create(name, 1, compactedConfig)
-    stage.kafka.create('patient', 1, {
+  await withKafkaSource(1, async (fixture) => {
+    for (const name of ['orders', 'no-gap']) fixture.kafka.create(name, 1, compactedConfig)
+    fixture.kafka.create('patient', 1, {
       ...compactedConfig,
       'delete.retention.ms': String(10 * deleteRetentionMs),
     })
-    for (const name of stage.kafka.topics.keys()) leaveGap(stage, name)
-    await stage.start()
-    for (const name of stage.kafka.topics.keys()) await stage.awaitState('caught-up', name)
-    await stage.mirrors.stop()
-    for (const name of ['orders', 'patient']) leaveGap(stage, name)
-    stage.fill(stage.log('no-gap'), 2)
-    await stage.brokers.sleep(deleteRetentionMs)
-    await stage.start()
-    const stopped = await stage.awaitState('stopped')
+    for (const name of fixture.kafka.topics.keys()) leaveGap(fixture, name)
+    await fixture.start()
+    for (const name of fixture.kafka.topics.keys()) await fixture.awaitState('caught-up', name)
+    await fixture.mirrors.stop()
+    for (const name of ['orders', 'patient']) leaveGap(fixture, name)
+    fixture.fill(fixture.log('no-gap'), 2)
+    await fixture.brokers.sleep(deleteRetentionMs)
+    await fixture.start()
+    const stopped = await fixture.awaitState('stopped')
     expect(stopped.endOffset).toBe(2)
     expect(stopped.message).toMatch(/compacted offset 2 .* delete.retention.ms/)
-    for (const name of ['no-gap', 'patient']) await stage.awaitState('caught-up', name)
-    await stage.mirrors.restart('orders')
-    await stage.awaitState('caught-up')
+    for (const name of ['no-gap', 'patient']) await fixture.awaitState('caught-up', name)
+    await fixture.mirrors.restart('orders')
+    await fixture.awaitState('caught-up')
   })
 })
 
 test('a compacted mirror that keeps up accepts gaps at any age, also under a new leader', async () => {
-  await withKafkaSource(1, async (stage) => {
-    const { brokers } = stage
-    stage.kafka.create('orders', 1, compactedConfig)
-    leaveGap(stage, 'orders')
-    await stage.start({ syncMs: 60_000 })
+  await withKafkaSource(1, async (fixture) => {
+    const { brokers } = fixture
+    fixture.kafka.create('orders', 1, compactedConfig)
+    leaveGap(fixture, 'orders')
+    await fixture.start({ syncMs: 60_000 })
     await brokers.sleep(1.5 * deleteRetentionMs)
     brokers.cluster.stop(brokers.node(1), 'power-loss')
-    leaveGap(stage, 'orders')
+    leaveGap(fixture, 'orders')
     brokers.cluster.start(brokers.node(1))
-    expect(await stage.awaitState('caught-up')).toMatchObject({ endOffset: 4 })
+    expect(await fixture.awaitState('caught-up')).toMatchObject({ endOffset: 4 })
   })
 })
 
@@ -114,19 +114,19 @@ test.each([
 ] as const)(
   'a compacted mirror is $state at a gap after a source outage of $awayMs ms with a clock jump of $jumpMs ms',
   async ({ jumpMs, awayMs, state }) => {
-    await withKafkaSource(1, async (stage) => {
-      const { brokers, kafka } = stage
+    await withKafkaSource(1, async (fixture) => {
+      const { brokers, kafka } = fixture
       kafka.create('orders', 1, compactedConfig)
-      leaveGap(stage, 'orders')
-      await stage.start({ syncMs: 60_000 })
-      await stage.awaitState('caught-up')
+      leaveGap(fixture, 'orders')
+      await fixture.start({ syncMs: 60_000 })
+      await fixture.awaitState('caught-up')
       kafka.outages.set(1, 'down')
       await brokers.sleep(1000)
       brokers.node(1).machine.wallSkewMs += jumpMs
-      leaveGap(stage, 'orders')
+      leaveGap(fixture, 'orders')
       await brokers.sleep(awayMs)
       kafka.outages.clear()
-      expect(await stage.awaitState(state)).toMatchObject({
+      expect(await fixture.awaitState(state)).toMatchObject({
         endOffset: state === 'stopped' ? 2 : 4,
       })
     })
@@ -134,18 +134,18 @@ test.each([
 )
 
 test('after the clock is set back, a new leader of a compacted mirror still knows how long it has lagged', async () => {
-  await withKafkaSource(1, async (stage) => {
-    const { brokers } = stage
-    stage.kafka.create('orders', 1, compactedConfig)
-    leaveGap(stage, 'orders')
-    await stage.start({ syncMs: 60_000 })
-    await stage.awaitState('caught-up')
+  await withKafkaSource(1, async (fixture) => {
+    const { brokers } = fixture
+    fixture.kafka.create('orders', 1, compactedConfig)
+    leaveGap(fixture, 'orders')
+    await fixture.start({ syncMs: 60_000 })
+    await fixture.awaitState('caught-up')
     brokers.node(1).machine.wallSkewMs -= hourMs
     await brokers.sleep(10_000)
     brokers.cluster.stop(brokers.node(1), 'power-loss')
-    leaveGap(stage, 'orders')
+    leaveGap(fixture, 'orders')
     await brokers.sleep(deleteRetentionMs)
     brokers.cluster.start(brokers.node(1))
-    expect(await stage.awaitState('stopped')).toMatchObject({ endOffset: 2 })
+    expect(await fixture.awaitState('stopped')).toMatchObject({ endOffset: 2 })
   })
 })

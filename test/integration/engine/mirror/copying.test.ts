@@ -11,11 +11,11 @@ test.each([
 ])(
   'every replica has the batches of %s at the same offsets, with their gaps, timestamps, codec and transactions',
   async (_, isOld) => {
-    await withKafkaSource(3, async (stage) => {
-      stage.kafka.isOld = isOld
-      stage.kafka.partitionBytesMax = 200
-      const log = stage.log()
-      stage.fill(log, 5)
+    await withKafkaSource(3, async (fixture) => {
+      fixture.kafka.isOld = isOld
+      fixture.kafka.partitionBytesMax = 200
+      const log = fixture.log()
+      fixture.fill(log, 5)
       log.write({ values: ['5', '6'], timestampMs: 1234 })
       log.deleteBefore(6)
       log.write({ values: ['gone'], timestampMs: 1 }).isCompacted = true
@@ -24,57 +24,57 @@ test.each([
         log.write({ values: [String(isCommit)], timestampMs: 1, producer, isTransactional: true })
         log.writeMarker(producer, isCommit, 2)
       }
-      expect(await stage.start()).toEqual({
+      expect(await fixture.start()).toEqual({
         sourceId: 'the-source',
         topics: ['orders'],
         problems: [],
       })
-      await stage.awaitState('caught-up')
-      await stage.eventually(async () =>
-        Promise.resolve(stage.brokers.replica(2, 'orders')?.log.startOffset() === 6),
+      await fixture.awaitState('caught-up')
+      await fixture.eventually(async () =>
+        Promise.resolve(fixture.brokers.replica(2, 'orders')?.log.startOffset() === 6),
       )
-      expect(await stage.read()).toEqual(['6:6', '10:true'])
+      expect(await fixture.read()).toEqual(['6:6', '10:true'])
       log.elect(2)
       log.write({ values: ['packed'], timestampMs: 3, compress: (plain) => plain.toReversed() })
-      await stage.awaitState('caught-up')
-      expect(replicasOf(stage.brokers.cluster, 'orders', 0)).toHaveLength(3)
-      expect(await stage.differences()).toEqual([])
+      await fixture.awaitState('caught-up')
+      expect(replicasOf(fixture.brokers.cluster, 'orders', 0)).toHaveLength(3)
+      expect(await fixture.differences()).toEqual([])
     })
   },
 )
 
 test('a prefetched response is dropped when the previous one is corrupt, so that no gap appears', async () => {
-  await withKafkaSource(1, async (stage) => {
-    stage.kafka.partitionBytesMax = 200
-    stage.kafka.chances.flip = 0.3
-    stage.fill(stage.log(), 40)
-    await stage.start()
-    await stage.awaitState('caught-up')
-    expect(await stage.read()).toEqual(Array.from({ length: 40 }, (_, at) => `${at}:${at}`))
+  await withKafkaSource(1, async (fixture) => {
+    fixture.kafka.partitionBytesMax = 200
+    fixture.kafka.chances.flip = 0.3
+    fixture.fill(fixture.log(), 40)
+    await fixture.start()
+    await fixture.awaitState('caught-up')
+    expect(await fixture.read()).toEqual(Array.from({ length: 40 }, (_, at) => `${at}:${at}`))
   })
 })
 
 test('a partition whose records were all deleted resumes at the source’s end offset, and so does its group', async () => {
-  await withKafkaSource(1, async (stage) => {
-    stage.fill(stage.log(), 9)
-    stage.log().deleteBefore(9)
-    stage.kafka.commit('billing', 'orders-0', 9)
-    await stage.start()
-    await stage.mirrors.promote()
-    expect(await stage.committed('billing')).toMatchObject({ offset: 9 })
-    expect(await stage.client.producer().send('orders', { value: 'new' })).toMatchObject({
+  await withKafkaSource(1, async (fixture) => {
+    fixture.fill(fixture.log(), 9)
+    fixture.log().deleteBefore(9)
+    fixture.kafka.commit('billing', 'orders-0', 9)
+    await fixture.start()
+    await fixture.mirrors.promote()
+    expect(await fixture.committed('billing')).toMatchObject({ offset: 9 })
+    expect(await fixture.client.producer().send('orders', { value: 'new' })).toMatchObject({
       offset: 10,
     })
-    expect(await stage.read()).toEqual(['10:new'])
+    expect(await fixture.read()).toEqual(['10:new'])
   })
 })
 
 test('a mirror topic rejects produces, transactions, record deletion and new partitions', async () => {
-  await withKafkaSource(1, async (stage) => {
-    const { client } = stage
-    stage.fill(stage.log(), 3)
-    await stage.start()
-    await stage.awaitState('caught-up')
+  await withKafkaSource(1, async (fixture) => {
+    const { client } = fixture
+    fixture.fill(fixture.log(), 3)
+    await fixture.start()
+    await fixture.awaitState('caught-up')
     const record = { value: 'mine' }
     const tries = [
       async () => client.producer().send('orders', record),
@@ -89,44 +89,44 @@ test('a mirror topic rejects produces, transactions, record deletion and new par
       await expect(attempt()).rejects.toThrow(
         /read-only mirror.*sluice mirror promote --topics orders/,
       )
-    await stage.brokers.sleep(1000)
-    stage.fill(stage.log(), 1)
-    await stage.awaitState('caught-up')
-    expect(await stage.read()).toEqual(['0:0', '1:1', '2:2', '3:3'])
+    await fixture.brokers.sleep(1000)
+    fixture.fill(fixture.log(), 1)
+    await fixture.awaitState('caught-up')
+    expect(await fixture.read()).toEqual(['0:0', '1:1', '2:2', '3:3'])
   })
 })
 
-const sourceFaults: readonly (readonly [string, (stage: MirrorFixture) => void, RegExp])[] = [
+const sourceFaults: readonly (readonly [string, (fixture: MirrorFixture) => void, RegExp])[] = [
   [
     'lost its tail and grew beyond the mirror',
-    (stage) => {
-      stage.log().elect(2, 3)
-      stage.fill(stage.log(), 9)
+    (fixture) => {
+      fixture.log().elect(2, 3)
+      fixture.fill(fixture.log(), 9)
     },
     /diverge at offset 7, and the mirror topic ends at 10/,
   ],
   [
     'lost an entire epoch',
-    (stage) => {
-      stage.log().elect(2, 7)
+    (fixture) => {
+      fixture.log().elect(2, 7)
     },
     /diverge at offset 3,/,
   ],
   [
     'deleted records before they were mirrored',
-    (stage) => {
-      stage.fill(stage.log(), 5)
-      stage.log().deleteBefore(13)
+    (fixture) => {
+      fixture.fill(fixture.log(), 5)
+      fixture.log().deleteBefore(13)
     },
     /deleted offsets 10 to 12 before/,
   ],
   [
     'was deleted and recreated',
-    (stage) => {
-      stage.kafka.create('orders', 1)
-      stage.fill(stage.log(), 5)
-      stage.log().elect(1)
-      stage.fill(stage.log(), 15)
+    (fixture) => {
+      fixture.kafka.create('orders', 1)
+      fixture.fill(fixture.log(), 5)
+      fixture.log().elect(1)
+      fixture.fill(fixture.log(), 15)
     },
     /deleted and recreated/,
   ],
@@ -135,37 +135,37 @@ const sourceFaults: readonly (readonly [string, (stage: MirrorFixture) => void, 
 test.each(sourceFaults)(
   'a source that %s stops the partition with that reason, also under a new leader, until it is restarted',
   async (_, injectFault, why) => {
-    await withKafkaSource(3, async (stage) => {
-      stage.fill(stage.log(), 5)
-      stage.log().elect(1)
-      stage.fill(stage.log(), 5)
-      stage.fill(stage.log('other'), 1)
-      await stage.start()
-      await stage.awaitState('caught-up')
-      const leader = stage.brokers.node(await stage.brokers.leaderOf('orders'))
-      stage.brokers.cluster.stop(leader, 'power-loss')
-      injectFault(stage)
-      stage.brokers.cluster.start(leader)
-      const stopped = await stage.eventually(async () => {
-        const found = await stage.awaitState('stopped')
+    await withKafkaSource(3, async (fixture) => {
+      fixture.fill(fixture.log(), 5)
+      fixture.log().elect(1)
+      fixture.fill(fixture.log(), 5)
+      fixture.fill(fixture.log('other'), 1)
+      await fixture.start()
+      await fixture.awaitState('caught-up')
+      const leader = fixture.brokers.node(await fixture.brokers.leaderOf('orders'))
+      fixture.brokers.cluster.stop(leader, 'power-loss')
+      injectFault(fixture)
+      fixture.brokers.cluster.start(leader)
+      const stopped = await fixture.eventually(async () => {
+        const found = await fixture.awaitState('stopped')
         return found.endOffset === 10 && found
       })
       expect(stopped.message).toMatch(why)
-      await expect(stage.mirrors.promote()).rejects.toThrow(/orders-0 has stopped/)
-      stage.fill(stage.log('other'), 1)
-      await stage.awaitState('caught-up', 'other')
-      expect(await stage.mirrors.restart('orders')).toEqual(['orders'])
-      await stage.awaitState('caught-up')
-      await stage.eventually(async () => (await stage.differences()).length === 0)
+      await expect(fixture.mirrors.promote()).rejects.toThrow(/orders-0 has stopped/)
+      fixture.fill(fixture.log('other'), 1)
+      await fixture.awaitState('caught-up', 'other')
+      expect(await fixture.mirrors.restart('orders')).toEqual(['orders'])
+      await fixture.awaitState('caught-up')
+      await fixture.eventually(async () => (await fixture.differences()).length === 0)
     })
   },
 )
 
 test('an unreachable, missing, corrupt or wrong source is reported, and mirroring resumes afterwards', async () => {
-  await withKafkaSource(1, async (stage) => {
-    const { kafka } = stage
+  await withKafkaSource(1, async (fixture) => {
+    const { kafka } = fixture
     const topic = kafka.create('orders', 1)
-    await stage.start()
+    await fixture.start()
     const outages: readonly (readonly [RegExp, () => unknown, () => unknown])[] = [
       [/refuses connections/, () => kafka.outages.set(1, 'down'), () => kafka.outages.delete(1)],
       [/did not respond/, () => kafka.outages.set(1, 'silent'), () => kafka.outages.delete(1)],
@@ -182,14 +182,14 @@ test('an unreachable, missing, corrupt or wrong source is reported, and mirrorin
       ],
     ]
     for (const [expected, begin, end] of outages) {
-      const log = stage.log()
+      const log = fixture.log()
       begin()
-      stage.fill(log, 2)
-      await stage.eventually(async () => expected.test(JSON.stringify(await stage.mirrors.list())))
+      fixture.fill(log, 2)
+      await fixture.eventually(async () => expected.test(JSON.stringify(await fixture.mirrors.list())))
       end()
-      expect(await stage.awaitState('caught-up')).toMatchObject({ endOffset: log.endOffset })
+      expect(await fixture.awaitState('caught-up')).toMatchObject({ endOffset: log.endOffset })
     }
-    expect(await stage.differences()).toEqual([])
+    expect(await fixture.differences()).toEqual([])
   })
 })
 
@@ -197,8 +197,8 @@ test('new topics, partitions and configs are mirrored, and a local config change
   const settings = { 'log.retention.ms': '1000' }
   await withKafkaSource(
     1,
-    async (stage) => {
-      const { kafka, client } = stage
+    async (fixture) => {
+      const { kafka, client } = fixture
       const own = {
         'segment.ms': '60000',
         'leader.replication.throttled.replicas': '0:1',
@@ -207,7 +207,7 @@ test('new topics, partitions and configs are mirrored, and a local config change
       const topic = kafka.create('orders', 1, own)
       for (const name of ['__own', 'orders.secret', 'orders.left', 'others']) kafka.create(name, 1)
       kafka.deniedTopics.add('orders.secret')
-      const { topics, problems } = await stage.start({ topics: 'orders.*,__own', except: '.*left' })
+      const { topics, problems } = await fixture.start({ topics: 'orders.*,__own', except: '.*left' })
       expect(topics).toEqual(['orders'])
       expect(problems.join()).toMatch(
         /confluent.tier=x of orders is not copied.*configuration of orders.secret.*DescribeConfigs/,
@@ -226,28 +226,28 @@ test('new topics, partitions and configs are mirrored, and a local config change
       await client.admin.alterConfig({ type: 'topic', name: 'orders' }, { 'retention.ms': '-1' })
       topic.configs = { 'max.message.bytes': '5000000' }
       kafka.addPartition(topic)
-      stage.fill(stage.log('orders', 1), 2)
-      stage.fill(stage.log('orders.eu'), 2)
-      await stage.awaitState('caught-up', 'orders.eu')
+      fixture.fill(fixture.log('orders', 1), 2)
+      fixture.fill(fixture.log('orders.eu'), 2)
+      await fixture.awaitState('caught-up', 'orders.eu')
       expect(await configs()).toEqual({
         'cleanup.policy': 'delete',
         'retention.ms': '-1',
         'max.message.bytes': '5000000',
       })
-      await stage.eventually(
-        async () => (await stage.mirrors.describe()).topics[0]?.partitions[1]?.endOffset === 2,
+      await fixture.eventually(
+        async () => (await fixture.mirrors.describe()).topics[0]?.partitions[1]?.endOffset === 2,
       )
-      expect((await stage.mirrors.describe()).missing).toEqual(['orders.secret'])
+      expect((await fixture.mirrors.describe()).missing).toEqual(['orders.secret'])
     },
     settings,
   )
 })
 
 test('an invalid start request is rejected and stores nothing', async () => {
-  await withKafkaSource(1, async (stage) => {
-    stage.log('orders')
-    stage.log('taken')
-    await stage.client.admin.createTopic('taken')
+  await withKafkaSource(1, async (fixture) => {
+    fixture.log('orders')
+    fixture.log('taken')
+    await fixture.client.admin.createTopic('taken')
     const wrong = [
       [{ from: 'kafka-9:9092' }, /kafka-9:9092 refuses connections/],
       [{ from: 'a b' }, /not an address/],
@@ -262,23 +262,23 @@ test('an invalid start request is rejected and stores nothing', async () => {
       [{}, /taken already exists in this cluster/],
       [{ syncMs: 0 }, /must be 100 ms/],
     ] as const
-    for (const [mirror, why] of wrong) await expect(stage.start(mirror)).rejects.toThrow(why)
-    expect(await stage.mirrors.list()).toEqual([])
+    for (const [mirror, why] of wrong) await expect(fixture.start(mirror)).rejects.toThrow(why)
+    expect(await fixture.mirrors.list()).toEqual([])
     const lower = async (): Promise<unknown> =>
-      stage.client.admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
+      fixture.client.admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
     await lower()
-    await expect(stage.start({ topics: 'orders' })).rejects.toThrow(/needs metadata.version 4/)
-    await stage.client.admin.updateFeatures({ 'metadata.version': 4 })
-    await stage.eventually(async () => stage.start({ topics: 'orders' }).catch(() => undefined))
+    await expect(fixture.start({ topics: 'orders' })).rejects.toThrow(/needs metadata.version 4/)
+    await fixture.client.admin.updateFeatures({ 'metadata.version': 4 })
+    await fixture.eventually(async () => fixture.start({ topics: 'orders' }).catch(() => undefined))
     await expect(lower()).rejects.toThrow(/do not support mirrors/)
   })
 })
 
 test('starting a mirror reports each pattern that matches nothing yet', async () => {
-  await withKafkaSource(1, async (stage) => {
-    for (const name of ['orders', 'orders.secret', '__own']) stage.log(name)
-    for (const group of ['billing', 'audit']) stage.kafka.commit(group, 'orders-0', 0)
-    const { problems } = await stage.start({
+  await withKafkaSource(1, async (fixture) => {
+    for (const name of ['orders', 'orders.secret', '__own']) fixture.log(name)
+    for (const group of ['billing', 'audit']) fixture.kafka.commit(group, 'orders-0', 0)
+    const { problems } = await fixture.start({
       groups: 'billing,audit,billing;audit',
       topics: 'orders.*,audit,__own',
       except: '.*secret,secret*',
@@ -293,18 +293,18 @@ test('starting a mirror reports each pattern that matches nothing yet', async ()
 })
 
 test('the bandwidth limit applies to all brokers together', async () => {
-  await withKafkaSource(3, async (stage) => {
-    for (const log of stage.kafka.create('orders', 3).logs)
+  await withKafkaSource(3, async (fixture) => {
+    for (const log of fixture.kafka.create('orders', 3).logs)
       for (let count = 0; count < 100; count++)
-        log.write({ values: ['x'.repeat(470)], timestampMs: stage.wallMs() })
-    const beganAtMs = stage.brokers.nowMs()
-    await stage.start({ bytesPerSecondMax: 60_000 })
-    await stage.eventually(async () =>
-      (await stage.mirrors.describe()).topics[0]?.partitions.every(
+        log.write({ values: ['x'.repeat(470)], timestampMs: fixture.wallMs() })
+    const beganAtMs = fixture.brokers.nowMs()
+    await fixture.start({ bytesPerSecondMax: 60_000 })
+    await fixture.eventually(async () =>
+      (await fixture.mirrors.describe()).topics[0]?.partitions.every(
         ({ state }) => state === 'caught-up',
       ),
     )
-    const seconds = (stage.brokers.nowMs() - beganAtMs) / 1000
+    const seconds = (fixture.brokers.nowMs() - beganAtMs) / 1000
     expect(seconds).toBeGreaterThan(4.4)
     expect(seconds).toBeLessThan(7)
   })
@@ -317,8 +317,8 @@ test('ACLs follow the source except for cluster ACLs, and users are listed by na
   }
   await withKafkaSource(
     1,
-    async (stage) => {
-      const { kafka, client } = stage
+    async (fixture) => {
+      const { kafka, client } = fixture
       const entry = (
         resourceType: Acl['resourceType'],
         name: string,
@@ -334,7 +334,7 @@ test('ACLs follow the source except for cluster ACLs, and users are listed by na
       })
       const here = entry('group', 'billing')
       await client.admin.acls.add([here])
-      stage.log()
+      fixture.log()
       kafka.users = ['ann']
       kafka.acls = [
         here,
@@ -343,84 +343,84 @@ test('ACLs follow the source except for cluster ACLs, and users are listed by na
         entry('cluster', 'kafka-cluster'),
         entry('transactional-id', 't'),
       ]
-      await stage.start()
+      await fixture.start()
       const names = async (): Promise<string> =>
         (await client.admin.acls.list())
           .map(({ name }) => name)
           .toSorted()
           .join()
       expect(await names()).toBe('billing,ord,t')
-      expect((await stage.mirrors.describe()).usersWithoutPassword).toEqual(['ann'])
+      expect((await fixture.mirrors.describe()).usersWithoutPassword).toEqual(['ann'])
       kafka.acls = []
-      await stage.eventually(async () => (await names()) === 'billing')
+      await fixture.eventually(async () => (await names()) === 'billing')
     },
     settings,
   )
 })
 
 test('the source’s TLS key is never shown and is erased when the mirror stops, and a new start resumes mirroring', async () => {
-  await withKafkaSource(1, async (stage) => {
-    stage.fill(stage.log(), 2)
-    await stage.start({ tls: { key: 'MARKED', passphrase: 'MARKED' } })
-    await stage.awaitState('caught-up')
-    const image = () => stage.brokers.cluster.partsOf(stage.brokers.node(1))?.metadata.current()
+  await withKafkaSource(1, async (fixture) => {
+    fixture.fill(fixture.log(), 2)
+    await fixture.start({ tls: { key: 'MARKED', passphrase: 'MARKED' } })
+    await fixture.awaitState('caught-up')
+    const image = () => fixture.brokers.cluster.partsOf(fixture.brokers.node(1))?.metadata.current()
     const stored = (): string => JSON.stringify([...(image()?.mirrors.sources.values() ?? [])])
     const whole = (node: MetadataNode): unknown => [node.value, node.children().map(whole)]
     const now = image()
     const shown = [
-      await stage.mirrors.list(),
+      await fixture.mirrors.list(),
       now && whole(describeImage(now)),
-      stage.brokers.cluster.telemetry.lines(),
+      fixture.brokers.cluster.telemetry.lines(),
     ]
     expect(stored()).toContain('MARKED')
     expect(JSON.stringify(shown)).not.toContain('MARKED')
-    await stage.mirrors.stop()
-    stage.fill(stage.log(), 2)
-    await stage.brokers.sleep(2000)
-    expect(await stage.awaitState('waiting')).toMatchObject({
+    await fixture.mirrors.stop()
+    fixture.fill(fixture.log(), 2)
+    await fixture.brokers.sleep(2000)
+    expect(await fixture.awaitState('waiting')).toMatchObject({
       endOffset: 2,
       message: 'the mirror is stopped',
     })
     expect(stored()).not.toContain('MARKED')
-    await stage.start()
-    expect(await stage.awaitState('caught-up')).toMatchObject({ endOffset: 4 })
+    await fixture.start()
+    expect(await fixture.awaitState('caught-up')).toMatchObject({ endOffset: 4 })
   })
 })
 
 test('records that the source accepted are mirrored, even if they exceed the size or timestamp limits for producers', async () => {
-  await withKafkaSource(3, async (stage) => {
+  await withKafkaSource(3, async (fixture) => {
     const limits = {
       'max.message.bytes': '1000',
       'message.timestamp.before.max.ms': '1000',
       'retention.ms': '-1',
     }
-    stage.kafka.create('orders', 1, limits)
-    for (const timestampMs of [-1, 1, 2 * stage.wallMs()])
-      stage.log().write({ values: ['v'], timestampMs })
-    stage.log().write({ values: ['x'.repeat(3_000_000)], timestampMs: 1 })
-    await stage.start()
-    await stage.awaitState('caught-up')
-    expect(await stage.differences()).toEqual([])
+    fixture.kafka.create('orders', 1, limits)
+    for (const timestampMs of [-1, 1, 2 * fixture.wallMs()])
+      fixture.log().write({ values: ['v'], timestampMs })
+    fixture.log().write({ values: ['x'.repeat(3_000_000)], timestampMs: 1 })
+    await fixture.start()
+    await fixture.awaitState('caught-up')
+    expect(await fixture.differences()).toEqual([])
   })
 })
 
 test('hundreds of groups are mirrored, and an unavailable source broker delays only its own groups', async () => {
-  await withKafkaSource(1, async (stage) => {
-    stage.fill(stage.log(), 3)
+  await withKafkaSource(1, async (fixture) => {
+    fixture.fill(fixture.log(), 3)
     const groups = Array.from({ length: 450 }, (_, index) => `group-${index}`)
     for (const group of groups) {
-      stage.kafka.commit(group, 'orders-0', 2)
-      stage.kafka.commit(group, 'orders-7', 2)
+      fixture.kafka.commit(group, 'orders-0', 2)
+      fixture.kafka.commit(group, 'orders-7', 2)
     }
-    stage.kafka.outages.set(2, 'down')
-    await stage.start()
-    const count = async (): Promise<number> => (await stage.client.admin.groups.list()).length
-    await stage.eventually(async () => (await count()) === 225)
-    await expect(stage.mirrors.promote({ timeoutMs: 4000 })).rejects.toThrow(
+    fixture.kafka.outages.set(2, 'down')
+    await fixture.start()
+    const count = async (): Promise<number> => (await fixture.client.admin.groups.list()).length
+    await fixture.eventually(async () => (await count()) === 225)
+    await expect(fixture.mirrors.promote({ timeoutMs: 4000 })).rejects.toThrow(
       /some groups are not copied: kafka-2:9092 refuses/,
     )
-    stage.kafka.outages.clear()
-    await stage.mirrors.promote()
+    fixture.kafka.outages.clear()
+    await fixture.mirrors.promote()
     expect(await count()).toBe(450)
   })
 })

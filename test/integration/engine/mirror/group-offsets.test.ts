@@ -10,19 +10,19 @@ import { withKafkaSource, type MirrorFixture } from './mirror-fixture.ts'
 const groups = ['a', 'b', 'c']
 const threeShards = { 'offsets.topic.num.partitions': '3' }
 
-async function moveGroups(stage: MirrorFixture, to: number | 'none'): Promise<void> {
+async function moveGroups(fixture: MirrorFixture, to: number | 'none'): Promise<void> {
   for (const group of groups)
-    if (to === 'none') stage.kafka.groups.delete(group)
-    else stage.kafka.commit(group, 'orders-0', to)
+    if (to === 'none') fixture.kafka.groups.delete(group)
+    else fixture.kafka.commit(group, 'orders-0', to)
   for (const group of groups)
-    await stage.eventually(async () => (await stage.offsetOf(group)) === to)
+    await fixture.eventually(async () => (await fixture.offsetOf(group)) === to)
 }
 
 test('a redelivered mirror commit never changes an offset', async () => {
   await withKafkaSource(
     3,
-    async (stage) => {
-      const { brokers } = stage
+    async (fixture) => {
+      const { brokers } = fixture
       const deliverAgain = async (expected: number | 'none'): Promise<void> => {
         const requests = brokers.served.flatMap(({ api, request }) =>
           api === 'commit-offsets' ? [request as CommitOffsetsRequest] : [],
@@ -36,20 +36,20 @@ test('a redelivered mirror commit never changes an offset', async () => {
           mirrorCommits.map((one) => [JSON.stringify(one), one]),
         ).values()) {
           for (const id of [1, 2, 3]) await brokers.request(id, 'commit-offsets', request)
-          expect([request, await stage.offsetOf(request.groupId)]).toEqual([request, expected])
+          expect([request, await fixture.offsetOf(request.groupId)]).toEqual([request, expected])
         }
       }
-      stage.fill(stage.log(), 10)
-      await stage.start()
-      await stage.awaitState('caught-up')
+      fixture.fill(fixture.log(), 10)
+      await fixture.start()
+      await fixture.awaitState('caught-up')
       for (const offset of [6, 2, 8, 'none', 4] as const) {
-        await moveGroups(stage, offset)
+        await moveGroups(fixture, offset)
         await brokers.sleep(500)
         await deliverAgain(offset)
       }
-      await stage.mirrors.promote()
+      await fixture.mirrors.promote()
       for (const shift of [5, -8]) {
-        for (const group of groups) await stage.client.admin.groups.resetOffsets(group, { shift })
+        for (const group of groups) await fixture.client.admin.groups.resetOffsets(group, { shift })
         await deliverAgain(shift === 5 ? 9 : 1)
       }
     },
@@ -58,36 +58,36 @@ test('a redelivered mirror commit never changes an offset', async () => {
 })
 
 test('an offset that an operator set locally survives a restart, until the source’s offset changes', async () => {
-  await withKafkaSource(1, async (stage) => {
-    const { brokers } = stage
-    stage.fill(stage.log(), 10)
-    await stage.start()
-    await moveGroups(stage, 6)
-    await stage.client.admin.groups.resetOffsets('a', { shift: -4 })
+  await withKafkaSource(1, async (fixture) => {
+    const { brokers } = fixture
+    fixture.fill(fixture.log(), 10)
+    await fixture.start()
+    await moveGroups(fixture, 6)
+    await fixture.client.admin.groups.resetOffsets('a', { shift: -4 })
     brokers.cluster.stop(brokers.node(1), 'power-loss')
     brokers.cluster.start(brokers.node(1))
-    stage.kafka.commit('b', 'orders-0', 7)
-    await stage.eventually(async () => (await stage.offsetOf('b')) === 7)
-    expect(await stage.offsetOf('a')).toBe(2)
-    await moveGroups(stage, 8)
+    fixture.kafka.commit('b', 'orders-0', 7)
+    await fixture.eventually(async () => (await fixture.offsetOf('b')) === 7)
+    expect(await fixture.offsetOf('a')).toBe(2)
+    await moveGroups(fixture, 8)
   })
 })
 
 test('a mirror topic keeps its offsets when the source deletes the topic and the offsets with it', async () => {
   for (const isOld of [false, true])
-    await withKafkaSource(1, async (stage) => {
-      const { kafka } = stage
+    await withKafkaSource(1, async (fixture) => {
+      const { kafka } = fixture
       kafka.isOld = isOld
-      stage.fill(stage.log(), 10)
-      await stage.start()
-      await moveGroups(stage, 6)
+      fixture.fill(fixture.log(), 10)
+      await fixture.start()
+      await moveGroups(fixture, 6)
       kafka.topics.delete('orders')
       kafka.groups.clear()
-      const { differences } = await stage.mirrors.promote({ now: true })
+      const { differences } = await fixture.mirrors.promote({ now: true })
       expect(differences).toContainEqual(
         expect.objectContaining({ kind: 'topic', topic: 'orders' }),
       )
-      expect(await stage.offsetOf('a')).toBe(6)
+      expect(await fixture.offsetOf('a')).toBe(6)
     })
 })
 
@@ -98,14 +98,14 @@ test('a promotion restarts the retention period of the mirrored offsets', async 
   }
   await withKafkaSource(
     1,
-    async (stage) => {
-      stage.fill(stage.log(), 10)
-      await stage.start({ syncMs: 5000 })
-      await moveGroups(stage, 6)
-      await stage.brokers.sleep(50_000)
-      await stage.mirrors.promote()
-      await stage.brokers.sleep(30_000)
-      expect(await stage.offsetOf('a')).toBe(6)
+    async (fixture) => {
+      fixture.fill(fixture.log(), 10)
+      await fixture.start({ syncMs: 5000 })
+      await moveGroups(fixture, 6)
+      await fixture.brokers.sleep(50_000)
+      await fixture.mirrors.promote()
+      await fixture.brokers.sleep(30_000)
+      expect(await fixture.offsetOf('a')).toBe(6)
     },
     retention,
   )
@@ -127,16 +127,16 @@ function towardsOlderBrokers(ports: Ports): Ports {
 test('coordinators of an older release get offsets that move forward, and a promotion reports a rewind that they missed', async () => {
   await withKafkaSource(
     3,
-    async (stage) => {
-      stage.fill(stage.log(), 10)
-      await stage.start()
-      await moveGroups(stage, 4)
-      await moveGroups(stage, 6)
-      for (const group of groups) stage.kafka.commit(group, 'orders-0', 2)
-      const { differences } = await stage.mirrors.promote()
-      const offsets = await Promise.all(groups.map(async (group) => stage.offsetOf(group)))
+    async (fixture) => {
+      fixture.fill(fixture.log(), 10)
+      await fixture.start()
+      await moveGroups(fixture, 4)
+      await moveGroups(fixture, 6)
+      for (const group of groups) fixture.kafka.commit(group, 'orders-0', 2)
+      const { differences } = await fixture.mirrors.promote()
+      const offsets = await Promise.all(groups.map(async (group) => fixture.offsetOf(group)))
       const missed = groups.filter((_, index) => offsets[index] !== 2)
-      expect(await stage.offsetOf(present(missed[0], 'a group on an older broker'))).toBe(6)
+      expect(await fixture.offsetOf(present(missed[0], 'a group on an older broker'))).toBe(6)
       expect(differences.map(({ group }) => group)).toEqual(missed)
     },
     threeShards,

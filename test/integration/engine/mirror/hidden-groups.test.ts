@@ -13,14 +13,14 @@ test.each([
 ])(
   'a promotion reports that groups may be hidden: $isReported ($mirror, cluster denied: $isClusterDenied)',
   async ({ mirror, isClusterDenied, isReported }) => {
-    await withKafkaSource(1, async (stage) => {
-      const { kafka } = stage
-      stage.fill(stage.log(), 3)
+    await withKafkaSource(1, async (fixture) => {
+      const { kafka } = fixture
+      fixture.fill(fixture.log(), 3)
       kafka.commit('billing', 'orders-0', 2)
       kafka.isClusterDenied = isClusterDenied
       if (isClusterDenied) kafka.unlistedGroups.set('billing', 'denied')
-      await stage.start(mirror)
-      const { differences } = await stage.mirrors.promote()
+      await fixture.start(mirror)
+      const { differences } = await fixture.mirrors.promote()
       const hidden = { kind: 'unchecked', message: expect.stringContaining('groups') as unknown }
       expect(differences).toEqual(isReported ? expect.arrayContaining([hidden]) : [])
     })

@@ -40,12 +40,12 @@ async function hasAcl({ client }: MirrorFixture, user: string): Promise<boolean>
 }
 
 interface Change {
-  readonly apply: (stage: MirrorFixture) => unknown
-  readonly isEqual: (stage: MirrorFixture) => Promise<boolean>
+  readonly apply: (fixture: MirrorFixture) => unknown
+  readonly isEqual: (fixture: MirrorFixture) => Promise<boolean>
   /** Matches the difference in the report. If absent, the promotion must copy the change. */
   readonly named?: RegExp
   /** The promotion must copy the change unless it happens after the cutover. */
-  readonly isCopiedBeforeCut?: true
+  readonly isCopiedBeforeCutover?: true
 }
 
 const groups = [
@@ -61,47 +61,47 @@ const groups = [
 
 const sourceChanges: Readonly<Record<string, Change>> = {
   'records are written': {
-    apply: (stage) => {
-      stage.fill(stage.log('written'), 2)
+    apply: (fixture) => {
+      fixture.fill(fixture.log('written'), 2)
     },
-    isEqual: async (stage) => (await stage.read('written')).length === 2,
+    isEqual: async (fixture) => (await fixture.read('written')).length === 2,
     named: /written-0 lacks offsets 0 to 1/,
-    isCopiedBeforeCut: true,
+    isCopiedBeforeCutover: true,
   },
   'records are deleted': {
-    apply: (stage) => {
-      stage.log('trimmed').deleteBefore(2)
+    apply: (fixture) => {
+      fixture.log('trimmed').deleteBefore(2)
     },
-    isEqual: async (stage) => (await stage.read('trimmed')).length === 1,
+    isEqual: async (fixture) => (await fixture.read('trimmed')).length === 1,
     named: /trimmed-0 starts at offset 0 here and at 2 at the source/,
-    isCopiedBeforeCut: true,
+    isCopiedBeforeCutover: true,
   },
   'a topic is created': {
-    apply: (stage) => stage.log('created'),
+    apply: (fixture) => fixture.log('created'),
     isEqual: async ({ client }) => client.admin.describeTopic('created').then(Boolean, () => false),
     named: /Topic created /,
-    isCopiedBeforeCut: true,
+    isCopiedBeforeCutover: true,
   },
   'a partition is added': {
-    apply: (stage) => {
-      stage.kafka.addPartition(sourceTopic(stage, 'grown'))
+    apply: (fixture) => {
+      fixture.kafka.addPartition(sourceTopic(fixture, 'grown'))
     },
     isEqual: async ({ client }) =>
       (await client.admin.describeTopic('grown')).partitions.length === 2,
     named: /grown has 1 partition here and 2 at the source/,
-    isCopiedBeforeCut: true,
+    isCopiedBeforeCutover: true,
   },
   'a topic setting is set': {
-    apply: (stage) => (sourceTopic(stage, 'orders').configs = { 'retention.ms': '-1' }),
-    isEqual: async (stage) => (await configOf(stage, 'orders', 'retention.ms')) === '-1',
+    apply: (fixture) => (sourceTopic(fixture, 'orders').configs = { 'retention.ms': '-1' }),
+    isEqual: async (fixture) => (await configOf(fixture, 'orders', 'retention.ms')) === '-1',
   },
   'a topic setting is removed': {
-    apply: (stage) => (sourceTopic(stage, 'unset').configs = {}),
-    isEqual: async (stage) => (await configOf(stage, 'unset', 'segment.ms')) === undefined,
+    apply: (fixture) => (sourceTopic(fixture, 'unset').configs = {}),
+    isEqual: async (fixture) => (await configOf(fixture, 'unset', 'segment.ms')) === undefined,
   },
   'a topic setting gets a value that is invalid here': {
-    apply: (stage) => (sourceTopic(stage, 'invalid').configs = { 'retention.bytes': '-2' }),
-    isEqual: async (stage) => (await configOf(stage, 'invalid', 'retention.bytes')) === '-2',
+    apply: (fixture) => (sourceTopic(fixture, 'invalid').configs = { 'retention.bytes': '-2' }),
+    isEqual: async (fixture) => (await configOf(fixture, 'invalid', 'retention.bytes')) === '-2',
     named: /retention.bytes=-2 of invalid is not copied/,
   },
   'the settings of a topic become unreadable': {
@@ -113,23 +113,23 @@ const sourceChanges: Readonly<Record<string, Change>> = {
     apply: ({ kafka }) => {
       kafka.commit('forward', 'orders-0', 8)
     },
-    isEqual: async (stage) => (await stage.offsetOf('forward')) === 8,
+    isEqual: async (fixture) => (await fixture.offsetOf('forward')) === 8,
   },
   'a group is rewound': {
     apply: ({ kafka }) => {
       kafka.commit('rewound', 'orders-0', 2)
     },
-    isEqual: async (stage) => (await stage.offsetOf('rewound')) === 2,
+    isEqual: async (fixture) => (await fixture.offsetOf('rewound')) === 2,
   },
   'a group is deleted': {
     apply: ({ kafka }) => kafka.groups.delete('deleted'),
-    isEqual: async (stage) => (await stage.offsetOf('deleted')) === 'none',
+    isEqual: async (fixture) => (await fixture.offsetOf('deleted')) === 'none',
   },
   'a group is created': {
     apply: ({ kafka }) => {
       kafka.commit('new', 'orders-0', 1)
     },
-    isEqual: async (stage) => (await stage.offsetOf('new')) === 1,
+    isEqual: async (fixture) => (await fixture.offsetOf('new')) === 1,
   },
   'only the metadata of a commit changes': {
     apply: ({ kafka }) => kafka.commitMetadata.set('annotated', 'changed'),
@@ -148,36 +148,36 @@ const sourceChanges: Readonly<Record<string, Change>> = {
       kafka.unlistedGroups.set('moving', 'moving')
       kafka.commit('moving', 'orders-0', 7)
     },
-    isEqual: async (stage) => (await stage.offsetOf('moving')) === 7,
+    isEqual: async (fixture) => (await fixture.offsetOf('moving')) === 7,
   },
   'the mirror loses its permission on a group': {
     apply: ({ kafka }) => kafka.unlistedGroups.set('denied', 'denied'),
-    isEqual: async (stage) => {
-      expect(await stage.offsetOf('denied')).toBe(6)
+    isEqual: async (fixture) => {
+      expect(await fixture.offsetOf('denied')).toBe(6)
       return false
     },
     named: /group denied .*GROUP_AUTHORIZATION_FAILED/,
   },
   'an ACL is added': {
     apply: ({ kafka }) => (kafka.acls = [...kafka.acls, aclOf('added')]),
-    isEqual: async (stage) => hasAcl(stage, 'added'),
+    isEqual: async (fixture) => hasAcl(fixture, 'added'),
   },
   'an ACL is removed': {
     apply: ({ kafka }) =>
       (kafka.acls = kafka.acls.filter((acl) => acl.principal !== 'User:removed')),
-    isEqual: async (stage) => !(await hasAcl(stage, 'removed')),
+    isEqual: async (fixture) => !(await hasAcl(fixture, 'removed')),
   },
 }
 
 const localChanges: Readonly<Record<string, Change>> = {
   'a group is deleted here': {
     apply: async ({ client }) => client.admin.groups.delete('dropped-here'),
-    isEqual: async (stage) => (await stage.offsetOf('dropped-here')) === 6,
+    isEqual: async (fixture) => (await fixture.offsetOf('dropped-here')) === 6,
   },
   'a group is moved ahead here': {
     apply: async ({ client }) => client.admin.groups.resetOffsets('ahead-here', { shift: 3 }),
-    isEqual: async (stage) => {
-      expect(await stage.offsetOf('ahead-here')).toBe(9)
+    isEqual: async (fixture) => {
+      expect(await fixture.offsetOf('ahead-here')).toBe(9)
       return false
     },
     named: /ahead-here .*orders-0.* 9 here and 6 at the source/,
@@ -185,18 +185,18 @@ const localChanges: Readonly<Record<string, Change>> = {
   'a topic setting is changed here': {
     apply: async ({ client }) =>
       client.admin.alterConfig({ type: 'topic', name: 'altered' }, { 'retention.ms': '1234567' }),
-    isEqual: async (stage) => (await configOf(stage, 'altered', 'retention.ms')) === '604800000',
+    isEqual: async (fixture) => (await configOf(fixture, 'altered', 'retention.ms')) === '604800000',
     named: /retention.ms of altered is 1234567 here and 604800000 at the source/,
   },
   'an ACL is added here': {
     apply: async ({ client }) => client.admin.acls.add([aclOf('local')]),
-    isEqual: async (stage) => !(await hasAcl(stage, 'local')),
+    isEqual: async (fixture) => !(await hasAcl(fixture, 'local')),
     named: /User:local/,
   },
 }
 
 /** Each runs `meanwhile` while the mirror is interrupted. */
-type Interruption = (stage: MirrorFixture, meanwhile: () => void) => Promise<void>
+type Interruption = (fixture: MirrorFixture, meanwhile: () => void) => Promise<void>
 
 function restartOf(ids: readonly number[]): Interruption {
   return async ({ brokers }, meanwhile) => {
@@ -215,16 +215,16 @@ const interruptions: Readonly<Record<string, Interruption>> = {
     await Promise.resolve()
   },
   'a restart of the cluster': restartOf([1, 2, 3]),
-  'a failover of each broker': async (stage, meanwhile) => {
-    await restartOf([1])(stage, meanwhile)
-    for (const id of [2, 3]) await restartOf([id])(stage, () => undefined)
+  'a failover of each broker': async (fixture, meanwhile) => {
+    await restartOf([1])(fixture, meanwhile)
+    for (const id of [2, 3]) await restartOf([id])(fixture, () => undefined)
   },
 }
 
-const stopAndStart: Interruption = async (stage, meanwhile) => {
-  await stage.mirrors.stop()
+const stopAndStart: Interruption = async (fixture, meanwhile) => {
+  await fixture.mirrors.stop()
   meanwhile()
-  await stage.start({ syncMs: 5000 })
+  await fixture.start({ syncMs: 5000 })
 }
 
 const cases = [
@@ -239,19 +239,19 @@ test.each(cases)(
   async (moment, _, interrupt) => {
     await withKafkaSource(
       3,
-      async (stage) => {
-        const { kafka, brokers, mirrors } = stage
-        for (const name of ['written', 'grown', 'invalid', 'hidden', 'altered']) stage.log(name)
+      async (fixture) => {
+        const { kafka, brokers, mirrors } = fixture
+        for (const name of ['written', 'grown', 'invalid', 'hidden', 'altered']) fixture.log(name)
         kafka.create('unset', 1, { 'segment.ms': '60000' })
-        stage.fill(stage.log('orders'), 10)
-        stage.fill(stage.log('trimmed'), 3)
+        fixture.fill(fixture.log('orders'), 10)
+        fixture.fill(fixture.log('trimmed'), 3)
         for (const group of groups) kafka.commit(group, 'orders-0', 6)
         kafka.acls = [aclOf('removed')]
-        await stage.start({ syncMs: 5000 })
+        await fixture.start({ syncMs: 5000 })
         for (const group of groups)
-          await stage.eventually(async () => (await stage.offsetOf(group)) === 6)
-        await stage.awaitState('caught-up', 'trimmed')
-        for (const { apply } of Object.values(localChanges)) await apply(stage)
+          await fixture.eventually(async () => (await fixture.offsetOf(group)) === 6)
+        await fixture.awaitState('caught-up', 'trimmed')
+        for (const { apply } of Object.values(localChanges)) await apply(fixture)
         if (moment === 'after') {
           // The promotion cannot finish without the source.
           kafka.outages.set(1, 'down').set(2, 'down')
@@ -262,25 +262,25 @@ test.each(cases)(
           })
           await brokers.sleep(1000)
         }
-        await interrupt(stage, () => {
-          for (const { apply } of Object.values(sourceChanges)) apply(stage)
+        await interrupt(fixture, () => {
+          for (const { apply } of Object.values(sourceChanges)) apply(fixture)
         })
         kafka.outages.clear()
         const promoted = await mirrors.promote({ timeoutMs: 60_000 })
         const printed = promotionLines(promoted).lines.join('\n')
         const wrong: string[] = []
         for (const [name, change] of Object.entries({ ...sourceChanges, ...localChanges })) {
-          const { isEqual, named, isCopiedBeforeCut } = change
+          const { isEqual, named, isCopiedBeforeCutover } = change
           const mayDiffer =
-            named !== undefined && !(isCopiedBeforeCut === true && moment === 'before')
+            named !== undefined && !(isCopiedBeforeCutover === true && moment === 'before')
           const isReported =
             named?.test(printed) === true && named.test(JSON.stringify(promoted.differences))
-          if ((await isEqual(stage)) ? isReported : !(mayDiffer && isReported)) wrong.push(name)
+          if ((await isEqual(fixture)) ? isReported : !(mayDiffer && isReported)) wrong.push(name)
         }
         expect(wrong, printed).toEqual([])
         expect(printed).not.toContain('Nothing was left behind')
         if (interrupt !== interruptions['no interruption']) return
-        await restartOf([1, 2, 3])(stage, () => undefined)
+        await restartOf([1, 2, 3])(fixture, () => undefined)
         expect((await mirrors.promote()).differences).toEqual(promoted.differences)
       },
       settings,

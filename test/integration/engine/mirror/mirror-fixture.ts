@@ -13,7 +13,7 @@ import { type BrokerFixture, withBrokers } from '../broker/broker-fixture.ts'
 
 export async function withKafkaSource(
   brokerCount: number,
-  work: (stage: MirrorFixture) => Promise<void>,
+  work: (fixture: MirrorFixture) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
   portsOf: (ports: Ports) => Ports = (ports) => ports,
 ): Promise<void> {
@@ -22,9 +22,9 @@ export async function withKafkaSource(
   await withBrokers(
     brokerCount,
     async (brokers) => {
-      const stage = new MirrorFixture(brokers, present(kafka, 'the source'))
-      await work(stage)
-      await stage.client.close()
+      const fixture = new MirrorFixture(brokers, present(kafka, 'the source'))
+      await work(fixture)
+      await fixture.client.close()
     },
     { ...small, ...settings },
     (_, process, ports) => {

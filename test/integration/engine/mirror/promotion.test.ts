@@ -11,18 +11,18 @@ import { storeSettings, tiered } from '../tiered/tiered-fixture.ts'
 import { withKafkaSource } from './mirror-fixture.ts'
 
 test('a new producer that reuses a source producer ID loses no record, under any leader and after a restart', async () => {
-  await withKafkaSource(3, async (stage) => {
-    const { brokers } = stage
+  await withKafkaSource(3, async (fixture) => {
+    const { brokers } = fixture
     const ids = [0, 1, 2]
     for (const id of ids)
-      stage
+      fixture
         .log()
         .write({ values: ['a', 'b'], timestampMs: 1, producer: { id, epoch: id === 2 ? 3 : 0 } })
-    await stage.start()
-    await stage.mirrors.promote()
+    await fixture.start()
+    await fixture.mirrors.promote()
     const baseOffsets: unknown[] = []
     for (const id of ids) {
-      const leader = await stage.eventually(async () => {
+      const leader = await fixture.eventually(async () => {
         const { leader: found, isr } = await brokers.describe('orders')
         return isr.length === 3 && found
       })
@@ -52,23 +52,23 @@ test('a new producer that reuses a source producer ID loses no record, under any
 })
 
 test('a promotion waits for open transactions, active producers and pending transactional offsets', async () => {
-  await withKafkaSource(1, async (stage) => {
-    const log = stage.log()
+  await withKafkaSource(1, async (fixture) => {
+    const log = fixture.log()
     const producer = { id: 7, epoch: 0 }
     log.write({ values: ['paid'], timestampMs: 1, producer, isTransactional: true })
-    stage.kafka.commit('billing', 'orders-0', 'unstable')
-    await stage.start()
-    await stage.awaitState('caught-up')
-    await expect(stage.mirrors.promote({ timeoutMs: 3000 })).rejects.toThrow(
+    fixture.kafka.commit('billing', 'orders-0', 'unstable')
+    await fixture.start()
+    await fixture.awaitState('caught-up')
+    await expect(fixture.mirrors.promote({ timeoutMs: 3000 })).rejects.toThrow(
       /transactions are open in orders-0/,
     )
     log.writeMarker(producer, true, 2)
     let waitCount = 0
-    const promoted = await stage.mirrors.promote({
+    const promoted = await fixture.mirrors.promote({
       onWaiting: (reason) => {
-        if (log.endOffset < 5) stage.fill(log, 1)
+        if (log.endOffset < 5) fixture.fill(log, 1)
         if (reason.includes('final group offsets') && ++waitCount === 10)
-          stage.kafka.commit('billing', 'orders-0', 2)
+          fixture.kafka.commit('billing', 'orders-0', 2)
       },
     })
     expect(promotionLines(promoted).isComplete).toBe(true)
@@ -76,17 +76,17 @@ test('a promotion waits for open transactions, active producers and pending tran
       phase: 'stopped',
       topics: [{ partitions: [{ endOffset: 5, sourceEndOffset: 5 }] }],
     })
-    expect(await stage.committed('billing')).toMatchObject({ offset: 2 })
-    expect(await stage.read()).toEqual(['0:paid', '2:2', '3:3', '4:4'])
+    expect(await fixture.committed('billing')).toMatchObject({ offset: 2 })
+    expect(await fixture.read()).toEqual(['0:paid', '2:2', '3:3', '4:4'])
   })
 })
 
 test('a forced promotion aborts open transactions, lists torn ones, and reports where keys may be missing', async () => {
-  await withKafkaSource(1, async (stage) => {
-    const { kafka } = stage
+  await withKafkaSource(1, async (fixture) => {
+    const { kafka } = fixture
     kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
     kafka.create('audit', 1)
-    const [orders, audit] = [stage.log('orders'), stage.log('audit')]
+    const [orders, audit] = [fixture.log('orders'), fixture.log('audit')]
     const write = { timestampMs: 100, isTransactional: true }
     const [torn, open, old] = [
       { id: 7, epoch: 4 },
@@ -99,11 +99,11 @@ test('a forced promotion aborts open transactions, lists torn ones, and reports 
         log.write({ ...write, values: [`of ${producer.id}`], producer })
     audit.writeMarker({ ...torn, epoch: 5 }, true, 200)
     audit.writeMarker(old, true, 200)
-    await stage.start()
-    await stage.awaitState('caught-up', 'audit')
-    await stage.awaitState('caught-up')
+    await fixture.start()
+    await fixture.awaitState('caught-up', 'audit')
+    await fixture.awaitState('caught-up')
     kafka.outages.set(1, 'down').set(2, 'down')
-    const { lines, isComplete } = promotionLines(await stage.mirrors.promote({ now: true }))
+    const { lines, isComplete } = promotionLines(await fixture.mirrors.promote({ now: true }))
     expect(isComplete).toBe(false)
     expect(lines).toEqual([
       'Promoted: audit, orders. These differ from the source or could not be compared:',
@@ -119,27 +119,27 @@ test('a forced promotion aborts open transactions, lists torn ones, and reports 
       'Possibly partial commit: the transaction of producer 9 from offset 2 of orders-0 is aborted there, and committed in audit-0.',
       'Before the promotion: Cannot query the source: kafka-1:9092 refuses connections; kafka-2:9092 refuses connections.',
     ])
-    await stage.client.producer().send('orders', { key: 'k', value: 'new' })
-    expect(await stage.read()).toEqual(['7:new'])
+    await fixture.client.producer().send('orders', { key: 'k', value: 'new' })
+    expect(await fixture.read()).toEqual(['7:new'])
   })
 })
 
 test('a torn transaction is listed even if its commit marker is only in tiered storage', async () => {
   await withKafkaSource(
     1,
-    async (stage) => {
-      const [orders, audit] = [stage.log('orders'), stage.log('audit')]
+    async (fixture) => {
+      const [orders, audit] = [fixture.log('orders'), fixture.log('audit')]
       const producer = { id: 7, epoch: 4 }
-      const write = { timestampMs: stage.wallMs(), isTransactional: true, values: ['x'], producer }
+      const write = { timestampMs: fixture.wallMs(), isTransactional: true, values: ['x'], producer }
       for (const log of [orders, audit]) log.write(write)
-      audit.writeMarker({ ...producer, epoch: 5 }, true, stage.wallMs())
-      await stage.start()
-      await stage.awaitState('caught-up')
-      await stage.client.admin.alterConfig({ type: 'topic', name: 'audit' }, tiered)
-      await stage.brokers.until(() =>
-        replicasOf(stage.brokers.cluster, 'audit', 0).some(({ log }) => log.startOffset() === 2),
+      audit.writeMarker({ ...producer, epoch: 5 }, true, fixture.wallMs())
+      await fixture.start()
+      await fixture.awaitState('caught-up')
+      await fixture.client.admin.alterConfig({ type: 'topic', name: 'audit' }, tiered)
+      await fixture.brokers.until(() =>
+        replicasOf(fixture.brokers.cluster, 'audit', 0).some(({ log }) => log.startOffset() === 2),
       )
-      const { lines } = promotionLines(await stage.mirrors.promote({ now: true }))
+      const { lines } = promotionLines(await fixture.mirrors.promote({ now: true }))
       expect(lines.at(-1)).toMatch(
         /^Partial commit: .* of orders-0 is aborted there, and committed in audit-0/,
       )
@@ -149,33 +149,33 @@ test('a torn transaction is listed even if its commit marker is only in tiered s
 })
 
 test('a lagging compacted topic is promoted only by force, and the missing offsets are reported', async () => {
-  await withKafkaSource(1, async (stage) => {
-    stage.kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
-    stage.fill(stage.log(), 50)
-    stage.kafka.commit('billing', 'orders-0', 50)
-    await stage.start({ bytesPerSecondMax: 1 })
-    await stage.eventually(async () => (await stage.awaitState('behind')).endOffset === 1)
-    await expect(stage.mirrors.promote({ timeoutMs: 5000 })).rejects.toThrow(
+  await withKafkaSource(1, async (fixture) => {
+    fixture.kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
+    fixture.fill(fixture.log(), 50)
+    fixture.kafka.commit('billing', 'orders-0', 50)
+    await fixture.start({ bytesPerSecondMax: 1 })
+    await fixture.eventually(async () => (await fixture.awaitState('behind')).endOffset === 1)
+    await expect(fixture.mirrors.promote({ timeoutMs: 5000 })).rejects.toThrow(
       /not all records of orders-0/,
     )
-    const { lines } = promotionLines(await stage.mirrors.promote({ now: true }))
+    const { lines } = promotionLines(await fixture.mirrors.promote({ now: true }))
     expect(lines[1]).toMatch(/orders-0 lacks offsets 1 to 49 of the source. Keys may be missing/)
-    expect(await stage.committed('billing')).toEqual({ offset: 1, metadata: 'of billing' })
+    expect(await fixture.committed('billing')).toEqual({ offset: 1, metadata: 'of billing' })
   })
 })
 
 test('committed offsets follow the source without their epoch, also backwards, except for a group that has migrated', async () => {
-  await withKafkaSource(1, async (stage) => {
-    const { kafka, client } = stage
+  await withKafkaSource(1, async (fixture) => {
+    const { kafka, client } = fixture
     const at = async (group: string, expected: number): Promise<unknown> =>
-      stage.eventually(
+      fixture.eventually(
         async () =>
-          JSON.stringify(await stage.committed(group)) ===
+          JSON.stringify(await fixture.committed(group)) ===
           `{"offset":${expected},"metadata":"of ${group}"}`,
       )
-    stage.fill(stage.log(), 10)
+    fixture.fill(fixture.log(), 10)
     for (const group of ['billing', 'moved', 'left-out']) kafka.commit(group, 'orders-0', 6)
-    await stage.start({ groups: 'billing,moved' })
+    await fixture.start({ groups: 'billing,moved' })
     await at('moved', 6)
     kafka.commit('billing', 'orders-0', 2)
     await at('billing', 2)
@@ -184,33 +184,33 @@ test('committed offsets follow the source without their epoch, also backwards, e
     const running = member.run('orders', (record) => {
       seen.push(record.offset)
     })
-    await stage.brokers.until(() => seen.length === 4)
-    stage.fill(stage.log(), 2)
-    await stage.brokers.until(() => seen.length === 6)
+    await fixture.brokers.until(() => seen.length === 4)
+    fixture.fill(fixture.log(), 2)
+    await fixture.brokers.until(() => seen.length === 6)
     kafka.commit('moved', 'orders-0', 11)
-    await stage.brokers.sleep(1000)
+    await fixture.brokers.sleep(1000)
     await member.close()
     await running
     kafka.commit('moved', 'orders-0', 7)
-    await stage.mirrors.promote()
+    await fixture.mirrors.promote()
     expect(seen).toEqual([6, 7, 8, 9, 10, 11])
-    expect(await stage.committed('moved')).toMatchObject({ offset: 12 })
-    expect(await stage.committed('left-out')).toBeUndefined()
+    expect(await fixture.committed('moved')).toMatchObject({ offset: 12 })
+    expect(await fixture.committed('left-out')).toBeUndefined()
   })
 })
 
 test('a mirror commit that arrives after the promotion does not rewind a group', async () => {
   await withKafkaSource(
     3,
-    async (stage) => {
-      const { kafka, brokers, client } = stage
+    async (fixture) => {
+      const { kafka, brokers, client } = fixture
       // At least one group's coordinator is on a different broker than the mirror coordinator, so its commit crosses
       // the network.
       const groups = ['a', 'b', 'c']
-      stage.fill(stage.log(), 10)
+      fixture.fill(fixture.log(), 10)
       for (const group of groups) kafka.commit(group, 'orders-0', 6)
-      await stage.start()
-      await stage.mirrors.promote()
+      await fixture.start()
+      await fixture.mirrors.promote()
       const { host, request } = present(
         brokers.served.find(({ api, outcome }) => api === 'commit-offsets' && outcome.ok),
         'a commit',
@@ -231,17 +231,17 @@ test('a mirror commit that arrives after the promotion does not rewind a group',
 })
 
 test('topics can be promoted individually, and a promoted topic that is deleted is not mirrored again', async () => {
-  await withKafkaSource(1, async (stage) => {
-    for (const name of ['orders', 'audit']) stage.fill(stage.log(name), 1)
-    await stage.start()
-    await stage.mirrors.promote({ topics: 'orders' })
-    await expect(stage.mirrors.restart('orders')).rejects.toThrow(
+  await withKafkaSource(1, async (fixture) => {
+    for (const name of ['orders', 'audit']) fixture.fill(fixture.log(name), 1)
+    await fixture.start()
+    await fixture.mirrors.promote({ topics: 'orders' })
+    await expect(fixture.mirrors.restart('orders')).rejects.toThrow(
       /orders is promoted and is no longer a mirror topic/,
     )
-    await stage.client.admin.deleteTopic('orders')
-    stage.fill(stage.log('audit'), 1)
-    await stage.brokers.sleep(1000)
-    expect(await stage.mirrors.describe()).toMatchObject({
+    await fixture.client.admin.deleteTopic('orders')
+    fixture.fill(fixture.log('audit'), 1)
+    await fixture.brokers.sleep(1000)
+    expect(await fixture.mirrors.describe()).toMatchObject({
       phase: 'running',
       missing: [],
       topics: [{ name: 'audit', partitions: [{ endOffset: 2 }] }],
@@ -250,20 +250,20 @@ test('topics can be promoted individually, and a promoted topic that is deleted 
 })
 
 test('a follower keeps no state for the committed transactions that it has replayed', async () => {
-  await withKafkaSource(3, async (stage) => {
+  await withKafkaSource(3, async (fixture) => {
     const producer = { id: 7, epoch: 0 }
     const transact = async (count: number): Promise<void> => {
       for (let left = count; left > 0; left--) {
-        stage.log().write({ values: ['v'], timestampMs: 1, producer, isTransactional: true })
-        stage.log().writeMarker(producer, true, 1)
+        fixture.log().write({ values: ['v'], timestampMs: 1, producer, isTransactional: true })
+        fixture.log().writeMarker(producer, true, 1)
       }
-      await stage.brokers.sleep(3000)
+      await fixture.brokers.sleep(3000)
     }
-    stage.log()
-    await stage.start()
+    fixture.log()
+    await fixture.start()
     await transact(100)
     await transact(100)
-    const endedCounts = replicasOf(stage.brokers.cluster, 'orders', 0).map(({ log, producers }) => {
+    const endedCounts = replicasOf(fixture.brokers.cluster, 'orders', 0).map(({ log, producers }) => {
       producers.save()
       const { bytes = new Uint8Array(), endOffset = offset(0) } = log.producersSnapshot() ?? {}
       return decodeProducers(bytes, { endOffset, nowMs: 0 })?.transactions.entries().ended.length

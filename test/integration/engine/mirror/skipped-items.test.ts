@@ -18,7 +18,7 @@ const entry: Acl = {
 }
 
 /** Each kind of item that a mirror cannot copy, and the text that reports it. */
-const causes: Readonly<Record<string, readonly [(stage: MirrorFixture) => unknown, string]>> = {
+const causes: Readonly<Record<string, readonly [(fixture: MirrorFixture) => unknown, string]>> = {
   'a setting that is unknown here': [
     ({ kafka }) => kafka.create('a', 1, { 'confluent.tier': 'x' }),
     'confluent.tier=x of a is not copied',
@@ -58,9 +58,9 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorFixture) => unknow
     'their positions are not copied: workers.',
   ],
   'a group that has members here': [
-    async (stage) => {
-      await stage.client.consumer({ group: 'g', from: 'earliest' }).subscribe('orders').next()
-      stage.kafka.commit('g', 'orders-0', 2)
+    async (fixture) => {
+      await fixture.client.consumer({ group: 'g', from: 'earliest' }).subscribe('orders').next()
+      fixture.kafka.commit('g', 'orders-0', 2)
     },
     'groups that have members here: g.',
   ],
@@ -69,18 +69,18 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorFixture) => unknow
 test('each item that a mirror skips is reported in its status, and logged once', async () => {
   await withKafkaSource(
     1,
-    async (stage) => {
-      stage.fill(stage.log(), 2)
-      await stage.start()
+    async (fixture) => {
+      fixture.fill(fixture.log(), 2)
+      await fixture.start()
       for (const [name, [cause, expected]] of Object.entries(causes)) {
-        await cause(stage)
-        await stage.brokers.sleep(1000)
-        const warnings = stage.brokers.cluster.telemetry
+        await cause(fixture)
+        await fixture.brokers.sleep(1000)
+        const warnings = fixture.brokers.cluster.telemetry
           .lines()
           .filter(
             ({ level, fields }) => level === 'warn' && String(fields['reason']).includes(expected),
           )
-        const { problems } = await stage.mirrors.describe()
+        const { problems } = await fixture.mirrors.describe()
         expect([name, warnings.length, problems.join()]).toEqual([
           name,
           1,

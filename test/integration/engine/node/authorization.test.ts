@@ -26,7 +26,7 @@ type Send = <A extends ApiName>(
 ) => Promise<Outcome<Apis[A]['response']>>
 
 interface Secured {
-  readonly stage: BrokerFixture
+  readonly fixture: BrokerFixture
   /** May read the topic `open` and only describe `pay`. May do everything with topics that begin with `own`. */
   readonly ann: Send
   /** May read all topics. */
@@ -55,8 +55,8 @@ async function withAuthorizer(work: (secured: Secured) => Promise<void>): Promis
     record: (line: AuditRecord) => lines.push(line),
     close: async () => Promise.resolve(),
   }
-  const run = async (stage: BrokerFixture): Promise<void> => {
-    for (const name of ['open', 'pay']) await stage.topic(name, [1])
+  const run = async (fixture: BrokerFixture): Promise<void> => {
+    for (const name of ['open', 'pay']) await fixture.topic(name, [1])
     const acls = [
       acl('*', 'read', '*', { resourceType: 'group' }),
       acl('ann', 'read', 'open'),
@@ -64,17 +64,17 @@ async function withAuthorizer(work: (secured: Secured) => Promise<void>): Promis
       acl('ann', 'all', 'own', { patternType: 'prefixed' }),
       acl('bob', 'read', '*'),
     ]
-    await stage.request(1, 'create-acls', { acls })
-    await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
-    await stage.sleep(1000)
+    await fixture.request(1, 'create-acls', { acls })
+    await fixture.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+    await fixture.sleep(1000)
     const as =
       (user: string): Send =>
       async (api, request) => {
         const hello = { protocolMin: 1, protocolMax: 1, clientId: `User:${user}`, features: [] }
-        return stage.request(1, api, request, { hello })
+        return fixture.request(1, api, request, { hello })
       }
     lines.length = 0
-    await work({ stage, ann: as('ann'), bob: as('bob'), lines })
+    await work({ fixture, ann: as('ann'), bob: as('bob'), lines })
   }
   await withBrokers(1, run, settings, (_, __, ports) => ({ ...ports, openAudit: () => audit }))
 }
@@ -140,22 +140,22 @@ const joinMethods: Readonly<Record<string, Join>> = {
     await bob('consumer-group-heartbeat', { ...joining, groupId, topicNames: [topic] })
     return joinClassic(ann, groupId, topic)
   },
-  'a classic member that comes second': async ({ stage, ann, bob }, groupId, topic) => {
+  'a classic member that comes second': async ({ fixture, ann, bob }, groupId, topic) => {
     const first = await joinClassic(bob, groupId, topic)
     const second = joinClassic(ann, groupId, topic)
-    await stage.sleep(100)
+    await fixture.sleep(100)
     await joinClassic(bob, groupId, topic, first.ok ? first.value.memberId : '')
     return second
   },
-  'a classic member that was there first': async ({ stage, ann, bob }, groupId, topic) => {
+  'a classic member that was there first': async ({ fixture, ann, bob }, groupId, topic) => {
     const first = await joinClassic(ann, groupId, topic)
     expect(first.ok).toBe(true)
-    const [second, fromMs] = [joinClassic(bob, groupId, topic), stage.nowMs()]
-    await stage.sleep(100)
+    const [second, fromMs] = [joinClassic(bob, groupId, topic), fixture.nowMs()]
+    await fixture.sleep(100)
     const again = await joinClassic(ann, groupId, topic, first.ok ? first.value.memberId : '')
     expect((await second).ok).toBe(true)
     expect(
-      stage.nowMs() - fromMs,
+      fixture.nowMs() - fromMs,
       'the other member does not wait for a denied member',
     ).toBeLessThan(1000)
     return again
@@ -178,23 +178,23 @@ test('a member is assigned no topic that it may not read, however it joins', asy
 })
 
 test('classic members of one user can join as in Kafka, even if they may not read a topic', async () => {
-  await withAuthorizer(async ({ stage, ann }) => {
+  await withAuthorizer(async ({ fixture, ann }) => {
     const first = await joinClassic(ann, 'g', 'pay')
     const second = joinClassic(ann, 'g', 'pay')
-    await stage.sleep(100)
+    await fixture.sleep(100)
     const again = await joinClassic(ann, 'g', 'pay', first.ok ? first.value.memberId : '')
     expect([again, await second]).toMatchObject([{ ok: true }, { ok: true }])
   })
 })
 
 test('an auto-created topic is audited once, and so is a lookup of a hidden topic', async () => {
-  await withAuthorizer(async ({ stage, ann, lines }) => {
+  await withAuthorizer(async ({ fixture, ann, lines }) => {
     for (const name of ['own-1', 'own-1', 'hidden']) await ann('metadata', { topics: [name] })
     await joinStreams(ann, 'g', {
       sourceTopics: ['open'],
       changelogTopics: [{ name: 'own-2', configs: {} }],
     })
-    await stage.sleep(1000)
+    await fixture.sleep(1000)
     const created = {
       principal: 'User:ann',
       operation: 'create',
@@ -218,9 +218,9 @@ test('an auto-creation that is denied is audited', async () => {
 })
 
 test('a denied auto-creation does not block the other topics in the request', async () => {
-  await withAuthorizer(async ({ stage, ann }) => {
-    await stage.request(1, 'create-acls', { acls: [acl('ann', 'describe', 'absent')] })
-    await stage.sleep(1000)
+  await withAuthorizer(async ({ fixture, ann }) => {
+    await fixture.request(1, 'create-acls', { acls: [acl('ann', 'describe', 'absent')] })
+    await fixture.sleep(1000)
     for (const round of ['first request', 'second request']) {
       const outcome = await ann('metadata', { topics: ['absent', 'own-1', 'hidden', 'open'] })
       const results =

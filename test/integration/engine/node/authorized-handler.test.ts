@@ -99,15 +99,15 @@ test('without an authorizer, the handler is not wrapped', () => {
 
 test('a produce writes to the authorized partitions, and returns an error for each of the others', async () => {
   const written = { ...topicPartition('orders'), baseOffset: offset(7), logStartOffset: offset(0) }
-  const stage = new Fixture({ produce: { partitions: [written as never] } })
-  stage.allow({})
+  const fixture = new Fixture({ produce: { partitions: [written as never] } })
+  fixture.allow({})
   const entries = [
     topicPartition('bills'),
     topicPartition('orders'),
     topicPartition('bills'),
   ] as never
-  const outcome = await stage.request('produce', { acks: 'all', partitions: entries })
-  expect(stage.handled).toEqual([{ acks: 'all', partitions: [topicPartition('orders')] }])
+  const outcome = await fixture.request('produce', { acks: 'all', partitions: entries })
+  expect(fixture.handled).toEqual([{ acks: 'all', partitions: [topicPartition('orders')] }])
   const message =
     'User:ann lacks the permission write on the topic bills. To grant it, run: sluice acl add --principal User:ann --operation write --topic bills'
   const rejected = {
@@ -118,27 +118,27 @@ test('a produce writes to the authorized partitions, and returns an error for ea
 })
 
 test('a revoked permission applies to the next request', async () => {
-  const stage = new Fixture({ fetch: { partitions: [] } })
+  const fixture = new Fixture({ fetch: { partitions: [] } })
   const fetch = { waitMsMax: 0, bytesMin: 1, bytesMax: 1, isolation: 'committed' } as const
   const read = async (): Promise<unknown> =>
-    stage.request('fetch', { ...fetch, partitions: [topicPartition('orders')] as never })
-  stage.allow({ operation: 'read' })
+    fixture.request('fetch', { ...fetch, partitions: [topicPartition('orders')] as never })
+  fixture.allow({ operation: 'read' })
   expect(await read()).toEqual({ ok: true, value: { partitions: [] } })
-  stage.allow()
+  fixture.allow()
   expect(await read()).toMatchObject({
     value: { partitions: [{ error: { code: 'TOPIC_AUTHORIZATION_FAILED' } }] },
   })
-  expect(stage.handled).toHaveLength(1)
+  expect(fixture.handled).toHaveLength(1)
 })
 
 test('topics that a caller may not describe are not listed', async () => {
   const topics = Object.entries(ids).map(([name, id]) => ({ name, id, partitions: [] }))
-  const stage = new Fixture({ metadata: { brokers: [], topics } as never })
-  stage.allow({})
+  const fixture = new Fixture({ metadata: { brokers: [], topics } as never })
+  fixture.allow({})
   const names = (outcome: Outcome<Apis['metadata']['response']>): unknown =>
     outcome.ok && outcome.value.topics.map(({ name, error }) => [name, error?.code])
-  expect(names(await stage.request('metadata', { topics: 'all' }))).toEqual([['orders', undefined]])
-  expect(names(await stage.request('metadata', { topics: 'all' }, 'User:admin'))).toHaveLength(2)
+  expect(names(await fixture.request('metadata', { topics: 'all' }))).toEqual([['orders', undefined]])
+  expect(names(await fixture.request('metadata', { topics: 'all' }, 'User:admin'))).toHaveLength(2)
   const named = new Fixture({ metadata: { brokers: [], topics: [topics[0]] } as never })
   named.allow({})
   expect(names(await named.request('metadata', { topics: ['bills', 'orders'] }))).toEqual([
@@ -148,40 +148,40 @@ test('topics that a caller may not describe are not listed', async () => {
 })
 
 test('inter-node APIs need a permission that only super users have', async () => {
-  const stage = new Fixture()
-  stage.allow({ resourceType: 'cluster', name: 'kafka-cluster', operation: 'alter' })
+  const fixture = new Fixture()
+  fixture.allow({ resourceType: 'cluster', name: 'kafka-cluster', operation: 'alter' })
   const apis = ['vote', 'quorum-fetch', 'register-broker', 'replica-fetch', 'alter-partition']
   for (const api of apis as readonly ApiName[]) {
-    expect(await stage.request(api, {})).toMatchObject({
+    expect(await fixture.request(api, {})).toMatchObject({
       code: 'CLUSTER_AUTHORIZATION_FAILED',
     })
-    expect(await stage.request(api, {}, 'User:admin')).toMatchObject({ ok: true })
+    expect(await fixture.request(api, {}, 'User:admin')).toMatchObject({ ok: true })
   }
 })
 
 test('check-rights reports the caller’s missing permissions without calling the handler', async () => {
-  const stage = new Fixture({ 'check-rights': { results: [{}] } })
-  stage.allow({})
+  const fixture = new Fixture({ 'check-rights': { results: [{}] } })
+  fixture.allow({})
   const write = { operation: 'write', resourceType: 'topic', name: 'orders' } as const
   const read = { operation: 'read', resourceType: 'group', name: 'billing' } as const
   const message =
     'User:ann lacks the permission read on the group billing. To grant it, run: sluice acl add --principal User:ann --operation read --group billing'
-  expect(await stage.request('check-rights', { rights: [read, write] })).toEqual({
+  expect(await fixture.request('check-rights', { rights: [read, write] })).toEqual({
     ok: true,
     value: { results: [{ error: { code: 'GROUP_AUTHORIZATION_FAILED', message } }, {}] },
   })
-  expect(stage.handled).toEqual([])
-  expect(await stage.request('check-rights', { rights: [read] }, 'User:admin')).toEqual({
+  expect(fixture.handled).toEqual([])
+  expect(await fixture.request('check-rights', { rights: [read] }, 'User:admin')).toEqual({
     ok: true,
     value: { results: [{}] },
   })
 })
 
 test('a starting node rejects all callers but super users until it has loaded the ACLs', async () => {
-  const stage = new Fixture()
-  stage.isReady = false
-  expect(await stage.request('describe-features', {})).toMatchObject({ code: 'NOT_READY' })
-  expect(await stage.request('describe-features', {}, localNodePrincipal)).toMatchObject({
+  const fixture = new Fixture()
+  fixture.isReady = false
+  expect(await fixture.request('describe-features', {})).toMatchObject({ code: 'NOT_READY' })
+  expect(await fixture.request('describe-features', {}, localNodePrincipal)).toMatchObject({
     ok: true,
   })
 })

@@ -22,11 +22,11 @@ type RequestOverrides = Partial<RequestContext> & { readonly costMs?: number }
  * Sets up a node with client quotas. `pauses` records both the throttle times sent to clients and the response delays.
  */
 function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) {
-  const clerk = new ControllerHarness()
-  clerk.startBrokers(1)
-  clerk.create('old', { partitions: 5, replication: 1 })
+  const controller = new ControllerHarness()
+  controller.startBrokers(1)
+  controller.create('old', { partitions: 5, replication: 1 })
   const change = (...[resource, key, value]: Parameters<ControllerHarness['configure']>): void => {
-    const outcome = clerk.configure(resource, key, value)
+    const outcome = controller.configure(resource, key, value)
     expect(outcome.ok && outcome.value.resources[0]?.error).toBeUndefined()
   }
   for (const one of set) change(...one)
@@ -53,7 +53,7 @@ function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) 
   }
   const limited = new ClientQuotas({
     clock,
-    image: () => clerk.image(),
+    image: () => controller.image(),
     viewer: { nodeId: 1, settings: settingsWith({ 'num.partitions': 3 }) },
     isTrusted: ({ principal }) => principal === 'User:node',
   }).wrap(handler)

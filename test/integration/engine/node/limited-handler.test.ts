@@ -57,41 +57,41 @@ test.each(strings.filter(({ name }) => !withOwnError.includes(name)))(
 test('a broker rejects each string that Kafka’s protocol cannot carry', async () => {
   await withBrokers(
     1,
-    async (stage) => {
-      const topicId = await stage.topic('t', [1])
+    async (fixture) => {
+      const topicId = await fixture.topic('t', [1])
       for (const { api, name, requestWith } of strings)
         if (!withOwnError.includes(name) && api !== 'register-broker')
-          expect(JSON.stringify(await stage.request(1, api, requestWith(tooLong))), name).toContain(
+          expect(JSON.stringify(await fixture.request(1, api, requestWith(tooLong))), name).toContain(
             'longer than 32767 bytes',
           )
       const topics = [{ name: tooLong, configs: {} }]
       expect(
-        await stage.request(1, 'create-topics', { topics, validateOnly: false }),
+        await fixture.request(1, 'create-topics', { topics, validateOnly: false }),
       ).toMatchObject({
         value: { topics: [{ error: { code: 'INVALID_TOPIC_EXCEPTION' } }] },
       })
       const key = new Uint8Array(32)
       const credential = { salt: key, iterations: 4096, storedKey: key, serverKey: key }
       const changes = [{ name: tooLong, mechanism: 'SCRAM-SHA-256', credential } as const]
-      expect(await stage.request(1, 'alter-users', { changes })).toMatchObject({
+      expect(await fixture.request(1, 'alter-users', { changes })).toMatchObject({
         value: { users: [{ error: { code: 'UNACCEPTABLE_CREDENTIAL' } }] },
       })
-      await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+      await fixture.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
       const commit = {
         groupId: 'g',
         partitions: [{ topicId, partition: partitionIndex(0), offset: 0, metadata: tooLong }],
       }
       while (
         !(
-          await stage.request(1, 'fetch-offsets', {
+          await fixture.request(1, 'fetch-offsets', {
             groupId: 'g',
             partitions: 'all',
             isStableRequired: false,
           })
         ).ok
       )
-        await stage.sleep(50)
-      expect(await stage.request(1, 'commit-offsets', commit as never)).toMatchObject({
+        await fixture.sleep(50)
+      expect(await fixture.request(1, 'commit-offsets', commit as never)).toMatchObject({
         value: { partitions: [{ error: { code: 'OFFSET_METADATA_TOO_LARGE' } }] },
       })
     },
@@ -100,11 +100,11 @@ test('a broker rejects each string that Kafka’s protocol cannot carry', async 
 })
 
 test('a small request cannot build a huge response or a huge batch of metadata records', async () => {
-  await withBrokers(1, async (stage) => {
-    const topicId = await stage.topic('t', [1])
+  await withBrokers(1, async (fixture) => {
+    const topicId = await fixture.topic('t', [1])
     const many = <T>(length: number, make: (index: number) => T): T[] =>
       Array.from({ length }, (_, index) => make(index))
-    expect(await stage.request(1, 'metadata', { topics: many(1000, () => 't') })).toHaveProperty(
+    expect(await fixture.request(1, 'metadata', { topics: many(1000, () => 't') })).toHaveProperty(
       'value.topics.length',
       1,
     )
@@ -122,7 +122,7 @@ test('a small request cannot build a huge response or a huge batch of metadata r
       ['delete-acls', { filters: many(102, () => ({})) }],
     ]
     for (const [api, request] of repeated)
-      expect(await stage.request(1, api, request as never), api).toHaveProperty(
+      expect(await fixture.request(1, api, request as never), api).toHaveProperty(
         'message',
         expect.stringContaining('101 repeated entries'),
       )
@@ -142,7 +142,7 @@ test('a small request cannot build a huge response or a huge batch of metadata r
         leaf: (kind) =>
           many(10_001, (index) => kind.is === 'list' && shapeValue(kind.of, undefined, index)),
       })
-      expect(await stage.request(1, api, request as never), api).toHaveProperty(
+      expect(await fixture.request(1, api, request as never), api).toHaveProperty(
         'message',
         expect.stringContaining('the limit is 10000'),
       )
@@ -153,13 +153,13 @@ test('a small request cannot build a huge response or a huge batch of metadata r
 test('the subscriptions inside a JoinGroup request share one item limit', async () => {
   // Version 0, then 393,216 empty topic names and empty user data.
   const metadata = concatBytes([Uint8Array.of(0, 0, 0, 6, 0, 0), new Uint8Array(2 * 393_216 + 4)])
-  await withBrokers(1, async (stage) => {
+  await withBrokers(1, async (fixture) => {
     const protocols = ['a', 'b', 'c'].map((name) => ({ name, metadata }))
     const request = shapeValue(apis['join-group'].request, {
       path: ['protocols'],
       leaf: () => protocols,
     })
-    expect(await stage.request(1, 'join-group', request as never)).toHaveProperty(
+    expect(await fixture.request(1, 'join-group', request as never)).toHaveProperty(
       'message',
       expect.stringContaining('more than 1000000 topics'),
     )

@@ -17,14 +17,14 @@ const codes: readonly ErrorCode[] = [
 interface Loop {
   readonly api: ApiName
   /** Gives the retry loop something to request. Topic `t` is on brokers 1 and 2, and `u` is on broker 2. */
-  readonly begin?: (stage: BrokerFixture, client: ClusterClient) => unknown
+  readonly begin?: (fixture: BrokerFixture, client: ClusterClient) => unknown
   /** The request succeeds, but with an error for each partition. */
-  readonly isEach?: true
+  readonly isPerPartition?: true
 }
 
-function restart(stage: BrokerFixture): void {
-  stage.cluster.stop(stage.node(2), 'kill')
-  stage.cluster.start(stage.node(2))
+function restart(fixture: BrokerFixture): void {
+  fixture.cluster.stop(fixture.node(2), 'kill')
+  fixture.cluster.start(fixture.node(2))
 }
 
 /** The send is abandoned when its client closes. */
@@ -42,7 +42,7 @@ const loops: Readonly<Record<string, Loop>> = {
   'ISR changes': { api: 'alter-partition', begin: restart },
   'producer IDs': { api: 'allocate-producer-ids', begin: send },
   'a follower': { api: 'replica-fetch', begin: send },
-  'a follower, by partition': { api: 'replica-fetch', begin: send, isEach: true },
+  'a follower, by partition': { api: 'replica-fetch', begin: send, isPerPartition: true },
   markers: {
     api: 'write-transaction-markers',
     begin: (_, client) => {
@@ -58,15 +58,15 @@ const loops: Readonly<Record<string, Loop>> = {
 
 test.each(
   Object.entries(loops).flatMap(([name, loop]) => codes.map((code) => ({ name, code, ...loop }))),
-)('$name: repeated rejections with $code are logged', async ({ api, code, begin, isEach }) => {
+)('$name: repeated rejections with $code are logged', async ({ api, code, begin, isPerPartition }) => {
   let now: (() => number) | undefined
   let rejectedAtMs: number | undefined
   const intercept: Interceptor = async (requested, forward, request) => {
     if (requested !== api || now === undefined) return forward()
     const { positions = [] } = request as { readonly positions?: readonly object[] }
-    if (isEach && positions.length === 0) return forward()
+    if (isPerPartition && positions.length === 0) return forward()
     rejectedAtMs ??= now()
-    if (!isEach) return reject(code, peerReason)
+    if (!isPerPartition) return reject(code, peerReason)
     const error = { code, message: peerReason }
     return {
       ok: true,
@@ -75,21 +75,21 @@ test.each(
   }
   await withBrokers(
     3,
-    async (stage) => {
-      await stage.topic('t', [1, 2])
-      await stage.topic('u', [2])
-      const bootstrap = stage.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-      const client = new ClusterClient(stage.cluster.clientPorts(), { bootstrap })
-      now = () => stage.nowMs()
-      begin?.(stage, client)
-      await stage.until(() => rejectedAtMs !== undefined)
+    async (fixture) => {
+      await fixture.topic('t', [1, 2])
+      await fixture.topic('u', [2])
+      const bootstrap = fixture.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+      const client = new ClusterClient(fixture.cluster.clientPorts(), { bootstrap })
+      now = () => fixture.nowMs()
+      begin?.(fixture, client)
+      await fixture.until(() => rejectedAtMs !== undefined)
       const warnings = new Set<object>()
       const countAfter = async (ms: number): Promise<number> => {
-        await stage.until(() => {
-          for (const line of stage.cluster.telemetry.lines())
+        await fixture.until(() => {
+          for (const line of fixture.cluster.telemetry.lines())
             if (line.level === 'warn' && String(line.fields['reason']).includes(peerReason))
               warnings.add(line)
-          return stage.nowMs() >= (rejectedAtMs ?? 0) + ms
+          return fixture.nowMs() >= (rejectedAtMs ?? 0) + ms
         })
         return warnings.size
       }
@@ -130,16 +130,16 @@ test.each(quorumErrors)(
     }
     await withBrokers(
       3,
-      async (stage) => {
+      async (fixture) => {
         isRejecting = true
-        for (const id of [1, 2]) stage.cluster.stop(stage.node(id), 'kill')
+        for (const id of [1, 2]) fixture.cluster.stop(fixture.node(id), 'kill')
         const warnings = new Set<object>()
         const after = async (ms: number): Promise<readonly object[]> => {
-          const untilMs = stage.nowMs() + ms
-          await stage.until(() => {
-            for (const { level, fields } of stage.cluster.telemetry.lines())
+          const untilMs = fixture.nowMs() + ms
+          await fixture.until(() => {
+            for (const { level, fields } of fixture.cluster.telemetry.lines())
               if (level === 'warn' && fields['request'] === 'vote') warnings.add(fields)
-            return stage.nowMs() >= untilMs
+            return fixture.nowMs() >= untilMs
           })
           return [...warnings]
         }

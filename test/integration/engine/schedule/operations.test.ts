@@ -60,8 +60,8 @@ test('an index that lost one write but kept a later one is rebuilt', async () =>
 test('a cancellation whose response was lost reports an unknown outcome', async () => {
   await using cluster = await startCluster(1)
   let lossCount = 1
-  await using client = interceptedClient(cluster, async (api, ask) => {
-    const response = await ask()
+  await using client = interceptedClient(cluster, async (api, forward) => {
+    const response = await forward()
     if (api === 'change-scheduled' && lossCount-- > 0)
       throw new TransportFault('disconnected', 'lost')
     return response

@@ -14,12 +14,12 @@ import { type BrokerFixture, withBrokers } from '../broker/broker-fixture.ts'
 const partition = partitionIndex(0)
 
 interface Scenario {
-  readonly stage: BrokerFixture
+  readonly fixture: BrokerFixture
   /** The replicas, leader first. None of them is the active controller. */
   readonly ids: readonly [number, number, number]
   readonly controller: number
   /** Returns the count that a broker reports, or its error code. */
-  readonly ask: (id: number, type: CounterOperation['type']) => Promise<number | string>
+  readonly request: (id: number, type: CounterOperation['type']) => Promise<number | string>
   readonly cut: (id: number, others: readonly number[], how?: 'cut' | 'heal') => void
 }
 
@@ -50,7 +50,7 @@ async function onCounter(work: (scenario: Scenario) => Promise<void>): Promise<v
       const coordinators = new Map(
         ids.map((id) => [id, fixture.node(id).node?.internals().broker()?.coordinate(plan)]),
       )
-      const request: Scenario['ask'] = async (id, type) => {
+      const request: Scenario['request'] = async (id, type) => {
         const shardOf = () => present(coordinators.get(id), 'a coordinator').seat(partition)
         if (type === 'add') await fixture.until(() => shardOf().ok)
         const shard = shardOf()
@@ -67,14 +67,14 @@ async function onCounter(work: (scenario: Scenario) => Promise<void>): Promise<v
         }
       }
       expect(await request(first, 'add')).toBe(1)
-      await work({ stage: fixture, ids, controller, ask: request, cut: setLinks })
+      await work({ fixture, ids, controller, request, cut: setLinks })
     },
     settings,
   )
 }
 
 test('a read takes one round trip to the followers, without waiting out their long polls', async () => {
-  await onCounter(async ({ stage: fixture, ids: [leader], ask: request }) => {
+  await onCounter(async ({ fixture, ids: [leader], request }) => {
     await fixture.sleep(100)
     const fromMs = fixture.nowMs()
     for (let count = 0; count < 5; count++) expect(await request(leader, 'read')).toBe(1)
@@ -85,10 +85,10 @@ test('a read takes one round trip to the followers, without waiting out their lo
 test('a leader that was replaced without its knowledge serves no read, even within its session', async () => {
   await onCounter(
     async ({
-      stage: fixture,
+      fixture,
       ids: [old, next, third],
       controller,
-      ask: request,
+      request,
       cut: setLinks,
     }) => {
       setLinks(old, [controller])
@@ -104,7 +104,7 @@ test('a leader that was replaced without its knowledge serves no read, even with
 
 test('a follower that stops confirming leaves the ISR despite having every record, and rejoins later', async () => {
   await onCounter(
-    async ({ stage: fixture, ids: [leader, follower], ask: request, cut: setLinks }) => {
+    async ({ fixture, ids: [leader, follower], request, cut: setLinks }) => {
       const isrCount = () => fixture.replica(leader, 'counters')?.state.registration()?.isr.length
       setLinks(follower, [leader])
       expect(await request(leader, 'read')).toBe(1)
@@ -117,7 +117,7 @@ test('a follower that stops confirming leaves the ISR despite having every recor
 
 test('a leader alone in the ISR serves no read after a pause longer than its session', async () => {
   await onCounter(
-    async ({ stage: fixture, ids: [old, ...others], ask: request, cut: setLinks }) => {
+    async ({ fixture, ids: [old, ...others], request, cut: setLinks }) => {
       setLinks(old, others)
       expect(await request(old, 'read')).toBe(1)
       const process = present(fixture.node(old).machine.process(), 'its process')
@@ -138,7 +138,7 @@ test.each([
   ['one follower', 1],
   ['all replicas', 3],
 ])('reads continue without shrinking the ISR while the disk is full on %s', async (_, count) => {
-  await onCounter(async ({ stage: fixture, ids, ask: request }) => {
+  await onCounter(async ({ fixture, ids, request }) => {
     const [leader] = ids
     const nodes = ids.slice(-count).map((id) => fixture.node(id))
     const areAll = (state: string): boolean =>

@@ -57,7 +57,7 @@ async function counterOn(fixture: BrokerFixture, ids: readonly number[]) {
   await fixture.until(() => shardOf(first).ok)
   expect(await request(first, 'add')).toBe(1)
   await fixture.sleep(1000)
-  return { replica, seatOf: shardOf, ask: request, fillDuringAppend, makeRoom: freeSpace }
+  return { replica, shardOf, request, fillDuringAppend, freeSpace }
 }
 
 test('a coordinator serves nothing from restored records until they are committed', async () => {
@@ -74,23 +74,23 @@ test('a coordinator serves nothing from restored records until they are committe
       }
       setLinks(old, 'cut')
       const filled = [old, next].map(counter.fillDuringAppend)
-      await Promise.all([...filled, counter.ask(old, 'add')])
-      await fixture.until(() => counter.seatOf(next).ok)
+      await Promise.all([...filled, counter.request(old, 'add')])
+      await fixture.until(() => counter.shardOf(next).ok)
       await fixture.sleep(500)
       const { state, log } = counter.replica(next)
       const leader = state.leader()
       const endBefore = log.endOffset()
       setLinks(next, 'cut')
-      await counter.makeRoom(next)
+      await counter.freeSpace(next)
       expect(state.leader()).toBe(leader)
       expect(log.endOffset()).toBeGreaterThan(endBefore)
-      await counter.ask(next, 'read')
+      await counter.request(next, 'read')
       await fixture.sleep(100)
       expect(state.highWatermark()).toBe(endBefore)
-      expect(await counter.ask(next, 'read')).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+      expect(await counter.request(next, 'read')).toBe('COORDINATOR_LOAD_IN_PROGRESS')
       setLinks(next, 'heal')
       await fixture.sleep(3000)
-      expect(await counter.ask(next, 'read')).toBe(2)
+      expect(await counter.request(next, 'read')).toBe(2)
     },
     settings,
   )
@@ -101,15 +101,15 @@ test('a sole replica becomes the coordinator again after records are restored', 
     3,
     async (fixture) => {
       const counter = await counterOn(fixture, [1])
-      await Promise.all([counter.fillDuringAppend(1), counter.ask(1, 'add')])
-      await fixture.until(() => counter.seatOf(1).ok)
+      await Promise.all([counter.fillDuringAppend(1), counter.request(1, 'add')])
+      await fixture.until(() => counter.shardOf(1).ok)
       const { log } = counter.replica(1)
       const endBefore = log.endOffset()
-      await counter.makeRoom(1)
+      await counter.freeSpace(1)
       expect(log.endOffset()).toBeGreaterThan(endBefore)
-      await counter.ask(1, 'read')
+      await counter.request(1, 'read')
       await fixture.sleep(100)
-      expect(await counter.ask(1, 'read')).toBe(2)
+      expect(await counter.request(1, 'read')).toBe(2)
     },
     settings,
   )

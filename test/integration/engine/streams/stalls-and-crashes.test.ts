@@ -47,9 +47,9 @@ test.each(['a punctuator', 'the start of a processor'])(
     }
     let isPartitioned = false
     const changed = new Notifier()
-    const zombie = interceptedClient(cluster, async (api, ask) => {
+    const zombie = interceptedClient(cluster, async (api, forward) => {
       if (api === 'streams-group-heartbeat') await changed.until(() => !isPartitioned)
-      return api === 'list-offsets' ? reject('LEADER_NOT_AVAILABLE', 'no leader') : ask()
+      return api === 'list-offsets' ? reject('LEADER_NOT_AVAILABLE', 'no leader') : forward()
     })
     const newest = trackCounts(client)
     const options = { ...app, guarantee: 'exactly-once', commitIntervalMs: 10_000 } as const
@@ -71,8 +71,8 @@ function stallingClient(cluster: TestCluster) {
   const { clientPorts, cluster: brokers } = cluster.parts()
   const ports = clientPorts()
   const stall = { topicId: '', hourCount: 0 }
-  const transport = interceptedTransport(ports.transport, async (api, ask, request) => {
-    const outcome = await ask()
+  const transport = interceptedTransport(ports.transport, async (api, forward, request) => {
+    const outcome = await forward()
     const stalled = api === 'fetch' && outcome.ok ? (request as Partitions).partitions : []
     const { topicId } = stall
     if (!outcome.ok || !stalled.some((each) => each.topicId === topicId)) return outcome
@@ -217,13 +217,13 @@ test.each([
   // The write to the buffer's changelog fails permanently, which stops the process. Other partitions accept their
   // writes.
   let rejectedId = ''
-  const interceptor: Interceptor = async (api, ask, request) => {
+  const interceptor: Interceptor = async (api, forward, request) => {
     const { partitions } = request as { partitions: Partitions['partitions'][number][] }
     const at =
       api === 'produce' ? partitions.findIndex(({ topicId }) => topicId === rejectedId) : -1
-    if (at < 0) return ask()
+    if (at < 0) return forward()
     partitions.splice(at, 1)
-    if (partitions.length > 0) await ask()
+    if (partitions.length > 0) await forward()
     return reject('TOPIC_AUTHORIZATION_FAILED', 'denied')
   }
   const earlier = new StreamsApp(client, topology, app)

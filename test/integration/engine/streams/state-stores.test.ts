@@ -135,9 +135,9 @@ test.each([
     const { clientPorts, cluster: brokers } = cluster.parts()
     const ports = clientPorts()
     let [isStalled, passedHourCount, listOffsetsCount] = [false, 0, 0]
-    const transport = interceptedTransport(ports.transport, async (api, ask) => {
+    const transport = interceptedTransport(ports.transport, async (api, forward) => {
       if (api === 'list-offsets') listOffsetsCount += 1
-      const response = await ask()
+      const response = await forward()
       if (api === 'fetch' && isStalled)
         throw new TransportFault('disconnected', 'the connection was lost')
       return response

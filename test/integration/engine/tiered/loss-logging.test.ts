@@ -5,47 +5,47 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { withTieredCluster, type TieredFixture } from './tiered-fixture.ts'
 
-function restart(stage: TieredFixture): void {
-  stage.on.cluster.stop(stage.node(1), 'kill')
-  stage.on.cluster.start(stage.node(1))
+function restart(fixture: TieredFixture): void {
+  fixture.on.cluster.stop(fixture.node(1), 'kill')
+  fixture.on.cluster.start(fixture.node(1))
 }
 
 interface Cause {
   readonly replicas: readonly number[]
   /** Called once offsets 0 to 4 are only in the store. */
-  readonly trigger: (stage: TieredFixture) => Promise<void>
+  readonly trigger: (fixture: TieredFixture) => Promise<void>
   readonly reason: RegExp
 }
 
 const causes: Readonly<Record<string, Cause>> = {
   'the producer state of a corrupt object is dropped': {
     replicas: [1],
-    trigger: async (stage) => {
-      stage.store.objects.get(present(stage.keys('.records').at(-1), 'an object'))?.fill(0)
-      restart(stage)
-      await stage.send(5, 6)
+    trigger: async (fixture) => {
+      fixture.store.objects.get(present(fixture.keys('.records').at(-1), 'an object'))?.fill(0)
+      restart(fixture)
+      await fixture.send(5, 6)
     },
     reason: /\.records in sim:\/\/bucket cannot be used/,
   },
   'an operator resets a partition with begin-anew': {
     replicas: [1],
-    trigger: async (stage) => {
-      const key = present(stage.keys('.records')[0], 'an object')
-      stage.store.objects.clear()
-      stage.store.objects.set(key.replace(/[^/]*$/, 'begin-anew'), new Uint8Array())
-      restart(stage)
-      await stage.send(5, 6)
+    trigger: async (fixture) => {
+      const key = present(fixture.keys('.records')[0], 'an object')
+      fixture.store.objects.clear()
+      fixture.store.objects.set(key.replace(/[^/]*$/, 'begin-anew'), new Uint8Array())
+      restart(fixture)
+      await fixture.send(5, 6)
     },
     reason: /records of t-0 below offset 5 are discarded/,
   },
   'an unclean leader lacks records that the store has': {
     replicas: [1, 2],
-    trigger: async (stage) => {
-      stage.on.cluster.stop(stage.node(2), 'kill')
-      await stage.send(5, 10)
-      await stage.awaitLocalStart([1], 10)
-      stage.on.cluster.start(stage.node(2))
-      await stage.failOver(1, 2)
+    trigger: async (fixture) => {
+      fixture.on.cluster.stop(fixture.node(2), 'kill')
+      await fixture.send(5, 10)
+      await fixture.awaitLocalStart([1], 10)
+      fixture.on.cluster.start(fixture.node(2))
+      await fixture.failOver(1, 2)
     },
     reason: /t-0 lacks records .* Offsets 0 to 9 are set aside/,
   },
@@ -53,20 +53,20 @@ const causes: Readonly<Record<string, Cause>> = {
 
 test.each(Object.entries(causes))('%s: it is logged once', async (_, cause) => {
   const { replicas, trigger, reason } = cause
-  await withTieredCluster(2 * replicas.length - 1, async (stage) => {
-    await stage.create(replicas, {
+  await withTieredCluster(2 * replicas.length - 1, async (fixture) => {
+    await fixture.create(replicas, {
       'unclean.leader.election.enable': 'true',
       'min.insync.replicas': '1',
     })
-    await stage.send(0, 5)
-    await stage.awaitLocalStart(replicas, 5)
-    await trigger(stage)
+    await fixture.send(0, 5)
+    await fixture.awaitLocalStart(replicas, 5)
+    await trigger(fixture)
     const loggedLevels = (): readonly string[] =>
-      stage.on.cluster.telemetry
+      fixture.on.cluster.telemetry
         .lines()
         .flatMap(({ level, fields }) => (reason.test(String(fields['reason'])) ? level : []))
-    await stage.on.until(() => loggedLevels().length > 0)
-    await stage.on.sleep(1000)
+    await fixture.on.until(() => loggedLevels().length > 0)
+    await fixture.on.sleep(1000)
     expect(loggedLevels()).toEqual([expect.stringMatching(/warn|error/)])
   })
 })

@@ -31,11 +31,11 @@ export const tiered = { 'remote.storage.enable': 'true', 'local.retention.bytes'
 /** Runs a test on `nodeCount` nodes. */
 export async function withTieredCluster(
   nodeCount: number,
-  work: (stage: TieredFixture) => Promise<void>,
+  work: (fixture: TieredFixture) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const options = { settings: { ...storeSettings, ...settings } }
-  await onCluster(nodeCount, async (stage) => work(new TieredFixture(stage)), options)
+  await onCluster(nodeCount, async (fixture) => work(new TieredFixture(fixture)), options)
 }
 
 /** Returns the values that `send` writes at offsets `from` up to `to`. */
@@ -50,11 +50,11 @@ export class TieredFixture {
   readonly admin: ClusterClient['admin']
   readonly store: SimObjectStore
 
-  constructor(stage: ClusterFixture) {
-    this.on = stage
-    this.client = stage.newClient()
+  constructor(fixture: ClusterFixture) {
+    this.on = fixture
+    this.client = fixture.newClient()
     this.admin = this.client.admin
-    this.store = stage.cluster.objectStore
+    this.store = fixture.cluster.objectStore
   }
 
   async create(

@@ -19,35 +19,35 @@ const recordCount = 6
 const topics = ['t', 'other']
 
 /** Makes the store unavailable to the leader, and returns a function that repairs it. */
-type Outage = (stage: TieredFixture) => Promise<() => void>
+type Outage = (fixture: TieredFixture) => Promise<() => void>
 
 function withoutUrl(ids: readonly number[]): Outage {
-  return async (stage) => {
-    stage.restart(ids, { 'remote.log.storage.url': '' })
+  return async (fixture) => {
+    fixture.restart(ids, { 'remote.log.storage.url': '' })
     return Promise.resolve(() => {
-      stage.restart(ids, { 'remote.log.storage.url': storeSettings['remote.log.storage.url'] })
+      fixture.restart(ids, { 'remote.log.storage.url': storeSettings['remote.log.storage.url'] })
     })
   }
 }
 
 function failing(fault: 'refused' | 'hung', isRestarted: boolean): Outage {
-  return async (stage) => {
-    stage.store.faults = () => fault
-    if (isRestarted) stage.restart([1])
+  return async (fixture) => {
+    fixture.store.faults = () => fault
+    if (isRestarted) fixture.restart([1])
     return Promise.resolve(() => {
-      stage.store.faults = () => undefined
+      fixture.store.faults = () => undefined
     })
   }
 }
 
 function replacing(suffix: string, bytes: Uint8Array | undefined, isRestarted: boolean): Outage {
-  return async (stage) => {
-    const { objects } = stage.store
+  return async (fixture) => {
+    const { objects } = fixture.store
     const before = [...objects].filter(([key]) => key.endsWith(suffix))
     for (const [key] of before)
       if (bytes === undefined) objects.delete(key)
       else objects.set(key, bytes)
-    if (isRestarted) stage.restart([1])
+    if (isRestarted) fixture.restart([1])
     return Promise.resolve(() => {
       for (const [key, original] of before) objects.set(key, original)
     })
@@ -59,12 +59,12 @@ const outages: readonly (readonly [string, number, Outage, RegExp])[] = [
   [
     'the new leader alone lacks the URL',
     3,
-    async (stage) => {
-      const repair = await withoutUrl([2])(stage)
-      await stage.on.sleep(6000)
-      await stage.failOver(1, 2)
+    async (fixture) => {
+      const repair = await withoutUrl([2])(fixture)
+      await fixture.on.sleep(6000)
+      await fixture.failOver(1, 2)
       return () => {
-        stage.on.cluster.start(stage.node(1))
+        fixture.on.cluster.start(fixture.node(1))
         repair()
       }
     },
@@ -80,8 +80,8 @@ const outages: readonly (readonly [string, number, Outage, RegExp])[] = [
 ]
 
 /** Starts every kind of reader. Each adds the offsets that it receives to its list. */
-function startReaders(stage: TieredFixture, signal: AbortSignal) {
-  const { client } = stage
+function startReaders(fixture: TieredFixture, signal: AbortSignal) {
+  const { client } = fixture
   const seen = new Map<string, number[]>()
   const handler = (name: string) => {
     const offsets: number[] = []
@@ -113,28 +113,28 @@ function startReaders(stage: TieredFixture, signal: AbortSignal) {
 test.each(outages)(
   'readers wait, and doctor names every topic, when %s',
   async (_, nodeCount, outage, reason) => {
-    await withTieredCluster(nodeCount, async (stage) => {
+    await withTieredCluster(nodeCount, async (fixture) => {
       const replicas = [1, 2, 3].slice(0, nodeCount)
       for (const topic of topics) {
-        await stage.create(replicas, {}, topic)
-        await stage.send(0, recordCount, topic)
-        await stage.awaitLocalStart(replicas, recordCount, topic)
+        await fixture.create(replicas, {}, topic)
+        await fixture.send(0, recordCount, topic)
+        await fixture.awaitLocalStart(replicas, recordCount, topic)
       }
-      await stage.admin.groups.resetOffsets('committed', { offset: 0 }, { topic: 't' })
-      const repair = await outage(stage)
-      await stage.send(recordCount, recordCount + 1)
+      await fixture.admin.groups.resetOffsets('committed', { offset: 0 }, { topic: 't' })
+      const repair = await outage(fixture)
+      await fixture.send(recordCount, recordCount + 1)
       const stop = new AbortController()
-      const { seen, ended } = startReaders(stage, stop.signal)
-      const other = stage.values('committed', 'other')
-      await stage.on.sleep(12_000)
+      const { seen, ended } = startReaders(fixture, stop.signal)
+      const other = fixture.values('committed', 'other')
+      await fixture.on.sleep(12_000)
       expect([...seen].filter(([, offsets]) => offsets.length > 0)).toEqual([])
       const broker = Math.min(nodeCount, 2)
-      const directories = await stage.admin.describeLogDirs(broker)
+      const directories = await fixture.admin.describeLogDirs(broker)
       const [finding] = checkObjectStore(directories.map((one) => ({ ...one, broker })))
       expect(finding?.message).toMatch(reason)
       expect(finding?.message).toContain('Affected topics: other, t.')
       repair()
-      await stage.on.until(() => [...seen.values()].every(({ length }) => length > recordCount))
+      await fixture.on.until(() => [...seen.values()].every(({ length }) => length > recordCount))
       stop.abort()
       await ended
       for (const [name, offsets] of seen)
@@ -145,65 +145,65 @@ test.each(outages)(
 )
 
 test('a broker with the wrong store does not take over a topic that enabled tiered storage while it followed', async () => {
-  await withTieredCluster(3, async (stage) => {
-    const { cluster } = stage.on
+  await withTieredCluster(3, async (fixture) => {
+    const { cluster } = fixture.on
     const wrong = new SimObjectStore(cluster.scheduler)
-    const portOf = stage.store.portOf.bind(stage.store)
-    stage.store.portOf = (process) =>
-      process.name === stage.node(2).host ? wrong.portOf(process) : portOf(process)
-    stage.restart([2])
-    await stage.on.sleep(6000)
-    await stage.admin.createTopic('t', { assignments: [[1, 2, 3]] })
-    await stage.send(0, 5)
-    await stage.on.sleep(1000)
-    await stage.alter(tiered)
-    await stage.awaitLocalStart([1, 2, 3], 5)
-    await stage.failOver(1, 2)
-    await stage.on.sleep(2000)
-    expect(stage.replica(2)?.firstOffset()).toBe(0)
+    const portOf = fixture.store.portOf.bind(fixture.store)
+    fixture.store.portOf = (process) =>
+      process.name === fixture.node(2).host ? wrong.portOf(process) : portOf(process)
+    fixture.restart([2])
+    await fixture.on.sleep(6000)
+    await fixture.admin.createTopic('t', { assignments: [[1, 2, 3]] })
+    await fixture.send(0, 5)
+    await fixture.on.sleep(1000)
+    await fixture.alter(tiered)
+    await fixture.awaitLocalStart([1, 2, 3], 5)
+    await fixture.failOver(1, 2)
+    await fixture.on.sleep(2000)
+    expect(fixture.replica(2)?.firstOffset()).toBe(0)
     expect([...wrong.objects.keys()].filter((key) => key.endsWith('manifest.json'))).toEqual([])
   })
 })
 
 test('a broker without its store deletes nothing until the operator discards the remote records', async () => {
-  await withTieredCluster(1, async (stage) => {
-    await stage.create([1])
-    await stage.send(0, 5)
-    await stage.awaitLocalStart([1], 5)
-    await withoutUrl([1])(stage)
-    await stage.send(5, 8)
-    await stage.alter({ 'retention.bytes': '0' })
-    await stage.on.sleep(2000)
-    const deletion = stage.admin.deleteRecords('t', [{ partition: 0, before: 7 }], {
+  await withTieredCluster(1, async (fixture) => {
+    await fixture.create([1])
+    await fixture.send(0, 5)
+    await fixture.awaitLocalStart([1], 5)
+    await withoutUrl([1])(fixture)
+    await fixture.send(5, 8)
+    await fixture.alter({ 'retention.bytes': '0' })
+    await fixture.on.sleep(2000)
+    const deletion = fixture.admin.deleteRecords('t', [{ partition: 0, before: 7 }], {
       timeoutMs: 2000,
     })
     await expect(deletion).rejects.toThrow(/remote\.log\.storage\.url is not set/)
-    expect(stage.replica(1)?.log.startOffset()).toBe(5)
+    expect(fixture.replica(1)?.log.startOffset()).toBe(5)
     const off = { 'remote.storage.enable': 'false', 'retention.bytes': undefined }
-    await expect(stage.alter(off)).rejects.toThrow(/remote\.log\.delete\.on\.disable/)
-    await stage.alter({ ...off, 'remote.log.delete.on.disable': 'true' })
-    expect(await stage.values()).toEqual(numbers(5, 8))
+    await expect(fixture.alter(off)).rejects.toThrow(/remote\.log\.delete\.on\.disable/)
+    await fixture.alter({ ...off, 'remote.log.delete.on.disable': 'true' })
+    expect(await fixture.values()).toEqual(numbers(5, 8))
   })
 })
 
 const deletions = {
-  'delete-records': async (stage: TieredFixture) => {
-    await stage.admin.deleteRecords('t', [{ partition: 0, before: 8 }])
+  'delete-records': async (fixture: TieredFixture) => {
+    await fixture.admin.deleteRecords('t', [{ partition: 0, before: 8 }])
     return 8
   },
-  retention: async (stage: TieredFixture) => {
-    await stage.alter({ 'retention.bytes': '0', 'local.retention.bytes': undefined })
-    await stage.awaitLocalStart([1, 2, 3], 10)
-    await stage.alter({ 'retention.bytes': undefined })
+  retention: async (fixture: TieredFixture) => {
+    await fixture.alter({ 'retention.bytes': '0', 'local.retention.bytes': undefined })
+    await fixture.awaitLocalStart([1, 2, 3], 10)
+    await fixture.alter({ 'retention.bytes': undefined })
     return 10
   },
   'remote.log.delete.on.disable': async () => Promise.resolve(5),
 }
 const leaderChanges = {
   'the same leader': async () => Promise.resolve(),
-  'a failover': async (stage: TieredFixture) => stage.failOver(1, 2),
-  'a restart of all nodes': async (stage: TieredFixture) => {
-    stage.restart([1, 2, 3])
+  'a failover': async (fixture: TieredFixture) => fixture.failOver(1, 2),
+  'a restart of all nodes': async (fixture: TieredFixture) => {
+    fixture.restart([1, 2, 3])
     return Promise.resolve()
   },
 }
@@ -215,27 +215,27 @@ test.each(
 )(
   'records deleted by $how while tiered storage was disabled stay deleted after $when',
   async ({ remove, change }) => {
-    await withTieredCluster(3, async (stage) => {
-      await stage.create([1, 2, 3])
-      await stage.send(0, 5)
-      await stage.awaitLocalStart([1, 2, 3], 5)
-      await stage.alter({ 'local.retention.bytes': '-1' })
-      await stage.send(5, 10)
-      await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 10)
-      stage.store.faults = () => 'refused'
-      await stage.alter({
+    await withTieredCluster(3, async (fixture) => {
+      await fixture.create([1, 2, 3])
+      await fixture.send(0, 5)
+      await fixture.awaitLocalStart([1, 2, 3], 5)
+      await fixture.alter({ 'local.retention.bytes': '-1' })
+      await fixture.send(5, 10)
+      await fixture.on.until(() => fixture.manifest()?.objects.at(-1)?.next === 10)
+      fixture.store.faults = () => 'refused'
+      await fixture.alter({
         'remote.storage.enable': 'false',
         'remote.log.delete.on.disable': 'true',
       })
-      await stage.on.until(() => stage.replica(1)?.remote() === undefined)
-      const start = await remove(stage)
-      await change(stage)
-      await stage.alter({ 'remote.storage.enable': 'true' })
-      await stage.on.sleep(500)
-      stage.store.faults = () => undefined
-      await stage.send(10, 11)
-      await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 11)
-      expect(await stage.values()).toEqual(numbers(start, 11))
+      await fixture.on.until(() => fixture.replica(1)?.remote() === undefined)
+      const start = await remove(fixture)
+      await change(fixture)
+      await fixture.alter({ 'remote.storage.enable': 'true' })
+      await fixture.on.sleep(500)
+      fixture.store.faults = () => undefined
+      await fixture.send(10, 11)
+      await fixture.on.until(() => fixture.manifest()?.objects.at(-1)?.next === 11)
+      expect(await fixture.values()).toEqual(numbers(start, 11))
     })
   },
 )

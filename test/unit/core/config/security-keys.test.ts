@@ -21,7 +21,7 @@ const secured = {
 /**
  * Kafka's keys that control access, principals, SASL mechanisms and session lifetime, each with a non-default value.
  */
-const keys: readonly (readonly [key: string, value: string, isOfNode?: true])[] = [
+const keys: readonly (readonly [key: string, value: string, isNodeOnly?: true])[] = [
   ['ssl.client.auth', 'required'],
   ['ssl.truststore.location', '/x'],
   ['ssl.truststore.certificates', 'x'],

@@ -24,11 +24,11 @@ test('each block of producer IDs is allocated once', () => {
 test('an unregistered broker or a stale broker epoch gets no producer IDs', () => {
   const harness = new ControllerHarness()
   harness.startBrokers(1)
-  const ask = (id: number): unknown =>
+  const list = (id: number): unknown =>
     harness.request('allocate-producer-ids', {
       brokerId: nodeId(id),
       brokerEpoch: brokerEpoch(9999),
     })
-  expect(ask(1)).toMatchObject({ code: 'STALE_BROKER_EPOCH' })
-  expect(ask(7)).toMatchObject({ code: 'BROKER_ID_NOT_REGISTERED' })
+  expect(list(1)).toMatchObject({ code: 'STALE_BROKER_EPOCH' })
+  expect(list(7)).toMatchObject({ code: 'BROKER_ID_NOT_REGISTERED' })
 })

@@ -20,7 +20,7 @@ import { CoordinatorFixture, topicIdOf } from './coordinator-fixture.ts'
 const joining = { groupId: 'g', memberEpoch: 0, rebalanceTimeoutMs: 1000, topicNames: ['a'] }
 
 /** A group in which member `first` owns partition 0 of topic `a`, and `second` owns partition 1. */
-function twoMembers(): { readonly clerk: CoordinatorFixture; readonly epoch: number } {
+function twoMembers(): { readonly fixture: CoordinatorFixture; readonly epoch: number } {
   const fixture = new CoordinatorFixture()
   fixture.setTopic('a', 2)
   heartbeat(fixture, { ...joining, memberId: 'first', instanceId: 'i' })
@@ -29,7 +29,7 @@ function twoMembers(): { readonly clerk: CoordinatorFixture; readonly epoch: num
   const owned = [{ topicId, partitions: [partitionIndex(0)] }]
   heartbeat(fixture, { groupId: 'g', memberId: 'first', memberEpoch: 1, owned })
   const epoch = heartbeat(fixture, { groupId: 'g', memberId: 'second', memberEpoch: 2 })
-  return { clerk: fixture, epoch }
+  return { fixture, epoch }
 }
 
 function heartbeat(fixture: CoordinatorFixture, request: ConsumerGroupHeartbeatRequest): number {
@@ -60,7 +60,7 @@ function commit(
 }
 
 test('only the owner of a partition, at its current epoch, can commit its offset', () => {
-  const { clerk: fixture, epoch } = twoMembers()
+  const { fixture, epoch } = twoMembers()
   const second = { memberId: 'second', memberEpoch: epoch }
   expect(commit(fixture, 0, second)).toBe('STALE_MEMBER_EPOCH')
   expect(commit(fixture, 5, second)).toBe('UNKNOWN_TOPIC_OR_PARTITION')
@@ -102,7 +102,7 @@ function classicGroup(
 test('a transactional commit needs no member ID, and is accepted while the group is syncing', () => {
   const transaction = { transactionalId: 'x', producerId: 1, producerEpoch: 0 }
   const first = { memberId: 'first', memberEpoch: 1 }
-  const { clerk: consumers, epoch } = twoMembers()
+  const { fixture: consumers, epoch } = twoMembers()
   const owner = { ...first, memberEpoch: epoch }
   const groups = { consumers, syncing: classicGroup('syncing'), stable: classicGroup('stable') }
   const seen = Object.entries(groups).map(([name, fixture]) => {
@@ -164,7 +164,7 @@ test('offsets can be deleted except for topics to which members subscribe', () =
     return outcome.ok ? outcome.value.partitions.map(({ error }) => error?.code) : [outcome.code]
   }
   const subscribedError = 'GROUP_SUBSCRIBED_TO_TOPIC'
-  expect(deleted(twoMembers().clerk)).toEqual([subscribedError, undefined])
+  expect(deleted(twoMembers().fixture)).toEqual([subscribedError, undefined])
   expect(deleted(classicGroup('stable', reader))).toEqual([subscribedError, undefined])
   // @platformatic/kafka declares version 1 but sends the fields of version 0.
   expect(deleted(classicGroup('stable', reader.with(1, 1)))).toEqual([subscribedError, undefined])
@@ -172,7 +172,7 @@ test('offsets can be deleted except for topics to which members subscribe', () =
 })
 
 test('a heartbeat with an invalid assignor, pattern, instance ID or epoch is rejected and writes no record', () => {
-  const { clerk: fixture } = twoMembers()
+  const { fixture } = twoMembers()
   const caller = { clientId: 'c', host: 'h', newMemberId: 'unused' }
   const heartbeatWith = (overrides: Partial<ConsumerGroupHeartbeatRequest>) =>
     fixture.execute((view) =>

@@ -7,11 +7,11 @@ import {
   sdkDeadLetterHeaders,
 } from '../../../../src/core/record/dead-letter-headers.ts'
 
-const facts = { reason: 'declined', topic: 'jobs', partition: 2, group: 'g' }
+const info = { reason: 'declined', topic: 'jobs', partition: 2, group: 'g' }
 const own = { name: 'a', value: utf8('b') }
 const writers = [
-  (topic: string) => sdkDeadLetterHeaders({ ...facts, topic, offset: 7 }, { attempts: 3 }),
-  (topic: string) => brokerDeadLetterHeaders({ ...facts, topic, offset: 7 }, 3),
+  (topic: string) => sdkDeadLetterHeaders({ ...info, topic, offset: 7 }, { attempts: 3 }),
+  (topic: string) => brokerDeadLetterHeaders({ ...info, topic, offset: 7 }, 3),
 ]
 
 test('the last set of dead-letter headers applies, in either format, and earlier sets are kept', () => {
@@ -19,7 +19,7 @@ test('the last set of dead-letter headers applies, in either format, and earlier
     for (const earlier of [[], ...writers.map((write) => write('first'))]) {
       const headers = [own, ...earlier]
       const record = { key: undefined, value: undefined, headers: [...headers, ...last('jobs')] }
-      expect(readDeadLetter(record)).toEqual({ ...facts, hasContent: true, headers })
+      expect(readDeadLetter(record)).toEqual({ ...info, hasContent: true, headers })
     }
   }
 })

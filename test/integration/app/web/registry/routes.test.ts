@@ -8,7 +8,7 @@ import { startCluster } from '../../../engine/client/start-cluster.ts'
 import { recordOf } from '../../../engine/schemas/fixture.ts'
 
 /** A request, its body, and the expected response: the JSON, or the status and code of the error. */
-type Step = readonly [request: string, body: unknown, answer: unknown]
+type Step = readonly [request: string, body: unknown, response: unknown]
 
 const { routes } = registry
 

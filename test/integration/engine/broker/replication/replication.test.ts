@@ -223,11 +223,11 @@ test.each([
 ])(
   'a follower finds a leader that spells the inter-broker listener %s',
   async (_name, advertised) => {
-    const between: Interceptor = async (api, ask, request) => {
+    const between: Interceptor = async (api, forward, request) => {
       const { endpoints = [] } = request as { readonly endpoints?: readonly Endpoint[] }
       if (api === 'register-broker')
         Object.assign(request as object, { endpoints: endpoints.flatMap(advertised) })
-      return ask()
+      return forward()
     }
     await withBrokers(
       2,

@@ -13,8 +13,8 @@ const partition = partitionIndex(0)
 // Simulator seed 179823146026302, scenario `queues`.
 test('a claim that completes after its partition was reassigned does not redeliver accepted records', async () => {
   const network = { isSlow: false, holdsResponse: false, isBack: new Notifier() }
-  const between: Interceptor = async (api, ask) => {
-    const outcome = await ask()
+  const between: Interceptor = async (api, forward) => {
+    const outcome = await forward()
     if (api !== 'claim-share-state' || !network.isSlow || !outcome.ok) return outcome
     network.isSlow = false
     network.holdsResponse = true

@@ -13,11 +13,11 @@ test.each(['its retry', 'a timeout'])(
   'a delayed reset that arrives after %s and a later reset has no effect',
   async (after) => {
     const network: { isReset: boolean; late?: Parameters<Interceptor>[1] } = { isReset: false }
-    const between: Interceptor = async (api, ask, request) => {
+    const between: Interceptor = async (api, forward, request) => {
       if (api !== 'reset-share-state' || !network.isReset || !('changeId' in (request as object)))
-        return ask()
+        return forward()
       network.isReset = after === 'a timeout'
-      network.late = ask
+      network.late = forward
       throw new TransportFault('disconnected', 'the connection is reset')
     }
     const play = async (fixture: BrokerFixture): Promise<void> => {

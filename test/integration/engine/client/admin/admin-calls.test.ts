@@ -32,7 +32,7 @@ interface Change {
   readonly perform: (admin: Admin, name: string) => Promise<unknown>
   readonly isApplied: (admin: Admin, name: string) => Promise<boolean>
   /** The error code of the retry, for calls that cannot know that the first attempt succeeded. */
-  readonly unsure?: string
+  readonly retryCode?: string
 }
 
 const hasTopic = async (admin: Admin, name: string): Promise<boolean> =>
@@ -45,7 +45,7 @@ const changes: Readonly<Record<string, Change>> = {
     api: 'create-topics',
     perform: async (admin, name) => admin.createTopic(`${name}-2`),
     isApplied: async (admin, name) => hasTopic(admin, `${name}-2`),
-    unsure: 'TOPIC_ALREADY_EXISTS',
+    retryCode: 'TOPIC_ALREADY_EXISTS',
   },
   ifNotExists: {
     api: 'create-topics',
@@ -56,7 +56,7 @@ const changes: Readonly<Record<string, Change>> = {
     api: 'create-partitions',
     perform: async (admin, name) => admin.createPartitions(name, 2),
     isApplied: async (admin, name) => (await admin.describeTopic(name)).partitions.length === 2,
-    unsure: 'INVALID_PARTITIONS',
+    retryCode: 'INVALID_PARTITIONS',
   },
   alterConfig: {
     api: 'alter-configs',
@@ -121,13 +121,13 @@ const changes: Readonly<Record<string, Change>> = {
     api: 'remove-voter',
     perform: async (admin) => admin.removeVoter(3),
     isApplied: async (admin) => !(await isVoter(admin)),
-    unsure: 'INVALID_REQUEST',
+    retryCode: 'INVALID_REQUEST',
   },
   addVoter: {
     api: 'add-voter',
     perform: async (admin) => admin.addVoter(3),
     isApplied: isVoter,
-    unsure: 'INVALID_REQUEST',
+    retryCode: 'INVALID_REQUEST',
   },
   unregisterBroker: {
     api: 'unregister-broker',
@@ -169,7 +169,7 @@ test.each(['before it happened', 'after it happened'] as const)(
           cause instanceof SluiceError && cause.outcome === 'unknown' ? cause.code : String(cause),
       )
       await cluster.advance(1000)
-      const expected = when === 'after it happened' ? (change.unsure ?? 'resolves') : 'resolves'
+      const expected = when === 'after it happened' ? (change.retryCode ?? 'resolves') : 'resolves'
       expect([name, result, await change.isApplied(client.admin, name)]).toEqual([
         name,
         expected,

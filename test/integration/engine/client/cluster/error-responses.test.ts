@@ -177,7 +177,7 @@ interface Case extends Pick<Loop, 'use'> {
   readonly name: string
   readonly api: ApiName
   readonly code: ErrorCode
-  readonly isEach: boolean
+  readonly isPerPartition: boolean
 }
 
 /**
@@ -186,13 +186,13 @@ interface Case extends Pick<Loop, 'use'> {
  */
 function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
   const requests = apis.flatMap((api) =>
-    [false, ...(byPartition.includes(api) ? [true] : [])].map((isEach) => ({ api, isEach })),
+    [false, ...(byPartition.includes(api) ? [true] : [])].map((isPerPartition) => ({ api, isPerPartition })),
   )
   return errorCodes.flatMap((code, turn) => {
     const open = requests
       .filter(({ api }) => except?.[api]?.includes(code) !== true)
       // For a single partition, this code means that another member owns it.
-      .filter(({ isEach }) => !isEach || code !== 'STALE_MEMBER_EPOCH')
+      .filter(({ isPerPartition }) => !isPerPartition || code !== 'STALE_MEMBER_EPOCH')
     expect(open, `${name}, ${code}`).not.toEqual([])
     const chosen = turn % 2 === 0 ? 0 : Math.floor(turn / 2) % open.length
     return open
@@ -212,7 +212,7 @@ function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
  */
 async function outcomeOf(
   cluster: TestCluster,
-  { name, api, code, isEach, use }: Case,
+  { name, api, code, isPerPartition, use }: Case,
   timeUp: Promise<void>,
 ): Promise<string> {
   let rejectedAtMs = 0
@@ -226,11 +226,11 @@ async function outcomeOf(
     async (requestedApi, forward) => {
       if (requestedApi !== api) return forward()
       rejectedAtMs ||= cluster.nowMs()
-      return isEach ? rejectEach(await forward(), code) : reject(code, brokerMessage)
+      return isPerPartition ? rejectEach(await forward(), code) : reject(code, brokerMessage)
     },
     { logger },
   )
-  const ended = use(client, `${name} ${api} ${code} ${isEach}`.replaceAll(' ', '-')).then(
+  const ended = use(client, `${name} ${api} ${code} ${isPerPartition}`.replaceAll(' ', '-')).then(
     () => 'succeeds',
     (cause: unknown) =>
       cluster.nowMs() - rejectedAtMs > 1000 || !String(cause).includes(brokerMessage)
@@ -259,7 +259,7 @@ test('for every error code, a rejected call fails at once or warns why it is wai
     const all = casesOf(name, loop).map(async (one) => {
       const end = await outcomeOf(cluster, one, timeUp)
       if (end === 'ends' || end === 'says why') return
-      failures.push(`${name}, ${one.api}${one.isEach ? ' by partition' : ''}, ${one.code}: ${end}`)
+      failures.push(`${name}, ${one.api}${one.isPerPartition ? ' by partition' : ''}, ${one.code}: ${end}`)
     })
     await Promise.all([timeUp, ...all])
   }

@@ -12,7 +12,7 @@ import { SimMachine } from '../../../../../src/sim/runtime/sim-machine.ts'
 import { SimScheduler } from '../../../../../src/sim/runtime/sim-scheduler.ts'
 import { openSimHost } from '../../../../../src/edge/system/sim-host.ts'
 
-const talk: MemberProtocol = {
+const protocol: MemberProtocol = {
   ownedText: () => '',
   heartbeat: async () => new Promise(() => undefined),
   lost: () => undefined,
@@ -38,7 +38,7 @@ test('waiting for the coordinator keeps the process alive, but only until the wa
   }
   const member = new Membership(
     { ports: { ...ports, clock } } as unknown as ConstructorParameters<typeof Membership>[0],
-    [talk],
+    [protocol],
     { groupId: 'g', instanceId: undefined },
   )
   const end = new AbortController()
