@@ -189,14 +189,14 @@ function openedTlsOf(properties: Properties): SourceTls {
       if (!key.endsWith('.location')) return [{ text: value, name: `ssl.${key}` }]
       return [{ path: value.trim(), password: properties[`ssl.${passwordKey}`] ?? '' }]
     })
-  const own = storesOf({
+  const keystore = storesOf({
     'keystore.location': 'keystore.password',
     'keystore.certificate.chain': '',
     'keystore.key': '',
     'certificate.location': '',
     'key.location': '',
   })
-  const [trusted] = storesOf({
+  const [truststore] = storesOf({
     'truststore.certificates': '',
     'truststore.location': 'truststore.password',
     'ca.location': '',
@@ -204,7 +204,7 @@ function openedTlsOf(properties: Properties): SourceTls {
   const identification = properties['ssl.endpoint.identification.algorithm'] ?? 'https'
   try {
     const deps = { clock: systemClock(), telemetry: { log: () => undefined } }
-    const options = { own, trusted, keyPassword: properties['ssl.key.password'] }
+    const options = { keystore, truststore, keyPassword: properties['ssl.key.password'] }
     const { ca, ...identityPem } = new Certificates(options, deps).current().pem
     return {
       ...identityPem,

@@ -50,8 +50,8 @@ export function callerTlsOf(
   try {
     const certificates = new Certificates(
       {
-        own: [...storeOf('cert'), ...storeOf('key')],
-        trusted: storeOf('ca')[0],
+        keystore: [...storeOf('cert'), ...storeOf('key')],
+        truststore: storeOf('ca')[0],
         ...(passphrase !== '' && { keyPassword: passphrase }),
       },
       surroundings,

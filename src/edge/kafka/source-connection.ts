@@ -192,8 +192,8 @@ function certificatesOf(tls: SourceTls, clock: Clock): Certificates {
     certificateCache.get(tls) ??
     new Certificates(
       {
-        own: cert === undefined ? [] : [{ text: cert + key, name: 'the keystore for the source' }],
-        trusted: ca === undefined ? undefined : { text: ca, name: 'the truststore for the source' },
+        keystore: cert === undefined ? [] : [{ text: cert + key, name: 'the keystore for the source' }],
+        truststore: ca === undefined ? undefined : { text: ca, name: 'the truststore for the source' },
         keyPassword: passphrase,
       },
       { clock, telemetry: { log: () => undefined } },

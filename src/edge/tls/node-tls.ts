@@ -106,7 +106,7 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
       : [keystore, text('ssl.key.location')]
           .filter((path) => path !== '')
           .map((path) => ({ path, password: text('ssl.keystore.password') }))
-  const trusted: CertificateSource | undefined =
+  const trustSource: CertificateSource | undefined =
     caCertificates !== ''
       ? { text: caCertificates, name: 'ssl.truststore.certificates' }
       : truststore === ''
@@ -119,7 +119,7 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
   )
   return {
     keystore: keySources,
-    truststore: trusted,
+    truststore: trustSource,
     keyPassword: keyPassword === '' ? undefined : keyPassword,
     allowed,
   }

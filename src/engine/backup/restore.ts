@@ -259,7 +259,7 @@ class Restore {
         onFault: 'BROKER_NOT_AVAILABLE',
         send: async (leader, [located]) => {
           if (located === undefined) return { ok: true, value: [] }
-          const fullRequest = { ...located.place, ...request }
+          const fullRequest = { ...located.topicIdPartition, ...request }
           const outcome = await cluster.request(leader, 'restore-records', fullRequest, {
             timeoutMs,
           })

@@ -71,7 +71,7 @@ export class TierMaintenance {
 
   /**
    * Performs one run as the leader. Returns true if the next run is immediately due. Rejects with `ObjectStoreFault`,
-   * `StorageFault` or `DeposedError`.
+   * `StorageFault` or `LeadershipLostError`.
    */
   async runAsLeader(leader: Leader, policy: TierPolicy): Promise<boolean> {
     const { manifests, partition, time } = this.#deps

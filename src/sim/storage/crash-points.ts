@@ -201,7 +201,7 @@ function pointsOfDeadBytes(
     if (entry.kind === 'held' || entry.kind === 'extent')
       ends.set(entry.logId, Math.max(ends.get(entry.logId) ?? 0, entry.run.next))
   }
-  const obsolete = new Set(rowsOf(rows, 'doomed').map(({ key }) => idOf(key)))
+  const obsolete = new Set(rowsOf(rows, 'obsolete').map(({ key }) => idOf(key)))
   const newest = new Map<number, number>()
   const shared: (readonly [number, number])[] = []
   for (const [fileId, bytes] of segments) {

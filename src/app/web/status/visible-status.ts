@@ -159,7 +159,7 @@ export class VisibleStatus {
   group(group: PolledGroup): GroupView {
     const { assignor: protocol, members, topology } = group.described
     const partitions = this.#progressOf(group).map(
-      ({ topic, partition, place: position, end = null, stillMs }) => {
+      ({ topic, partition, position, end = null, stillMs }) => {
         const { committed = null, lag = null, memberId: member = null, shared = null } = position
         return { topic, partition, committed, end, lag, member, stillMs, shared }
       },
@@ -237,7 +237,7 @@ export class VisibleStatus {
     const { groupId, type, state, members } = group.described
     const progress = this.#progressOf(group)
     const sumOf = (count: (position: GroupPosition) => number | undefined): number =>
-      progress.reduce((sum, { place: position }) => sum + (count(position) ?? 0), 0)
+      progress.reduce((sum, { position }) => sum + (count(position) ?? 0), 0)
     const shared =
       type === 'share'
         ? {
@@ -255,7 +255,7 @@ export class VisibleStatus {
   #progressOf({
     described,
     positions,
-  }: PolledGroup): readonly (PartitionProgress & { readonly place: GroupPosition })[] {
+  }: PolledGroup): readonly (PartitionProgress & { readonly position: GroupPosition })[] {
     const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
     return positions.flatMap((position) => {
       const { topicId, partition, offset, memberId = '', stuckSinceMs } = position
@@ -266,7 +266,7 @@ export class VisibleStatus {
       const owner = clients.get(memberId)
       return topic === undefined
         ? []
-        : { topic, partition, offset, end, lastStableOffset, owner, stillMs, place: position }
+        : { topic, partition, offset, end, lastStableOffset, owner, stillMs, position }
     })
   }
 }

@@ -55,14 +55,14 @@ export function decideElectLeaders(
         : 'The preferred replica is already the leader.'
       return failed(one, 'ELECTION_NOT_NEEDED', message)
     }
-    const place = { topic, partition: partitionIndex(one.partition) }
-    const obstacle = isUnclean ? describeObstacle(view, place, isForced) : undefined
+    const target = { topic, partition: partitionIndex(one.partition) }
+    const obstacle = isUnclean ? describeObstacle(view, target, isForced) : undefined
     if (obstacle !== undefined) return failed(one, 'LEADER_NOT_AVAILABLE', obstacle)
     if (!isUnclean && !canElectPreferred(view.image, known)) {
       const message = `The preferred replica, broker ${known.replicas[0] ?? ''}, is not in the ISR.`
       return failed(one, 'PREFERRED_LEADER_NOT_AVAILABLE', message)
     }
-    targets.push(place)
+    targets.push(target)
     return { topic: one.topic, partition: one.partition }
   })
   electAll(draft, targets, isUnclean ? { mayBeUnclean: true, isForced } : { wantsPreferred: true })
@@ -72,18 +72,18 @@ export function decideElectLeaders(
 /** Explains why an unclean election cannot run now, or returns undefined if it can. */
 function describeObstacle(
   view: ClusterView,
-  place: ImagePartition,
+  target: ImagePartition,
   isForced: boolean,
 ): string | undefined {
   const candidates = candidatesOf(
-    electionContextOf(view, { place, partition: registrationAt(place) }, {}),
+    electionContextOf(view, { target, partition: registrationAt(target) }, {}),
   )
   const obstacle = obstacleOf(candidates)
   const [offline, pending] = [candidates.offline.join(', '), candidates.pending.join(', ')]
   if (obstacle === 'offline') return `None of its replicas is online. Start broker ${offline}.`
   if (obstacle === undefined || isForced) return undefined
   if (obstacle === 'pending') return `Broker ${pending} has not reported its log yet. Try again.`
-  return `Its online replicas are empty because they are new or their disks were replaced, and electing one would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${place.topic.name} --force`
+  return `Its online replicas are empty because they are new or their disks were replaced, and electing one would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${target.topic.name} --force`
 }
 
 function failed(
@@ -109,8 +109,8 @@ export function decideRebalance(
   const isImbalanced = (id: NodeId): boolean =>
     (misplacedCounts.get(id) ?? 0) / (counts.get(id) ?? 1) > imbalanceMax
   const imbalanced = new Set([...counts.keys()].filter(isImbalanced))
-  const due = misplaced.filter((place) => imbalanced.has(preferredOf(place)))
-  const stable = due.filter((place) => context.isStable(preferredOf(place)))
+  const due = misplaced.filter((target) => imbalanced.has(preferredOf(target)))
+  const stable = due.filter((target) => context.isStable(preferredOf(target)))
   const moved = stable.slice(0, movedCountMax)
   const draft = new Draft(view)
   electAll(draft, moved, { wantsPreferred: true })
@@ -120,8 +120,8 @@ export function decideRebalance(
   })
 }
 
-function preferredOf(place: ImagePartition): NodeId {
-  return present(registrationAt(place).replicas[0], 'a preferred replica')
+function preferredOf(target: ImagePartition): NodeId {
+  return present(registrationAt(target).replicas[0], 'a preferred replica')
 }
 
 function preferredCounts(image: MetadataImage): ReadonlyMap<NodeId, number> {
@@ -154,6 +154,6 @@ function canElectPreferred(image: MetadataImage, partition: PartitionRegistratio
 
 function electAll(draft: Draft, targets: readonly ImagePartition[], intent: ChangeIntent): void {
   const view = draft.view()
-  const changes = targets.map((place) => planChange(view, place, intent))
+  const changes = targets.map((target) => planChange(view, target, intent))
   draft.add(changes.filter((change) => change !== undefined))
 }

@@ -43,9 +43,9 @@ export interface ElectionContext {
 export function electionContextOf(
   view: ClusterView,
   {
-    place,
+    target,
     partition,
-  }: { readonly place: ImagePartition; readonly partition: PartitionRegistration },
+  }: { readonly target: ImagePartition; readonly partition: PartitionRegistration },
   intent: {
     readonly leaving?: NodeId
     readonly wantsPreferred?: boolean
@@ -58,7 +58,7 @@ export function electionContextOf(
   const isLive = (id: NodeId): boolean => id !== intent.leaving && isEligible(image, partition, id)
   // After a recovery the brokers start one by one, and the setting alone would elect whichever starts first.
   const isAllowedBySetting = (): boolean =>
-    topicConfig(image, viewer, place.topic.name)['unclean.leader.election.enable'] &&
+    topicConfig(image, viewer, target.topic.name)['unclean.leader.election.enable'] &&
     (!isRecovering(partition) || replicas.every(isLive))
   return {
     replicas,
@@ -71,11 +71,11 @@ export function electionContextOf(
     isForced: intent.isForced === true,
     isRecovering: isRecovering(partition),
     isEligible: isLive,
-    uncleanLogOf: (id) => uncleanLogOf(view, place, id),
+    uncleanLogOf: (id) => uncleanLogOf(view, target, id),
     reportOf: (id) => {
       const broker = image.brokers.get(id)
       if (broker === undefined || logReports === undefined) return 'unsupported'
-      const report = logReports.of(broker, { topicId: place.topic.id, partition: place.partition })
+      const report = logReports.of(broker, { topicId: target.topic.id, partition: target.partition })
       if (typeof report === 'string') return report
       if (report.leaderEpoch !== partition.leaderEpoch) return 'pending'
       return report.isOffline === true ? 'offline' : report
@@ -98,7 +98,7 @@ const uncleanByPartition = new WeakMap<
 
 function uncleanLogOf(
   view: ClusterView,
-  place: ImagePartition,
+  target: ImagePartition,
   replica: NodeId,
 ): UncleanReplica | undefined {
   const logs = view.image.brokers.get(replica)?.uncleanLogs ?? []
@@ -107,5 +107,5 @@ function uncleanLogOf(
     uncleanByPartition.get(logs) ??
     new Map(logs.toReversed().map((log) => [`${log.topicId}/${log.partition}`, log]))
   uncleanByPartition.set(logs, byPartition)
-  return byPartition.get(`${place.topic.id}/${place.partition}`)
+  return byPartition.get(`${target.topic.id}/${target.partition}`)
 }

@@ -51,7 +51,7 @@ export function decideAlterReassignments(
     seen.add(name)
     if ('code' in outcome)
       return { topic, partition, error: { code: outcome.code, message: outcome.message } }
-    const change = planChange(view, outcome.target, { assignment: outcome.assignment })
+    const change = planChange(view, outcome.imagePartition, { assignment: outcome.assignment })
     if (change !== undefined) records.push(change)
     return { topic, partition }
   })
@@ -99,7 +99,7 @@ function findPartition(
 }
 
 interface PlannedAssignment {
-  readonly target: ImagePartition
+  readonly imagePartition: ImagePartition
   readonly assignment: Assignment
 }
 
@@ -126,7 +126,7 @@ function assignmentFor(
       `${name} has ${original.length} replicas, not ${target.length}, and the request does not allow changing the replication factor.`,
     )
   const rejection = rejectTarget(image, { name, partition, target })
-  return rejection ?? { target: imagePartition, assignment: assignmentTo(target, partition, options.directories) }
+  return rejection ?? { imagePartition, assignment: assignmentTo(target, partition, options.directories) }
 }
 
 function rejectTarget(

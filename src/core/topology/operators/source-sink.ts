@@ -3,7 +3,7 @@
  * it writes.
  */
 import { copyOf, copyOfBytes } from '../../../base/deep-copy.ts'
-import { isReader, type Serde } from '../../../base/serde.ts'
+import { isReadOnlySerde, type Serde } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type BytesRecord, keyOrNone, type Present, type StreamRecord } from '../record.ts'
 import { toOperatorError } from '../topology-error.ts'
@@ -42,13 +42,13 @@ export function readTopic<K, V>(
 ): Operator<Uint8Array | undefined, Uint8Array | undefined, K | undefined, V> {
   const { isTable, timestamp } = options
   const decode = decoderOf(topic, isTable)
-  const isReadOnlySerde = isReader(topic.key) && isReader(topic.value)
+  const isReadOnly = isReadOnlySerde(topic.key) && isReadOnlySerde(topic.value)
   return ({ forward, advance, drop, isForgiving: continuesAfterError, isTooFarAhead }) =>
     (bytes) => {
       let record: StreamRecord<K | undefined, V>
       try {
         // A failed record may be dead-lettered, so its bytes must survive a serde that modifies its input.
-        record = decode(continuesAfterError && !isReadOnlySerde ? copyOfRecord(bytes) : bytes)
+        record = decode(continuesAfterError && !isReadOnly ? copyOfRecord(bytes) : bytes)
         record = timestamp === undefined ? record : withEventTime(record, timestamp)
       } catch (error) {
         throw toOperatorError(name, 'read', error)

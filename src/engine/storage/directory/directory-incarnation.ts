@@ -144,7 +144,7 @@ export class DirectoryIncarnation {
     const { lifecycle, mark } = this.#recovered
     const { table, checkpointer, removal } = this
     const [interval, evacuation, scrubber] = [this.#interval, this.#evacuation, this.#scrubber]
-    const running = { mark, table, interval, checkpointer, removal, evacuation, scrubber }
+    const running = { mark, table, interval, settler: checkpointer, removal, evacuation, scrubber }
     for (const [name, part] of Object.entries(running))
       lifecycle.spawn(name, async (signal) => part.run(signal))
   }

@@ -65,7 +65,7 @@ export class SegmentRemoval {
   /** Deletes files immediately, then queues the removal of the rows that mark them obsolete. */
   async remove(fileIds: readonly number[]): Promise<void> {
     await this.#deps.files.remove(fileIds)
-    this.#deps.table.enqueue({ rows: fileIds.map((id) => remove({ key: idKey('doomed', id) })) })
+    this.#deps.table.enqueue({ rows: fileIds.map((id) => remove({ key: idKey('obsolete', id) })) })
   }
 
   /** Frees up to 8 MiB, by truncating one large file or deleting several small ones. Returns the bytes freed. */

@@ -409,7 +409,7 @@ export class GroupCommit {
   #completeDirect(direct: DirectWrite, { number, generation }: CommittedGroup): number {
     const { cache, interval, disk } = this.#deps
     const { log, items, absorbed, entries, extents, handle } = direct
-    log.location(extents)
+    log.place(extents)
     for (const entry of entries) cache.add(entry)
     for (const item of items) advanceDurable(item)
     this.ring.hold(generation)

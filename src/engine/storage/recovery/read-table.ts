@@ -99,7 +99,7 @@ export async function readTable(
   const numbers = checkBatchNumbers(numberRows, where.lastNumberMin)
   const hasGap = numbers.hasGap || lost.length > 0
   const wasHoled = (await allRows(store, rangeOfKind('missing'))).length > 0
-  const obsolete = (await allRows(store, rangeOfKind('doomed'))).filter(isObsoleteFileRow)
+  const obsolete = (await allRows(store, rangeOfKind('obsolete'))).filter(isObsoleteFileRow)
   const { files: sharedFiles, isRecounted } = await readShared(store, hasGap)
   const live = rows.filter((row) => row.droppedBy === undefined)
   const discarded = new SharedTally()

@@ -50,7 +50,7 @@ export function batchNumberOf(key: Uint8Array): number {
 
 /** Returns the key of a row that a single log ID or file ID identifies. Directory-wide rows use ID 0. */
 export function idKey(
-  kind: 'log' | 'tail' | 'doomed' | 'shared' | 'scrub' | 'missing',
+  kind: 'log' | 'tail' | 'obsolete' | 'shared' | 'scrub' | 'missing',
   id: number,
 ): Uint8Array {
   const key = new Uint8Array(5)

@@ -320,7 +320,7 @@ export function decodeSharedRow(entry: KeyValueEntry): SharedUsage | undefined {
 
 /** Encodes the row that marks a file as obsolete, so that it is deleted even after a restart. */
 export function obsoleteFileRow(fileId: number): KeyValueEntry {
-  return withChecksum(idKey('doomed', fileId), new ByteWriter(8).uint8(formatNumber))
+  return withChecksum(idKey('obsolete', fileId), new ByteWriter(8).uint8(formatNumber))
 }
 
 /** Encodes the row that says that entire logs may be missing. It is kept until the controller has recorded that. */

@@ -32,7 +32,7 @@ const topics = { idOf: () => topic, nameOf: () => 'orders' }
 const request = { timeoutMs: 5000 }
 
 function certificates(own?: string, trusted = ca.file, clock?: Clock): Certificates {
-  const options = { own: own === undefined ? [] : [storeOf(own)], trusted: storeOf(trusted) }
+  const options = { keystore: own === undefined ? [] : [storeOf(own)], truststore: storeOf(trusted) }
   return new Certificates(options, { ...hostDeps, ...(clock && { clock }) })
 }
 

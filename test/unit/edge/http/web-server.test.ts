@@ -214,7 +214,7 @@ test('the printed key works once, and its session lasts until it is ended', asyn
 test('with authentication, API routes require credentials, remote clients require TLS, and a password change ends a session', async () => {
   using ca = new TestCa()
   const overrides = [{ path: ca.issue('node', { subject: '/CN=node' }), password: '' }]
-  const certificates = new Certificates({ own: overrides }, deps)
+  const certificates = new Certificates({ keystore: overrides }, deps)
   const tls = { certificates, clientAuth: 'none', mapPrincipal: (name: string) => name } as const
   await using server = await serve({ requiresCredentials: true }, tls)
   const ann = { authorization: basic('ann:a:b') }

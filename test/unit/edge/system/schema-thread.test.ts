@@ -14,8 +14,8 @@ test('a runaway check is terminated without blocking the event loop, and the nex
     {
       version: 1,
       source: source({ properties: { [`${'a'.repeat(60)}!`]: true } }),
-      isRead: true,
-      isReader: false,
+      checksBackward: true,
+      checksForward: false,
     },
   ]
   expect(await checker({ type: 'compare', schema, earlier })).toMatchObject({

@@ -21,8 +21,8 @@ afterAll(() => {
 function resultOf(path: string, more: Partial<CertificateOptions> & { password?: string } = {}) {
   const { password = '', ...options } = more
   try {
-    const own = [{ path, password }]
-    return Object.keys(new Certificates({ own, ...options }, deps).current().pem).join(',')
+    const keystore = [{ path, password }]
+    return Object.keys(new Certificates({ keystore, ...options }, deps).current().pem).join(',')
   } catch (cause) {
     return String(cause)
   }
@@ -42,14 +42,14 @@ test('PEM and PKCS12 keystores and truststores are loaded, with or without a pas
   expect(resultOf(node)).toBe('cert,key')
   expect(resultOf(p12, { password: 'secret' })).toBe('cert,key')
   const trusted = { path: p12, password: 'secret' }
-  expect(resultOf(node, { trusted })).toBe('cert,key,ca')
+  expect(resultOf(node, { truststore: trusted })).toBe('cert,key,ca')
   expect(resultOf(p12, { password: 'wrong' })).toContain('check its password')
   const complete = readFileSync(p12)
   for (const size of [1, 2, 3, 4, 100, complete.length - 1]) {
     const path = write('cut.p12', complete.subarray(0, size))
     const expectedMessage = `${path} is a truncated PKCS12 file: it ends after ${size} bytes. Copy or export it again.`
     expect(resultOf(path, { password: 'secret' })).toContain(expectedMessage)
-    expect(resultOf(node, { trusted: { path, password: 'secret' } })).toContain(expectedMessage)
+    expect(resultOf(node, { truststore: { path, password: 'secret' } })).toContain(expectedMessage)
   }
   const key = join(ca.dir, 'node.key')
   const encryptedKey = execFileSync('openssl', ['pkcs8', '-topk8', '-in', key, ...pass], {
@@ -67,12 +67,12 @@ test.each<[string, (text: string) => string | Uint8Array]>([
   ['an editor with comments in Latin-1', (text) => Buffer.from(`René\n${text}`, 'latin1')],
 ])('a PEM file saved by %s is loaded', (_, saved) => {
   const path = write('saved.pem', saved(readFileSync(node, 'utf8').replaceAll('\n', '\r\n')))
-  expect(resultOf(path, { trusted: { path, password: '' } })).toBe('cert,key,ca')
+  expect(resultOf(path, { truststore: { path, password: '' } })).toBe('cert,key,ca')
 })
 
 test('PEM that a properties file has joined into one line is loaded', () => {
   const text = readFileSync(node, 'utf8').replaceAll('\n', ' ')
-  const options = { own: [{ text, name: 'ssl.keystore.key' }] }
+  const options = { keystore: [{ text, name: 'ssl.keystore.key' }] }
   expect(new Certificates(options, deps).current().pem.cert).toContain('\n')
 })
 
@@ -101,7 +101,7 @@ test('an expiring certificate is logged daily, and is reloaded when its symbolic
   }
   mount('ending', 2)
   const certificates = new Certificates(
-    { own: [{ path: join(link, 'tls.pem'), password: '' }] },
+    { keystore: [{ path: join(link, 'tls.pem'), password: '' }] },
     {
       clock: { ...systemClock(), nowMs: () => nowMs },
       telemetry: {
