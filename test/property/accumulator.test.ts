@@ -125,7 +125,10 @@ class Model {
         this.#accept(run)
         this.accumulator.complete(run, 'taken')
       } else if (!options.isTooLarge || !this.#cut(run)) {
-        this.accumulator.reenqueue(run, { atMs: this.#nowMs + 3, mayHaveHappened: options.isUnknown })
+        this.accumulator.reenqueue(run, {
+          atMs: this.#nowMs + 3,
+          mayHaveHappened: options.isUnknown,
+        })
       }
     }
   }
@@ -227,7 +230,12 @@ class IdempotentModel {
     const topic = present(this.accumulator.topic('t'), 'the topic')
     const record = recordOf(new Uint8Array(bytes))
     const token = this.put.length
-    const options = this.accumulator.append({ topic, partition: 0 }, record, () => this.#nowMs, token)
+    const options = this.accumulator.append(
+      { topic, partition: 0 },
+      record,
+      () => this.#nowMs,
+      token,
+    )
     if (options !== 'full') this.put.push(token)
   }
 

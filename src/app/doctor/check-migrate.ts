@@ -109,10 +109,7 @@ function checkSource(
   ]
 }
 
-function checkTopics(
-  { scan, topicConfigs }: SourceInfo,
-  target: TargetInfo,
-): readonly Finding[] {
+function checkTopics({ scan, topicConfigs }: SourceInfo, target: TargetInfo): readonly Finding[] {
   const where = (
     check: string,
     holds: (configs: Configs, name: string) => boolean,
@@ -127,8 +124,7 @@ function checkTopics(
     ...scan.problems.map((problem) => bad('settings', problem)),
     ...where(
       'names',
-      (_, name) =>
-        target.topics.includes(name) && target.mirrorTopics.get(name) !== scan.sourceId,
+      (_, name) => target.topics.includes(name) && target.mirrorTopics.get(name) !== scan.sourceId,
       'the topic already exists in this cluster. Delete it here, or exclude it with --except.',
     ),
     ...where(

@@ -53,5 +53,7 @@ export async function verifySnapshots(directory: string): Promise<readonly Findi
 
 function snapshotsIn(directory: string): SnapshotFiles | undefined {
   const snapshotDirectory = `${resolve(directory)}/${snapshotDirectoryName}`
-  return existsSync(snapshotDirectory) ? SnapshotFiles.at(storagePorts(), snapshotDirectory) : undefined
+  return existsSync(snapshotDirectory)
+    ? SnapshotFiles.at(storagePorts(), snapshotDirectory)
+    : undefined
 }

@@ -49,7 +49,10 @@ export class WebContext {
   readonly #channels = new Map<string, Channel>()
   readonly #services = new Map<unknown, WebService>()
 
-  constructor(started: SystemNode, deps: Pick<WebContext, 'authenticator' | 'rules' | 'secretInHeap'>) {
+  constructor(
+    started: SystemNode,
+    deps: Pick<WebContext, 'authenticator' | 'rules' | 'secretInHeap'>,
+  ) {
     this.authenticator = deps.authenticator
     this.rules = deps.rules
     this.secretInHeap = deps.secretInHeap

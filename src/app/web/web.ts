@@ -29,7 +29,11 @@ export function openWeb(
 ): Web {
   const { clock, telemetry } = started.ports
   const protection = httpProtection(started)
-  const authenticator = new WebAuthenticator({ clock, authenticator: protection.authenticator, consumeKey })
+  const authenticator = new WebAuthenticator({
+    clock,
+    authenticator: protection.authenticator,
+    consumeKey,
+  })
   const shared = new WebContext(started, { authenticator, rules: protection.rules, secretInHeap })
   if (shared.listen.topics !== undefined) shared.service(StatusPoller)
   const server = new WebServer({

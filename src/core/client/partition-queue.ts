@@ -196,7 +196,10 @@ export class PartitionQueue<T> {
   ): Run<T> | undefined {
     // The open batch is sealed early only if it fits in this run.
     const openBytes = this.#open?.writer.length ?? 0
-    if (options.sealsOpen && (this.#sealed.length === 0 || this.#sealedBytes + openBytes <= bytesMax)) {
+    if (
+      options.sealsOpen &&
+      (this.#sealed.length === 0 || this.#sealedBytes + openBytes <= bytesMax)
+    ) {
       this.seal()
     }
     const first = this.#sealed[0]

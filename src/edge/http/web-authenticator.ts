@@ -77,7 +77,9 @@ export class WebAuthenticator {
           ? authenticator.begin('OAUTHBEARER', peer)
           : undefined
     if (exchange === undefined) {
-      const token = authenticator.mechanisms.includes('OAUTHBEARER') ? ', or an access token (Bearer)' : ''
+      const token = authenticator.mechanisms.includes('OAUTHBEARER')
+        ? ', or an access token (Bearer)'
+        : ''
       const message = `This cluster requires authentication: send a user name and password (Basic)${token}. While a running cluster is being secured, http.anonymous.enable=true accepts requests without credentials.`
       throw HttpError.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
     }

@@ -107,7 +107,9 @@ export class KafkaAuthenticator {
     const { mechanisms } = authenticator
     const isSameMechanism = this.#session === undefined || this.#session.mechanism === mechanism
     const exchange =
-      isSameMechanism && mechanisms.includes(mechanism) ? authenticator.begin(mechanism, peer) : undefined
+      isSameMechanism && mechanisms.includes(mechanism)
+        ? authenticator.begin(mechanism, peer)
+        : undefined
     this.#handshake = exchange && { mechanism, exchange }
     const code = isSameMechanism ? 'UNSUPPORTED_SASL_MECHANISM' : 'ILLEGAL_SASL_STATE'
     const errorCode = exchange === undefined ? errorNumber(code) : 0

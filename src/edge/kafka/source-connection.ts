@@ -192,8 +192,10 @@ function certificatesOf(tls: SourceTls, clock: Clock): Certificates {
     certificateCache.get(tls) ??
     new Certificates(
       {
-        keystore: cert === undefined ? [] : [{ text: cert + key, name: 'the keystore for the source' }],
-        truststore: ca === undefined ? undefined : { text: ca, name: 'the truststore for the source' },
+        keystore:
+          cert === undefined ? [] : [{ text: cert + key, name: 'the keystore for the source' }],
+        truststore:
+          ca === undefined ? undefined : { text: ca, name: 'the truststore for the source' },
         keyPassword: passphrase,
       },
       { clock, telemetry: { log: () => undefined } },

@@ -143,7 +143,8 @@ export class ManifestStore {
 
   /** Throws `LeadershipLostError` unless this leader still leads. */
   assertLeader(leader: Leader): void {
-    if (this.#hosted.state.leader() !== leader || !this.#deps.isServing()) throw new LeadershipLostError()
+    if (this.#hosted.state.leader() !== leader || !this.#deps.isServing())
+      throw new LeadershipLostError()
   }
 
   /**

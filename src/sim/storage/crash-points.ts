@@ -173,7 +173,9 @@ function pointsOfEntry(
   all: readonly LiveEntry[],
 ): readonly FileCrashPoint[] {
   if (isCheckpointed) {
-    const isNeeded = all.some((other) => !other.isCheckpointed && other.group.generation === group.generation)
+    const isNeeded = all.some(
+      (other) => !other.isCheckpointed && other.group.generation === group.generation,
+    )
     return isNeeded ? ['after the table batch, before the journal is used again'] : []
   }
   if (entry.kind === 'held') return ['after the journal write, before the checkpoint']

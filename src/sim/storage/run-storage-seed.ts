@@ -181,9 +181,11 @@ class StorageRun {
   }
 
   #end(options: 'kill' | 'power'): void {
-    if (options === 'power' && this.#isSinceKill) this.#count('killed, opened again, then power lost')
+    if (options === 'power' && this.#isSinceKill)
+      this.#count('killed, opened again, then power lost')
     this.#isSinceKill = options === 'kill'
-    this.#lastProcessEnd = options === 'power' || this.#lastProcessEnd === 'power' ? 'power' : 'kill'
+    this.#lastProcessEnd =
+      options === 'power' || this.#lastProcessEnd === 'power' ? 'power' : 'kill'
     if (options === 'power') this.#losePower()
     else this.#fixture.kill()
     this.#count(options)

@@ -57,7 +57,9 @@ export const clusterHandlers = {
   },
 
   'POST /session': async ({ access, request }) =>
-    Promise.resolve({ token: access.shared.authenticator.createSession(request.header('authorization')) }),
+    Promise.resolve({
+      token: access.shared.authenticator.createSession(request.header('authorization')),
+    }),
 
   'DELETE /session': async ({ access, request }) => {
     access.shared.authenticator.endSession(request.header('authorization'))

@@ -78,7 +78,10 @@ export function skipTrailingMarkers(
       ? { ...progress, offset: progress.offset + (progress.lag ?? 0), hasOnlyMarkers: true }
       : progress
   return new Map(
-    Array.from(groups, ([name, group]) => [name, { ...group, positions: group.positions.map(skipped) }]),
+    Array.from(groups, ([name, group]) => [
+      name,
+      { ...group, positions: group.positions.map(skipped) },
+    ]),
   )
 }
 

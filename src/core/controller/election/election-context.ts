@@ -75,7 +75,10 @@ export function electionContextOf(
     reportOf: (id) => {
       const broker = image.brokers.get(id)
       if (broker === undefined || logReports === undefined) return 'unsupported'
-      const report = logReports.of(broker, { topicId: target.topic.id, partition: target.partition })
+      const report = logReports.of(broker, {
+        topicId: target.topic.id,
+        partition: target.partition,
+      })
       if (typeof report === 'string') return report
       if (report.leaderEpoch !== partition.leaderEpoch) return 'pending'
       return report.isOffline === true ? 'offline' : report

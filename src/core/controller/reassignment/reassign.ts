@@ -126,7 +126,12 @@ function assignmentFor(
       `${name} has ${original.length} replicas, not ${target.length}, and the request does not allow changing the replication factor.`,
     )
   const rejection = rejectTarget(image, { name, partition, target })
-  return rejection ?? { imagePartition, assignment: assignmentTo(target, partition, options.directories) }
+  return (
+    rejection ?? {
+      imagePartition,
+      assignment: assignmentTo(target, partition, options.directories),
+    }
+  )
 }
 
 function rejectTarget(

@@ -90,7 +90,11 @@ function outcomeOf(view: ClusterView, target: ChangeTarget, intent: ChangeIntent
     minInsyncReplicas(view.image, { name: imagePartition.topic.name, replicaCount }),
   )
   if (completed === undefined) return outcome
-  return membersOf(view, { target: imagePartition, partition: { ...partition, ...completed } }, intent)
+  return membersOf(
+    view,
+    { target: imagePartition, partition: { ...partition, ...completed } },
+    intent,
+  )
 }
 
 function membersOf(

@@ -135,7 +135,10 @@ export function newPartition(
   replicas: readonly NodeId[],
 ): PartitionRecord {
   const isr = replicas.filter((id) => isActive(image.brokers.get(id)))
-  const minIsr = minInsyncReplicas(image, { name: context.topicName, replicaCount: replicas.length })
+  const minIsr = minInsyncReplicas(image, {
+    name: context.topicName,
+    replicaCount: replicas.length,
+  })
   const [leader] = isr
   return {
     type: 'partition',

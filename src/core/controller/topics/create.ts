@@ -88,7 +88,9 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
   const directories = new DirectoryPlacement(image)
   const partitionContext = { topicId, topicName: topic.name, directories }
   draft.add(
-    plan.replicas.map((replicas, index) => newPartition(image, { ...partitionContext, index }, replicas)),
+    plan.replicas.map((replicas, index) =>
+      newPartition(image, { ...partitionContext, index }, replicas),
+    ),
   )
   return { name: topic.name, topicId, partitionCount, replicationFactor }
 }

@@ -78,6 +78,12 @@ function* topicRecords({ id: topicId, name, partitions }: TopicImage): Generator
     const topicPartition = { topicId, partition: partitionIndex(index) }
     const { leaderEpoch, partitionEpoch, uncleanElectionCount, ...rest } = registration
     yield { type: 'partition', ...topicPartition, ...rest }
-    yield { type: 'partition-state', ...topicPartition, leaderEpoch, partitionEpoch, uncleanElectionCount }
+    yield {
+      type: 'partition-state',
+      ...topicPartition,
+      leaderEpoch,
+      partitionEpoch,
+      uncleanElectionCount,
+    }
   }
 }

@@ -108,7 +108,8 @@ export class DeadLetterTopic {
       // from the end.
       const ranges = settled.get(record.partition) ?? []
       while ((ranges.at(-1)?.[1] ?? Infinity) <= record.offset) ranges.pop()
-      if (deadLetter !== undefined && record.offset < (ranges.at(-1)?.[0] ?? Infinity)) yield deadLetter
+      if (deadLetter !== undefined && record.offset < (ranges.at(-1)?.[0] ?? Infinity))
+        yield deadLetter
     }
   }
 

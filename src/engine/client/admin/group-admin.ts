@@ -172,15 +172,15 @@ export class GroupAdmin {
     }))
     const owners = new Map(
       members.flatMap(({ memberId, assignment }) =>
-        assignment.map((topicPartition) => [keyOf(topicPartition), { ...topicPartition, memberId }] as const),
+        assignment.map((entry) => [keyOf(entry), { ...entry, memberId }] as const),
       ),
     )
     const isShare = described.type === 'share'
     const committed = await this.#committed({ group, isShare }, topics, deadline)
     const topicPartitions = new Map<string, TopicPartition>([...owners, ...committed])
-    const partitions = await this.#progress([...topicPartitions.values()], options, (topicPartition) => {
-      const memberId = isShare ? undefined : owners.get(keyOf(topicPartition))?.memberId
-      return { ...committed.get(keyOf(topicPartition)), ...(memberId !== undefined && { memberId }) }
+    const partitions = await this.#progress([...topicPartitions.values()], options, (entry) => {
+      const memberId = isShare ? undefined : owners.get(keyOf(entry))?.memberId
+      return { ...committed.get(keyOf(entry)), ...(memberId !== undefined && { memberId }) }
     })
     const { type, state, assignor: protocol } = described
     return { group, type, state, protocol, members, partitions }
@@ -214,8 +214,8 @@ export class GroupAdmin {
       const targets = await this.#targets(topic, from, to, options)
       for (const [partition, target] of targets) {
         const previous = from.get(partition)
-        const topicPartition = { topic, partition, to: target }
-        resets.push({ ...topicPartition, ...(previous !== undefined && { from: previous }) })
+        const reset = { topic, partition, to: target }
+        resets.push({ ...reset, ...(previous !== undefined && { from: previous }) })
       }
     }
     if (options.dryRun !== true && resets.length > 0)
@@ -332,7 +332,7 @@ export class GroupAdmin {
         deadline,
       )
       const topicPartitions = response.partitions.flatMap((one) => shareProgressOf(one, topics))
-      return new Map(topicPartitions.map((topicPartition) => [keyOf(topicPartition), topicPartition]))
+      return new Map(topicPartitions.map((entry) => [keyOf(entry), entry]))
     }
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
     const { partitions } = await this.#request(group, 'fetch-offsets', request, deadline)
@@ -340,8 +340,8 @@ export class GroupAdmin {
       partitions.flatMap(({ topicId, partition, committed }) => {
         const topic = topics.get(topicId)?.name
         if (topic === undefined || committed === undefined) return []
-        const topicPartition = { topic, partition, committed: committed.offset }
-        return [[keyOf(topicPartition), topicPartition] as const]
+        const entry = { topic, partition, committed: committed.offset }
+        return [[keyOf(entry), entry] as const]
       }),
     )
   }
@@ -349,7 +349,7 @@ export class GroupAdmin {
   async #progress(
     topicPartitions: readonly TopicPartition[],
     options: CallOptions,
-    stateOf: (topicPartition: TopicPartition) => Partial<GroupProgress>,
+    stateOf: (entry: TopicPartition) => Partial<GroupProgress>,
   ): Promise<readonly GroupProgress[]> {
     const rows: GroupProgress[] = []
     for (const [topic, partitions] of byTopic(topicPartitions)) {
@@ -427,8 +427,8 @@ export class GroupAdmin {
     const ids = new Map([...topics.values()].map(({ id, name }) => [name, id]))
     const partitions = resets.flatMap(({ topic, partition, to }) => {
       const topicId = ids.get(topic)
-      const topicPartition = { partition: partitionIndex(partition), offset: to, metadata: '' }
-      return topicId === undefined ? [] : [{ topicId, ...topicPartition }]
+      const commit = { partition: partitionIndex(partition), offset: to, metadata: '' }
+      return topicId === undefined ? [] : [{ topicId, ...commit }]
     })
     const request = { groupId: group, partitions }
     const starts = partitions.map(({ topicId, partition, offset: startOffset }) => {
@@ -464,11 +464,11 @@ function shareProgressOf(
 
 function targetOf(
   to: GroupOffsetTarget,
-  topicPartition: { readonly start: number; readonly end: number; readonly from: number },
+  offsets: { readonly start: number; readonly end: number; readonly from: number },
 ): number {
-  if (to === 'earliest' || to === 'beginning') return topicPartition.start
-  if (typeof to === 'string' || 'timestampMs' in to) return topicPartition.end
-  return 'offset' in to ? to.offset : topicPartition.from + to.shift
+  if (to === 'earliest' || to === 'beginning') return offsets.start
+  if (typeof to === 'string' || 'timestampMs' in to) return offsets.end
+  return 'offset' in to ? to.offset : offsets.from + to.shift
 }
 
 function byTopic(

@@ -28,7 +28,10 @@ export async function requestOffsets(
   return requestLeaders(cluster, queries, {
     onFault: 'BROKER_NOT_AVAILABLE',
     send: async (leader, leaderQueries) => {
-      const partitions = leaderQueries.map(({ topicIdPartition, question }) => ({ ...topicIdPartition, question }))
+      const partitions = leaderQueries.map(({ topicIdPartition, question }) => ({
+        ...topicIdPartition,
+        question,
+      }))
       const request = { partitions, ...(isolation !== undefined && { isolation }) }
       const outcome = await cluster.request(leader, 'list-offsets', request, options)
       return outcome.ok ? { ok: true, value: outcome.value.partitions.map(resultOf) } : outcome

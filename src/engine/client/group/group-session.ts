@@ -495,17 +495,17 @@ export class GroupSession implements MemberHost {
 
   #emit(type: GroupEvent['type'], partitions: readonly GroupPartition[], cause: string): void {
     if (partitions.length === 0) return
-    const topicPartitions = partitions.map(({ reader: { topic, partition } }) => ({ topic, partition }))
+    const places = partitions.map(({ reader: { topic, partition } }) => ({ topic, partition }))
     const group = this.#options.group
     const { telemetry } = this.#cluster.ports
     if (type === 'stuck') {
-      const names = topicPartitions.map(({ topic, partition }) => `${topic}-${partition}`).join(', ')
+      const names = places.map(({ topic, partition }) => `${topic}-${partition}`).join(', ')
       const reason = `Group ${group} is making no progress on ${names}. ${cause}`
-      telemetry.log('warn', 'group-partitions-stuck', { group, reason, places: topicPartitions })
-    } else telemetry.log('info', `group-partitions-${type}`, { group, why: cause, places: topicPartitions })
+      telemetry.log('warn', 'group-partitions-stuck', { group, reason, places })
+    } else telemetry.log('info', `group-partitions-${type}`, { group, why: cause, places })
     this.#options.onEvent({
       type,
-      partitions: topicPartitions.map((topicPartition) => ({ ...topicPartition })),
+      partitions: places.map((topicPartition) => ({ ...topicPartition })),
       cause,
     })
   }

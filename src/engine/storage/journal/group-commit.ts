@@ -176,7 +176,8 @@ export class GroupCommit {
     const { uncheckpointedBytesMax, journalCountMax } = settings
     const { uncheckpointedBytes } = checkpointer
     const isTooLong = this.ring.generations().length > journalCountMax
-    if (!isTooLong && uncheckpointedBytes < uncheckpointedBytesMax * checkpointAllFraction) return false
+    if (!isTooLong && uncheckpointedBytes < uncheckpointedBytesMax * checkpointAllFraction)
+      return false
     // Checkpoint the logs of both flush modes, because their uncheckpointed bytes count against the same limit.
     if (!checkpointer.isBehind) checkpointer.checkpointAllSoon()
     if (!isTooLong && uncheckpointedBytes < uncheckpointedBytesMax) return false

@@ -252,7 +252,10 @@ export class JournalRing {
   }
 
   async close(): Promise<void> {
-    for (const { file } of [...this.#generations.map((generation) => generation.file), ...this.#free])
+    for (const { file } of [
+      ...this.#generations.map((generation) => generation.file),
+      ...this.#free,
+    ])
       await file.close()
   }
 
@@ -352,6 +355,9 @@ export interface OpenRingOptions {
   readonly recovered: RecoveredRing
 }
 
-function newGeneration(ring: JournalRing, generation: RecoveredRing['generations'][number]): JournalGeneration {
+function newGeneration(
+  ring: JournalRing,
+  generation: RecoveredRing['generations'][number],
+): JournalGeneration {
   return { ...generation, ring, position: 0, heldCount: 0, isRetired: false }
 }

@@ -135,15 +135,7 @@ class MutableLogState {
   /** True if the row is `unclean` only because of a corrupt range found during this incarnation. */
   #isUncleanByCorruption = false
 
-  constructor({
-    row,
-    table,
-    producers,
-    quarantined,
-    pool,
-    sharedAllocator,
-    incarnation,
-  }: LogDeps) {
+  constructor({ row, table, producers, quarantined, pool, sharedAllocator, incarnation }: LogDeps) {
     this.logId = row.logId
     this.topicId = row.topicId
     this.partition = row.partition
@@ -312,7 +304,8 @@ class MutableLogState {
   /** True if the journal holds enough of this log for a checkpoint. See `directCheckpointFactor`. */
   isCheckpointDue(checkpointBytes: number): boolean {
     return (
-      this.heldBytes >= (this.writesDirectly ? directCheckpointFactor * checkpointBytes : checkpointBytes)
+      this.heldBytes >=
+      (this.writesDirectly ? directCheckpointFactor * checkpointBytes : checkpointBytes)
     )
   }
 

@@ -97,7 +97,8 @@ export class Checkpointer {
   checkpointAllSoon(generations?: readonly JournalGeneration[]): void {
     for (const log of this.#deps.logs) {
       const [oldest] = log.held
-      if (oldest !== undefined && generations?.includes(oldest.generation) !== false) this.#enqueue(log)
+      if (oldest !== undefined && generations?.includes(oldest.generation) !== false)
+        this.#enqueue(log)
     }
     this.#isUrgent ||= this.#queue.size > 0
     this.#wake()

@@ -36,7 +36,9 @@ export interface ReplayDeps {
 
 /** Replays one ring. A log whose entries cannot be applied ends at that point and is marked unclean. */
 export async function replay(image: RingImage, ring: JournalRing, deps: ReplayDeps): Promise<void> {
-  const generations = new Map(ring.generations().map((generation) => [generation.file.path, generation]))
+  const generations = new Map(
+    ring.generations().map((generation) => [generation.file.path, generation]),
+  )
   const broken = new Set<LogState>()
   const needsBody = (entry: JournalEntry, group: ScannedGroup): boolean =>
     entry.kind === 'held' && needsReplay(entry, group, image, deps)
@@ -50,7 +52,12 @@ export async function replay(image: RingImage, ring: JournalRing, deps: ReplayDe
     if (pending.length === 0) continue
     const needsBodies = pending.some(({ kind }) => kind === 'held')
     const bodies = needsBodies ? await bodiesOf.read(group) : new Uint8Array(0)
-    const source = { generation, group: group.number, bodies, mayKeepViews: isWellUsed(bodies, pending) }
+    const source = {
+      generation,
+      group: group.number,
+      bodies,
+      mayKeepViews: isWellUsed(bodies, pending),
+    }
     for (const [log, entries] of byLog(pending, deps.logs)) {
       const { state } = log
       if (broken.has(state) || (await replayEntries(entries, log, source, deps))) continue

@@ -269,9 +269,9 @@ test.each([
         await fixture.awaitLocalStart([1], 4)
         const from = await fixture.openBackup()
         // The block holds the first marker and the next record. The second marker has the opposite outcome.
-        expect(corruptObject(fixture, 1, (bytes) => bytes.with(30, (bytes[30] ?? 0) ^ 1)).from).toBe(
-          1,
-        )
+        expect(
+          corruptObject(fixture, 1, (bytes) => bytes.with(30, (bytes[30] ?? 0) ^ 1)).from,
+        ).toBe(1)
         const options = { name: 'again', timeoutMs: 30_000 }
         await expect(restoreTopic(fixture.client, from, options)).rejects.toThrow('offsets 1 to 2 ')
         await restoreTopic(fixture.client, from, { ...options, onSkipped: () => undefined })

@@ -259,7 +259,9 @@ test('a backup of an older release is restored, with a warning that its gaps can
         message: expect.stringContaining('streams reset') as unknown,
       })
       expect(await fixture.values()).toEqual(['0', '1', '2'])
-      expect(await commitsOf(fixture, 'billing')).toEqual([{ partition: 0, offset: 2, metadata: '' }])
+      expect(await commitsOf(fixture, 'billing')).toEqual([
+        { partition: 0, offset: 2, metadata: '' },
+      ])
     },
   )
 })

@@ -78,27 +78,25 @@ async function onCoordinator(work: (play: CoordinatorCluster) => Promise<void>):
 const topicsOf = (...names: string[]) => names.map((topic) => ({ topic, partitions: [partition] }))
 
 test('no marker is written before its decision is committed, even when an earlier record commits', async () => {
-  await onCoordinator(
-    async ({ fixture, coordinator, followers, other, producer, setLinks }) => {
-      await fixture.topic('debits', [other])
-      await fixture.sleep(50)
-      setLinks('cut', followers, [coordinator])
-      const request = { ...producer, topics: topicsOf('debits') }
-      const adding = fixture.request(coordinator, 'add-partitions-to-transaction', request)
-      await fixture.sleep(20)
-      const aborting = fixture.request(coordinator, 'abort-transaction', { transactionalId })
-      await fixture.sleep(20)
-      setLinks('cut', [coordinator], followers)
-      setLinks('heal', followers, [coordinator])
-      expect(await adding).toMatchObject({ ok: true })
-      await fixture.sleep(100)
-      // The followers lack the abort. If one of them were elected now, the producer could still commit.
-      expect(fixture.replica(other, 'debits')?.log.endOffset()).toBe(0)
-      setLinks('heal', [coordinator], followers)
-      expect(await aborting).toMatchObject({ ok: true })
-      await fixture.until(() => fixture.replica(other, 'debits')?.log.endOffset() === 1)
-    },
-  )
+  await onCoordinator(async ({ fixture, coordinator, followers, other, producer, setLinks }) => {
+    await fixture.topic('debits', [other])
+    await fixture.sleep(50)
+    setLinks('cut', followers, [coordinator])
+    const request = { ...producer, topics: topicsOf('debits') }
+    const adding = fixture.request(coordinator, 'add-partitions-to-transaction', request)
+    await fixture.sleep(20)
+    const aborting = fixture.request(coordinator, 'abort-transaction', { transactionalId })
+    await fixture.sleep(20)
+    setLinks('cut', [coordinator], followers)
+    setLinks('heal', followers, [coordinator])
+    expect(await adding).toMatchObject({ ok: true })
+    await fixture.sleep(100)
+    // The followers lack the abort. If one of them were elected now, the producer could still commit.
+    expect(fixture.replica(other, 'debits')?.log.endOffset()).toBe(0)
+    setLinks('heal', [coordinator], followers)
+    expect(await aborting).toMatchObject({ ok: true })
+    await fixture.until(() => fixture.replica(other, 'debits')?.log.endOffset() === 1)
+  })
 })
 
 test('ListTransactions does not wait for unresponsive followers', async () => {

@@ -185,7 +185,9 @@ test('an unreachable, missing, corrupt or wrong source is reported, and mirrorin
       const log = fixture.log()
       begin()
       fixture.fill(log, 2)
-      await fixture.eventually(async () => expected.test(JSON.stringify(await fixture.mirrors.list())))
+      await fixture.eventually(async () =>
+        expected.test(JSON.stringify(await fixture.mirrors.list())),
+      )
       end()
       expect(await fixture.awaitState('caught-up')).toMatchObject({ endOffset: log.endOffset })
     }
@@ -207,7 +209,10 @@ test('new topics, partitions and configs are mirrored, and a local config change
       const topic = kafka.create('orders', 1, own)
       for (const name of ['__own', 'orders.secret', 'orders.left', 'others']) kafka.create(name, 1)
       kafka.deniedTopics.add('orders.secret')
-      const { topics, problems } = await fixture.start({ topics: 'orders.*,__own', except: '.*left' })
+      const { topics, problems } = await fixture.start({
+        topics: 'orders.*,__own',
+        except: '.*left',
+      })
       expect(topics).toEqual(['orders'])
       expect(problems.join()).toMatch(
         /confluent.tier=x of orders is not copied.*configuration of orders.secret.*DescribeConfigs/,

@@ -185,7 +185,8 @@ const localChanges: Readonly<Record<string, Change>> = {
   'a topic setting is changed here': {
     apply: async ({ client }) =>
       client.admin.alterConfig({ type: 'topic', name: 'altered' }, { 'retention.ms': '1234567' }),
-    isEqual: async (fixture) => (await configOf(fixture, 'altered', 'retention.ms')) === '604800000',
+    isEqual: async (fixture) =>
+      (await configOf(fixture, 'altered', 'retention.ms')) === '604800000',
     named: /retention.ms of altered is 1234567 here and 604800000 at the source/,
   },
   'an ACL is added here': {

@@ -130,7 +130,12 @@ test('a torn transaction is listed even if its commit marker is only in tiered s
     async (fixture) => {
       const [orders, audit] = [fixture.log('orders'), fixture.log('audit')]
       const producer = { id: 7, epoch: 4 }
-      const write = { timestampMs: fixture.wallMs(), isTransactional: true, values: ['x'], producer }
+      const write = {
+        timestampMs: fixture.wallMs(),
+        isTransactional: true,
+        values: ['x'],
+        producer,
+      }
       for (const log of [orders, audit]) log.write(write)
       audit.writeMarker({ ...producer, epoch: 5 }, true, fixture.wallMs())
       await fixture.start()
@@ -263,11 +268,13 @@ test('a follower keeps no state for the committed transactions that it has repla
     await fixture.start()
     await transact(100)
     await transact(100)
-    const endedCounts = replicasOf(fixture.brokers.cluster, 'orders', 0).map(({ log, producers }) => {
-      producers.save()
-      const { bytes = new Uint8Array(), endOffset = offset(0) } = log.producersSnapshot() ?? {}
-      return decodeProducers(bytes, { endOffset, nowMs: 0 })?.transactions.entries().ended.length
-    })
+    const endedCounts = replicasOf(fixture.brokers.cluster, 'orders', 0).map(
+      ({ log, producers }) => {
+        producers.save()
+        const { bytes = new Uint8Array(), endOffset = offset(0) } = log.producersSnapshot() ?? {}
+        return decodeProducers(bytes, { endOffset, nowMs: 0 })?.transactions.entries().ended.length
+      },
+    )
     expect(endedCounts).toEqual([0, 0, 0])
   })
 })

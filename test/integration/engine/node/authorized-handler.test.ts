@@ -137,7 +137,9 @@ test('topics that a caller may not describe are not listed', async () => {
   fixture.allow({})
   const names = (outcome: Outcome<Apis['metadata']['response']>): unknown =>
     outcome.ok && outcome.value.topics.map(({ name, error }) => [name, error?.code])
-  expect(names(await fixture.request('metadata', { topics: 'all' }))).toEqual([['orders', undefined]])
+  expect(names(await fixture.request('metadata', { topics: 'all' }))).toEqual([
+    ['orders', undefined],
+  ])
   expect(names(await fixture.request('metadata', { topics: 'all' }, 'User:admin'))).toHaveLength(2)
   const named = new Fixture({ metadata: { brokers: [], topics: [topics[0]] } as never })
   named.allow({})

@@ -10,20 +10,20 @@ import { onCluster, type ClusterFixture } from '../client/cluster-fixture.ts'
 
 class Outage {
   readonly client: ClusterClient
-  readonly stage: ClusterFixture
+  readonly fixture: ClusterFixture
 
-  constructor(stage: ClusterFixture) {
-    this.stage = stage
-    this.client = stage.newClient({ connectTimeoutMs: 60_000 })
+  constructor(fixture: ClusterFixture) {
+    this.fixture = fixture
+    this.client = fixture.newClient({ connectTimeoutMs: 60_000 })
   }
 
   node(id: number) {
-    return present(this.stage.cluster.nodes[id - 1], 'a node')
+    return present(this.fixture.cluster.nodes[id - 1], 'a node')
   }
 
   /** Returns the partition as the active controller sees it. */
   partition() {
-    const active = this.stage.cluster.nodes.find(
+    const active = this.fixture.cluster.nodes.find(
       ({ node }) => node?.status().isActiveController === true,
     )
     const image = active?.node?.internals().metadata.current()
@@ -38,8 +38,8 @@ class Outage {
     await this.client.admin.createTopic('t', { assignments: [[3, 2, 1]], config })
     for (const id of ids) {
       await this.client.producer().send('t', { value: `before ${id} stops` })
-      this.stage.cluster.stop(this.node(id), 'kill')
-      await this.stage.until(() => this.partition()?.isr.some((one) => one === id) === false)
+      this.fixture.cluster.stop(this.node(id), 'kill')
+      await this.fixture.until(() => this.partition()?.isr.some((one) => one === id) === false)
     }
   }
 
@@ -47,43 +47,43 @@ class Outage {
   async reassignWhileDown() {
     await this.client.admin.createTopic('t', { assignments: [[3]] })
     await this.client.producer().send('t', { value: 'only on broker 3' })
-    this.stage.cluster.stop(this.node(3), 'kill')
-    await this.stage.until(() => this.partition()?.leader === undefined)
+    this.fixture.cluster.stop(this.node(3), 'kill')
+    await this.fixture.until(() => this.partition()?.leader === undefined)
     await this.client.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [1] }])
-    await this.stage.sleep(2000)
+    await this.fixture.sleep(2000)
   }
 
   async replace(...ids: readonly number[]) {
     for (const id of ids) {
-      this.stage.cluster.stop(this.node(id), 'kill')
+      this.fixture.cluster.stop(this.node(id), 'kill')
       for (const path of ['/data', '/metadata']) this.node(id).machine.disk.wipe(path)
-      await formatLost(this.stage.cluster, this.node(id))
+      await formatLost(this.fixture.cluster, this.node(id))
     }
   }
 
   async start(...ids: readonly number[]) {
-    for (const id of ids) this.stage.cluster.start(this.node(id))
-    await this.stage.until(() =>
+    for (const id of ids) this.fixture.cluster.start(this.node(id))
+    await this.fixture.until(() =>
       ids.every((id) => id > 3 || this.node(id).node?.status().broker?.state === 'running'),
     )
   }
 
   /** Loses controllers 5 and 6, and recovers the quorum on 4. */
   async recover(lostBrokers?: readonly number[]) {
-    await this.stage.sleep(500)
-    for (const node of this.stage.cluster.nodes) this.stage.cluster.stop(node, 'kill')
+    await this.fixture.sleep(500)
+    for (const node of this.fixture.cluster.nodes) this.fixture.cluster.stop(node, 'kill')
     const survivor = await recoverOnBest([this.node(4)], lostBrokers)
     await this.start(4)
     return survivor
   }
 
   async leader() {
-    await this.stage.until(() => this.partition()?.leader !== undefined)
+    await this.fixture.until(() => this.partition()?.leader !== undefined)
     return this.partition()?.leader
   }
 
   async expectNoLeader() {
-    await this.stage.sleep(20_000)
+    await this.fixture.sleep(20_000)
     expect(this.partition()).not.toHaveProperty('leader')
   }
 
@@ -103,8 +103,8 @@ async function inOutage(
 ): Promise<void> {
   await onCluster(
     3,
-    async (stage) => {
-      const outage = new Outage(stage)
+    async (fixture) => {
+      const outage = new Outage(fixture)
       await work(outage)
       await outage.client.close()
     },
@@ -127,10 +127,10 @@ for (const [trigger, elect] of Object.entries(electionTriggers)) {
       await outage.stopInOrder(2, 1, 3)
       await outage.replace(3)
       await outage.start(1, 2, 3)
-      const { cluster } = outage.stage
+      const { cluster } = outage.fixture
       const active = cluster.nodes.find(({ node }) => node?.status().isActiveController === true)
       cluster.stop(present(active, 'a controller'), 'kill')
-      await outage.stage.until(() => outage.partition() !== undefined)
+      await outage.fixture.until(() => outage.partition() !== undefined)
       await elect(outage)
       expect(await outage.leader()).toBe(1)
       expect(await outage.recordCount()).toBe(2)
@@ -143,7 +143,7 @@ for (const [trigger, elect] of Object.entries(electionTriggers)) {
       await outage.replace(2, 3)
       await outage.start(2, 3)
       // The controller must remember the disk loss across another registration.
-      outage.stage.cluster.stop(outage.node(3), 'kill')
+      outage.fixture.cluster.stop(outage.node(3), 'kill')
       await outage.start(3)
       await elect(outage)
       await outage.expectNoLeader()
@@ -159,7 +159,7 @@ for (const [trigger, elect] of Object.entries(electionTriggers)) {
       await elect(outage)
       await outage.expectNoLeader()
       await outage.start(3)
-      await outage.stage.until(() => outage.partition()?.leader === 1)
+      await outage.fixture.until(() => outage.partition()?.leader === 1)
       expect(await outage.recordCount()).toBe(1)
     })
   })
@@ -255,14 +255,14 @@ test('after a recovery the election waits for a log directory that its broker ca
   const play = async (outage: Outage) => {
     await outage.stopInOrder(3, 2, 1)
     await outage.start(1)
-    const [hosted] = outage.stage.cluster.partsOf(outage.node(1))?.hosted() ?? []
+    const [hosted] = outage.fixture.cluster.partsOf(outage.node(1))?.hosted() ?? []
     const { path } = present(hosted, 'the replica').log.directory()
     await outage.recover([3])
     const { faults } = outage.node(1).machine.disk
     faults.inject({ on: 'write', code: 'io', afterCount: 0, isPersistent: true, pathPrefix: path })
     await outage.start(1, 2)
     await outage.expectNoLeader()
-    outage.stage.cluster.stop(outage.node(1), 'kill')
+    outage.fixture.cluster.stop(outage.node(1), 'kill')
     faults.clear()
     await outage.start(1)
     expect(await outage.leader()).toBe(1)
@@ -273,16 +273,16 @@ test('after a recovery the election waits for a log directory that its broker ca
 
 test('a recovery from stale metadata waits for the longest log, and reuses no leader epoch or producer ID', async () => {
   await inOutage(async (outage) => {
-    const { client, stage } = outage
+    const { client, fixture } = outage
     await client.admin.createTopic('t', {
       assignments: [[3, 2, 1]],
       config: { 'min.insync.replicas': '1' },
     })
-    await stage.sleep(500)
-    stage.cluster.stop(outage.node(4), 'kill')
+    await fixture.sleep(500)
+    fixture.cluster.stop(outage.node(4), 'kill')
     for (const id of [3, 2]) {
-      stage.cluster.stop(outage.node(id), 'kill')
-      await stage.until(() => outage.partition()?.leader === id - 1)
+      fixture.cluster.stop(outage.node(id), 'kill')
+      await fixture.until(() => outage.partition()?.leader === id - 1)
       await client.producer().send('t', { value: 'unknown to controller 4' })
     }
     await outage.recover()
@@ -290,7 +290,7 @@ test('a recovery from stale metadata waits for the longest log, and reuses no le
     await outage.expectNoLeader()
     await outage.start(1)
     expect(await outage.leader()).toBe(1)
-    const later = stage.newClient()
+    const later = fixture.newClient()
     for (const value of ['a', 'b']) await later.producer().send('t', { value })
     await later.close()
     expect(await outage.recordCount()).toBe(4)
@@ -299,17 +299,17 @@ test('a recovery from stale metadata waits for the longest log, and reuses no le
 
 test('after a recovery from stale metadata, a broker that was declared lost keeps its records if it starts just after an ELR member', async () => {
   await inOutage(async (outage) => {
-    const { client, stage } = outage
+    const { client, fixture } = outage
     const config = { 'min.insync.replicas': '1' }
     await client.admin.createTopic('t', { assignments: [[3, 2, 1]], config })
-    await stage.sleep(500)
+    await fixture.sleep(500)
     // Controller 4 does not learn that broker 3 leaves the ISR.
-    for (const id of [4, 3]) stage.cluster.stop(outage.node(id), 'kill')
-    await stage.until(() => outage.partition()?.leader === 2)
+    for (const id of [4, 3]) fixture.cluster.stop(outage.node(id), 'kill')
+    await fixture.until(() => outage.partition()?.leader === 2)
     await client.producer().send('t', { value: 'not on broker 3' })
     await outage.recover([1, 2])
     await outage.start(3)
-    await stage.sleep(2000)
+    await fixture.sleep(2000)
     await outage.start(1)
     expect(await outage.leader()).toBe(1)
     expect(await outage.recordCount()).toBe(1)

@@ -61,9 +61,10 @@ test('a broker rejects each string that Kafka’s protocol cannot carry', async 
       const topicId = await fixture.topic('t', [1])
       for (const { api, name, requestWith } of strings)
         if (!withOwnError.includes(name) && api !== 'register-broker')
-          expect(JSON.stringify(await fixture.request(1, api, requestWith(tooLong))), name).toContain(
-            'longer than 32767 bytes',
-          )
+          expect(
+            JSON.stringify(await fixture.request(1, api, requestWith(tooLong))),
+            name,
+          ).toContain('longer than 32767 bytes')
       const topics = [{ name: tooLong, configs: {} }]
       expect(
         await fixture.request(1, 'create-topics', { topics, validateOnly: false }),

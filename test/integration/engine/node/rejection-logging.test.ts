@@ -58,50 +58,53 @@ const loops: Readonly<Record<string, Loop>> = {
 
 test.each(
   Object.entries(loops).flatMap(([name, loop]) => codes.map((code) => ({ name, code, ...loop }))),
-)('$name: repeated rejections with $code are logged', async ({ api, code, begin, isPerPartition }) => {
-  let now: (() => number) | undefined
-  let rejectedAtMs: number | undefined
-  const intercept: Interceptor = async (requested, forward, request) => {
-    if (requested !== api || now === undefined) return forward()
-    const { positions = [] } = request as { readonly positions?: readonly object[] }
-    if (isPerPartition && positions.length === 0) return forward()
-    rejectedAtMs ??= now()
-    if (!isPerPartition) return reject(code, peerReason)
-    const error = { code, message: peerReason }
-    return {
-      ok: true,
-      value: { partitions: positions.map((one) => ({ ...one, records: [], error })) },
-    }
-  }
-  await withBrokers(
-    3,
-    async (fixture) => {
-      await fixture.topic('t', [1, 2])
-      await fixture.topic('u', [2])
-      const bootstrap = fixture.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-      const client = new ClusterClient(fixture.cluster.clientPorts(), { bootstrap })
-      now = () => fixture.nowMs()
-      begin?.(fixture, client)
-      await fixture.until(() => rejectedAtMs !== undefined)
-      const warnings = new Set<object>()
-      const countAfter = async (ms: number): Promise<number> => {
-        await fixture.until(() => {
-          for (const line of fixture.cluster.telemetry.lines())
-            if (line.level === 'warn' && String(line.fields['reason']).includes(peerReason))
-              warnings.add(line)
-          return fixture.nowMs() >= (rejectedAtMs ?? 0) + ms
-        })
-        return warnings.size
+)(
+  '$name: repeated rejections with $code are logged',
+  async ({ api, code, begin, isPerPartition }) => {
+    let now: (() => number) | undefined
+    let rejectedAtMs: number | undefined
+    const intercept: Interceptor = async (requested, forward, request) => {
+      if (requested !== api || now === undefined) return forward()
+      const { positions = [] } = request as { readonly positions?: readonly object[] }
+      if (isPerPartition && positions.length === 0) return forward()
+      rejectedAtMs ??= now()
+      if (!isPerPartition) return reject(code, peerReason)
+      const error = { code, message: peerReason }
+      return {
+        ok: true,
+        value: { partitions: positions.map((one) => ({ ...one, records: [], error })) },
       }
-      expect(await countAfter(1000)).toBe(0)
-      // Each of the three brokers logs it at most once.
-      expect(await countAfter(3000)).toBeOneOf([1, 2, 3])
-      await client.close({ timeoutMs: 0 }).catch(() => undefined)
-    },
-    { 'transaction.state.log.num.partitions': '1', 'broker.session.timeout.ms': '9000' },
-    (_, __, ports) => ({ ...ports, transport: interceptedTransport(ports.transport, intercept) }),
-  )
-})
+    }
+    await withBrokers(
+      3,
+      async (fixture) => {
+        await fixture.topic('t', [1, 2])
+        await fixture.topic('u', [2])
+        const bootstrap = fixture.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
+        const client = new ClusterClient(fixture.cluster.clientPorts(), { bootstrap })
+        now = () => fixture.nowMs()
+        begin?.(fixture, client)
+        await fixture.until(() => rejectedAtMs !== undefined)
+        const warnings = new Set<object>()
+        const countAfter = async (ms: number): Promise<number> => {
+          await fixture.until(() => {
+            for (const line of fixture.cluster.telemetry.lines())
+              if (line.level === 'warn' && String(line.fields['reason']).includes(peerReason))
+                warnings.add(line)
+            return fixture.nowMs() >= (rejectedAtMs ?? 0) + ms
+          })
+          return warnings.size
+        }
+        expect(await countAfter(1000)).toBe(0)
+        // Each of the three brokers logs it at most once.
+        expect(await countAfter(3000)).toBeOneOf([1, 2, 3])
+        await client.close({ timeoutMs: 0 }).catch(() => undefined)
+      },
+      { 'transaction.state.log.num.partitions': '1', 'broker.session.timeout.ms': '9000' },
+      (_, __, ports) => ({ ...ports, transport: interceptedTransport(ports.transport, intercept) }),
+    )
+  },
+)
 
 /**
  * The errors that a voter may return, and the text of the warning. There is no warning for errors that occur in every

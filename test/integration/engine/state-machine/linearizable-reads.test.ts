@@ -84,13 +84,7 @@ test('a read takes one round trip to the followers, without waiting out their lo
 
 test('a leader that was replaced without its knowledge serves no read, even within its session', async () => {
   await onCounter(
-    async ({
-      fixture,
-      ids: [old, next, third],
-      controller,
-      request,
-      cut: setLinks,
-    }) => {
+    async ({ fixture, ids: [old, next, third], controller, request, cut: setLinks }) => {
       setLinks(old, [controller])
       const replicas = [next, third].map((id) => fixture.node(id).planned.id) as never
       await fixture.request(controller, 'alter-reassignments', {
@@ -103,35 +97,31 @@ test('a leader that was replaced without its knowledge serves no read, even with
 })
 
 test('a follower that stops confirming leaves the ISR despite having every record, and rejoins later', async () => {
-  await onCounter(
-    async ({ fixture, ids: [leader, follower], request, cut: setLinks }) => {
-      const isrCount = () => fixture.replica(leader, 'counters')?.state.registration()?.isr.length
-      setLinks(follower, [leader])
-      expect(await request(leader, 'read')).toBe(1)
-      expect(isrCount()).toBe(2)
-      setLinks(follower, [leader], 'heal')
-      await fixture.until(() => isrCount() === 3)
-    },
-  )
+  await onCounter(async ({ fixture, ids: [leader, follower], request, cut: setLinks }) => {
+    const isrCount = () => fixture.replica(leader, 'counters')?.state.registration()?.isr.length
+    setLinks(follower, [leader])
+    expect(await request(leader, 'read')).toBe(1)
+    expect(isrCount()).toBe(2)
+    setLinks(follower, [leader], 'heal')
+    await fixture.until(() => isrCount() === 3)
+  })
 })
 
 test('a leader alone in the ISR serves no read after a pause longer than its session', async () => {
-  await onCounter(
-    async ({ fixture, ids: [old, ...others], request, cut: setLinks }) => {
-      setLinks(old, others)
-      expect(await request(old, 'read')).toBe(1)
-      const process = present(fixture.node(old).machine.process(), 'its process')
-      process.pause()
-      const next = () =>
-        others.find(
-          (id) => fixture.replica(id, 'counters')?.state.leader()?.hasEnoughInSync() === true,
-        )
-      await fixture.until(() => next() !== undefined)
-      expect(await request(next() ?? 0, 'add')).toBe(2)
-      process.resume()
-      expect(await request(old, 'read')).toBe('NOT_COORDINATOR')
-    },
-  )
+  await onCounter(async ({ fixture, ids: [old, ...others], request, cut: setLinks }) => {
+    setLinks(old, others)
+    expect(await request(old, 'read')).toBe(1)
+    const process = present(fixture.node(old).machine.process(), 'its process')
+    process.pause()
+    const next = () =>
+      others.find(
+        (id) => fixture.replica(id, 'counters')?.state.leader()?.hasEnoughInSync() === true,
+      )
+    await fixture.until(() => next() !== undefined)
+    expect(await request(next() ?? 0, 'add')).toBe(2)
+    process.resume()
+    expect(await request(old, 'read')).toBe('NOT_COORDINATOR')
+  })
 })
 
 test.each([

@@ -52,7 +52,9 @@ test('a new leader first writes its epoch to the manifest, and the old leader’
     expect(writes[0]).toMatch(/manifest\.json$/)
     process?.resume()
     await fixture.on.sleep(3000)
-    expect(fixture.manifest()?.leaderEpoch).toBe(fixture.replica(2)?.state.registration()?.leaderEpoch)
+    expect(fixture.manifest()?.leaderEpoch).toBe(
+      fixture.replica(2)?.state.registration()?.leaderEpoch,
+    )
     expect(fixture.keys('.records').length).toBeGreaterThan(0)
     expect(unreferenced(fixture)).toEqual([])
     expect(await fixture.values()).toEqual(numbers(0, 10))
@@ -242,7 +244,9 @@ test('after an unclean election the leader’s history wins, and the lost histor
       await fixture.on.sleep(3000)
       expect(fixture.keys('.aside')).toHaveLength(1)
       expect(unreferenced(fixture).length).toBeGreaterThan(0)
-      await fixture.on.until(() => unreferenced(fixture).length + fixture.keys('.aside').length === 0)
+      await fixture.on.until(
+        () => unreferenced(fixture).length + fixture.keys('.aside').length === 0,
+      )
     },
     { 'remote.log.keep.after.delete.ms': '10000' },
   )
@@ -307,7 +311,9 @@ test('a manifest stays small however many objects there are, and a new leader fi
       for (const value of numbers(0, 300)) await producer.send('t', { value: value.padEnd(1100) })
       await fixture.awaitLocalStart([1], 300)
       expect(fixture.manifest()?.objects).toHaveLength(300)
-      const own = textOf(fixture.store.objects.get(fixture.keys('manifest.json')[0] ?? '') ?? utf8(''))
+      const own = textOf(
+        fixture.store.objects.get(fixture.keys('manifest.json')[0] ?? '') ?? utf8(''),
+      )
       expect(own.match(/\.records/g)).toHaveLength(300 - 128)
       fixture.on.cluster.stop(fixture.node(1), 'kill')
       fixture.on.cluster.start(fixture.node(1))

@@ -44,7 +44,10 @@ test('a fetch returns local records immediately while the store hangs', async ()
   await withBrokers(
     1,
     async (fixture) => {
-      const [old, fresh] = [await fixture.topic('old', [1], tiered), await fixture.topic('fresh', [1])]
+      const [old, fresh] = [
+        await fixture.topic('old', [1], tiered),
+        await fixture.topic('fresh', [1]),
+      ]
       const bytes = () => batchOf(['x'], fixture.cluster.clock.wallMs())
       for (const topicId of [old, fresh]) await fixture.produce(1, topicId, { bytes: bytes() })
       await fixture.until(() => fixture.replica(1, 'old')?.log.startOffset() === 1)
@@ -198,7 +201,9 @@ test.each([
       const warnings: unknown[] = []
       const log = (_level: string, _event: string, fields = {}): number =>
         warnings.push(JSON.stringify(fields))
-      const consumer = fixture.on.newClient({}, { telemetry: { log } }).consumer({ from: 'earliest' })
+      const consumer = fixture.on
+        .newClient({}, { telemetry: { log } })
+        .consumer({ from: 'earliest' })
       const first = consumer.subscribe('t').next()
       await fixture.on.sleep(6000)
       expect(warnings.join()).toMatch(expected)

@@ -10,7 +10,10 @@ test('a topic without remote.storage.enable sends no store request, and ignores 
       requests.push(request)
       return undefined
     }
-    await fixture.admin.createTopic('t', { partitions: 1, config: { 'local.retention.bytes': '0' } })
+    await fixture.admin.createTopic('t', {
+      partitions: 1,
+      config: { 'local.retention.bytes': '0' },
+    })
     await fixture.send(0, 5)
     await fixture.admin.groups.resetOffsets('billing', 'latest', { topic: 't' })
     await fixture.on.sleep(2000)
@@ -84,7 +87,10 @@ test('a topic with records can enable tiered storage, pause uploads, disable it 
     await fixture.on.sleep(2000)
     expect(fixture.manifest()?.objects.at(-1)?.next).toBe(10)
     expect(await fixture.values()).toEqual(numbers(3, 15))
-    await fixture.alter({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
+    await fixture.alter({
+      'remote.storage.enable': 'false',
+      'remote.log.delete.on.disable': 'true',
+    })
     await fixture.on.until(() => fixture.keys('.records').length === 0)
     expect(await fixture.values()).toEqual(numbers(10, 15))
     await fixture.admin.deleteRecords('t', [{ partition: 0, before: 12 }])
@@ -100,7 +106,10 @@ test('records deleted while tiered storage was disabled and the store unreachabl
     await fixture.send(0, 10)
     await fixture.on.until(() => fixture.manifest()?.objects.at(-1)?.next === 10)
     fixture.store.faults = () => 'refused'
-    await fixture.alter({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
+    await fixture.alter({
+      'remote.storage.enable': 'false',
+      'remote.log.delete.on.disable': 'true',
+    })
     await fixture.on.until(() => fixture.replica(1)?.remote() === undefined)
     await fixture.admin.deleteRecords('t', [{ partition: 0, before: 6 }])
     await fixture.alter({ 'remote.storage.enable': 'true' })
@@ -176,7 +185,10 @@ test('a topic that disables and re-enables tiered storage keeps its local record
     await fixture.alter({ 'local.retention.bytes': '-1' })
     await fixture.send(5, 10)
     await fixture.on.until(() => fixture.manifest()?.objects.at(-1)?.next === 10)
-    await fixture.alter({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
+    await fixture.alter({
+      'remote.storage.enable': 'false',
+      'remote.log.delete.on.disable': 'true',
+    })
     await fixture.on.until(() => fixture.keys('.records').length === 0)
     await fixture.alter({ 'remote.storage.enable': 'true' })
     await fixture.on.sleep(2000)

@@ -2,7 +2,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
-import { planBalanceMoves, planDrainMoves } from '../../../../src/core/controller/placement/balance.ts'
+import {
+  planBalanceMoves,
+  planDrainMoves,
+} from '../../../../src/core/controller/placement/balance.ts'
 import {
   placeReplicas,
   type PlacementBroker,

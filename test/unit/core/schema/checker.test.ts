@@ -334,7 +334,9 @@ describe('Protobuf', () => {
         { name: 'money.proto', text: `syntax = "proto3"; message Money { ${type} cents = 1; }` },
       ],
     })
-    const earlier = [{ version: 4, source: source('int64'), checksBackward: false, checksForward: true }]
+    const earlier = [
+      { version: 4, source: source('int64'), checksBackward: false, checksForward: true },
+    ]
     expect(checkSchema({ type: 'compare', schema: source('double'), earlier })).toMatchObject({
       value: {
         problems: [

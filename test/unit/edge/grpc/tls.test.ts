@@ -32,7 +32,10 @@ const topics = { idOf: () => topic, nameOf: () => 'orders' }
 const request = { timeoutMs: 5000 }
 
 function certificates(own?: string, trusted = ca.file, clock?: Clock): Certificates {
-  const options = { keystore: own === undefined ? [] : [storeOf(own)], truststore: storeOf(trusted) }
+  const options = {
+    keystore: own === undefined ? [] : [storeOf(own)],
+    truststore: storeOf(trusted),
+  }
   return new Certificates(options, { ...hostDeps, ...(clock && { clock }) })
 }
 

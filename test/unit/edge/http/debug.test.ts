@@ -18,7 +18,11 @@ const server = new WebServer({
     allowsPlaintextAuth: false,
     hostNames: ['sluice.example.com'],
   },
-  authenticator: new WebAuthenticator({ clock: systemClock(), authenticator: undefined, consumeKey: () => true }),
+  authenticator: new WebAuthenticator({
+    clock: systemClock(),
+    authenticator: undefined,
+    consumeKey: () => true,
+  }),
   telemetry: { log: () => undefined },
   bodyBudget: new ItemBudget(systemClock(), {
     requestCountMax: 250_000,

@@ -99,7 +99,12 @@ async function authenticatedClient(): Promise<{
   const clock = { ...hostDeps.clock, nowMs: () => elapsedMs }
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(4)) },
-    { authenticator, topics, clock, loginMsMax: (mechanism: string) => (mechanism === 'TWO' ? 1000 : 0) },
+    {
+      authenticator,
+      topics,
+      clock,
+      loginMsMax: (mechanism: string) => (mechanism === 'TWO' ? 1000 : 0),
+    },
   )
   const peer = await TestKafkaClient.connect(listener.endpoint.port)
   const authenticate = async (name = 'ann', mechanism = 'TWO'): Promise<unknown> => {

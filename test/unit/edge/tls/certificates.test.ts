@@ -118,7 +118,12 @@ test('an expiring certificate is logged daily, and is reloaded when its symbolic
 
 test('every wrong key password is reported as a wrong password', () => {
   const text = readFileSync(node, 'utf8')
-  const options = { type: 'sec1', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' } as const
+  const options = {
+    type: 'sec1',
+    format: 'pem',
+    cipher: 'aes-128-cbc',
+    passphrase: 'secret',
+  } as const
   const key = createPrivateKey(text).export(options).toString()
   const both = write('any.pem', `${text.split('-----BEGIN PRIVATE')[0] ?? ''}${key}`)
   const results = Array.from({ length: 600 }, (_, index) =>

@@ -186,7 +186,10 @@ interface Case extends Pick<Loop, 'use'> {
  */
 function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
   const requests = apis.flatMap((api) =>
-    [false, ...(byPartition.includes(api) ? [true] : [])].map((isPerPartition) => ({ api, isPerPartition })),
+    [false, ...(byPartition.includes(api) ? [true] : [])].map((isPerPartition) => ({
+      api,
+      isPerPartition,
+    })),
   )
   return errorCodes.flatMap((code, turn) => {
     const open = requests
@@ -259,7 +262,9 @@ test('for every error code, a rejected call fails at once or warns why it is wai
     const all = casesOf(name, loop).map(async (one) => {
       const end = await outcomeOf(cluster, one, timeUp)
       if (end === 'ends' || end === 'says why') return
-      failures.push(`${name}, ${one.api}${one.isPerPartition ? ' by partition' : ''}, ${one.code}: ${end}`)
+      failures.push(
+        `${name}, ${one.api}${one.isPerPartition ? ' by partition' : ''}, ${one.code}: ${end}`,
+      )
     })
     await Promise.all([timeUp, ...all])
   }

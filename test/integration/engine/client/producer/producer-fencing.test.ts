@@ -22,7 +22,11 @@ const options = { transactionalId: 'copier', transactionTimeoutMs }
 /** Copies `input` to `output` until `signal`, and retries after every error. Reports the errors that are not retriable. */
 type Copier = (
   client: Client,
-  requestOptions: { cluster: TestCluster; signal: AbortSignal; failed: (error: SluiceError) => void },
+  requestOptions: {
+    cluster: TestCluster
+    signal: AbortSignal
+    failed: (error: SluiceError) => void
+  },
 ) => Promise<void>
 
 const copiers: Record<string, Copier> = {
@@ -45,7 +49,11 @@ const copiers: Record<string, Copier> = {
     await using consumer = client.consumer({ group: 'copiers', from: 'earliest' })
     while (!signal.aborted) {
       await consumer
-        .run(input, async ({ key, value }, { tx }) => tx.send(output, { key, value }), requestOptions)
+        .run(
+          input,
+          async ({ key, value }, { tx }) => tx.send(output, { key, value }),
+          requestOptions,
+        )
         .catch(failed)
       await cluster.advance(500)
     }

@@ -43,7 +43,10 @@ async function openUpTo(world: StorageFixture, batchCount: number): Promise<void
   await world
     .open(undefined, ({ files, stores }) => ({
       files,
-      stores: { ...stores, open: async (path, options) => ending(await stores.open(path, options)) },
+      stores: {
+        ...stores,
+        open: async (path, options) => ending(await stores.open(path, options)),
+      },
     }))
     .catch(() => undefined)
   world.kill()
