@@ -47,7 +47,7 @@ const options: TypeDocOptions & PluginOptions = {
   excludeInternal: true,
   excludeExternals: true,
   validation: { notExported: true, invalidLink: true, notDocumented: true },
-  requiredToBeDocumented: ['Class', 'Function', 'Interface', 'Method', 'TypeAlias', 'Variable'],
+  requiredToBeDocumented: ['Class', 'Function', 'Interface', 'Method', 'Property', 'TypeAlias', 'Variable'],
   intentionallyNotExported: [
     // Helpers of type inference, and the tables that types are derived from.
     ...[
@@ -108,12 +108,15 @@ export async function sdkPages(): Promise<readonly Page[]> {
   const warnings: string[] = []
   app.logger.log = (message, level) => {
     // Methods named by a symbol, such as `[Symbol.asyncDispose]`, are defined by the language.
-    if (level >= LogLevel.Warn && !/\.\[\w+\] \(CallSignature\)/.test(message))
-      warnings.push(message)
+    const isSymbolMethod = /\.\[\w+\] \(CallSignature\)/.test(message)
+    // The fields of an inline type are described by the member that has the type.
+    const isInlineField = /\.__type\.\S+ \(Property\)/.test(message)
+    if (level >= LogLevel.Warn && !isSymbolMethod && !isInlineField) warnings.push(message)
   }
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     removeInternalConstructors(project)
     removeInheritance(project)
+    removeShapeDefaults(project)
   })
   const project = await app.convert()
   if (project === undefined) throw new Error(`TypeDoc failed: ${warnings.join('\n')}`)
@@ -146,6 +149,13 @@ function removeInternalConstructors(project: ProjectReflection): void {
 function removeInheritance(project: ProjectReflection): void {
   for (const reflection of project.getReflectionsByKind(ReflectionKind.Interface))
     if (reflection instanceof DeclarationReflection) delete reflection.extendedTypes
+}
+
+/** TypeDoc mistakes the field validators of a type that is derived from a shape, such as `text`, for default values. */
+function removeShapeDefaults(project: ProjectReflection): void {
+  for (const property of project.getReflectionsByKind(ReflectionKind.Property))
+    if (property instanceof DeclarationReflection && !property.parent?.kindOf(ReflectionKind.Class))
+      delete property.defaultValue
 }
 
 /** Removes the title of a TypeDoc page, and rewrites its links to use the names of the generated pages. */

@@ -93,7 +93,9 @@ export type CreatePartitionsResponse = Value<typeof createPartitions.response>
  * which the name '' selects the default entity.
  */
 export const configResource = shape({
+  /** The kind of resource or quota entity. */
   type: enumOf(['topic', 'broker', 'cluster', 'client', 'user', 'ip', 'group']),
+  /** The topic name, group ID, broker ID or quota entity. '' for the cluster or the default entity. */
   name: text,
   /** Only for a user: the quotas apply to this user with this client ID ('' for any). */
   clientId: optional(text),

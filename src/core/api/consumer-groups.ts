@@ -173,10 +173,14 @@ export type ListGroupsRequest = Value<typeof listGroups.request>
 export type ListGroupsResponse = Value<typeof listGroups.response>
 
 export const describedMember = shape({
+  /** Identifies the member within its group. */
   memberId: text,
+  /** The static member ID (KIP-345). Absent for a dynamic member. */
   instanceId: optional(text),
   rackId: optional(text),
+  /** The client ID of the member's connection. */
   clientId: text,
+  /** The address from which the member connects. */
   host: text,
   /** The member epoch, or the generation in a classic group. */
   memberEpoch: integer,

@@ -20,6 +20,7 @@ export type PastEvent = Value<typeof pastEvent>
 
 export const explain = {
   request: shape({
+    /** The kind of subject that `name` identifies. */
     type: enumOf(explainedTypes),
     /** A topic name, group ID, broker ID or transactional ID; '' for the controller. */
     name: text,

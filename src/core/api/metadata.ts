@@ -39,16 +39,23 @@ export type BrokerDescription = Value<typeof brokerDescription>
 
 /** A partition's replication state. */
 export const partitionDescription = shape({
+  /** The partition index, starting at 0. */
   partition,
   /** Absent while the partition has no leader. */
   leader: optional(nodeId),
+  /** Increases with every leader change. */
   leaderEpoch: epoch,
+  /** Increases with every change of the leader, the replicas or the ISR. */
   partitionEpoch,
+  /** The brokers that host the partition. The first is the preferred leader. */
   replicas: list(nodeId),
+  /** The in-sync replicas. */
   isr: list(nodeId),
+  /** The eligible leader replicas (KIP-966): outside the ISR, but known to have all committed records. */
   elr: list(nodeId),
-  /** The replicas being added and removed by a reassignment. Absent if there are none. */
+  /** The replicas being added by a reassignment. Absent if there are none. */
   addingReplicas: nonEmptyList(nodeId),
+  /** The replicas being removed by a reassignment. Absent if there are none. */
   removingReplicas: nonEmptyList(nodeId),
 })
 export type PartitionDescription = Value<typeof partitionDescription>

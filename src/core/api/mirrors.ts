@@ -180,6 +180,7 @@ export type MirrorPartitionStatus = Value<typeof mirrorPartitionStatus>
 
 /** One way in which this cluster differs from the source after a promotion. The kind `unchecked` names what could not be compared. */
 const difference = shape({
+  /** What differs, or `unchecked` for something that could not be compared. */
   kind: enumOf(
     [
       'records',
@@ -195,11 +196,15 @@ const difference = shape({
     ],
     'unchecked',
   ),
+  /** The affected topic, if any. */
   topic: optional(text),
+  /** The affected partition, if any. */
   partition: optional(partition),
+  /** The affected group, if any. */
   group: optional(text),
   /** The name of a topic setting. */
   key: optional(text),
+  /** A description for people. Its wording may change. */
   message: text,
 })
 /**
@@ -240,11 +245,17 @@ export type TornTransaction = Value<typeof tornTransaction>
 
 /** The status of a mirror, without its secrets. */
 const mirrorStatus = shape({
+  /** The cluster ID of the source. */
   sourceId: text,
+  /** The bootstrap addresses of the source. */
   from: text,
+  /** The pattern that selects the topics to mirror. */
   pattern: text,
+  /** `ending` while all topics are being promoted, and `stopped` once the credentials are deleted. */
   phase: mirrorPhase,
+  /** The throttle, across all brokers. Absent if there is none. */
   bytesPerSecondMax: optional(count),
+  /** The state of each mirror topic and its partitions. */
   topics: list(topicStatus),
   /** Source topics and partitions that should be mirrored but do not exist in this cluster. */
   missing: list(text),
@@ -252,6 +263,7 @@ const mirrorStatus = shape({
   problems: list(text),
   /** Source users who cannot authenticate to this cluster, because Kafka does not export passwords. */
   usersWithoutPassword: list(text),
+  /** Transactions that a promotion aborted in one partition although they are committed in another. */
   torn: list(tornTransaction),
 })
 export type MirrorStatus = Value<typeof mirrorStatus>

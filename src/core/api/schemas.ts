@@ -58,7 +58,9 @@ const version = number('a version', latestVersion, schemaNumberMax)
 const reference = shape({
   /** The name used in the schema: an Avro type's full name, a `$ref` URL or an `import` path. */
   name: text,
+  /** The subject of the referenced schema. */
   subject: text,
+  /** The version of the referenced schema within its subject. */
   version,
 })
 /**
@@ -68,7 +70,14 @@ const reference = shape({
  */
 export type SchemaReference = Value<typeof reference>
 
-const schemaText = shape({ type: enumOf(schemaTypes), text, references: list(reference) })
+const schemaText = shape({
+  /** The format of the schema. */
+  type: enumOf(schemaTypes),
+  /** The schema definition. */
+  text,
+  /** The registered schemas that define the types which this one uses. */
+  references: list(reference),
+})
 /**
  * A schema as it is registered.
  *
@@ -81,8 +90,11 @@ const schemaImport = shape({ name: text, text })
 export type SchemaImport = Value<typeof schemaImport>
 
 const subjectVersion = shape({
+  /** The subject name, such as `orders-value`. */
   subject: text,
+  /** The version within the subject. */
   version,
+  /** The cluster-wide schema ID, which serialized records contain. */
   id,
   /** Soft-deleted: records with its schema ID can still be read. */
   isDeleted: flag,
@@ -97,9 +109,11 @@ const subjectVersion = shape({
 export type SubjectVersion = Value<typeof subjectVersion>
 
 const settings = shape({
+  /** The compatibility level that a new version must satisfy. */
   compatibility: optional(enumOf(compatibilityLevels)),
   /** Whether every request is treated as if it set `normalize`. */
   normalize: optional(flag),
+  /** Whether schemas can be registered, only read, or imported with explicit IDs. */
   mode: optional(enumOf(schemaModes)),
 })
 /**

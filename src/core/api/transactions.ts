@@ -143,7 +143,9 @@ export const listTransactions = {
    * that it coordinates.
    */
   request: shape({
+    /** Selects only transactions in one of these states. */
     states: nonEmptyList(transactionState),
+    /** Selects only transactions with one of these producer IDs. */
     producerIds: nonEmptyList(count),
     /** Selects only transactions that have been open for longer than this, in ms. */
     runsLongerThanMs: optional(count),

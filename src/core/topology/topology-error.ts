@@ -5,6 +5,7 @@
 
 /** The topology is invalid. The message names the operator and says how to fix it. */
 export class TopologyError extends Error {
+  /** Always `TopologyError`. */
   override readonly name = 'TopologyError'
   /** Always `INVALID_TOPOLOGY`. */
   readonly code = 'INVALID_TOPOLOGY'
@@ -14,6 +15,7 @@ export class TopologyError extends Error {
 
 /** An operator failed to read, process or write a record. */
 export class OperatorError extends Error {
+  /** Always `OperatorError`. */
   override readonly name = 'OperatorError'
   /** Always `OPERATOR_FAILED`. */
   readonly code = 'OPERATOR_FAILED'
