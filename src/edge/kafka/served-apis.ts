@@ -58,7 +58,7 @@ export class ServedApis {
    */
   find({ apiKey, version }: RequestHeader): ServedApi | string {
     const row = this.#rows.get(apiKey)
-    if (row === undefined) return `it requested API ${apiKey}, which is not served here`
+    if (row === undefined) return `it requested API ${apiKey}, which this listener does not support`
     const { schema, plan, min, max } = row
     if (version >= min && version <= max) {
       const hasTagsInHeader = schema.key !== apiVersionsApi.key && isFlexible(schema, version)

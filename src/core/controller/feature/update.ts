@@ -29,12 +29,12 @@ export function decideUpdateFeatures(
     if (feature === undefined) {
       const names = known.map((each) => each.name).join(', ')
       return invalidRequest(
-        `There is no feature ${JSON.stringify(name.slice(0, 100))}. Known features: ${names}.`,
+        `Unknown feature ${JSON.stringify(name.slice(0, 100))}. Known features: ${names}.`,
       )
     }
     const { min, max } = feature
     if (level < min || level > max)
-      return invalidRequest(`This version has ${name} at levels ${min} to ${max}, not at ${level}.`)
+      return invalidRequest(`Unsupported level ${level} of ${name}. Supported levels: ${min} to ${max}.`)
     const current = image.features.get(name) ?? firstLevel.min
     const unsupported =
       level === current ? undefined : rejectUnsupportedLevel(view, { name, level }, context)

@@ -43,10 +43,10 @@ test('a broker that does not support a finalized level cannot register', () => {
 test('an unsupported level and an unknown feature are rejected', () => {
   const harness = new ControllerHarness()
   harness.startBrokers(1)
-  expect(update(harness, 'transaction.version', 3)).toMatch(/at levels 1 to 2, not at 3/)
-  expect(update(harness, 'metadata.version', 5)).toMatch(/at levels 1 to 4, not at 5/)
+  expect(update(harness, 'transaction.version', 3)).toMatch(/^Unsupported level 3 of .*: 1 to 2/)
+  expect(update(harness, 'metadata.version', 5)).toMatch(/^Unsupported level 5 of .*: 1 to 4/)
   expect(update(harness, 'nonsense', 1)).toMatch(
-    /no feature "nonsense". Known features: metadata.version/,
+    /^Unknown feature "nonsense". Known features: metadata.version/,
   )
 })
 

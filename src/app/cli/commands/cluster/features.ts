@@ -25,6 +25,12 @@ Examples:
   sluice features upgrade transaction.version=2
   sluice features downgrade transaction.version=1`
 
+/** The errors of a controller that does not know a feature or a level. The second is the wording of release 0.1.0. */
+const unsupportedLevelErrors = [
+  /^Unknown feature |^Unsupported level \d+ of /,
+  /^There is no feature| at levels \d+ to \d+, not at /,
+]
+
 export function addCommand(program: Command): void {
   const features = program
     .command('features')
@@ -66,7 +72,7 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
       // An older controller rejects a level that it does not know, but its error names no node.
       const isKnown = Object.entries(target).every(([name, level]) => level <= (known[name] ?? 0))
       const { message } = describeFailure(cause)
-      if (!isKnown || !/ at levels \d+ to \d+, not at |^There is no feature/.test(message))
+      if (!isKnown || !unsupportedLevelErrors.some((pattern) => pattern.test(message)))
         throw cause
       const { leaderId } = await client.admin.describeQuorum()
       const behind = [
