@@ -47,7 +47,15 @@ const options: TypeDocOptions & PluginOptions = {
   excludeInternal: true,
   excludeExternals: true,
   validation: { notExported: true, invalidLink: true, notDocumented: true },
-  requiredToBeDocumented: ['Class', 'Function', 'Interface', 'Method', 'Property', 'TypeAlias', 'Variable'],
+  requiredToBeDocumented: [
+    'Class',
+    'Function',
+    'Interface',
+    'Method',
+    'Property',
+    'TypeAlias',
+    'Variable',
+  ],
   intentionallyNotExported: [
     // Helpers of type inference, and the tables that types are derived from.
     ...[
@@ -154,7 +162,7 @@ function removeInheritance(project: ProjectReflection): void {
 /** TypeDoc mistakes the field validators of a type that is derived from a shape, such as `text`, for default values. */
 function removeShapeDefaults(project: ProjectReflection): void {
   for (const property of project.getReflectionsByKind(ReflectionKind.Property))
-    if (property instanceof DeclarationReflection && !property.parent?.kindOf(ReflectionKind.Class))
+    if (property instanceof DeclarationReflection && property.parent?.kind !== ReflectionKind.Class)
       delete property.defaultValue
 }
 

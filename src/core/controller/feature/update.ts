@@ -34,7 +34,9 @@ export function decideUpdateFeatures(
     }
     const { min, max } = feature
     if (level < min || level > max)
-      return invalidRequest(`Unsupported level ${level} of ${name}. Supported levels: ${min} to ${max}.`)
+      return invalidRequest(
+        `Unsupported level ${level} of ${name}. Supported levels: ${min} to ${max}.`,
+      )
     const current = image.features.get(name) ?? firstLevel.min
     const unsupported =
       level === current ? undefined : rejectUnsupportedLevel(view, { name, level }, context)

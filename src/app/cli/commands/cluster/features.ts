@@ -72,8 +72,7 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
       // An older controller rejects a level that it does not know, but its error names no node.
       const isKnown = Object.entries(target).every(([name, level]) => level <= (known[name] ?? 0))
       const { message } = describeFailure(cause)
-      if (!isKnown || !unsupportedLevelErrors.some((pattern) => pattern.test(message)))
-        throw cause
+      if (!isKnown || !unsupportedLevelErrors.some((pattern) => pattern.test(message))) throw cause
       const { leaderId } = await client.admin.describeQuorum()
       const behind = [
         `controller ${leaderId} runs an older version`,
