@@ -59,7 +59,7 @@ export function callerTlsOf(
     return { certificates, verifiesHostname, ...(serverName !== '' && { serverName }) }
   } catch (cause) {
     if (!(cause instanceof CertificateError)) throw cause
-    const isPath = cause.message.startsWith('There is no')
+    const isPath = cause.message.startsWith('Found no ')
     const hint = isPath
       ? ": these options take the contents of a PEM file, such as readFileSync('ca.pem')"
       : ''

@@ -7,6 +7,7 @@ import { present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
+import { rejectUnservedApi } from '../../core/api/unserved-api.ts'
 import { operationOf } from '../../core/api/operations.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type ChangeScheduledRequest } from '../../core/api/scheduled.ts'
@@ -143,7 +144,7 @@ export class ClusterAccess {
     timeoutMs = requestTimeoutMs,
   ): Promise<Outcome<Apis[A]['response']>> {
     const { apis, handler } = this.shared.listen
-    if (!apis.includes(api)) return reject('INVALID_REQUEST', `${api} is not served here`)
+    if (!apis.includes(api)) return rejectUnservedApi(api)
     return handler.handle(api, request, this.context(timeoutMs))
   }
 

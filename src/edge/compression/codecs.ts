@@ -120,7 +120,7 @@ async function snappyPackage(): Promise<typeof Snappy> {
 async function codecPackage(codec: CompressionName, name: string): Promise<unknown> {
   const found = await optionalModule(name)
   if (found !== undefined) return found
-  const message = `the codec ${codec} needs the package ${name}, which is not installed here`
+  const message = `the codec ${codec} needs the package ${name}, which is not installed`
   throw new StorageFault('no-codec', `${message}: npm install ${name}`)
 }
 

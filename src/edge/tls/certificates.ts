@@ -103,11 +103,11 @@ export class Certificates {
     const names = keystore.map(nameOf).join(' and ')
     if (keystore.length > 0 && (key === undefined || certificates.length === 0)) {
       const missing = key === undefined ? 'private key' : 'certificate'
-      throw new CertificateError(`There is no ${missing} in ${names}.`)
+      throw new CertificateError(`Found no ${missing} in ${names}.`)
     }
     const caCertificates = truststore && partsOf(truststore).certificates
     if (truststore !== undefined && caCertificates?.length === 0)
-      throw new CertificateError(`There is no certificate in ${nameOf(truststore)}.`)
+      throw new CertificateError(`Found no certificate in ${nameOf(truststore)}.`)
     const pem = {
       ...allowed,
       ...(key !== undefined && { cert: certificates.join(''), key }),

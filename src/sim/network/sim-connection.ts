@@ -7,6 +7,7 @@
  */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
+import { rejectUnservedApi } from '../../core/api/unserved-api.ts'
 import { type HelloAnswer } from '../../core/api/hello.ts'
 import { anonymous } from '../../core/api/request-context.ts'
 import { TransportFault, type TransportFaultCode } from '../../engine/ports/fault.ts'
@@ -284,7 +285,7 @@ export class SimConnection {
     const isServed = server.options.apis.includes(api)
     const outcome: Promise<Outcome<unknown>> = isServed
       ? server.options.handler.handle(api, message.request, context)
-      : Promise.resolve(reject('INVALID_REQUEST', `${api} is not served here`))
+      : Promise.resolve(rejectUnservedApi(api))
     outcome.then(
       (value) => {
         this.#respond(server, message, value)

@@ -4,6 +4,7 @@
  */
 import { type Apis } from '../../../core/api/apis.ts'
 import { isRetriable, type Rejection } from '../../../core/api/error-code.ts'
+import { isUnservedApi } from '../../../core/api/unserved-api.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { schemaErrorNumbers } from '../../../core/api/schema-errors.ts'
 import {
@@ -104,12 +105,13 @@ async function knownId(
   throw changeForbidden()
 }
 
-function registryErrorOf({ code, message }: Rejection): HttpError {
+function registryErrorOf(rejection: Rejection): HttpError {
+  const { code, message } = rejection
   if (code === 'INCOMPATIBLE_SCHEMA') return registryError(409, message)
   const own = Object.entries(schemaErrorNumbers).find(([name]) => name === code)?.[1]
   if (own !== undefined) return registryError(own, message)
   if (code.endsWith('AUTHORIZATION_FAILED')) return registryError(40301, message)
-  if (code === 'INVALID_REQUEST' && message.endsWith('is not served here'))
+  if (isUnservedApi(rejection))
     return registryError(421, 'This node is only a controller: use the HTTP port of a broker.')
   if (code === 'POLICY_VIOLATION') return registryError(42205, message)
   if (code === 'THROTTLED') return registryError(42901, message)

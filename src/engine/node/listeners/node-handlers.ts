@@ -4,6 +4,7 @@
  */
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { reject, type Outcome } from '../../../core/api/error-code.ts'
+import { rejectUnservedApi } from '../../../core/api/unserved-api.ts'
 import { apisHandledBy, apisOfBrokers } from '../../../core/api/operations.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type Broker } from '../../broker/broker.ts'
@@ -85,7 +86,7 @@ function serviceOf(handlers: Handlers): ListenerService {
         context: RequestContext,
       ): Promise<Outcome<Apis[A]['response']>> => {
         const handle: Handlers[A] = handlers[api]
-        if (handle === undefined) return reject('INVALID_REQUEST', `${api} is not served here`)
+        if (handle === undefined) return rejectUnservedApi(api)
         return handle(request, context)
       },
     },
