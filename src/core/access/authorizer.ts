@@ -173,7 +173,7 @@ export class Access {
   #maySchedule(operation: RequestOperation, resource: Resource): boolean {
     if (operation !== 'write' && operation !== 'describe') return false
     return (
-      this.mayOnAny(operation, 'topic') && !this.#index.forbids(this.caller, operation, resource)
+      this.mayOnAny(operation, 'topic') && !this.#index.isDenied(this.caller, operation, resource)
     )
   }
 }

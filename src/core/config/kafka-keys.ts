@@ -71,24 +71,20 @@ const ignoredKeyList = `
   controller.quota.window.size.seconds controller.socket.timeout.ms
   delete.records.purgatory.purge.interval.requests eligible.leader.replicas.enable
   fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable
-  group.consumer.assignment.interval.ms group.consumer.assignors group.consumer.heartbeat.interval.ms
-  group.consumer.max.assignment.interval.ms group.consumer.max.heartbeat.interval.ms
-  group.consumer.max.session.timeout.ms group.consumer.max.size group.consumer.migration.policy
-  group.consumer.min.assignment.interval.ms group.consumer.min.heartbeat.interval.ms
-  group.consumer.min.session.timeout.ms group.consumer.regex.refresh.interval.ms
-  group.consumer.session.timeout.ms group.coordinator.append.linger.ms group.coordinator.background.threads
-  group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable group.coordinator.rebalance.protocols
-  group.coordinator.threads group.initial.rebalance.delay.ms group.max.session.timeout.ms group.max.size
-  group.min.session.timeout.ms group.share.assignment.interval.ms group.share.assignors
-  group.share.enable
-  group.share.initialize.retry.interval.ms group.share.max.assignment.interval.ms
-  group.share.max.delivery.count.limit group.share.max.groups group.share.max.heartbeat.interval.ms
-  group.share.max.partition.max.record.locks group.share.max.record.lock.duration.ms
-  group.share.max.session.timeout.ms group.share.max.share.sessions group.share.max.size
-  group.share.min.assignment.interval.ms group.share.min.delivery.count.limit
+  group.consumer.assignment.interval.ms group.consumer.assignors group.consumer.max.assignment.interval.ms
+  group.consumer.max.heartbeat.interval.ms group.consumer.max.session.timeout.ms group.consumer.max.size
+  group.consumer.migration.policy group.consumer.min.assignment.interval.ms
+  group.consumer.min.heartbeat.interval.ms group.consumer.min.session.timeout.ms
+  group.consumer.regex.refresh.interval.ms group.coordinator.append.linger.ms
+  group.coordinator.background.threads group.coordinator.cached.buffer.max.bytes group.coordinator.new.enable
+  group.coordinator.rebalance.protocols group.coordinator.threads group.share.assignment.interval.ms
+  group.share.assignors group.share.enable group.share.initialize.retry.interval.ms
+  group.share.max.assignment.interval.ms group.share.max.delivery.count.limit group.share.max.groups
+  group.share.max.heartbeat.interval.ms group.share.max.partition.max.record.locks
+  group.share.max.record.lock.duration.ms group.share.max.session.timeout.ms group.share.max.share.sessions
+  group.share.max.size group.share.min.assignment.interval.ms group.share.min.delivery.count.limit
   group.share.min.heartbeat.interval.ms group.share.min.partition.max.record.locks
-  group.share.min.record.lock.duration.ms group.share.min.session.timeout.ms
-  group.share.persister.class.name
+  group.share.min.record.lock.duration.ms group.share.min.session.timeout.ms group.share.persister.class.name
   group.streams.assignment.interval.ms group.streams.heartbeat.interval.ms
   group.streams.initial.rebalance.delay.ms group.streams.max.assignment.interval.ms
   group.streams.max.heartbeat.interval.ms group.streams.max.session.timeout.ms group.streams.max.size
@@ -101,17 +97,15 @@ const ignoredKeyList = `
   log.cleaner.enable log.cleaner.io.buffer.load.factor log.cleaner.io.buffer.size log.cleaner.threads
   log.dir.failure.timeout.ms log.flush.interval.messages log.flush.offset.checkpoint.interval.ms
   log.flush.scheduler.interval.ms log.flush.start.offset.checkpoint.interval.ms log.index.interval.bytes
-  log.index.size.max.bytes log.initial.task.delay.ms
-  log.message.downconversion.enable log.message.format.version log.message.timestamp.difference.max.ms
-  log.preallocate log.roll.jitter.hours log.roll.jitter.ms max.connection.creation.rate max.connections
-  max.connections.per.ip max.connections.per.ip.overrides max.incremental.fetch.session.cache.slots
-  max.request.partition.size.limit metadata.log.segment.bytes metadata.log.segment.min.bytes
-  metadata.log.segment.ms metadata.max.idle.interval.ms metric.reporters metrics.num.samples
-  metrics.recording.level metrics.sample.window.ms num.io.threads num.network.threads
-  num.recovery.threads.per.data.dir num.replica.alter.log.dirs.threads num.replica.fetchers
-  offset.metadata.max.bytes offsets.commit.required.acks offsets.commit.timeout.ms offsets.load.buffer.size
-  offsets.retention.check.interval.ms offsets.retention.minutes offsets.topic.compression.codec
-  offsets.topic.num.partitions offsets.topic.replication.factor offsets.topic.segment.bytes port
+  log.index.size.max.bytes log.initial.task.delay.ms log.message.downconversion.enable
+  log.message.format.version log.message.timestamp.difference.max.ms log.preallocate log.roll.jitter.hours
+  log.roll.jitter.ms max.connection.creation.rate max.connections max.connections.per.ip
+  max.connections.per.ip.overrides max.incremental.fetch.session.cache.slots max.request.partition.size.limit
+  metadata.log.segment.bytes metadata.log.segment.min.bytes metadata.log.segment.ms
+  metadata.max.idle.interval.ms metric.reporters metrics.num.samples metrics.recording.level
+  metrics.sample.window.ms num.io.threads num.network.threads num.recovery.threads.per.data.dir
+  num.replica.alter.log.dirs.threads num.replica.fetchers offsets.commit.required.acks offsets.commit.timeout.ms
+  offsets.load.buffer.size offsets.topic.compression.codec offsets.topic.segment.bytes port
   producer.id.expiration.check.interval.ms producer.purgatory.purge.interval.requests queued.max.request.bytes
   queued.max.requests quota.window.num quota.window.size.seconds remote.fetch.max.wait.ms
   remote.list.offsets.request.timeout.ms replica.fetch.backoff.ms replica.fetch.max.bytes
@@ -121,20 +115,17 @@ const ignoredKeyList = `
   share.coordinator.append.linger.ms share.coordinator.cached.buffer.max.bytes
   share.coordinator.cold.partition.snapshot.interval.ms share.coordinator.load.buffer.size
   share.coordinator.snapshot.update.records.per.snapshot share.coordinator.state.topic.compression.codec
-  share.coordinator.state.topic.min.isr
-  share.coordinator.state.topic.prune.interval.ms
+  share.coordinator.state.topic.min.isr share.coordinator.state.topic.prune.interval.ms
   share.coordinator.state.topic.segment.bytes share.coordinator.threads share.coordinator.write.timeout.ms
   share.fetch.purgatory.purge.interval.requests socket.connection.setup.timeout.max.ms
   socket.connection.setup.timeout.ms socket.listen.backlog.size socket.receive.buffer.bytes
   socket.request.max.bytes socket.send.buffer.bytes telemetry.max.bytes
-  transaction.abort.timed.out.transaction.cleanup.interval.ms transaction.max.timeout.ms
-  transaction.partition.verification.enable transaction.remove.expired.transaction.cleanup.interval.ms
-  transaction.state.log.load.buffer.size transaction.state.log.min.isr transaction.state.log.num.partitions
-  transaction.state.log.replication.factor transaction.state.log.segment.bytes
-  transaction.two.phase.commit.enable transactional.id.expiration.ms unclean.leader.election.interval.ms
-  unstable.api.versions.enable unstable.feature.versions.enable zookeeper.clientCnxnSocket zookeeper.connect
-  zookeeper.connection.timeout.ms zookeeper.max.in.flight.requests zookeeper.metadata.migration.enable
-  zookeeper.session.timeout.ms zookeeper.set.acl zookeeper.sync.time.ms`
+  transaction.abort.timed.out.transaction.cleanup.interval.ms transaction.partition.verification.enable
+  transaction.remove.expired.transaction.cleanup.interval.ms transaction.state.log.load.buffer.size
+  transaction.state.log.min.isr transaction.state.log.segment.bytes transaction.two.phase.commit.enable
+  unclean.leader.election.interval.ms unstable.api.versions.enable unstable.feature.versions.enable
+  zookeeper.clientCnxnSocket zookeeper.connect zookeeper.connection.timeout.ms zookeeper.max.in.flight.requests
+  zookeeper.metadata.migration.enable zookeeper.session.timeout.ms zookeeper.set.acl zookeeper.sync.time.ms`
 
 const ignoredKeys: ReadonlySet<string> = new Set(
   ignoredKeyList.split(/\s+/).filter((key) => key !== ''),

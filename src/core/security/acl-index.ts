@@ -57,13 +57,6 @@ export class AclIndex {
     return hasEntries ? 'denied' : 'none'
   }
 
-  /** Whether a deny ACL matches. In contrast, `decide` also denies an operation that no ACL allows. */
-  forbids(caller: Caller, operation: RequestOperation, { type, name }: Resource): boolean {
-    return this.#aclsFor(type, name)
-      .flat()
-      .some((acl) => acl.permission === 'deny' && matches(acl, caller, operation))
-  }
-
   /** Returns an allow ACL that matches, if there is one. */
   findAllowAcl(
     caller: Caller,
@@ -75,7 +68,10 @@ export class AclIndex {
       .find((acl) => acl.permission === 'allow' && matches(acl, caller, operation))
   }
 
-  /** Whether a deny ACL matches, in which case no allow ACL can grant the operation. */
+  /**
+   * Whether a deny ACL matches, in which case no allow ACL can grant the operation. In contrast, `decide` also denies
+   * an operation that no ACL allows.
+   */
   isDenied(caller: Caller, operation: RequestOperation, { type, name }: Resource): boolean {
     return this.#aclsFor(type, name)
       .flat()

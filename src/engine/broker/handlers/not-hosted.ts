@@ -5,23 +5,23 @@
 import { type ErrorCode } from '../../../core/api/error-code.ts'
 import { type PartitionId } from '../../../core/replica/fetch-session.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
+import { isUpToDateImage } from '../broker-identity.ts'
 
 type ImageDeps = Pick<BrokerDeps, 'identity' | 'metadata'>
 
 /** Whether the latest image contains this incarnation's registration. A restarted broker first replays older images. */
 export function hasUpToDateImage({ identity, metadata }: ImageDeps): boolean {
-  const { nodeId, incarnationId } = identity
-  return metadata.current().brokers.get(nodeId)?.incarnationId === incarnationId
+  return isUpToDateImage(metadata.current(), identity)
 }
 
 export function notHosted(
-  parts: ImageDeps,
+  deps: ImageDeps,
   { topicId, partition }: PartitionId,
 ): { readonly code: ErrorCode; readonly message: string } {
-  const { nodeId } = parts.identity
-  if (!hasUpToDateImage(parts))
+  const { nodeId } = deps.identity
+  if (!hasUpToDateImage(deps))
     return { code: 'NOT_READY', message: `broker ${nodeId} is starting` }
-  const topic = parts.metadata.current().topics.get(topicId)
+  const topic = deps.metadata.current().topics.get(topicId)
   if (topic?.partitions[partition] === undefined)
     return {
       code: 'UNKNOWN_TOPIC_OR_PARTITION',
