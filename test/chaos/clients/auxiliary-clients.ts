@@ -19,7 +19,7 @@ import { WordCount, wordCounts } from './word-count.ts'
 
 const accounts: TextTopic = { name: 'accounts', partitionCount: 3 }
 const copies: TextTopic = { name: 'copies', partitionCount: 3 }
-/** A killed member keeps its partitions for 45 s, and its replacement then needs time to start. */
+/** A killed member keeps its partitions until its session expires, and its replacement then needs time to start. */
 const finishMsMax = 120_000
 const describeOptions = { timeoutMs: 5000 }
 const failuresMax = 20

@@ -14,7 +14,7 @@ import { readToEnds } from './read-to-ends.ts'
 export const wordCounts: TextTopic = { name: 'word-counts', partitionCount: 2 }
 
 const program = new URL('word-counter.ts', import.meta.url)
-/** A killed member keeps its partitions for 45 s, and its replacement then needs time to start. */
+/** A killed member keeps its partitions until its session expires, and its replacement then needs time to start. */
 const finishMsMax = 120_000
 
 /** Splits a value into words: `p0.137` yields `p0` and `7`. There are about twenty distinct words. */

@@ -73,7 +73,7 @@ export class SegmentWriter {
 
   /**
    * Reserves space in the segment's dedicated file. Returns undefined if no file is ready, in which case the caller
-   * prepares one or writes elsewhere.
+   * prepares one and meanwhile writes to a shared file or the journal.
    */
   reserve(request: SpaceRequest): Reservation | undefined {
     if (this.readySegment(request) === undefined) return undefined
