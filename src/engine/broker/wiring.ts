@@ -72,7 +72,7 @@ export function createTierTasks(
   clock: Clock,
 ): BrokerTaskDeps {
   return {
-    groupOffsets: async () => groups.positionsBySeat(Infinity, timeoutMs),
+    groupOffsets: async () => groups.positionsByShard(Infinity, timeoutMs),
     schemas: async (known) => registry.changedSince(known, timeoutMs),
     shareGroups: async () => {
       const deadlineAtMs = clock.nowMs() + timeoutMs

@@ -186,17 +186,17 @@ export class GroupCoordinator {
 
   /** Returns up to `countMax` committed offsets of this coordinator's groups. */
   async positions(countMax: number, timeoutMs: number): Promise<readonly CommittedPosition[]> {
-    return [...(await this.positionsBySeat(countMax, timeoutMs)).values()].flat()
+    return [...(await this.positionsByShard(countMax, timeoutMs)).values()].flat()
   }
 
   /** Like `positions`, but grouped by `__consumer_offsets` partition. A shard that does not respond is omitted. */
-  async positionsBySeat(
+  async positionsByShard(
     countMax: number,
     timeoutMs: number,
   ): Promise<ReadonlyMap<PartitionIndex, readonly CommittedPosition[]>> {
     const found = new Map<PartitionIndex, readonly CommittedPosition[]>()
     let foundCount = 0
-    for (const shard of this.#options.coordinator.seats()) {
+    for (const shard of this.#options.coordinator.loadedShards()) {
       const deadlineAtMs = this.#options.ports.clock.nowMs() + timeoutMs
       const service = await this.#serviceOfShard(shard)
       if (!service.ok) continue
@@ -221,7 +221,7 @@ export class GroupCoordinator {
     const { coordinator } = this.#options
     await coordinator.loaded(loadMsMax)
     const shards: OffsetShard[] = []
-    await mapBounded(shardConcurrencyMax, [...coordinator.seats()], async (shard) => {
+    await mapBounded(shardConcurrencyMax, [...coordinator.loadedShards()], async (shard) => {
       const service = await this.#serviceOfShard(shard)
       const read = service.ok ? await service.value.fenceMirror(sourceId, deadlineAtMs) : service
       if (read.ok) shards.push({ partition: shard.partition, ...read.value })
@@ -294,7 +294,7 @@ export class GroupCoordinator {
     const { coordinator, background } = this.#options
     background.spawn('expire-offsets', async () => this.#expireOffsets(signal))
     while (!signal.aborted) {
-      for (const shard of coordinator.seats())
+      for (const shard of coordinator.loadedShards())
         background.spawn('open-desk', async () => {
           await this.#serviceOfShard(shard)
         })
@@ -357,7 +357,7 @@ export class GroupCoordinator {
         `This broker does not know ${offsetsTopic} yet: try again shortly.`,
       )
     }
-    const shard = this.#options.coordinator.seat(partition)
+    const shard = this.#options.coordinator.shardFor(partition)
     return shard.ok ? this.#serviceOfShard(shard.value) : shard
   }
 
@@ -431,7 +431,7 @@ export class GroupCoordinator {
     const rejection = await this.#options.coordinator.loaded(loadMsMax)
     if (rejection !== undefined) return rejection
     const groups: ListedGroup[] = []
-    for (const shard of [...this.#options.coordinator.seats()]) {
+    for (const shard of [...this.#options.coordinator.loadedShards()]) {
       const service = await this.#serviceOfShard(shard)
       if (!service.ok) return service
       const listed = await service.value.executeUnconfirmed(

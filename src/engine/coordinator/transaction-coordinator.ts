@@ -128,7 +128,7 @@ export class TransactionCoordinator {
   readonly #handlers: { readonly [A in TransactionApi]: Handler<A> } = {
     'add-partitions-to-transaction': async (request, context) => {
       const added = await this.#add(request, context)
-      const shard = this.#seatOf(request.transactionalId)
+      const shard = this.#shardOf(request.transactionalId)
       return added.ok && shard.ok
         ? { ok: true, value: { coordinatorEpoch: shard.value.epoch } }
         : added
@@ -286,7 +286,7 @@ export class TransactionCoordinator {
   async run(signal: AbortSignal): Promise<void> {
     const { coordinator, ports } = this.#options
     while (!signal.aborted) {
-      for (const shard of coordinator.seats()) await this.#checkShard(shard)
+      for (const shard of coordinator.loadedShards()) await this.#checkShard(shard)
       await sleep(ports.clock, checkIntervalMs, signal)
     }
   }
@@ -436,7 +436,7 @@ export class TransactionCoordinator {
   ): Promise<Outcome<T>> {
     if (transactionalId === '')
       return reject('INVALID_REQUEST', 'The transactional ID must not be empty.')
-    const shard = this.#seatOf(transactionalId)
+    const shard = this.#shardOf(transactionalId)
     if (!shard.ok) return shard
     this.#pendingCompletions.get(transactionalId)?.flush()
     const nowMs = this.#options.ports.clock.wallMs()
@@ -458,11 +458,11 @@ export class TransactionCoordinator {
     return shard.value.execute(decideAndEnd, { deadlineAtMs })
   }
 
-  #seatOf(transactionalId: string): Outcome<TransactionShard> {
+  #shardOf(transactionalId: string): Outcome<TransactionShard> {
     const count = this.#partitionCountOf(transactionsTopic)
     if (count === 0)
       return reject('NOT_COORDINATOR', `This broker does not know ${transactionsTopic} yet.`)
-    return this.#options.coordinator.seat(coordinatorPartition(transactionalId, count))
+    return this.#options.coordinator.shardFor(coordinatorPartition(transactionalId, count))
   }
 
   #partitionCountOf(topic: string): number {
@@ -483,7 +483,7 @@ export class TransactionCoordinator {
     const nowMs = this.#options.ports.clock.wallMs()
     const transactions: ListTransactionsResponse['transactions'][number][] = []
     for (const { flush } of [...this.#pendingCompletions.values()]) flush()
-    for (const shard of this.#options.coordinator.seats()) {
+    for (const shard of this.#options.coordinator.loadedShards()) {
       const all = await shard.execute((machine) => decided([], machine.all()), {
         deadlineAtMs,
         allowsStale: true,

@@ -78,8 +78,8 @@ export class SchemaRegistry {
     const { metadata, ports } = this.#deps
     if (!(await metadata.published.until(() => this.#isEnabled(), { signal }))) return
     const coordinator = this.#ensureCoordinator()
-    await coordinator.changed.until(() => coordinator.seats().length > 0, { signal })
-    const [shard] = coordinator.seats()
+    await coordinator.changed.until(() => coordinator.loadedShards().length > 0, { signal })
+    const [shard] = coordinator.loadedShards()
     const found = await shard?.execute((registry) => decided([], findingsOf(registry)), {
       deadlineAtMs: Infinity,
       allowsStale: true,
@@ -126,7 +126,7 @@ export class SchemaRegistry {
   ): Promise<LeaderSnapshot | undefined> {
     const { metadata, ports } = this.#deps
     const topicId = schemasTopicOf(metadata.current())?.id
-    const [shard] = this.#isEnabled() ? this.#ensureCoordinator().seats() : []
+    const [shard] = this.#isEnabled() ? this.#ensureCoordinator().loadedShards() : []
     if (shard === undefined || topicId === undefined) return undefined
     const snapshotOf = (registry: Registry): LeaderSnapshot | undefined => {
       const revision = [topicId, shard.epoch, registry.replayedCount()].join('/')
@@ -147,7 +147,7 @@ export class SchemaRegistry {
   ): Promise<RegistryOutcome<A>> {
     const leader = this.#leader()
     if (leader === this.#deps.localId) {
-      const service = this.#desk()
+      const service = this.#shardService()
       return service.ok ? service.value.handlers[api](request, caller) : service
     }
     if (leader === undefined || request.isPassedOn === true)
@@ -164,9 +164,9 @@ export class SchemaRegistry {
     )
   }
 
-  #desk(): Outcome<RegistryShardService> {
+  #shardService(): Outcome<RegistryShardService> {
     const { ports, metadata, clusterId } = this.#deps
-    const [shard] = this.#ensureCoordinator().seats()
+    const [shard] = this.#ensureCoordinator().loadedShards()
     const checker = ports.schemaChecker
     if (checker === undefined)
       return reject('SCHEMA_OPERATION_NOT_PERMITTED', 'This node cannot check schemas.')

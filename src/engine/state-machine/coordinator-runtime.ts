@@ -52,7 +52,7 @@ export class CoordinatorRuntime<M extends StateMachine<R>, R> {
   }
 
   /** The shards that are currently loaded. */
-  seats(): readonly CoordinatorShard<M, R>[] {
+  loadedShards(): readonly CoordinatorShard<M, R>[] {
     return [...this.#replicas.values()].flatMap((replica) => {
       const shard = replica.shard()
       return shard.ok ? [shard.value] : []
@@ -75,7 +75,7 @@ export class CoordinatorRuntime<M extends StateMachine<R>, R> {
   }
 
   /** Returns a partition's shard, or fails with NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS. */
-  seat(partition: PartitionIndex): Outcome<CoordinatorShard<M, R>> {
+  shardFor(partition: PartitionIndex): Outcome<CoordinatorShard<M, R>> {
     return (
       this.#replicas.get(partition)?.shard() ?? notCoordinator(this.#options.plan.topic, partition)
     )

@@ -57,7 +57,7 @@ export class CounterWorkload {
     const { clock, random } = this.#deps
     while (!isOver()) {
       const partition = random.below(this.#deps.histories.length)
-      const shard = this.seat(partition)
+      const shard = this.shardFor(partition)
       const burst = 1 + random.below(burstMax)
       for (let count = 0; shard !== undefined && count < burst; count++)
         this.#start(shard, this.#drawOperation())
@@ -66,7 +66,7 @@ export class CounterWorkload {
   }
 
   /** Returns the coordinator shard of a partition, or undefined while it is not loaded on this node. */
-  seat(partition: number): CounterShard | undefined {
+  shardFor(partition: number): CounterShard | undefined {
     const broker = this.#deps.broker()
     if (broker === undefined) return undefined
     if (this.#coordinated?.broker !== broker) {
@@ -74,7 +74,7 @@ export class CounterWorkload {
       const plan = { topic: counterTopic, createStateMachine, codec: counterCodec }
       this.#coordinated = { broker, counters: broker.coordinate(plan) }
     }
-    const shard = this.#coordinated.counters.seat(partitionIndex(partition))
+    const shard = this.#coordinated.counters.shardFor(partitionIndex(partition))
     return shard.ok ? shard.value : undefined
   }
 

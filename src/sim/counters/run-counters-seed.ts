@@ -204,7 +204,7 @@ async function lastChange(
   const endAtMs = cluster.scheduler.nowMs() + healMsMax
   while (cluster.scheduler.nowMs() < endAtMs) {
     for (const work of workloads.values()) {
-      const shard = work.seat(partition)
+      const shard = work.shardFor(partition)
       const id = shard && (await work.request(shard, { type: 'add', name: 'end' }))
       if (id !== undefined) return id
     }

@@ -62,7 +62,7 @@ export class ShareCoordinator {
     const topic = coordinatorTopic(this.#deps, 'share group')
     if (topic === undefined)
       return reject('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
-    const shard = this.#coordinator.seat(coordinatorPartition(groupId, topic.partitions.length))
+    const shard = this.#coordinator.shardFor(coordinatorPartition(groupId, topic.partitions.length))
     return shard.ok ? shard.value.execute(decide, context) : shard
   }
 
@@ -113,7 +113,7 @@ export class ShareCoordinator {
         missing.add(id)
         return missingBefore.has(id) && registrationState.isServing()
       }
-      for (const shard of this.#coordinator.seats()) {
+      for (const shard of this.#coordinator.loadedShards()) {
         const deadlineAtMs = ports.clock.nowMs() + sweepTimeoutMs
         await shard.execute((states) => states.decideSweep(isDeleted), {
           deadlineAtMs,

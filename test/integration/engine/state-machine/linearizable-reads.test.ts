@@ -51,7 +51,7 @@ async function onCounter(work: (scenario: Scenario) => Promise<void>): Promise<v
         ids.map((id) => [id, fixture.node(id).node?.internals().broker()?.coordinate(plan)]),
       )
       const request: Scenario['request'] = async (id, type) => {
-        const shardOf = () => present(coordinators.get(id), 'a coordinator').seat(partition)
+        const shardOf = () => present(coordinators.get(id), 'a coordinator').shardFor(partition)
         if (type === 'add') await fixture.until(() => shardOf().ok)
         const shard = shardOf()
         const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')

@@ -28,7 +28,7 @@ async function counterOn(fixture: BrokerFixture, ids: readonly number[]) {
   )
   const replica = (id: number) => present(fixture.replica(id, 'counters'), 'a replica')
   const shardOf = (id: number) =>
-    present(coordinators.get(id), 'a coordinator').seat(partitionIndex(0))
+    present(coordinators.get(id), 'a coordinator').shardFor(partitionIndex(0))
   const request = async (id: number, type: CounterOperation['type']): Promise<number | string> => {
     const shard = shardOf(id)
     const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
