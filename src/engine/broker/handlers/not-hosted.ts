@@ -19,8 +19,7 @@ export function notHosted(
   { topicId, partition }: PartitionId,
 ): { readonly code: ErrorCode; readonly message: string } {
   const { nodeId } = deps.identity
-  if (!hasUpToDateImage(deps))
-    return { code: 'NOT_READY', message: `broker ${nodeId} is starting` }
+  if (!hasUpToDateImage(deps)) return { code: 'NOT_READY', message: `broker ${nodeId} is starting` }
   const topic = deps.metadata.current().topics.get(topicId)
   if (topic?.partitions[partition] === undefined)
     return {
