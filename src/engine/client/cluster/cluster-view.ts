@@ -172,13 +172,17 @@ export class ClusterView {
     const limitAtMs = isNew ? startMs + this.#connectTimeoutMs : Infinity
     const deadline = { ...until, atMs: Math.min(until.atMs, limitAtMs) }
     const backoff = new Backoff(retryBackoff, entropy)
+    let unreachable: SluiceError | undefined
     for (;;) {
       try {
         await this.refresh(deadline)
         return
       } catch (cause) {
         const error = sluiceErrorOf(cause, 'reading the cluster’s metadata')
+        // The error must not depend on whether the deadline passes during an attempt or between two.
+        if (error.code === 'TIMED_OUT') throw unreachable ?? error
         if (error.code !== 'BROKER_UNREACHABLE') throw error
+        unreachable = error
         const pauseMs = backoff.nextMs()
         const isDown = error.cause instanceof TransportFault && error.cause.code !== 'timeout'
         const giveUpAtMs = isNew && isDown ? startMs + this.#refusedTimeoutMs : Infinity
