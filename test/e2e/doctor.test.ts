@@ -72,7 +72,7 @@ test.each<[string, () => Server, string]>([
   [
     'another protocol',
     () => createServer((socket) => socket.end('SSH-2.0-OpenSSH_9.2\r\n')),
-    'stranger',
+    'foreign',
   ],
   ['a server that never responds', () => createServer(), 'silent'],
 ])('%s is recognised', async (_, serve, type) => {

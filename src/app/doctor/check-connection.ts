@@ -91,7 +91,7 @@ const failureTexts: Readonly<Record<ProbeFailure, (text: string) => string>> = {
   http2: () =>
     'is a gRPC port that does not serve clients, such as a controller listener (controller.listener.names)',
   http: (text) => `is a web server (${text})`,
-  stranger: (text) => `is neither Sluice nor Kafka (${text})`,
+  foreign: (text) => `is neither Sluice nor Kafka (${text})`,
 }
 
 const clientPort = 'use the client port from listeners (default 7092)'
@@ -108,7 +108,7 @@ const bootstrapAdvice: Readonly<Record<ProbeFailure, string>> = {
   sasl: 'provide credentials with sasl: { username, password } in the SDK, sasl.jaas.config in Kafka clients, or --user for commands such as sluice topic list',
   http2: clientPort,
   http: `${clientPort}; http.listener is for health and metrics`,
-  stranger: clientPort,
+  foreign: clientPort,
 }
 
 function brokerAdvice(failure: ProbeFailure, reachable: string): string {

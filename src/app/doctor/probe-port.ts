@@ -43,7 +43,7 @@ export type ProbeResult =
  * - `sasl`: the server requires authentication.
  * - `http2`: gRPC without the Kafka protocol, as on a Sluice controller listener.
  * - `http`: a web server.
- * - `stranger`: any other server.
+ * - `foreign`: any other server.
  */
 export type ProbeFailure =
   | 'unresolved'
@@ -56,7 +56,7 @@ export type ProbeFailure =
   | 'sasl'
   | 'http2'
   | 'http'
-  | 'stranger'
+  | 'foreign'
 
 /** This Metadata version includes the cluster ID, and is supported by Sluice and by Kafka since 0.10.1. */
 const metadataVersion = 2
@@ -168,7 +168,7 @@ async function identifySilentServer(
   const versions = await exchange(address, writeRequest(apiVersionsApi.key, 0), options)
   const response = 'bytes' in versions ? bodyOf(versions.bytes) : undefined
   if (response === undefined)
-    return { type: 'stranger', text: 'it closes the connection without a response' }
+    return { type: 'foreign', text: 'it closes the connection without a response' }
   if (servesClients(response))
     return { type: 'sasl', text: 'it closes unauthenticated connections' }
   return { type: 'controller', text: 'it has no metadata for clients' }
@@ -247,7 +247,7 @@ function clusterOf(body: Uint8Array): ProbeResult {
     return { type: 'cluster', clusterId: clusterId ?? '', brokers: advertised }
   } catch (cause) {
     if (!(cause instanceof MalformedBytesError)) throw cause
-    return { type: 'stranger', text: `malformed response: ${cause.message}` }
+    return { type: 'foreign', text: `malformed response: ${cause.message}` }
   }
 }
 
@@ -258,7 +258,7 @@ function recognise(bytes: Uint8Array): ProbeResult {
   if (text.startsWith('HTTP/')) return { type: 'http', text: first }
   // An HTTP/2 server starts with a SETTINGS frame: three length bytes, then frame type 4.
   if (bytes[0] === 0 && bytes[3] === 4) return { type: 'http2', text: 'HTTP/2' }
-  return { type: 'stranger', text: `it sent “${first}”` }
+  return { type: 'foreign', text: `it sent “${first}”` }
 }
 
 function codeOf(cause: unknown): string {

@@ -56,7 +56,7 @@ export class BrokerSupervisor {
     const rejection = requireExtensions(metadata.current(), 'Setting broker.processes')
     if (rejection === undefined) return this.#startAll(first)
     this.#telemetry.log('warn', 'further-brokers-wait', { reason: rejection.message })
-    this.#lifecycle.spawn('further-brokers', async (signal) => {
+    this.#lifecycle.spawn('broker-supervisor', async (signal) => {
       await metadata.published.until(() => supportsExtensions(metadata.current()), { signal })
       // The node is already serving and continues to. A broker that cannot start is logged and retried.
       if (!signal.aborted) await this.#startAll(first).catch(() => undefined)

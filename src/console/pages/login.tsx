@@ -25,7 +25,7 @@ export function Login({
     )
   }
   return (
-    <main class="entrance">
+    <main class="login">
       <h1>{children}</h1>
       {error.status === 401 && (
         <form onSubmit={submit}>

@@ -27,12 +27,12 @@ export interface ClockStamp {
 export type ScheduleRecord =
   /** `id` is the offset at which the entry was first written. Without `bytes`, the entry was delivered or cancelled. */
   | { readonly type: 'entry'; readonly id: Offset; readonly bytes: Uint8Array | undefined }
-  | { readonly type: 'shipment'; readonly delivery: DeliveryBatch }
-  | { readonly type: 'shipment-ended'; readonly target: Target }
+  | { readonly type: 'delivery'; readonly delivery: DeliveryBatch }
+  | { readonly type: 'delivery-ended'; readonly target: Target }
   | { readonly type: 'stamp'; readonly stamp: ClockStamp }
 
 /** The first byte of a key. The types from `position` onward exist only in the index. */
-export const keyTypes = { entry: 1, shipment: 2, stamp: 3, position: 4, held: 5, lane: 6 } as const
+export const keyTypes = { entry: 1, delivery: 2, stamp: 3, position: 4, held: 5, lane: 6 } as const
 
 export function entryKey(id: number): Uint8Array {
   const key = allocateFromSlab(9)
@@ -60,13 +60,13 @@ function encode(record: ScheduleRecord): KeyedRecord {
   switch (record.type) {
     case 'entry':
       return { key: entryKey(record.id), ...(record.bytes && { value: record.bytes }) }
-    case 'shipment': {
+    case 'delivery': {
       const { producerId, producerEpoch, ids } = record.delivery
       const writer = new ByteWriter().int64(producerId).int16(producerEpoch).varint(ids.length)
       for (const id of ids) writer.varint(id)
       return { key: deliveryKey(record.delivery), value: writer.finish() }
     }
-    case 'shipment-ended':
+    case 'delivery-ended':
       return { key: deliveryKey(record.target) }
     case 'stamp': {
       const { elapsedMs, timeOfDayMs } = record.stamp
@@ -77,20 +77,20 @@ function encode(record: ScheduleRecord): KeyedRecord {
 }
 
 function deliveryKey(target: Target): Uint8Array {
-  return writeTarget(new ByteWriter(21).uint8(keyTypes.shipment), target).finish()
+  return writeTarget(new ByteWriter(21).uint8(keyTypes.delivery), target).finish()
 }
 
 function decode({ key, value }: KeyedRecord): ScheduleRecord | undefined {
   if (key === undefined) return undefined
   const keys = new ByteReader(key, 1)
   if (key[0] === keyTypes.entry) return { type: 'entry', id: offset(keys.int64()), bytes: value }
-  if (key[0] === keyTypes.shipment) {
+  if (key[0] === keyTypes.delivery) {
     const target = readTarget(keys)
-    if (value === undefined) return { type: 'shipment-ended', target }
+    if (value === undefined) return { type: 'delivery-ended', target }
     const reader = new ByteReader(value)
     const producer = { producerId: reader.int64(), producerEpoch: reader.int16() }
     const ids = Array.from({ length: reader.count(1) }, () => offset(reader.varint()))
-    return { type: 'shipment', delivery: { ...target, ...producer, ids } }
+    return { type: 'delivery', delivery: { ...target, ...producer, ids } }
   }
   if (key[0] !== keyTypes.stamp || value === undefined) return undefined
   const reader = new ByteReader(value)

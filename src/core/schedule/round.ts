@@ -72,7 +72,7 @@ export class Round {
     entries: readonly StoredEntry[],
     reason: string | undefined,
   ): void {
-    this.records.push({ type: 'shipment-ended', target: delivery })
+    this.records.push({ type: 'delivery-ended', target: delivery })
     for (const stored of entries) {
       if (reason === undefined) this.#write(stored.id, undefined)
       else this.#deadLetter(stored, reason)
@@ -174,7 +174,7 @@ export class Round {
     for (const id of ids) this.#changed.add(id)
     this.#startedTargets.add(lane.targetKey)
     const { topicId, partition } = lane
-    this.records.push({ type: 'shipment', delivery: { topicId, partition, ...producer, ids } })
+    this.records.push({ type: 'delivery', delivery: { topicId, partition, ...producer, ids } })
   }
 
   #dueInMs(lane: Lane): number {

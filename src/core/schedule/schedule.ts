@@ -177,8 +177,8 @@ export class Schedule {
   }
 
   #trackDelivery(record: ScheduleRecord): void {
-    if (record.type === 'shipment') this.deliveries.set(targetKey(record.delivery), record.delivery)
-    if (record.type === 'shipment-ended') this.deliveries.delete(targetKey(record.target))
+    if (record.type === 'delivery') this.deliveries.set(targetKey(record.delivery), record.delivery)
+    if (record.type === 'delivery-ended') this.deliveries.delete(targetKey(record.target))
   }
 
   #trackHeld(batch: HeldBatch): void {

@@ -127,7 +127,7 @@ export class Broker {
       transactions,
     } = this.#deps
     background.spawn('replay-images', async (signal) => replicas.run(signal))
-    background.spawn('broker-life', async (signal) => this.#lifecycle.run(signal))
+    background.spawn('broker-lifecycle', async (signal) => this.#lifecycle.run(signal))
     background.spawn('isr-changes', async (signal) => isr.run(signal))
     background.spawn('lag-check', async (signal) => this.#checkLag(signal))
     background.spawn('producers', async (signal) => maintenance.run(signal))

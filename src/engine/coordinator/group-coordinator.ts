@@ -295,7 +295,7 @@ export class GroupCoordinator {
     background.spawn('expire-offsets', async () => this.#expireOffsets(signal))
     while (!signal.aborted) {
       for (const shard of coordinator.loadedShards())
-        background.spawn('open-desk', async () => {
+        background.spawn('open-shard', async () => {
           await this.#serviceOfShard(shard)
         })
       await coordinator.changed.wait({ signal })

@@ -68,7 +68,7 @@ export class MirrorRunner {
     const { background } = this.#deps
     const { signal } = this.#abort
     background.spawn('mirror-seals', async () => this.#seal(signal))
-    background.spawn('mirror-steward', async () => this.coordinator.run(signal))
+    background.spawn('mirror-coordinator', async () => this.coordinator.run(signal))
     if (this.#mirror.phase === 'stopped') return
     background.spawn('mirror-layout', async () => this.#refreshLoop(signal))
   }

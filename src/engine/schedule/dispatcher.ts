@@ -171,7 +171,7 @@ export class Dispatcher {
       this.#inFlight.set(key, inFlight)
       const isInherited = this.#inherited.has(delivery)
       const job = { ...inFlight, isInherited, timeOfDayMs: () => now().timeOfDayMs }
-      deps.background.spawn('shipment', async () => {
+      deps.background.spawn('delivery', async () => {
         inFlight.end = await deliver(deps, job, this.#abort.signal)
         if (inFlight.end !== undefined) this.#resize(key, delivery.ids.length, inFlight.end)
         wake()
@@ -262,7 +262,7 @@ export class Dispatcher {
       return false
     }
     this.#roundEnd = offset(proposed.baseOffset + records.length)
-    if (typeof this.#producer === 'object' && round.records.some(({ type }) => type === 'shipment'))
+    if (typeof this.#producer === 'object' && round.records.some(({ type }) => type === 'delivery'))
       this.#producer.producerEpoch += 1
     const decided = this.#decided
     this.#decided = new Map()

@@ -278,7 +278,7 @@ export class ScheduleIndex {
     this.#position = { end, epoch: epoch < 0 ? undefined : epochOf(epoch) }
     this.#writeCount = new ByteReader(row.key, 1).int64()
     this.#synced = { end, atMs: -Infinity }
-    for (const type of [keyTypes.shipment, keyTypes.held])
+    for (const type of [keyTypes.delivery, keyTypes.held])
       for (const each of await store.scan(rangeOf(type), Infinity)) this.schedule.restore(each)
     for (let range = rangeOf(keyTypes.lane); ;) {
       const [lane] = await store.scan(range, 1)

@@ -153,7 +153,7 @@ export class SchemaRegistry {
     if (leader === undefined || request.isPassedOn === true)
       return reject(
         'COORDINATOR_NOT_AVAILABLE',
-        `${schemasTopic} has no leader. For details, run: sluice topic describe ${schemasTopic}`,
+        `${schemasTopic} has no leader: sluice topic describe ${schemasTopic}`,
       )
     const { leaderCalls, ports } = this.#deps
     const call = { api, request: { ...request, isPassedOn: true } }

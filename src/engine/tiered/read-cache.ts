@@ -136,7 +136,7 @@ export class ReadCache<T> {
     const { clock, telemetry } = this.#ports
     entry.phase = { type: 'loading' }
     entry.pinnedUntilMs = Infinity
-    this.#background.spawn('read-old-records', async (signal) => {
+    this.#background.spawn('read-remote', async (signal) => {
       try {
         entry.phase = { type: 'loaded', value: await load() }
         entry.pinnedUntilMs = clock.nowMs() + graceMs

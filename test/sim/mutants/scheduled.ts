@@ -90,15 +90,15 @@ export const scheduledMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a restart forgets the delivery batches in flight',
     file: 'src/engine/schedule/schedule-index.ts',
-    find: '[keyTypes.shipment, keyTypes.held]',
+    find: '[keyTypes.delivery, keyTypes.held]',
     replacement: '[keyTypes.held]',
   },
   {
     ...defaults,
     name: 'a restart forgets the scheduled records of open transactions',
     file: 'src/engine/schedule/schedule-index.ts',
-    find: '[keyTypes.shipment, keyTypes.held]',
-    replacement: '[keyTypes.shipment]',
+    find: '[keyTypes.delivery, keyTypes.held]',
+    replacement: '[keyTypes.delivery]',
   },
   {
     ...defaults,

@@ -403,7 +403,7 @@ export class ReplicaFetcher {
       await log.restartAt(log.startOffset())
       hosted.uncleanElectionsChecked = count
     }
-    this.#deps.background.spawn('start-anew', async () =>
+    this.#deps.background.spawn('reset-log', async () =>
       this.#orRetry(hosted, this.#truncate(hosted, restart)),
     )
     return true
