@@ -3,6 +3,7 @@
  * `__dlq.errors.*` for Kafka's share consumers (KIP-1191). Both are appended after the record's own headers.
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
 import { type RecordHeader } from './batch-writer.ts'
 
 const sdkPrefix = 'dead-letter-'
@@ -23,8 +24,12 @@ export interface ParsedDeadLetter {
   readonly topic: string
   /** `NaN` if the header is missing or malformed. */
   readonly partition: number
+  /** `NaN` if the header is missing or malformed. */
+  readonly offset: number
+  /** The `contentChecksum` of the original record, if it was stored in place of the content. */
+  readonly checksum: string | undefined
   readonly group: string | undefined
-  /** False if only the location of the original record was stored. It cannot be retried then. */
+  /** False if only the location of the original record was stored. */
   readonly hasContent: boolean
   /** The headers of the original record. */
   readonly headers: readonly RecordHeader[]
@@ -84,10 +89,22 @@ export function readDeadLetter(record: {
     reason: fields.get(isFromSdk ? 'reason' : 'message') ?? '',
     topic: fields.get('topic') ?? '',
     partition: Number(fields.get('partition')),
+    offset: Number(fields.get('offset')),
+    checksum: fields.get('checksum'),
     group: fields.get('group'),
     hasContent: isFromSdk ? !fields.has('lacks') : !isEmpty,
     headers,
   }
+}
+
+/** The length and CRC-32C of a record's key and value, to recognize the record when it is read again. */
+export function contentChecksum(content: {
+  readonly key?: Uint8Array | undefined
+  readonly value: Uint8Array | undefined
+}): string {
+  return [content.key, content.value]
+    .map((bytes) => (bytes === undefined ? 'null' : `${bytes.length}:${crc32c(bytes)}`))
+    .join(' ')
 }
 
 function headersOf(

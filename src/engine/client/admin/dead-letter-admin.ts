@@ -8,6 +8,7 @@ import { producerDefaults } from '../../../core/config/client-defaults.ts'
 import { existingTopic } from '../cluster/request-any-broker.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type DeadLetterChoice, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
+import { readOriginal } from './dead-letter-original.ts'
 import { SluiceError } from '../errors.ts'
 import {
   type DeadLetterAction,
@@ -15,6 +16,7 @@ import {
   type StoredDeadLetter,
 } from './dead-letter-topic.ts'
 import { isAuthorizationError, withMissingPermissions } from '../cluster/permissions.ts'
+import { compressingWriter } from '../producer/compressing-writer.ts'
 import { Producer } from '../producer/producer.ts'
 import { type CallOptions } from '../records.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
@@ -63,8 +65,8 @@ export interface RetriedLetters {
   /** Number of records that were retried. */
   readonly count: number
   /**
-   * Records not retried because the dead-letter topic holds only their original location: they were too large for it, or
-   * their share group does not set `errors.deadletterqueue.copy.record.enable`.
+   * Records not retried because the dead-letter topic holds only their original location: they were too large for it and
+   * the original cannot be read, or their share group does not set `errors.deadletterqueue.copy.record.enable`.
    */
   readonly incompleteCount: number
 }
@@ -186,7 +188,10 @@ export class DeadLetterAdmin {
         count += (await this.#scheduled.change({ action }, ids, call)).doneCount
         const all = chunk.filter((found) => found.type === 'topic')
         const selected = all.filter(({ stored }) => action === 'cancel' || stored.hasContent)
-        incompleteCount += all.length - selected.length
+        const incomplete = all.filter(({ stored }) => action === 'retry' && !stored.hasContent)
+        const recoveredCount = await this.#republishOriginals(producer, incomplete, options)
+        count += recoveredCount
+        incompleteCount += incomplete.length - recoveredCount
         const topic = selected[0]?.topic
         if (topic === undefined) continue
         const letters = selected.map(({ stored }) => stored)
@@ -220,6 +225,33 @@ export class DeadLetterAdmin {
     return withMissingPermissions(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
   }
 
+  /**
+   * Retries records without content by reading their originals, one at a time because each is large. Returns how many
+   * originals were available.
+   */
+  async #republishOriginals(
+    producer: Producer,
+    letters: readonly { readonly topic: DeadLetterTopic; readonly stored: StoredDeadLetter }[],
+    options: CallOptions,
+  ): Promise<number> {
+    const deps = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
+    let count = 0
+    for (const { topic, stored } of letters) {
+      const original = await readOriginal(deps, stored)
+      if (original === undefined) continue
+      await topic.prepare()
+      const record = { ...original.raw(), headers: original.headers, partition: stored.partition }
+      await this.#writer(producer, options).send(stored.topic, record)
+      await topic.markHandled(producer, 'retry', [stored])
+      count += 1
+    }
+    return count
+  }
+
+  #writer(producer: Producer, options: CallOptions): ReturnType<typeof compressingWriter> {
+    return compressingWriter(this.#cluster, producer, options.timeoutMs ?? this.#timeoutMs)
+  }
+
   /** Writes records back to their source topics, and marks the written ones as handled even if others failed. */
   async #republish(
     producer: Producer,
@@ -236,10 +268,11 @@ export class DeadLetterAdmin {
       if (origin === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
       partitionCounts.set(name, origin.partitions.length)
     }
+    const writer = this.#writer(producer, options)
     const sent = letters.map(async ({ record, topic: to, partition, headers }) => {
       const partitionExists = partition < (partitionCounts.get(to) ?? 0)
       const { key, value } = record.raw()
-      return producer.send(to, { key, value, headers, ...(partitionExists && { partition }) })
+      return writer.send(to, { key, value, headers, ...(partitionExists && { partition }) })
     })
     const outcomes = await Promise.allSettled(sent)
     const written = letters.filter((_, index) => outcomes[index]?.status === 'fulfilled')

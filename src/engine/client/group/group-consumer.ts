@@ -18,6 +18,7 @@ import { consumerPolicy } from '../handler/retry-policy.ts'
 import { instrumentHandler } from '../handler/instrument-handler.ts'
 import { rejectForeignOptions } from '../option-checks.ts'
 import { type IgnoredArguments } from '../ignored-arguments.ts'
+import { compressingWriter } from '../producer/compressing-writer.ts'
 import { type Producer } from '../producer/producer.ts'
 import { RecordIterator } from '../consumer/record-iterator.ts'
 import {
@@ -281,7 +282,7 @@ export class GroupConsumer {
       ports,
       handler: instrumented,
       failures: this.#failureHandler(options),
-      producer: () => (producer ??= this.#newProducer()),
+      producer: () => compressingWriter(this.#cluster, (producer ??= this.#newProducer())),
     })
     try {
       const { clock } = ports

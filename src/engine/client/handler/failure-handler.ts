@@ -3,6 +3,7 @@
  * between attempts, because each kind of run does that in its own way.
  */
 import { copyOf } from '../../../base/deep-copy.ts'
+import { contentChecksum } from '../../../core/record/dead-letter-headers.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
@@ -100,7 +101,10 @@ export class FailureHandler<K, V> {
     const to = nameOf(options.deadLetter)
     const details = { error, attempts: attemptCount, group }
     const deadLetter = isLocationOnly
-      ? { value: undefined, headers: locationOnlyHeaders(record, details) }
+      ? {
+          value: undefined,
+          headers: locationOnlyHeaders(record, { ...details, checksum: contentChecksum(content) }),
+        }
       : { ...content, headers: [...content.headers, ...deadLetterHeaders(record, details)] }
     try {
       await writer.send(to, deadLetter)
@@ -112,6 +116,13 @@ export class FailureHandler<K, V> {
       throw new SluiceError(code, text, { isRetriable, outcome, cause })
     }
     this.#logFirstDeadLetter(record, to, error)
+    if (isLocationOnly) this.#logLocationOnly(record, to)
+  }
+
+  #logLocationOnly(record: ConsumedRecord<K, V>, to: string): void {
+    const { cluster, group } = this.#deps
+    const reason = `Group ${group} sent ${positionOf(record)} to ${to} without its key, value and headers, because it exceeds max.message.bytes there. It can be retried only while ${record.topic} retains it. Raise max.message.bytes of ${to}.`
+    cluster.ports.telemetry.log('warn', 'dead-letter-incomplete', { group, reason })
   }
 
   /** Without this warning, a program that dead-letters every record would look healthy. */

@@ -5,6 +5,7 @@
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
+import { existingTopic } from '../cluster/request-any-broker.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { decode, runAttempt } from '../handler/attempt.ts'
@@ -21,7 +22,7 @@ import {
 import { type TopicHandle } from '../topic-handle.ts'
 import { type Job, JobContext } from './job.ts'
 import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
-import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
+import { type OriginalRecord, originalOf, retryOf, type RetryOwner } from './retry-topic.ts'
 
 /** The acknowledgement that the worker sends for a record. */
 export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs'>
@@ -63,6 +64,7 @@ export class JobProcessor<K, V> {
   readonly #failures: FailureHandler<K, V>
   /** Notified when `ending` aborts. With one abort listener per waiting record, Node.js 20 would warn of a leak. */
   readonly #ended = new Notifier()
+  #hasLoggedOtherQueue = false
 
   constructor(deps: JobProcessorDeps<K, V>) {
     const { cluster, group, options } = deps
@@ -94,7 +96,14 @@ export class JobProcessor<K, V> {
     let sinceMs: number | undefined
     for (let repeatCount = 0; ; repeatCount++) {
       const read = repeatCount === 0 ? job.record : job.restore()
-      const { id, record, priorAttempts } = this.#originalOf(job, read)
+      const original = this.#originalOf(job, read)
+      const { id, record, priorAttempts, owner } = original
+      // Jobs from the queue's own topic must reach the handler synchronously.
+      if (owner !== undefined && !this.#isOfCurrentTopic(id)) {
+        const decision = await this.#divert(job, original, owner)
+        if (decision !== undefined) return decision
+        if (ending.aborted || job.isAborted()) return returnUncounted
+      }
       const attempt = priorAttempts + job.deliveryCount
       const decoded =
         attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
@@ -116,13 +125,60 @@ export class JobProcessor<K, V> {
     }
   }
 
+  #isOfCurrentTopic(id: string): boolean {
+    const { cluster, topic } = this.#deps
+    return topicIdOf(id) === cluster.cache.topic(topic.name)?.id
+  }
+
+  /**
+   * Decides on a retry record whose job came from a topic with another ID. Returns undefined if the handler should get
+   * it anyway, because it would otherwise be lost.
+   */
+  async #divert(
+    job: Job<K, V>,
+    { id, priorAttempts }: OriginalRecord<K, V>,
+    owner: RetryOwner,
+  ): Promise<AckDecision | undefined> {
+    const { cluster, group, topic, ending } = this.#deps
+    if (owner.group !== group) {
+      // Each group has its own delivery state in the retry topic, so the owner still receives the record.
+      this.#logOtherQueue(owner)
+      return accept
+    }
+    if (owner.topic !== topic.name || owner.retryTopicId !== job.source.topicId) return undefined
+    try {
+      // The cached ID may be the outdated one.
+      const current = await existingTopic(cluster, topic.name, { atMs: Infinity, signal: ending })
+      if (current?.id === topicIdOf(id)) return undefined
+    } catch (cause) {
+      if (ending.aborted) return returnUncounted
+      throw cause
+    }
+    const message = `the topic ${topic.name} was deleted while this job waited for its next attempt`
+    const error = new SluiceError('HANDLER_FAILED', message)
+    return this.#reject(job, { error, attemptCount: priorAttempts, errorClass: 'record' })
+  }
+
+  #logOtherQueue(owner: RetryOwner): void {
+    if (this.#hasLoggedOtherQueue) return
+    this.#hasLoggedOtherQueue = true
+    const { cluster, group, retryTopic } = this.#deps
+    const reason = `Group ${group} skips the jobs of topic ${owner.topic} and group ${owner.group} in ${retryTopic}, and leaves them to that group. Give each queue its own retry.topic.`
+    cluster.ports.telemetry.log('warn', 'retry-topic-shared', { group, reason })
+  }
+
   async #retry(job: Job<K, V>, step: RetryStep, priorAttempts: number): Promise<AckDecision> {
     const { cluster, group, producer, retryTopic } = this.#deps
     const delayMs = Math.ceil(delayMsOf(step, priorAttempts - 1, cluster.ports.entropy))
     if (delayMs <= releaseWaitMsMax) return { type: 'release', waitMs: delayMs }
     const original = this.#originalOf(job, job.restore())
+    const retryTopicId = cluster.cache.topic(retryTopic)?.id
+    const owner =
+      this.#isRetry(job) || retryTopicId === undefined
+        ? original.owner
+        : { retryTopicId, topic: this.#deps.topic.name, group }
     try {
-      await producer().send(retryTopic, retryOf(original, { priorAttempts, delayMs }))
+      await producer().send(retryTopic, retryOf({ ...original, owner }, { priorAttempts, delayMs }))
       return accept
     } catch (cause) {
       const reason = `${positionOf(original.record)} will be retried in a minute, not in ${delayMs} ms, because the write to ${retryTopic} failed: ${reasonOf(cause)}`
@@ -150,6 +206,11 @@ export class JobProcessor<K, V> {
     const original = this.#isRetry(job) ? originalOf(record, this.#deps.topic) : undefined
     return original ?? { id: `${topicId}:${partition}:${record.offset}`, record, priorAttempts: 0 }
   }
+}
+
+/** The topic ID in a record ID. */
+function topicIdOf(recordId: string): string {
+  return recordId.slice(0, recordId.indexOf(':'))
 }
 
 /**

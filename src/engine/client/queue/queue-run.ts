@@ -27,6 +27,10 @@ export interface QueueRunDeps<K, V> {
   readonly cluster: ClusterView
   readonly options: Required<QueueOptions>
   readonly topics: readonly SharedTopic<K, V>[]
+  /** Set if the retry topic does not exist yet. Resolves once it does, or with undefined when `signal` aborts. */
+  readonly awaitRetryTopic:
+    | ((signal: AbortSignal) => Promise<SharedTopic<K, V> | undefined>)
+    | undefined
   readonly member: ShareMember
   readonly processor: JobProcessor<K, V>
   readonly concurrency: number
@@ -105,6 +109,7 @@ export class QueueRun<K, V> {
     const fetcher = this.#fetcher
     this.#background.spawn('heartbeats', async (signal) => member.run(signal))
     this.#background.spawn('ticks', async (signal) => this.#tick(signal))
+    this.#background.spawn('retry-topic', async (signal) => this.#joinRetryTopic(signal))
     fetcher.pollSoon()
     await new Notifier().wait({ signal: ending.signal })
     this.#returnWaitingUntil(Infinity)
@@ -133,6 +138,15 @@ export class QueueRun<K, V> {
   #fail(cause: unknown): void {
     this.#failure ??= sluiceErrorOf(cause, `consuming in share group ${this.#deps.options.group}`)
     this.#deps.ending.abort()
+  }
+
+  /** A worker with a longer backoff may create the retry topic later, and be gone when its jobs are due. */
+  async #joinRetryTopic(signal: AbortSignal): Promise<void> {
+    const { awaitRetryTopic, member, ending } = this.#deps
+    const retries = await awaitRetryTopic?.(signal)
+    if (retries === undefined || ending.signal.aborted) return
+    member.subscribe(retries.topic.name)
+    this.#fetcher.subscribe(retries)
   }
 
   async #tick(signal: AbortSignal): Promise<void> {

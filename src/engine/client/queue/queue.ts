@@ -5,6 +5,7 @@ import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { requirePermissions } from '../cluster/permissions.ts'
 import { instrumentHandler } from '../handler/instrument-handler.ts'
+import { compressingWriter } from '../producer/compressing-writer.ts'
 import { type Producer } from '../producer/producer.ts'
 import { nameOf, type TopicHandle } from '../topic-handle.ts'
 import { awaitTopic, awaitCluster } from '../cluster/topic-lookup.ts'
@@ -16,7 +17,7 @@ import {
   type QueueRunOptions,
 } from './queue-options.ts'
 import { QueueRun } from './queue-run.ts'
-import { prepareRetryTopic } from './retry-topic.ts'
+import { awaitRetryTopic, prepareRetryTopic } from './retry-topic.ts'
 import { type SharedTopic } from './share-fetcher.ts'
 import { ShareMember } from './share-member.ts'
 import { ConsumerSchemas } from '../schemas/consumer-schemas.ts'
@@ -120,6 +121,13 @@ export class Queue<K, V> {
       used.push(name)
       return awaitTopic(cluster, name, { atMs: Infinity, signal })
     }
+    const lateRetryTopic = async (stop: AbortSignal): Promise<SharedTopic<K, V> | undefined> => {
+      if (!(await awaitRetryTopic(cluster, { name: retryTopic, group }, stop))) return undefined
+      cluster.use(retryTopic)
+      used.push(retryTopic)
+      cluster.refreshSoon()
+      return this.#retrySource(retryTopic)
+    }
     let member: ShareMember | undefined
     let producer: Producer | undefined
     try {
@@ -137,7 +145,7 @@ export class Queue<K, V> {
         retryTopic,
         options,
         handler: instrumentHandler(cluster.ports, { group, owner: this }, handler),
-        producer: () => (producer ??= this.#newProducer()),
+        producer: () => compressingWriter(cluster, (producer ??= this.#newProducer())),
         ending: signal,
       })
       const { concurrency = 1 } = options
@@ -145,6 +153,7 @@ export class Queue<K, V> {
         cluster,
         options: this.#options,
         topics,
+        awaitRetryTopic: used.includes(retryTopic) ? undefined : lateRetryTopic,
         member,
         processor,
         concurrency,
@@ -185,9 +194,10 @@ export class Queue<K, V> {
     if (!(await prepareRetryTopic(cluster, { name: retryTopic, isNeeded, source }, deadline)))
       return [{ topic, from }]
     await use(retryTopic)
-    return [
-      { topic, from },
-      { topic: { ...topic, name: retryTopic }, from: 'earliest' },
-    ]
+    return [{ topic, from }, this.#retrySource(retryTopic)]
+  }
+
+  #retrySource(name: string): SharedTopic<K, V> {
+    return { topic: { ...this.#topic, name }, from: 'earliest' }
   }
 }

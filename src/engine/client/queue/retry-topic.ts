@@ -1,15 +1,17 @@
 /**
  * The retry topic of a queue. A record whose backoff exceeds a minute is sent there as a scheduled record and then
- * accepted, which frees its in-flight slot. One header holds the record's identity and attempt count. The worker strips
- * it again, so handlers and dead-letter records see the original record.
+ * accepted, which frees its in-flight slot. One header holds the record's identity and attempt count, and a second
+ * one names its queue. The worker strips both, so handlers and dead-letter records see the original record.
  */
 import { textOf, utf8 } from '../../../base/bytes.ts'
 import { epoch, offset, partitionIndex } from '../../../base/id.ts'
 import { type NewTopic } from '../../../core/api/cluster-admin.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { nextOffset } from '../../../core/record/batch-header.ts'
-import { encodeBatch } from '../../../core/record/batch-writer.ts'
-import { requestAnyBroker } from '../cluster/request-any-broker.ts'
+import { encodeBatch, type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { isAuthorizationError, missingPermissions } from '../cluster/permissions.ts'
+import { existingTopic, requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { BatchIterator, type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
@@ -23,22 +25,50 @@ export interface OriginalRecord<K, V> {
   readonly record: ConsumedRecord<K, V>
   /** Number of attempts before the record was written to the retry topic. */
   readonly priorAttempts: number
+  /** Set for a retry record, unless a worker of release 0.1 wrote it. */
+  readonly owner?: RetryOwner | undefined
+}
+
+/** The queue that wrote a retry record. */
+export interface RetryOwner {
+  /** Differs from the ID of the topic that holds the record after mirroring or a restore, which change all topic IDs. */
+  readonly retryTopicId: string
+  readonly topic: string
+  readonly group: string
 }
 
 const headerName = 'sluice-retry'
 /** `TOPIC-ID:PARTITION:OFFSET ATTEMPTS TIMESTAMP`. The first field is the record's ID. */
 const headerPattern = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,16})$/
+/** Follows `headerName`. Older workers reject any addition to that header, but drop the headers after it. */
+const ownerHeaderName = 'sluice-retry-queue'
+/** `RETRY-TOPIC-ID TOPIC GROUP`. Only a group ID can contain spaces. */
+const ownerPattern = /^(\S+) (\S+) (.+)$/s
+/**
+ * The largest valid `max.message.bytes`. The limit of the queue's topic would be too low: a retry record has more
+ * headers than its job, and a scheduled record is measured before compression.
+ */
+const messageBytesMax = 67_108_864
+/** How often a worker looks for a retry topic that did not exist at its start. */
+const lookupIntervalMs = 30_000
+/** The interval while ACLs deny access, because brokers audit each denial. */
+const deniedLookupIntervalMs = 600_000
 
 /** The record to send to the retry topic. */
 export function retryOf<K, V>(
-  { id, record }: OriginalRecord<K, V>,
+  { id, record, owner }: OriginalRecord<K, V>,
   next: { readonly priorAttempts: number; readonly delayMs: number },
 ): ProducerRecord<Uint8Array, Uint8Array | undefined> {
   const header = {
     name: headerName,
     value: utf8(`${id} ${next.priorAttempts} ${record.timestampMs}`),
   }
-  return { ...record.raw(), headers: [...record.headers, header], delayMs: next.delayMs }
+  const headers = [...record.headers, header]
+  if (owner !== undefined) {
+    const value = utf8(`${owner.retryTopicId} ${owner.topic} ${owner.group}`)
+    headers.push({ name: ownerHeaderName, value })
+  }
+  return { ...record.raw(), headers, delayMs: next.delayMs }
 }
 
 /** Reconstructs the original record from a retry record. Returns undefined if no worker wrote the retry record. */
@@ -47,7 +77,7 @@ export function originalOf<K, V>(
   topic: TopicHandle<K, V>,
 ): OriginalRecord<K, V> | undefined {
   const { headers } = retried
-  // Any later headers were added by a tracer when the retry record was sent.
+  // Any later headers name the owner, or were added by a tracer when the retry record was sent.
   const index = headers.findLastIndex(({ name }) => name === headerName)
   const header = headers[index]
   if (header?.value?.every((byte) => byte < 128) !== true) return undefined
@@ -64,7 +94,46 @@ export function originalOf<K, V>(
   const source = { topic, partition: partitionIndex(Number(partition)) }
   const all = { from: 0, to: Infinity }
   const record = new BatchIterator(source, [{ stored, decompressed: undefined }], all).nextRecord()
-  return record && { id, record, priorAttempts: Number(priorAttempts) }
+  const owner = ownerOf(headers[index + 1])
+  return record && { id, record, priorAttempts: Number(priorAttempts), owner }
+}
+
+function ownerOf(header: RecordHeader | undefined): RetryOwner | undefined {
+  if (header?.name !== ownerHeaderName || header.value === undefined) return undefined
+  // Any producer can write this header, and `TextDecoder` tolerates invalid UTF-8.
+  const [, retryTopicId, topic, group] =
+    ownerPattern.exec(new TextDecoder().decode(header.value)) ?? []
+  if (retryTopicId === undefined || topic === undefined || group === undefined) return undefined
+  return { retryTopicId, topic, group }
+}
+
+/**
+ * Waits until another worker has created the retry topic and this client may read it. Returns false if `signal` aborts
+ * first.
+ */
+export async function awaitRetryTopic(
+  cluster: ClusterView,
+  { name, group }: { readonly name: string; readonly group: string },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { clock, telemetry } = cluster.ports
+  for (let pauseMs = lookupIntervalMs; ;) {
+    await sleep(clock, pauseMs, signal)
+    if (signal.aborted) return false
+    pauseMs = lookupIntervalMs
+    try {
+      if ((await existingTopic(cluster, name, { atMs: Infinity, signal })) === undefined) continue
+      const missing = await missingPermissions(cluster, { topics: [name] }, signal)
+      if (missing === undefined) return true
+      const reason = `Jobs in the retry topic ${name} wait for a worker that may read it: ${missing.message}`
+      telemetry.log('warn', 'retry-topic-unreadable', { group, reason })
+      pauseMs = deniedLookupIntervalMs
+    } catch (cause) {
+      // The worker's fetches report any error that affects the queue itself.
+      if (!(cause instanceof SluiceError)) throw cause
+      if (isAuthorizationError(cause)) pauseMs = deniedLookupIntervalMs
+    }
+  }
 }
 
 /**
@@ -94,7 +163,11 @@ export async function prepareRetryTopic(
     cluster.ports.telemetry.log('warn', 'retry-topic-unbounded', { topic: name, reason })
   }
   if (error === undefined || error.code === 'TOPIC_ALREADY_EXISTS') return true
-  const message = `backoffs of more than a minute need the topic ${name}, which cannot be created: ${error.message} Create it, or set retry.topic to another topic.`
+  const advice =
+    error.code === 'INVALID_TOPIC_EXCEPTION'
+      ? 'Set retry.topic to a valid topic name.'
+      : 'Create it, or set retry.topic to another topic.'
+  const message = `backoffs of more than a minute need the topic ${name}, which cannot be created: ${error.message} ${advice}`
   throw new SluiceError(error.code, message)
 }
 
@@ -121,6 +194,7 @@ function retryTopicSpec(
     configs: {
       ...Object.fromEntries([...configs].filter(([key]) => copied.includes(key))),
       'cleanup.policy': 'delete',
+      'max.message.bytes': String(messageBytesMax),
       'retention.ms': String(limit('retention.ms')),
       'retention.bytes': String(Math.max(-1, bytes)),
     },

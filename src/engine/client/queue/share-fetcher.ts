@@ -67,6 +67,7 @@ export class ShareFetcher<K, V> {
   /** Notified when a request has ended. */
   readonly changed = new Notifier()
   readonly #deps: ShareFetcherDeps<K, V>
+  readonly #topics: SharedTopic<K, V>[]
   readonly #fetches: Lifecycle
   readonly #acknowledgements: Lifecycle
   readonly #partitions = new Map<string, SharedPartition<K, V>>()
@@ -80,8 +81,15 @@ export class ShareFetcher<K, V> {
 
   constructor(deps: ShareFetcherDeps<K, V>) {
     this.#deps = deps
+    this.#topics = [...deps.topics]
     this.#fetches = lifecycleOf(deps.fail)
     this.#acknowledgements = lifecycleOf(deps.fail)
+  }
+
+  /** Starts to fetch from another topic. */
+  subscribe(topic: SharedTopic<K, V>): void {
+    this.#topics.push(topic)
+    this.pollSoon()
   }
 
   /** True if no request is in flight and no acknowledgement is pending. */
@@ -186,10 +194,10 @@ export class ShareFetcher<K, V> {
 
   /** Groups the topics' current partitions by leader. Partitions of a deleted topic are dropped. */
   #byLeader(): ReadonlyMap<NodeId, readonly SharedPartition<K, V>[]> {
-    const { cluster, topics } = this.#deps
+    const { cluster } = this.#deps
     const byLeader = new Map<NodeId, SharedPartition<K, V>[]>()
     let missing: ItemError | undefined
-    for (const { topic, from } of topics) {
+    for (const { topic, from } of this.#topics) {
       const { id: topicId, partitions = [], error } = cluster.cache.topic(topic.name) ?? {}
       missing ??= error
       if (topicId === undefined) continue

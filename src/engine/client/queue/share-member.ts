@@ -16,7 +16,9 @@ export class ShareMember {
   readonly memberId: string
   readonly #cluster: ClusterView
   readonly #coordinator: CoordinatorClient
-  readonly #topicNames: readonly string[]
+  #topicNames: readonly string[]
+  /** The subscription that the coordinator last confirmed. */
+  #confirmedNames: readonly string[] | undefined
   #epoch = joiningEpoch
 
   constructor(cluster: ClusterView, groupId: string, topicNames: readonly string[]) {
@@ -26,15 +28,21 @@ export class ShareMember {
     this.#topicNames = topicNames
   }
 
+  /** Adds a topic to the subscription, from the next heartbeat on. */
+  subscribe(topicName: string): void {
+    this.#topicNames = [...this.#topicNames, topicName]
+  }
+
   /**
    * Sends one heartbeat and returns the delay until the next. Rejects if the coordinator rejects the worker
    * permanently.
    */
   async heartbeat(signal: AbortSignal): Promise<number> {
     const isJoining = this.#epoch === joiningEpoch
+    const topicNames = this.#topicNames
     const request = {
       ...this.#identity(this.#epoch),
-      ...(isJoining && { topicNames: this.#topicNames }),
+      ...((isJoining || topicNames !== this.#confirmedNames) && { topicNames }),
       waitMsMax,
     }
     const outcome = await this.#coordinator.request('share-group-heartbeat', request, {
@@ -43,6 +51,7 @@ export class ShareMember {
     })
     if (outcome.ok) {
       this.#epoch = outcome.value.memberEpoch
+      this.#confirmedNames = topicNames
       return outcome.value.heartbeatIntervalMs
     }
     const isRemoved = outcome.code === 'UNKNOWN_MEMBER_ID' || outcome.code === 'FENCED_MEMBER_EPOCH'

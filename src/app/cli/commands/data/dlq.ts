@@ -150,7 +150,7 @@ function retryAction(changeOthers: ChangeOthers | undefined): Action {
     })
     shell.printResult({ topic, count, incompleteCount }, `${counted(count, 'record')} sent again.`)
     if (incompleteCount > 0) {
-      const message = `Could not retry ${counted(incompleteCount, 'dead-letter record')}: ${topic} has only the topic, partition and offset of the original, in the headers. The original was too large, or its share group does not set errors.deadletterqueue.copy.record.enable.`
+      const message = `Could not retry ${counted(incompleteCount, 'dead-letter record')}: ${topic} has only the topic, partition and offset of the original, in the headers. The original was too large and cannot be read from its topic, or its share group does not set errors.deadletterqueue.copy.record.enable.`
       throw new CommandError('FAILED', message)
     }
     requireAllFound(selection, count)

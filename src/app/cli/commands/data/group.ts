@@ -9,6 +9,7 @@ import { UnresponsiveBrokers, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { Shell, type Table } from '../../shell.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
+import { scheduledBacklog } from '../../../operations/scheduled-backlog.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
@@ -82,7 +83,7 @@ async function list(_: object, command: Command): Promise<void> {
 
 async function describe(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const group = await withClientWarnIfStale(shell, async ({ admin }) => admin.groups.describe(name))
+  const { group, scheduled } = await describeWithScheduled(shell, name)
   const { members, partitions, state, protocol } = group
   const json = {
     group: name,
@@ -93,17 +94,39 @@ async function describe(name: string, _: object, command: Command): Promise<void
       return { id, clientId, host, assignment, ...(tasks && { tasks }) }
     }),
     partitions: partitions.map(progressJson),
+    ...(scheduled?.length !== 0 && { scheduled: scheduled ?? null }),
   }
   await shell.printTable(json, tableOf(group))
   if (shell.options.json) return
   shell.note(`${name} is ${group.state}, with ${members.length} members.`)
+  noteScheduled(shell, scheduled)
   if (group.type === 'streams') shell.note(`To see its tasks: sluice streams describe ${name}`)
 }
 
 async function lag(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const group = await withClientWarnIfStale(shell, async ({ admin }) => admin.groups.describe(name))
+  const { group, scheduled } = await describeWithScheduled(shell, name)
   await shell.printTable(group.partitions.map(progressJson), tableOf(group))
+  if (!shell.options.json) noteScheduled(shell, scheduled)
+}
+
+type Backlog = Awaited<ReturnType<typeof scheduledBacklog>>
+
+async function describeWithScheduled(
+  shell: Shell,
+  name: string,
+): Promise<{ readonly group: GroupDetail; readonly scheduled: Backlog }> {
+  return withClientWarnIfStale(shell, async ({ admin }) => {
+    const group = await admin.groups.describe(name)
+    return { group, scheduled: await scheduledBacklog(admin, group) }
+  })
+}
+
+function noteScheduled(shell: Shell, scheduled: Backlog): void {
+  const omitted = 'LAG omits scheduled records, such as jobs in a long backoff'
+  if (scheduled === undefined) shell.note(`${omitted}. To count them: sluice scheduled list`)
+  for (const { topic, count } of scheduled ?? [])
+    shell.note(`${omitted}: ${count} for ${topic}. To see them: sluice scheduled list ${topic}`)
 }
 
 function progressJson({

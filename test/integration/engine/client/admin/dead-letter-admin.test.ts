@@ -82,9 +82,10 @@ test('a dead letter without its payload is not retried as an empty record, and a
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { deadLetters } = client.admin
-  await deadLetterAll(cluster, client, [`large ${'x'.repeat(3000)}`, 'small'])
+  await deadLetterAll(cluster, client, [`large ${'xy'.repeat(1500)}`, 'small'])
   const misspelt: object = { id: '0@0' }
   await expect(deadLetters.delete('jobs.dead', misspelt)).rejects.toThrow('no option id')
+  await client.admin.deleteRecords('jobs', [{ partition: 1, before: 1 }])
   expect(await deadLetters.retry('jobs.dead')).toEqual({ count: 1, incompleteCount: 1 })
   expect(await jobsFrom(client, 2)).toMatchObject([{ value: utf8('small') }])
   await client.admin.deleteTopic('jobs')
