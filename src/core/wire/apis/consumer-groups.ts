@@ -31,7 +31,9 @@ export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
         if (!outcome.ok) {
           // Kafka reports a group of another type as not found. The SDK needs the original code to switch protocols.
           const isOtherType = outcome.code === 'INCONSISTENT_GROUP_PROTOCOL'
-          const errorCode = coordinatorErrorNumber(isOtherType ? 'GROUP_ID_NOT_FOUND' : outcome.code)
+          const errorCode = coordinatorErrorNumber(
+            isOtherType ? 'GROUP_ID_NOT_FOUND' : outcome.code,
+          )
           const error = { errorCode, errorMessage: outcome.message }
           return { response: { ...error, memberEpoch: 0, heartbeatIntervalMs: 0 } }
         }

@@ -11,5 +11,7 @@ test.each([
 ] as const)('a Kafka consumer gets the coordinator error %s as %s', (code, expected) => {
   const request = { groupId: 'g', memberId: 'm', memberEpoch: 0 }
   const [, step] = runPlan(consumerGroupHeartbeat, request, reject(code, 'why'))
-  expect(step).toMatchObject({ response: { errorCode: errorNumbers[expected], errorMessage: 'why' } })
+  expect(step).toMatchObject({
+    response: { errorCode: errorNumbers[expected], errorMessage: 'why' },
+  })
 })
