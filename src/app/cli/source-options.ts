@@ -13,7 +13,7 @@ import {
 import { readProperties, escapeWarnings } from '../../core/config/properties.ts'
 import { unquoted } from '../../core/config/value.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
-import { readJaasOptions } from '../../core/security/jaas-config.ts'
+import { readJaasOptions, unsupportedOptionMessage } from '../../core/security/jaas-config.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type CertificateSource } from '../../edge/tls/certificates.ts'
 import { CertificateError } from '../../edge/tls/keystore.ts'
@@ -66,7 +66,7 @@ export function sourceAccessOf(
     )
   return {
     from,
-    ...(protocol.startsWith('SASL_') && { login: credentialsOf(properties) }),
+    ...(protocol.startsWith('SASL_') && { login: credentialsOf(properties, shell) }),
     ...(protocol.endsWith('SSL') && { tls: tlsOf(properties) }),
   }
 }
@@ -90,7 +90,7 @@ function withoutQuotes(properties: Properties, shell: Pick<Shell, 'note'>): Prop
 }
 
 /** Java clients put their credentials in `sasl.jaas.config`, while librdkafka uses separate keys. */
-function credentialsOf(properties: Properties): SourceCredentials {
+function credentialsOf(properties: Properties, shell: Pick<Shell, 'note'>): SourceCredentials {
   const named = (properties['sasl.mechanism'] ?? properties['sasl.mechanisms'] ?? 'GSSAPI').trim()
   const mechanism = sourceMechanisms.find((one) => one === named.toUpperCase())
   if (mechanism === undefined)
@@ -113,6 +113,7 @@ function credentialsOf(properties: Properties): SourceCredentials {
       `${mechanism} authentication needs username and password in sasl.jaas.config, or sasl.username and sasl.password. Neither may be empty.`,
     )
   }
+  for (const note of ignoredOauthNotes(options.keys(), properties)) shell.note(note)
   const ofClient = (option: string, key: string): string | undefined =>
     first(option, `oauthbearer.client.credentials.${key}`, `oauthbearer.${key}`)
   const [username, password] = [
@@ -126,6 +127,20 @@ function credentialsOf(properties: Properties): SourceCredentials {
       'OAUTHBEARER authentication needs sasl.oauthbearer.token.endpoint.url, and clientId and clientSecret in sasl.jaas.config.',
     )
   return { mechanism, username, password, tokenUrl, ...(scope !== undefined && { scope }) }
+}
+
+function ignoredOauthNotes(names: Iterable<string>, properties: Properties): readonly string[] {
+  const used = ['clientId', 'clientSecret', 'scope']
+  const notes = [...names]
+    .filter((name) => !used.includes(name))
+    .map(
+      (name) =>
+        unsupportedOptionMessage(name) ??
+        `${name} in sasl.jaas.config is ignored. A mirror uses ${used.join(', ')}.`,
+    )
+  if (isSet(properties['sasl.oauthbearer.extensions']))
+    notes.push('sasl.oauthbearer.extensions is ignored: SASL extensions are not sent.')
+  return notes
 }
 
 function isSet(value: string | undefined): value is string {

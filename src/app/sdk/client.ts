@@ -2,6 +2,7 @@
  * The public `Client` class. It wires the host's ports (gRPC, clock, compression codecs) into `ClusterClient`. All
  * behavior lives in `engine/client`, so that the simulator runs the same code.
  */
+import { markAsUntransferable } from 'node:worker_threads'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { asyncCallOrigins } from '../../edge/system/async-call-origins.ts'
 import {
@@ -19,6 +20,7 @@ import { workerThreads } from '../../edge/system/threads/worker-threads.ts'
 import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
 import { countReceivedBytes } from '../../edge/system/memory/minor-gc.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
+import { withOptionChecks } from '../../engine/client/admin/admin-options.ts'
 import { type Admin } from '../../engine/client/admin/admin.ts'
 import { ClusterClient, type ClientOptions } from '../../engine/client/client.ts'
 import { type ClientPorts, type ClusterView } from '../../engine/client/cluster/cluster-view.ts'
@@ -111,10 +113,11 @@ export class Client {
         telemetry,
         origins: asyncCallOrigins,
         diagnostics: nodeDiagnostics,
+        markUntransferable: markAsUntransferable,
       },
       clientOptions,
     )
-    this.admin = this.#client.admin
+    this.admin = withOptionChecks(this.#client.admin, this.#client.connection().passedOver)
   }
 
   /**
@@ -161,10 +164,10 @@ export class Client {
   }
 
   /**
-   * Flushes and closes the producers, then closes the consumers and connections. A second call also waits. Records
-   * still unacknowledged after `timeoutMs` (default: 10 s without any acknowledgement) or when `signal` aborts fail
-   * with `CLOSED`, and `close` rejects with the first error. Inside a `run` handler it returns immediately, because
-   * closing waits for that handler.
+   * Closes the consumers and queues, then flushes and closes the producers, so running handlers can still send. After
+   * `timeoutMs` (default: 10 s without any acknowledgement) or when `signal` aborts, the producers close anyway:
+   * unacknowledged records fail with `CLOSED`, and `close` rejects with the first error. A second call also waits.
+   * Inside a `run` handler it returns immediately, because closing waits for that handler.
    */
   async close(options: CallOptions = {}): Promise<void> {
     await this.#client.close(options)

@@ -56,6 +56,16 @@ export function readJaasOptions(config: string): ReadonlyMap<string, string> | u
   return /^\s*;?\s*$/.test(text.slice(end)) ? options : undefined
 }
 
+/** Explains why a JAAS option that Kafka's OAuth clients use has no effect, or returns undefined for any other option. */
+export function unsupportedOptionMessage(name: string): string | undefined {
+  const ignored = `${name} in sasl.jaas.config is ignored`
+  if (name.startsWith('ssl.'))
+    return `${ignored}. To trust the CA of the token issuer, start every node with NODE_EXTRA_CA_CERTS=FILE.`
+  if (name.startsWith('extension_'))
+    return `${ignored}: SASL extensions are not sent. If the other cluster requires them, as Confluent Cloud does, use PLAIN with an API key.`
+  return undefined
+}
+
 const escapes: Readonly<Record<string, string>> = {
   a: '\u0007',
   b: '\b',

@@ -219,11 +219,20 @@ async function fetchToken(sourceAuth: SourceCredentials): Promise<string> {
     }),
     redirect: 'error',
     signal: AbortSignal.timeout(tokenTimeoutMs),
-  }).catch(() => undefined)
-  if (response === undefined) throw rejection('cannot be reached')
+  }).catch((error: unknown) => {
+    throw rejection(`cannot be reached${fetchFailureDetail(error)}`)
+  })
   const body: unknown = await response.json().catch(() => undefined)
   if (!response.ok) throw rejection(`rejected the client ${username} (status ${response.status})`)
   const isToken = typeof body === 'object' && body !== null && 'access_token' in body
   if (isToken && typeof body.access_token === 'string') return body.access_token
   throw rejection('returned no token')
+}
+
+/** Shows only the error code, because a message of `fetch` may contain the URL and any credentials in it. */
+function fetchFailureDetail(error: unknown): string {
+  const cause = error instanceof Error ? error.cause : undefined
+  if (!(cause instanceof Error) || !('code' in cause) || typeof cause.code !== 'string') return ''
+  const isUntrusted = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(cause.code)
+  return ` (${cause.code})${isUntrusted ? ': to trust its CA, set NODE_EXTRA_CA_CERTS' : ''}`
 }

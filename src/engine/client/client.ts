@@ -19,6 +19,7 @@ import { SluiceError, sluiceErrorOf } from './errors.ts'
 import { GroupConsumer } from './group/group-consumer.ts'
 import { type GroupConsumerOptions } from './group/group-options.ts'
 import { checkIsObject, hintFor } from './option-checks.ts'
+import { closeAfterHandlers } from './producer/close-after-handlers.ts'
 import { Producer } from './producer/producer.ts'
 import { checkQueue, type QueueOptions } from './queue/queue-options.ts'
 import { Queue } from './queue/queue.ts'
@@ -80,7 +81,8 @@ export class ClusterClient {
 
   /** Creates a producer with its own buffer. Throws `INVALID_ARGUMENT` if an option is out of range. */
   producer(options: ProducerOptions = {}): Producer {
-    this.#checkOpen()
+    // A handler that `close` is waiting for may still create a producer.
+    if (this.#isClosing && (this.#cluster.isClosed || !this.#isCalledByHandler())) this.#checkOpen()
     const { transactionalId, ...others } = options
     const full = withDefaults<Omit<ProducerOptions, 'transactionalId'>>(producerDefaults, others)
     if (options.idempotent === true && full.acks !== 'all') {
@@ -110,7 +112,8 @@ export class ClusterClient {
         throw new SluiceError('INVALID_ARGUMENT', message)
       }
       const full = withDefaults<GroupConsumerOptions>(groupConsumerDefaults, options)
-      return this.#track(new GroupConsumer(this.#cluster, full, () => this.producer()))
+      const newProducer = (): Producer => this.#track(new Producer(this.#cluster, producerDefaults))
+      return this.#track(new GroupConsumer(this.#cluster, full, newProducer))
     }
     const full = withDefaults<ConsumerOptions>(consumerDefaults, options)
     return this.#track(new Consumer(this.#cluster, full))
@@ -136,31 +139,41 @@ export class ClusterClient {
   }
 
   /**
-   * Flushes and closes the producers, then closes the consumers and connections. A second call also waits. Records
-   * still unacknowledged after `timeoutMs` (default: 10 s without any acknowledgement) or when `signal` aborts fail
-   * with `CLOSED`, and `close` rejects with the first error. Inside a `run` handler it returns immediately, because
-   * closing waits for that handler.
+   * Closes the consumers and queues, then flushes and closes the producers, so running handlers can still send. After
+   * `timeoutMs` (default: 10 s without any acknowledgement) or when `signal` aborts, the producers close anyway:
+   * unacknowledged records fail with `CLOSED`, and `close` rejects with the first error. A second call also waits.
+   * Inside a `run` handler it returns immediately, because closing waits for that handler.
    */
   async close(options: CallOptions = {}): Promise<void> {
     this.#isClosing = true
     const { origins, telemetry } = this.#cluster.ports
-    const isFromHandler = [...this.#open].some((child) => child.isCalledByHandler?.() === true)
-    if (!isFromHandler || origins === undefined) {
-      await this.#closeAll(options)
+    const limits = this.#cluster.passedOver.callOptionsOf('close', options)
+    if (!this.#isCalledByHandler() || origins === undefined) {
+      await this.#closeAll(limits)
       return
     }
     // Closes outside the handler's async context, so that each consumer waits for its handlers.
     origins
-      .within(new Set(), async () => this.#closeAll(options))
+      .within(new Set(), async () => this.#closeAll(limits))
       .catch((cause: unknown) => {
         telemetry.log('warn', 'client-not-closed', { cause })
       })
   }
 
   async #closeAll(options: CallOptions): Promise<void> {
-    const results = await Promise.allSettled(
-      Array.from(this.#open, async (child) => child.close(options)),
-    )
+    const { clock } = this.#cluster.ports
+    const children = [...this.#open]
+    const readers = children.filter((child) => !(child instanceof Producer))
+    const handlersDone = Promise.allSettled(readers.map(async (reader) => reader.close(options)))
+    const closeProducer = async (producer: Producer): Promise<void> =>
+      readers.length === 0
+        ? producer.close(options)
+        : closeAfterHandlers(producer, { clock, handlersDone }, options)
+    const producers = children.filter((child) => child instanceof Producer)
+    const results = await Promise.allSettled(producers.map(closeProducer))
+    results.push(...(await handlersDone))
+    const createdSince = [...this.#open].filter((child) => !children.includes(child))
+    results.push(...(await Promise.allSettled(createdSince.map(async (one) => one.close(options)))))
     await this.#cluster.close()
     const failed = results.find((child) => child.status === 'rejected')
     if (failed !== undefined) throw sluiceErrorOf(failed.reason, 'closing the client')
@@ -170,8 +183,13 @@ export class ClusterClient {
     await this.close()
   }
 
+  #isCalledByHandler(): boolean {
+    return [...this.#open].some((child) => child.isCalledByHandler?.() === true)
+  }
+
   #track<T extends Closeable>(child: T): T {
-    for (const old of this.#open) if (old.isClosed) this.#open.delete(old)
+    // A closing consumer already counts as closed, but its handlers must still be recognized.
+    if (!this.#isClosing) for (const old of this.#open) if (old.isClosed) this.#open.delete(old)
     this.#open.add(child)
     return child
   }

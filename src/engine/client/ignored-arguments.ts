@@ -4,6 +4,10 @@
  */
 import { type Telemetry } from '../ports/telemetry.ts'
 import { unknownOptionMessage } from './option-checks.ts'
+import { type CallOptions } from './records.ts'
+
+/** The options that every asynchronous call accepts. */
+export const callOptionNames = ['signal', 'timeoutMs']
 
 /** Option names may come from a program's input, so the number of remembered messages is limited. */
 const loggedCountMax = 100
@@ -22,6 +26,15 @@ export class IgnoredArguments {
     if (this.#logged.has(reason) || this.#logged.size >= loggedCountMax) return
     this.#logged.add(reason)
     this.#telemetry.log('warn', 'argument-passed-over', { reason })
+  }
+
+  /** Warns about the other options of `owner`, and omits them so that inner calls do not warn again. */
+  callOptionsOf(owner: string, options: CallOptions): CallOptions {
+    // A `close` that is registered as a signal listener receives the name of the signal.
+    if (typeof (options as unknown) !== 'object' || (options as unknown) === null) return {}
+    this.tellUnknown(owner, options, callOptionNames)
+    const { signal, timeoutMs } = options
+    return { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
   }
 
   /** Warns about each unknown option of `owner` that has a value. `hints` is as in `checkNames`. */

@@ -39,6 +39,8 @@ export type ClientPorts = Pick<
     readonly origins?: CallOrigins
     /** Per-record tracing hooks. If absent, records are not traced. */
     readonly diagnostics?: Diagnostics
+    /** Prevents a buffer from being detached, as a transfer to a worker thread would do. */
+    readonly markUntransferable?: (buffer: ArrayBufferLike) => void
   }
 
 /** Timeout of a metadata request to one broker, after which the next is tried. */

@@ -113,7 +113,7 @@ export class ConsumedRecord<K, V> {
 
   /**
    * The value. Throws `DESERIALIZATION_FAILED` if the serde rejects it. Raw bytes are a view that retains the whole
-   * fetch response (up to 1 MiB), so store `value.slice()` instead.
+   * fetch response (up to 1 MiB), so store `value.slice()` instead. The view's buffer cannot be transferred to a worker.
    */
   get value(): V {
     const value =

@@ -82,6 +82,14 @@ export interface BatchOptions extends SubscribeOptions {
   readonly waitMsMax?: number
 }
 
+const subscribeNames = ['partitions', 'from', 'signal', 'until']
+
+/** @internal The option names of `subscribe` and `batches`. */
+export const loopOptionNames = {
+  subscribe: subscribeNames,
+  batches: [...subscribeNames, 'recordCountMax', 'waitMsMax'],
+}
+
 /** A partition of a topic, by name and index. */
 export interface TopicPartition {
   /** Name of the topic. */
@@ -148,6 +156,7 @@ export class Consumer {
     return new RecordIterator(handles, {
       begin: async () => {
         ends = await this.#begin(handles, options)
+        this.#cluster.passedOver.tellUnknown('subscribe', options, loopOptionNames.subscribe)
         ending = combineSignals(loopExit.signal, options.signal) // `end` is called, and releases this, only if `begin` succeeded
       },
       reading: this.#collector,
@@ -171,6 +180,7 @@ export class Consumer {
   ): AsyncIterableIterator<RecordBatch<K, V>> {
     const handles = handlesOf<K, V>(topics)
     const ends = await this.#begin(handles, options)
+    this.#cluster.passedOver.tellUnknown('batches', options, loopOptionNames.batches)
     try {
       for (;;) {
         const batch = await this.#collector.nextBatch(handles, { ...options, ends })

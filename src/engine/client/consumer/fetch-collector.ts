@@ -232,7 +232,7 @@ export class FetchCollector {
   /** Decompresses batches up to the consumer's buffer size, since 1 MiB of compressed data can expand to gigabytes. */
   async #openWithinLimit(batches: readonly StoredBatch[]): Promise<readonly OpenedBatch[]> {
     if (batches.every((batch) => batch.compression === 'none')) {
-      return batches.map((stored) => ({ stored, decompressed: undefined }))
+      return batches.map((stored) => openedBatchOf(this.#cluster.ports, stored))
     }
     const opened: OpenedBatch[] = []
     let inflatedBytes = 0
@@ -246,19 +246,24 @@ export class FetchCollector {
   }
 }
 
-/** Decompresses a batch if necessary. Rejects with `CORRUPT_MESSAGE` or `UNSUPPORTED_COMPRESSION_TYPE`. */
-export async function openBatch(
-  { compressor }: ClientPorts,
+/** Records are views of one buffer, so an application that transferred it for one record would empty all the others. */
+export function openedBatchOf(
+  ports: ClientPorts,
   stored: StoredBatch,
-): Promise<OpenedBatch> {
+  decompressed?: Uint8Array,
+): OpenedBatch {
+  ports.markUntransferable?.((decompressed ?? stored.bytes).buffer)
+  return { stored, decompressed }
+}
+
+/** Decompresses a batch if necessary. Rejects with `CORRUPT_MESSAGE` or `UNSUPPORTED_COMPRESSION_TYPE`. */
+export async function openBatch(ports: ClientPorts, stored: StoredBatch): Promise<OpenedBatch> {
   const { bytes, at, length, compression } = stored
-  if (compression === 'none') return { stored, decompressed: undefined }
+  if (compression === 'none') return openedBatchOf(ports, stored)
   const compressed = bytes.subarray(at + batchHeaderBytes, at + length)
   try {
-    return {
-      stored,
-      decompressed: await compressor.decompress(compression, compressed, inflatedBytesMax),
-    }
+    const records = await ports.compressor.decompress(compression, compressed, inflatedBytesMax)
+    return openedBatchOf(ports, stored, records)
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
     if (cause.code === 'no-codec')

@@ -7,6 +7,7 @@ import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type ConsumedRecord, type RecordBatch } from '../consumer/consumed-record.ts'
 import {
   type BatchOptions,
+  loopOptionNames,
   startSpecOf,
   type StartFrom,
   type TopicPartition,
@@ -105,7 +106,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupSubscribeOptions = {},
   ): AsyncIterableIterator<ConsumedRecord<K, V>> {
-    checkLoopOptions(options, this.#cluster.passedOver)
+    checkLoopOptions('subscribe', options, this.#cluster.passedOver)
     const handles = handlesOf<K, V>(topics)
     const loopExit = new AbortController()
     let ending: CombinedSignal | undefined
@@ -135,7 +136,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupBatchOptions = {},
   ): AsyncIterableIterator<RecordBatch<K, V>> {
-    checkLoopOptions(options, this.#cluster.passedOver)
+    checkLoopOptions('batches', options, this.#cluster.passedOver)
     const handles = handlesOf<K, V>(topics)
     await this.#begin(handles, options.signal)
     let isInBody = false
@@ -438,8 +439,13 @@ export class GroupConsumer {
 }
 
 /** Rejects the options of other Kafka clients, and warns about options that apply only to standalone consumers. */
-function checkLoopOptions(options: object, ignored: IgnoredArguments): void {
+function checkLoopOptions(
+  method: keyof typeof loopOptionNames,
+  options: object,
+  ignored: IgnoredArguments,
+): void {
   rejectForeignOptions(options)
+  ignored.tellUnknown(method, options, loopOptionNames[method])
   for (const name of ['from', 'until', 'partitions']) {
     if (Reflect.get(options, name) === undefined) continue
     const hint =

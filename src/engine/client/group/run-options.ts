@@ -48,7 +48,7 @@ export interface RunOptions<K = unknown, V = unknown> {
     readonly attempts: number
     /** Backoff between attempts. Default: from 200 to 30 000 ms. */
     readonly backoff?: { readonly initialMs: number; readonly maxMs: number }
-    /** Selects the errors to retry. Default: all. */
+    /** Selects the errors to retry. Default: all. Transient errors are always retried, and so is a record for which it throws. */
     readonly when?: (error: unknown) => boolean
   }
   /**
@@ -57,7 +57,10 @@ export interface RunOptions<K = unknown, V = unknown> {
    * missing ACL, ends the run instead.
    */
   readonly deadLetter?: NamedTopic
-  /** Chooses the action after the last failed attempt. Default: `dead-letter` if `deadLetter` is set, otherwise `stop`. */
+  /**
+   * Chooses the action after the last failed attempt. Default: `dead-letter` if `deadLetter` is set, otherwise `stop`.
+   * The default also applies if it throws, except that rethrowing `error` always stops the run.
+   */
   readonly onFailure?: (error: unknown, record: Partial<HandledRecord<K, V>>) => FailureAction
 }
 
@@ -112,6 +115,11 @@ export function checkRun<K, V>(
   if (concurrency !== undefined && by !== 'key' && by !== 'partition')
     rejectOption(`concurrency.by is ${String(by)}, it must be 'key' or 'partition'`)
   ignored.tellUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
+  const isTransactional = 'transaction' in options
+  if (isTransactional && concurrency !== undefined)
+    ignored.tell('concurrency is ignored: the handlers of a transactional run are sequential')
+  if (!isTransactional && Reflect.get(options, 'recordCountMax') !== undefined)
+    ignored.tell('recordCountMax is ignored: it applies only to a run with a transaction')
   checkCount('concurrency.max', concurrency?.max)
   checkFailureOptions(options)
 }

@@ -292,7 +292,7 @@ export class TransactionalRun<K, V> {
     this.#failing.set(partitionName, failure)
     if (partition === undefined) return
     partition.failed = { offset, attemptCount, reason: reasonOf(error) }
-    // `retry.when` is user code that may throw, so it is called inside the record's next transaction.
+    // `retry.when` is called only once per failure, in the record's next transaction.
     const step = nextStep(failure, { ...failures.policy, when: () => true })
     if (step.type === 'retry')
       collector.hold(partition.reader, delayMsOf(step, attemptCount - 1, ports.entropy))

@@ -40,11 +40,23 @@ export interface FailureHandlerDeps<K, V> {
 export class FailureHandler<K, V> {
   readonly policy: RetryPolicy
   readonly #deps: FailureHandlerDeps<K, V>
+  readonly #loggedCallbacks = new Set<string>()
   #hasLoggedDeadLetter = false
 
   constructor(deps: FailureHandlerDeps<K, V>) {
-    this.policy = deps.policy
+    this.policy = { ...deps.policy, when: (error) => this.#isRetried(error) }
     this.#deps = deps
+  }
+
+  /** If `retry.when` throws, the record is retried, as it would be without that option. */
+  #isRetried(error: unknown): boolean {
+    try {
+      return this.#deps.policy.when(error)
+    } catch (thrown) {
+      const message = `retry.when threw: ${reasonOf(thrown)}. The record is retried. Its handler had failed: ${reasonOf(error)}`
+      this.#logCallbackError('retry.when', message)
+      return true
+    }
   }
 
   /** Reports a transient error. It is logged once it has lasted for a while. */
@@ -79,12 +91,41 @@ export class FailureHandler<K, V> {
     const content = copyOf({ ...record.raw(), headers: record.headers })
     const decoded = decode(record)
     const shown = 'error' in decoded ? fieldsWithoutContent(record) : decoded
-    const chosen: unknown = this.#deps.options.onFailure?.(failure.error, shown)
+    const chosen: unknown = this.#callOnFailure(record, failure, shown)
     const action = chosen ?? defaultAction(failure, this.policy)
     if (action === 'stop') throw finalError(record, failure)
     if (action === 'dead-letter') await this.#writeDeadLetter(record, content, failure, writer)
     else if (action !== 'skip') throw unknownAction(action)
     else if (chosen !== 'skip') this.#logDiscarded(record, failure.error)
+  }
+
+  /**
+   * If `onFailure` throws, the record is dead-lettered where that is the default. It is never skipped, because the
+   * callback may have failed to save it. Rethrowing the handler's error is a request to stop.
+   */
+  #callOnFailure(
+    record: ConsumedRecord<K, V>,
+    failure: Failure,
+    shown: Partial<HandledRecord<K, V>>,
+  ): unknown {
+    try {
+      return this.#deps.options.onFailure?.(failure.error, shown)
+    } catch (cause) {
+      if (cause === failure.error) throw cause
+      const message = `onFailure threw for ${positionOf(record)}: ${reasonOf(cause)}. Its handler had failed: ${reasonOf(failure.error)}`
+      if (defaultAction(failure, this.policy) !== 'dead-letter')
+        throw new SluiceError('HANDLER_FAILED', message, { cause })
+      this.#logCallbackError('onFailure', message)
+      return 'dead-letter'
+    }
+  }
+
+  #logCallbackError(callback: string, message: string): void {
+    if (this.#loggedCallbacks.has(callback)) return
+    this.#loggedCallbacks.add(callback)
+    const { cluster, group } = this.#deps
+    const reason = `In group ${group}, ${message}. Further errors of ${callback} are not logged.`
+    cluster.ports.telemetry.log('warn', 'failure-callback-threw', { group, reason })
   }
 
   async #writeDeadLetter(

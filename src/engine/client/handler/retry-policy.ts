@@ -62,11 +62,10 @@ export function queuePolicy({ retry, deadLetter }: FailureOptions): RetryPolicy 
   }
 }
 
-/** Calls `policy.when` only if its result decides the step. */
+/** Calls `policy.when` only for an error that is specific to the record, and only if attempts are left. */
 export function nextStep(failure: Failure, policy: RetryPolicy): NextStep {
   const { error, errorClass, attemptCount } = failure
-  if (errorClass === 'transient' && policy.when(error))
-    return { type: 'repeat', backoff: policy.transientBackoff }
+  if (errorClass === 'transient') return { type: 'repeat', backoff: policy.transientBackoff }
   const hasAttemptsLeft = attemptCount > 0 && attemptCount < policy.attempts
   if (errorClass === 'record' && hasAttemptsLeft && policy.when(error))
     return { type: 'retry', backoff: policy.backoff }

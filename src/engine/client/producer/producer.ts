@@ -178,6 +178,7 @@ export class Producer {
     const sent = new Promise(captureDelivery)
     const delivery = capturedDelivery
     try {
+      if (options !== undefined) this.#fields.checkOptions('send', options)
       this.#accept(topic, record, delivery)
     } catch (cause) {
       delivery.reject(cause as SluiceError)
@@ -208,8 +209,8 @@ export class Producer {
     options: CallOptions = {},
   ): Promise<void> {
     if (options.signal?.aborted === true) throw cancelled('sendMany', 'refused')
-    const failure = this.#sender.takeUnawaitedFailure()
-    if (failure !== undefined) throw failure
+    this.#fields.checkOptions('sendMany', options)
+    this.#throwUnawaitedFailure()
     this.#checkWritable()
     const handle = this.#topics.schemas.bind(handleOf<K, V>(topic))
     const producerTopic = this.#topics.of(handle.name)
@@ -269,7 +270,8 @@ export class Producer {
     options: CallOptions = {},
   ): Promise<T> {
     this.#checkOpen()
-    if (this.#transactions !== undefined) return this.#transactions.run(work, options)
+    const limits = this.#cluster.passedOver.callOptionsOf('transaction', options)
+    if (this.#transactions !== undefined) return this.#transactions.run(work, limits)
     const message =
       'a transaction needs a producer with a transactionalId: client.producer({ transactionalId })'
     throw new SluiceError('INVALID_ARGUMENT', message)
@@ -280,7 +282,13 @@ export class Producer {
    * `sendMany` record, or with `TIMED_OUT` after `timeoutMs` (default: `deliveryTimeoutMs` plus one request timeout).
    */
   async flush(options: CallOptions = {}): Promise<void> {
-    await this.#flush(options, Infinity)
+    await this.#flush(this.#cluster.passedOver.callOptionsOf('flush', options), Infinity)
+    this.#throwUnawaitedFailure()
+  }
+
+  /** @internal Waits for the buffered records within the limits of `close`, which reports their failures. */
+  async drain(options: CallOptions): Promise<void> {
+    await this.#flush(options, options.timeoutMs === undefined ? closeStallMs : Infinity)
   }
 
   /** Gives up if no record completes for `stallMsMax`. */
@@ -317,6 +325,9 @@ export class Producer {
     } finally {
       if (hasTime) this.#sender.endFlush()
     }
+  }
+
+  #throwUnawaitedFailure(): void {
     const failure = this.#sender.takeUnawaitedFailure()
     if (failure !== undefined) throw failure
   }
@@ -331,7 +342,7 @@ export class Producer {
       await this.#closing.catch(() => undefined) // the first call reports the failure
       return
     }
-    this.#closing = this.#close(options)
+    this.#closing = this.#close(this.#cluster.passedOver.callOptionsOf('close', options))
     await this.#closing
   }
 
@@ -343,7 +354,8 @@ export class Producer {
     let failure: unknown
     await this.#transactions?.close()
     try {
-      await this.#flush(options, options.timeoutMs === undefined ? closeStallMs : Infinity)
+      await this.drain(options)
+      this.#throwUnawaitedFailure()
     } catch (cause) {
       failure = cause
     }

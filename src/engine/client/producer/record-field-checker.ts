@@ -1,9 +1,10 @@
 /**
- * Warns about record fields that the producer ignores. Listing the fields costs an array per record, so only a
- * producer's first record is checked in full. For later records, only `timestamp` and `headers` are checked.
+ * Checks the fields of every record, and the options of `send` and `sendMany`. An unknown one gets a warning. A delay
+ * under a wrong name or in the wrong place is rejected, because the record would be delivered immediately.
  */
+import { SluiceError } from '../errors.ts'
 import { hintFor } from '../option-checks.ts'
-import { type IgnoredArguments } from '../ignored-arguments.ts'
+import { callOptionNames, type IgnoredArguments } from '../ignored-arguments.ts'
 
 const known = ['key', 'value', 'headers', 'timestampMs', 'partition', 'deliverAtMs', 'delayMs']
 
@@ -14,32 +15,70 @@ const hints: ReadonlyMap<string, string> = new Map([
   ['topic', 'the topic is the first argument of send'],
 ])
 
+const optionHints = Object.fromEntries(known.map((name) => [name, 'it is a field of the record']))
+
+/** The record field that each name of a delay stands for. */
+const delayFields: ReadonlyMap<string, string> = new Map([
+  ['delay', 'delayMs'],
+  ['delayMs', 'delayMs'],
+  ['deliverAt', 'deliverAtMs'],
+  ['deliverAtMs', 'deliverAtMs'],
+])
+
+/** Field names may come from a program's input, so the number of remembered names is limited. */
+const reportedCountMax = 100
+
+interface CheckedRecord {
+  readonly headers?: unknown
+  readonly delayMs?: unknown
+  readonly deliverAtMs?: unknown
+}
+
 /** Checks the records of one producer. */
 export class RecordFieldChecker {
   readonly #ignored: IgnoredArguments
-  #isFirst = true
-  #sawTimestamp = false
+  readonly #reported = new Set<string>()
 
   constructor(ignored: IgnoredArguments) {
     this.#ignored = ignored
   }
 
-  /** Called for each record before it is sent. */
-  observe(record: { readonly headers?: unknown; readonly timestamp?: unknown }): void {
-    const { headers, timestamp } = record
+  /** Called for each record before it is sent. Allocates nothing for a valid record. */
+  observe(record: CheckedRecord): void {
+    const { headers } = record
     // `false` is accepted as "no headers", because `isTraced && { trace }` evaluates to it.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
       this.#ignored.tell('headers of a record are ignored: they must be { name: value }')
-    if (!this.#isFirst && (timestamp === undefined || this.#sawTimestamp)) return
-    this.#isFirst = false
-    this.#sawTimestamp = timestamp !== undefined
-    // A consumed record that is forwarded has extra fields, which the application does not expect to have an effect.
-    const isForwarded = 'offset' in record && 'timestampMs' in record
-    if (isForwarded) return
-    for (const [name, value] of Object.entries(record)) {
-      if (value === undefined || known.includes(name)) continue
-      const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
-      this.#ignored.tell(`The field ${name} of a record is ignored, ${hint}`)
+    for (const name in record)
+      if (name !== 'value' && name !== 'key' && !known.includes(name)) this.#unknown(record, name)
+  }
+
+  /** Checks the last argument of the method `owner`. */
+  checkOptions(owner: string, options: object): void {
+    for (const name in options) {
+      if (callOptionNames.includes(name)) continue
+      rejectDelay(`${owner} has no option ${name}`, name, Reflect.get(options, name))
+      this.#ignored.tellUnknown(owner, options, callOptionNames, optionHints)
     }
   }
+
+  #unknown(record: CheckedRecord, name: string): void {
+    const value: unknown = Reflect.get(record, name)
+    // A consumed record that is forwarded has extra fields, which the application does not expect to have an effect.
+    const isForwarded = 'offset' in record && 'timestampMs' in record
+    if (value === undefined || !Object.hasOwn(record, name)) return
+    if (record.delayMs === undefined && record.deliverAtMs === undefined)
+      rejectDelay(`a record has no field ${name}`, name, value)
+    if (isForwarded || this.#reported.has(name) || this.#reported.size >= reportedCountMax) return
+    this.#reported.add(name)
+    const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
+    this.#ignored.tell(`The field ${name} of a record is ignored, ${hint}`)
+  }
+}
+
+function rejectDelay(problem: string, name: string, value: unknown): void {
+  const field = delayFields.get(name)
+  if (field === undefined || value === undefined || value === null || value === 0) return
+  const message = `${problem}, so the record would be delivered immediately: use send(topic, { value, ${field} })`
+  throw new SluiceError('INVALID_ARGUMENT', message)
 }

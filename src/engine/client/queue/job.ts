@@ -15,7 +15,7 @@ import {
   restorerOf,
 } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
-import { openBatch } from '../consumer/fetch-collector.ts'
+import { openBatch, openedBatchOf } from '../consumer/fetch-collector.ts'
 import { ConsumerSchemas } from '../schemas/consumer-schemas.ts'
 import { hasSchemas } from '../schemas/schema-serde.ts'
 
@@ -149,9 +149,7 @@ export async function openDelivery<K, V>(
       return { jobs, gaps: gapsOf(before, jobs), unopened: after, inflatedBytes }
     }
     const opened =
-      stored.compression === 'none'
-        ? { stored, decompressed: undefined }
-        : await openBatch(ports, stored)
+      stored.compression === 'none' ? openedBatchOf(ports, stored) : await openBatch(ports, stored)
     while (
       hasSchemas(source.topic) &&
       !(await new ConsumerSchemas(cluster).load(source.topic, [opened]))

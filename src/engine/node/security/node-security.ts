@@ -13,6 +13,8 @@ import {
 import {
   type PasswordCredentials,
   readJaasCredentials,
+  readJaasOptions,
+  unsupportedOptionMessage,
 } from '../../../core/security/jaas-config.ts'
 import { scramMechanisms } from '../../../core/security/scram.ts'
 import {
@@ -51,6 +53,10 @@ export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDe
   const mechanisms = settings['sasl.enabled.mechanisms']
   if (acceptsAnyAudience(mechanisms, settings['sasl.oauthbearer.expected.audience']))
     ports.telemetry.log('warn', 'oauth-audience-not-checked', { reason: missingAudienceMessage })
+  for (const name of readJaasOptions(settings['sasl.jaas.config'])?.keys() ?? []) {
+    const reason = unsupportedOptionMessage(name)
+    if (reason !== undefined) ports.telemetry.log('warn', 'jaas-option-ignored', { reason })
+  }
   const superUsers = superUsersOf(settings['super.users'])
   const hasAuthorizer = settings['authorizer.class.name'] !== ''
   if (hasAuthorizer) {

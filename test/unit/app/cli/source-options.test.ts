@@ -21,6 +21,23 @@ const head = 'bootstrap.servers=a:9092,b:9092\nsecurity.protocol=SASL_PLAINTEXT\
 const java = `${head}sasl.mechanism=PLAIN\nsasl.jaas.config=PlainLoginModule required username="ann" password="p;w";\n`
 
 test.each([
+  ['extension_logicalCluster="lkc-1"', '', /extension_logicalCluster .* not sent/],
+  ['ssl.truststore.location="ca.pem"', '', /ssl.truststore.location .*NODE_EXTRA_CA_CERTS/],
+  ['scop="hunter2"', '', /^scop in sasl.jaas.config is ignored/],
+  ['scope="read"', 'sasl.oauthbearer.extensions=logicalCluster=lkc-1', /extensions .* not sent/],
+])('an OAuth option that has no effect is named: %s %s', (option, line, expected) => {
+  const fromConfig = join(dir, 'oauth.properties')
+  const jaas = `OAuthBearerLoginModule required clientId="a" clientSecret="hunter2" ${option};`
+  const url = 'sasl.oauthbearer.token.endpoint.url=https://issuer.example'
+  const lines = ['sasl.mechanism=OAUTHBEARER', url, `sasl.jaas.config=${jaas}`, line]
+  writeFileSync(fromConfig, head + lines.join('\n'))
+  const notes: string[] = []
+  sourceAccessOf({ fromConfig }, { note: (note) => notes.push(note) })
+  expect(notes).toEqual([expect.stringMatching(expected)])
+  expect(notes.join()).not.toContain('hunter2')
+})
+
+test.each([
   ['a Java client', java],
   ['Windows', `\uFEFF${java.replaceAll('\n', '\r\n')}`],
   ['PowerShell', Buffer.from(`\uFEFF${java}`, 'utf16le')],

@@ -21,7 +21,7 @@ test.each([
   ['record', 3, true, 'give-up'],
   ['record', 1, false, 'give-up'],
   ['transient', 3, true, 'repeat'],
-  ['transient', 1, false, 'give-up'],
+  ['transient', 1, false, 'repeat'],
   ['fatal', 1, true, 'give-up'],
 ] as const)(
   'a %s error in attempt %i of 3, with retry.when %s, leads to %s',

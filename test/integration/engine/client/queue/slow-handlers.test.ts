@@ -88,28 +88,25 @@ const oops = (): never => {
   throw new Error('oops')
 }
 
-test.each([
-  ['onFailure', { retry: { attempts: 1 }, onFailure: oops }],
-  ['retry.when', { retry: { when: oops } }],
-])(
-  'when %s throws, the run ends with that error, and the record loses no attempt',
-  async (_, options) => {
-    await using cluster = await startCluster(1)
-    await using client = cluster.client()
-    await fill(client, ['one'])
-    const queue = client.queue(jobs, group)
-    const failing = queue.run(() => {
+test('when onFailure throws without a dead-letter topic, the run ends and the record loses no attempt', async () => {
+  await using cluster = await startCluster(1)
+  await using client = cluster.client()
+  await fill(client, ['one'])
+  const queue = client.queue(jobs, group)
+  const failing = queue.run(
+    () => {
       throw new Error('no good')
-    }, options)
-    await expect(failing).rejects.toThrow('oops')
-    const attempts: number[] = []
-    await queue.run(async (_record, { attempt }) => {
-      attempts.push(attempt)
-      await queue.close()
-    })
-    expect(attempts).toEqual([1])
-  },
-)
+    },
+    { retry: { attempts: 1 }, onFailure: oops },
+  )
+  await expect(failing).rejects.toThrow('oops')
+  const attempts: number[] = []
+  await queue.run(async (_record, { attempt }) => {
+    attempts.push(attempt)
+    await queue.close()
+  })
+  expect(attempts).toEqual([1])
+})
 
 test('idle workers retry a failed record after its backoff, and write exactly one dead letter', async () => {
   await using cluster = await startCluster(1)

@@ -1,0 +1,107 @@
+/**
+ * Warns about unknown options of admin calls. Destructive calls are not listed here, because they reject every unknown
+ * option themselves (`checkSelector`).
+ */
+import { callOptionNames, type IgnoredArguments } from '../ignored-arguments.ts'
+import { checkNames } from '../option-checks.ts'
+import { type Admin } from './admin.ts'
+
+/** The index of a method's options argument, and its option names besides `signal` and `timeoutMs`. */
+type Signature = readonly [index: number, ...names: string[]]
+
+const reads: Readonly<Record<string, Signature>> = {
+  listTopics: [0, 'internal'],
+  describeTopic: [1],
+  describeConfig: [1],
+  describeClientQuotas: [0],
+  describeFeatures: [0],
+  describeCluster: [0, 'topics'],
+  describeLogDirs: [1, 'topics'],
+  describeQuorum: [0],
+  explain: [1],
+  listOffsets: [2, 'partitions', 'isolation'],
+  'acls.list': [1],
+  'users.list': [0],
+  'quotas.list': [0],
+  'scheduled.counts': [0],
+  'reassignments.list': [0],
+  'transactions.list': [1, 'onSilentBroker'],
+  'transactions.describe': [1],
+  'groups.list': [0, 'onSilentBroker'],
+  'groups.describe': [1],
+  'mirrors.list': [0],
+  'mirrors.describe': [0, 'from'],
+  'schemas.describe': [0, 'subject'],
+  'schemas.list': [0, 'subject', 'withDeleted'],
+  'schemas.version': [1, 'version'],
+  'schemas.get': [1],
+  'schemas.lookUp': [2, 'normalize'],
+  'schemas.check': [2],
+}
+
+const writes: Readonly<Record<string, Signature>> = {
+  createTopic: [
+    1,
+    'partitions',
+    'replicationFactor',
+    'config',
+    'assignments',
+    'ifNotExists',
+    'validateOnly',
+  ],
+  createPartitions: [2],
+  updateFeatures: [1, 'mayLower'],
+  alterConfig: [2],
+  moveReplica: [1],
+  addVoter: [1, 'directoryId'],
+  removeVoter: [1, 'directoryId'],
+  electLeaders: [1, 'unclean', 'force'],
+  'acls.add': [1],
+  'users.set': [2, 'iterations'],
+  'mirrors.start': [1],
+  'schemas.takeOver': [0],
+  'schemas.undoTakeOver': [0],
+  'schemas.configure': [1, 'subject', 'force'],
+  'schemas.register': [2, 'normalize'],
+}
+
+/** If one of these were ignored, the call would make a change that the caller only wanted to preview. */
+const previewNames = ['dryRun', 'validateOnly']
+
+/**
+ * Returns the admin client that applications use. Only their calls are checked: admin methods also call each other,
+ * and pass their own options on.
+ */
+export function withOptionChecks(admin: Admin, ignored: IgnoredArguments): Admin {
+  return facadeOf(admin, '', ignored)
+}
+
+function facadeOf<T extends object>(target: T, prefix: string, ignored: IgnoredArguments): T {
+  const prototype = Reflect.getPrototypeOf(target) ?? {}
+  const facade = Object.create(prototype) as T // every member is defined below
+  for (const [name, part] of Object.entries(target) as [string, object][])
+    Reflect.set(facade, name, facadeOf(part, `${name}.`, ignored))
+  for (const name of Object.getOwnPropertyNames(prototype)) {
+    if (name === 'constructor') continue
+    const value = async (...args: readonly unknown[]): Promise<unknown> => {
+      checkCall(prefix + name, args, ignored)
+      const method = Reflect.get(target, name) as (...all: readonly unknown[]) => Promise<unknown>
+      return method.apply(target, [...args])
+    }
+    Object.defineProperty(facade, name, { value, writable: true, configurable: true })
+  }
+  return facade
+}
+
+function checkCall(method: string, args: readonly unknown[], ignored: IgnoredArguments): void {
+  const signature = reads[method] ?? writes[method]
+  if (signature === undefined) return
+  const [index, ...names] = signature
+  const options = args[index]
+  if (typeof options !== 'object' || options === null) return
+  const known = [...names, ...callOptionNames]
+  if (method in writes)
+    for (const name of previewNames)
+      if (Reflect.get(options, name) === true) checkNames(method, { [name]: true }, known)
+  ignored.tellUnknown(method, options, known)
+}

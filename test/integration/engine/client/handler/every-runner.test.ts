@@ -1,0 +1,207 @@
+/** Runs one table of failure and shutdown cases against `consumer.run`, its transactional form and `queue.run`. */
+import { describe, expect, test } from 'vitest'
+import { type Client } from '../../../../../src/app/sdk/client.ts'
+import { textOf } from '../../../../../src/base/bytes.ts'
+import { SluiceError } from '../../../../../src/engine/client/errors.ts'
+import { type RunOptions } from '../../../../../src/engine/client/group/run-options.ts'
+import { type HandledRecord } from '../../../../../src/engine/client/handler/options.ts'
+import { startCluster, warningsTo } from '../start-cluster.ts'
+
+type RawRecord = HandledRecord<Uint8Array, Uint8Array | undefined>
+type Handler = (record: RawRecord, context: { readonly attempt: number }) => unknown
+type Options = Omit<RunOptions, 'concurrency'>
+type Runner = (client: Client, handler: Handler, options: Options) => Promise<void>
+
+const member = { group: 'g', from: 'earliest' } as const
+const runners: Record<string, Runner> = {
+  'consumer.run': async (client, handler, options) =>
+    client.consumer(member).run('jobs', handler, options),
+  'a transactional run': async (client, handler, options) =>
+    client
+      .consumer(member)
+      .run('jobs', handler, { ...options, transaction: client.producer({ transactionalId: 'x' }) }),
+  'queue.run': async (client, handler, options) =>
+    client.queue('jobs', member).run(handler, options),
+}
+const loops: Record<string, Runner> = {
+  subscribe: async (client, handler) => {
+    for await (const record of client.consumer({ from: 'earliest' }).subscribe('jobs'))
+      await handler(record, { attempt: 1 })
+  },
+  batches: async (client, handler) => {
+    for await (const batch of client.consumer(member).batches('jobs'))
+      for (const record of batch) await handler(record, { attempt: 1 })
+  },
+}
+
+const backoff = { initialMs: 10, maxMs: 10 }
+const valueOf = ({ value }: RawRecord): string => textOf(value ?? new Uint8Array(0))
+const fail = (message: string) => (): never => {
+  throw new Error(message)
+}
+
+/** Starts a cluster whose topic `jobs` has one batch with these values. */
+async function start(values: readonly string[], compression: 'none' | 'gzip' = 'none') {
+  const cluster = await startCluster(1, { settings: { 'transaction.state.log.num.partitions': 1 } })
+  const warnings: string[] = []
+  const logger = warningsTo(({ reason }) => warnings.push(String(reason)))
+  const client = cluster.client({ logger })
+  const { admin } = cluster.client()
+  for (const name of ['jobs', 'dead', 'out']) await admin.createTopic(name, { partitions: 1 })
+  const producer = client.producer({ compression })
+  await producer.sendMany(
+    'jobs',
+    values.map((value) => ({ value })),
+  )
+  await producer.flush()
+  return {
+    cluster,
+    client,
+    producer,
+    warnings,
+    deadReasons: async () =>
+      (await admin.deadLetters.list('dead')).letters.map((one) => one.reason),
+    outCount: async () => (await admin.listOffsets('out', { type: 'latest' }))[0]?.offset,
+    /** Closes the client once `isDone`. Rejects if the run does. */
+    finish: async (running: Promise<void>, isDone: () => boolean) => {
+      let hasEnded = false
+      const end = () => (hasEnded = true)
+      running.then(end, end)
+      await cluster.waitUntil(() => hasEnded || isDone())
+      await Promise.all([client.close(), running])
+    },
+    [Symbol.asyncDispose]: async () => cluster[Symbol.asyncDispose](),
+  }
+}
+
+describe.each(Object.entries(runners))('%s', (runner, run) => {
+  test('a transient error is retried without using an attempt, whatever retry.when says', async () => {
+    await using fixture = await start(['a'])
+    const attempts: number[] = []
+    const handler: Handler = (_, { attempt }) => {
+      if (attempts.push(attempt) < 3) throw new SluiceError('TIMED_OUT', 'the send timed out')
+    }
+    const options = { deadLetter: 'dead', retry: { attempts: 2, backoff, when: () => false } }
+    await fixture.finish(run(fixture.client, handler, options), () => attempts.length === 3)
+    expect(attempts).toEqual([1, 1, 1])
+    expect(await fixture.deadReasons()).toEqual([])
+  })
+
+  test.each([
+    ['retry.when', { retry: { attempts: 2, backoff, when: fail('oops') } }],
+    ['onFailure', { retry: { attempts: 2, backoff }, onFailure: fail('oops') }],
+  ])('if %s throws, the default applies and other records continue', async (name, options) => {
+    await using fixture = await start(['bad', 'good'])
+    const seen: string[] = []
+    const handler: Handler = (record) => {
+      seen.push(valueOf(record))
+      if (valueOf(record) === 'bad') throw new Error('declined')
+    }
+    await fixture.finish(
+      run(fixture.client, handler, { ...options, deadLetter: 'dead' }),
+      () => seen.length === 3 && fixture.warnings.length === 2,
+    )
+    expect(seen.toSorted()).toEqual(['bad', 'bad', 'good'])
+    expect(await fixture.deadReasons()).toEqual(['declined'])
+    expect(fixture.warnings[0]).toMatch(new RegExp(`${name}.*oops.*declined`))
+  })
+
+  test('if onFailure throws without a dead-letter topic, the run stops and names the record', async () => {
+    await using fixture = await start(['bad'])
+    const options = { retry: { attempts: 1 }, onFailure: fail('oops') }
+    await expect(run(fixture.client, fail('declined'), options)).rejects.toMatchObject({
+      code: 'HANDLER_FAILED',
+      message: expect.stringMatching(/onFailure.*jobs-0 at offset 0.*oops.*declined/) as unknown,
+    })
+  })
+
+  test('an onFailure that rethrows the error stops the run, even with a dead-letter topic', async () => {
+    await using fixture = await start(['bad'])
+    const onFailure = (error: unknown): never => {
+      throw error
+    }
+    const options = { retry: { attempts: 1 }, deadLetter: 'dead', onFailure }
+    await expect(run(fixture.client, fail('declined'), options)).rejects.toThrow('declined')
+    expect(await fixture.deadReasons()).toEqual([])
+  })
+
+  test('during client.close, a running handler can use and create producers', async () => {
+    await using fixture = await start(['a'])
+    const { client, cluster, producer } = fixture
+    let hasStarted = false
+    const handler = async () => {
+      hasStarted = true
+      await cluster.advance(1500)
+      await producer.send('out', { value: 'first' })
+      await client.producer().sendMany('out', [{ value: 'second' }])
+    }
+    const options = { deadLetter: 'dead', onFailure: () => 'dead-letter' as const }
+    await fixture.finish(run(client, handler, options), () => hasStarted)
+    expect([await fixture.outCount(), await fixture.deadReasons()]).toEqual([2, []])
+    expect(() => client.producer()).toThrow('the client is closed')
+  })
+
+  test('a record that fails during client.close is dead-lettered', async () => {
+    await using fixture = await start(['bad'])
+    let hasStarted = false
+    const handler = async () => {
+      hasStarted = true
+      await fixture.cluster.advance(500)
+      throw new Error('declined')
+    }
+    const options = { deadLetter: 'dead', retry: { attempts: 1 } }
+    await fixture.finish(run(fixture.client, handler, options), () => hasStarted)
+    // A transactional run would write it in its next transaction, so the record is redelivered instead.
+    expect(await fixture.deadReasons()).toEqual(runner.includes('transaction') ? [] : ['declined'])
+  })
+})
+
+test.each([
+  [{ timeoutMs: 2000 }, 2000],
+  [{}, 10_000],
+])('in an outage, client.close(%j) fails the send of a handler after %i ms', async (limit, ms) => {
+  await using fixture = await start(['a'])
+  const { client, cluster, producer } = fixture
+  let isClosing = false
+  let failure: { error: unknown; afterMs: number } | undefined
+  let hasStarted = false
+  const running = client.queue('jobs', member).run(async () => {
+    hasStarted = true
+    await cluster.waitUntil(() => isClosing)
+    await producer.send('out', { value: 'x' }).catch((error: unknown) => {
+      failure = { error, afterMs: cluster.nowMs() - sinceMs }
+    })
+  })
+  await cluster.waitUntil(() => hasStarted)
+  await cluster.kill(1)
+  const sinceMs = cluster.nowMs()
+  isClosing = true
+  const closing = client.close(limit).catch((error: unknown) => error)
+  await running
+  expect(failure?.error).toMatchObject({ code: 'CLOSED' })
+  expect(failure?.afterMs).toBeGreaterThanOrEqual(ms)
+  expect(failure?.afterMs).toBeLessThan(ms + 1000)
+  expect(await closing).toMatchObject({ code: 'TIMED_OUT' })
+})
+
+describe.each(Object.entries({ ...runners, ...loops }))('%s', (_runner, run) => {
+  test.each(['none', 'gzip'] as const)(
+    'transferring the buffer of a value leaves other records intact, with compression %s',
+    async (compression) => {
+      const values = ['a', 'b', 'c'].map((letter) => letter.repeat(5000))
+      await using fixture = await start(values, compression)
+      const kept: RawRecord[] = []
+      const handler: Handler = (record) => {
+        kept.push(record)
+        try {
+          structuredClone(record.value, { transfer: [record.value?.buffer as ArrayBuffer] })
+        } catch (error) {
+          // Node.js 20 copies the buffer instead.
+          expect(error).toMatchObject({ name: 'DataCloneError' })
+        }
+      }
+      await fixture.finish(run(fixture.client, handler, {}), () => kept.length === 3)
+      expect(kept.map(valueOf)).toEqual(values)
+    },
+  )
+})
