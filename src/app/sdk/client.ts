@@ -117,7 +117,7 @@ export class Client {
       },
       clientOptions,
     )
-    this.admin = withOptionChecks(this.#client.admin, this.#client.connection().passedOver)
+    this.admin = withOptionChecks(this.#client.admin, this.#client.connection().ignored)
   }
 
   /**

@@ -147,7 +147,7 @@ export class ClusterClient {
   async close(options: CallOptions = {}): Promise<void> {
     this.#isClosing = true
     const { origins, telemetry } = this.#cluster.ports
-    const limits = this.#cluster.passedOver.callOptionsOf('close', options)
+    const limits = this.#cluster.ignored.callOptionsOf('close', options)
     if (!this.#isCalledByHandler() || origins === undefined) {
       await this.#closeAll(limits)
       return

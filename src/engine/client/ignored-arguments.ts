@@ -22,7 +22,7 @@ export class IgnoredArguments {
   }
 
   /** Logs a warning, unless this client has already logged the same one. */
-  tell(reason: string): void {
+  warn(reason: string): void {
     if (this.#logged.has(reason) || this.#logged.size >= loggedCountMax) return
     this.#logged.add(reason)
     this.#telemetry.log('warn', 'argument-passed-over', { reason })
@@ -32,13 +32,13 @@ export class IgnoredArguments {
   callOptionsOf(owner: string, options: CallOptions): CallOptions {
     // A `close` that is registered as a signal listener receives the name of the signal.
     if (typeof (options as unknown) !== 'object' || (options as unknown) === null) return {}
-    this.tellUnknown(owner, options, callOptionNames)
+    this.warnUnknown(owner, options, callOptionNames)
     const { signal, timeoutMs } = options
     return { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
   }
 
   /** Warns about each unknown option of `owner` that has a value. `hints` is as in `checkNames`. */
-  tellUnknown(
+  warnUnknown(
     owner: string,
     options: object,
     known: readonly string[],
@@ -46,6 +46,6 @@ export class IgnoredArguments {
   ): void {
     for (const [name, value] of Object.entries(options))
       if (value !== undefined && !known.includes(name))
-        this.tell(`${name} is ignored: ${unknownOptionMessage(owner, name, known, hints)}`)
+        this.warn(`${name} is ignored: ${unknownOptionMessage(owner, name, known, hints)}`)
   }
 }

@@ -103,5 +103,5 @@ function checkCall(method: string, args: readonly unknown[], ignored: IgnoredArg
   if (method in writes)
     for (const name of previewNames)
       if (Reflect.get(options, name) === true) checkNames(method, { [name]: true }, known)
-  ignored.tellUnknown(method, options, known)
+  ignored.warnUnknown(method, options, known)
 }

@@ -31,7 +31,7 @@ export function checkReset(
     reject(
       "the reset target must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }, with an integer",
     )
-  ignored.tellUnknown('resetOffsets', options, known)
+  ignored.warnUnknown('resetOffsets', options, known)
 }
 
 function reject(message: string): never {
@@ -52,7 +52,7 @@ function mayNarrowScope(name: string): boolean {
 function isNamedTarget(to: string, ignored: IgnoredArguments): boolean {
   if (['earliest', 'beginning', 'latest', 'end'].includes(to)) return true
   if (!/^(latest|end|last|newest|largest|now|tail)$/i.test(to)) return false
-  ignored.tell(`resetOffsets treats '${to}' as 'latest': use 'latest' instead`)
+  ignored.warn(`resetOffsets treats '${to}' as 'latest': use 'latest' instead`)
   return true
 }
 
@@ -70,7 +70,7 @@ function isObjectTarget(to: unknown, ignored: IgnoredArguments): boolean {
   if (typeof count !== 'number') return false
   if (!(name === 'timestampMs' ? count >= 0 : Math.floor(count) === count)) return false
   if (count < 0 && name === 'offset')
-    ignored.tell("resetOffsets treats a negative offset as 'earliest': use 'latest' for the end")
-  ignored.tellUnknown('the target of resetOffsets', to, targetFields)
+    ignored.warn("resetOffsets treats a negative offset as 'earliest': use 'latest' for the end")
+  ignored.warnUnknown('the target of resetOffsets', to, targetFields)
   return true
 }

@@ -192,7 +192,7 @@ export class GroupAdmin {
     to: GroupOffsetTarget,
     options: ResetOffsetsOptions = {},
   ): Promise<readonly ResetOffset[]> {
-    checkReset(to, options, this.#deps.cluster.passedOver)
+    checkReset(to, options, this.#deps.cluster.ignored)
     const deadline = this.#deadline(options)
     const required = options.topic === undefined ? [] : [nameOf(options.topic)]
     const topics = await topicsById(this.#deps.cluster, deadline, required)

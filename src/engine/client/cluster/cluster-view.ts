@@ -74,7 +74,7 @@ export class ClusterView {
   readonly learned = new Notifier()
   /** Reports why this client's operations are waiting. */
   readonly waits: LongWaits
-  readonly passedOver: IgnoredArguments
+  readonly ignored: IgnoredArguments
   readonly #lifecycle: Lifecycle
   readonly #clientId: string
   readonly #bootstrap: readonly Address[]
@@ -108,7 +108,7 @@ export class ClusterView {
     this.#refusedTimeoutMs = options.refusedTimeoutMs ?? Infinity
     this.#lifecycle = new Lifecycle(ports.telemetry)
     this.waits = new LongWaits(ports)
-    this.passedOver = new IgnoredArguments(ports.telemetry)
+    this.ignored = new IgnoredArguments(ports.telemetry)
   }
 
   /**

@@ -156,7 +156,7 @@ export class Consumer {
     return new RecordIterator(handles, {
       begin: async () => {
         ends = await this.#begin(handles, options)
-        this.#cluster.passedOver.tellUnknown('subscribe', options, loopOptionNames.subscribe)
+        this.#cluster.ignored.warnUnknown('subscribe', options, loopOptionNames.subscribe)
         ending = combineSignals(loopExit.signal, options.signal) // `end` is called, and releases this, only if `begin` succeeded
       },
       reading: this.#collector,
@@ -180,7 +180,7 @@ export class Consumer {
   ): AsyncIterableIterator<RecordBatch<K, V>> {
     const handles = handlesOf<K, V>(topics)
     const ends = await this.#begin(handles, options)
-    this.#cluster.passedOver.tellUnknown('batches', options, loopOptionNames.batches)
+    this.#cluster.ignored.warnUnknown('batches', options, loopOptionNames.batches)
     try {
       for (;;) {
         const batch = await this.#collector.nextBatch(handles, { ...options, ends })
@@ -265,7 +265,7 @@ export class Consumer {
       throw new SluiceError('INVALID_ARGUMENT', 'the consumer is already being iterated')
     }
     if (handles.size === 0)
-      this.#cluster.passedOver.tell('The consumer will receive no records: its topic list is empty')
+      this.#cluster.ignored.warn('The consumer will receive no records: its topic list is empty')
     this.#isIterating = true
     try {
       for (const name of this.#subscriptions.keys()) if (!handles.has(name)) this.#unsubscribe(name)

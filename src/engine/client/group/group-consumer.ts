@@ -106,7 +106,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupSubscribeOptions = {},
   ): AsyncIterableIterator<ConsumedRecord<K, V>> {
-    checkLoopOptions('subscribe', options, this.#cluster.passedOver)
+    checkLoopOptions('subscribe', options, this.#cluster.ignored)
     const handles = handlesOf<K, V>(topics)
     const loopExit = new AbortController()
     let ending: CombinedSignal | undefined
@@ -136,7 +136,7 @@ export class GroupConsumer {
     topics: Topics<K, V>,
     options: GroupBatchOptions = {},
   ): AsyncIterableIterator<RecordBatch<K, V>> {
-    checkLoopOptions('batches', options, this.#cluster.passedOver)
+    checkLoopOptions('batches', options, this.#cluster.ignored)
     const handles = handlesOf<K, V>(topics)
     await this.#begin(handles, options.signal)
     let isInBody = false
@@ -184,7 +184,7 @@ export class GroupConsumer {
     handler: TransactionalHandler<K, V> & RecordHandler<K, V>,
     options: RunOptions<K, V> | TransactionalRunOptions<K, V> = {},
   ): Promise<void> {
-    checkRun(handler, options, this.#cluster.passedOver)
+    checkRun(handler, options, this.#cluster.ignored)
     const { signal } = options
     const deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
     const used = {
@@ -396,7 +396,7 @@ export class GroupConsumer {
     }
     this.#checkOpen()
     if (handles.size === 0)
-      this.#cluster.passedOver.tell(
+      this.#cluster.ignored.warn(
         `A consumer of group ${this.#options.group} will receive no records: its topic list is empty`,
       )
     this.#isIterating = true
@@ -445,14 +445,14 @@ function checkLoopOptions(
   ignored: IgnoredArguments,
 ): void {
   rejectForeignOptions(options)
-  ignored.tellUnknown(method, options, loopOptionNames[method])
+  ignored.warnUnknown(method, options, loopOptionNames[method])
   for (const name of ['from', 'until', 'partitions']) {
     if (Reflect.get(options, name) === undefined) continue
     const hint =
       name === 'from'
         ? '. Set the start position of a new group with client.consumer({ group, from })'
         : ''
-    ignored.tell(`${name} is ignored: it is for consumers without a group${hint}`)
+    ignored.warn(`${name} is ignored: it is for consumers without a group${hint}`)
   }
 }
 

@@ -102,24 +102,24 @@ export function checkRun<K, V>(
   checkNames('run', options, knownNames)
   const retry: unknown = options.retry ?? {}
   if (typeof retry === 'object' && retry !== null)
-    ignored.tellUnknown('retry', retry, retryNames, {
+    ignored.warnUnknown('retry', retry, retryNames, {
       retries: 'use retry: { attempts }',
     })
   // `false` is accepted as "no retries", because `isWanted && { attempts }` evaluates to it.
   else if (retry !== false)
-    ignored.tell(
+    ignored.warn(
       'retry is ignored, and a record is tried once: it must be an object, such as retry: { attempts: 5 }',
     )
   const concurrency = 'concurrency' in options ? options.concurrency : undefined
   const by: unknown = concurrency?.by
   if (concurrency !== undefined && by !== 'key' && by !== 'partition')
     rejectOption(`concurrency.by is ${String(by)}, it must be 'key' or 'partition'`)
-  ignored.tellUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
+  ignored.warnUnknown('concurrency', concurrency ?? {}, ['by', 'max'])
   const isTransactional = 'transaction' in options
   if (isTransactional && concurrency !== undefined)
-    ignored.tell('concurrency is ignored: the handlers of a transactional run are sequential')
+    ignored.warn('concurrency is ignored: the handlers of a transactional run are sequential')
   if (!isTransactional && Reflect.get(options, 'recordCountMax') !== undefined)
-    ignored.tell('recordCountMax is ignored: it applies only to a run with a transaction')
+    ignored.warn('recordCountMax is ignored: it applies only to a run with a transaction')
   checkCount('concurrency.max', concurrency?.max)
   checkFailureOptions(options)
 }

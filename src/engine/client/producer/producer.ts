@@ -116,7 +116,7 @@ export class Producer {
     const lifecycle = new Lifecycle(cluster.ports.telemetry)
     this.#lifecycle = lifecycle
     this.#retentionWarner = new RetentionWarner(cluster)
-    this.#fields = new RecordFieldChecker(cluster.passedOver)
+    this.#fields = new RecordFieldChecker(cluster.ignored)
     this.#sender = new ProduceSender(cluster, options, { lifecycle, ...(guard && { guard }) })
     this.#topics = new ProducerTopics(cluster, {
       sender: this.#sender,
@@ -270,7 +270,7 @@ export class Producer {
     options: CallOptions = {},
   ): Promise<T> {
     this.#checkOpen()
-    const limits = this.#cluster.passedOver.callOptionsOf('transaction', options)
+    const limits = this.#cluster.ignored.callOptionsOf('transaction', options)
     if (this.#transactions !== undefined) return this.#transactions.run(work, limits)
     const message =
       'a transaction needs a producer with a transactionalId: client.producer({ transactionalId })'
@@ -282,7 +282,7 @@ export class Producer {
    * `sendMany` record, or with `TIMED_OUT` after `timeoutMs` (default: `deliveryTimeoutMs` plus one request timeout).
    */
   async flush(options: CallOptions = {}): Promise<void> {
-    await this.#flush(this.#cluster.passedOver.callOptionsOf('flush', options), Infinity)
+    await this.#flush(this.#cluster.ignored.callOptionsOf('flush', options), Infinity)
     this.#throwUnawaitedFailure()
   }
 
@@ -342,7 +342,7 @@ export class Producer {
       await this.#closing.catch(() => undefined) // the first call reports the failure
       return
     }
-    this.#closing = this.#close(this.#cluster.passedOver.callOptionsOf('close', options))
+    this.#closing = this.#close(this.#cluster.ignored.callOptionsOf('close', options))
     await this.#closing
   }
 

@@ -48,7 +48,7 @@ export class RecordFieldChecker {
     const { headers } = record
     // `false` is accepted as "no headers", because `isTraced && { trace }` evaluates to it.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
-      this.#ignored.tell('headers of a record are ignored: they must be { name: value }')
+      this.#ignored.warn('headers of a record are ignored: they must be { name: value }')
     for (const name in record)
       if (name !== 'value' && name !== 'key' && !known.includes(name)) this.#unknown(record, name)
   }
@@ -58,7 +58,7 @@ export class RecordFieldChecker {
     for (const name in options) {
       if (callOptionNames.includes(name)) continue
       rejectDelay(`${owner} has no option ${name}`, name, Reflect.get(options, name))
-      this.#ignored.tellUnknown(owner, options, callOptionNames, optionHints)
+      this.#ignored.warnUnknown(owner, options, callOptionNames, optionHints)
     }
   }
 
@@ -72,7 +72,7 @@ export class RecordFieldChecker {
     if (isForwarded || this.#reported.has(name) || this.#reported.size >= reportedCountMax) return
     this.#reported.add(name)
     const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
-    this.#ignored.tell(`The field ${name} of a record is ignored, ${hint}`)
+    this.#ignored.warn(`The field ${name} of a record is ignored, ${hint}`)
   }
 }
 
