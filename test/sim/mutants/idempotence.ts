@@ -27,7 +27,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     firstSeed: 8,
     file: 'src/engine/broker/handlers/produce.ts',
     find: `if (verdict.type === 'accept') return 'new'`,
-    replacement: "if (verdict.type !== 'reject') return 'new'",
+    replacement: "if (verdict.type !== 'refuse') return 'new'",
   },
   {
     ...defaults,

@@ -53,8 +53,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     file: 'src/engine/partitions/log-move.ts',
     find: 'await Promise.all(planned.runs.map(async (run) => future.appendFetched(run)))',
     replacement: 'for (const run of planned.runs) future.appendFetched(run).catch(() => undefined)',
-    firstSeed: 1032,
-    seedCountMax: 10,
+    stagedIn: 'test/integration/engine/partitions/log-move.test.ts',
   },
   {
     ...defaults,

@@ -87,3 +87,24 @@ test('when a compacted log is refetched, its future log keeps no record that the
     },
   )
 })
+
+test('a future log is durable before it replaces the current log', async () => {
+  const durableAtPromotion: number[] = []
+  await moveWith(
+    'delete',
+    async (hosted, directories) => {
+      // This record arrives after the bulk copy, so it is copied just before the promotion.
+      await appendTo(hosted.log, 'a late record')
+      const promote = directories.promoteFutureLog.bind(directories)
+      directories.promoteFutureLog = async (log, to) => {
+        const future = present(to.futureLog(log.topicId, log.partition), 'the future log')
+        durableAtPromotion.push(future.state.durable)
+        await promote(log, to)
+      }
+    },
+    (isMoved) => {
+      expect(isMoved).toBe(true)
+      expect(durableAtPromotion).toEqual([2])
+    },
+  )
+})
