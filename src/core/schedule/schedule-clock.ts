@@ -2,7 +2,7 @@
  * The two clocks that determine when the records of one `__scheduled` partition are due, as tracked by one replica.
  *
  * - Wall-clock time, for `deliverAtMs`. A backward jump takes effect immediately. A forward jump takes effect only
- *   after 30 s, because a delivery cannot be undone.
+ *   after 30 s, because a delivery cannot be undone. All replicas on a broker share this clock.
  * - Elapsed time, for `delayMs`. It follows the monotonic clock, so wall-clock jumps do not affect it. The leader
  *   periodically writes it to the log as a stamp, and followers synchronize to those stamps. Only a replica that has
  *   not seen a stamp arrive, such as after a restart, uses the wall clock to estimate the age of the last one.
@@ -17,37 +17,55 @@ export const stepMsMax = 1000
 /** A jump is accepted once it has persisted for this long. */
 const jumpConfirmMs = 30_000
 
-export class ScheduleClock {
-  /** The offsets of the accepted wall-clock time and of the elapsed time from the monotonic clock. */
-  #wallOffsetMs: number
-  #elapsedOffsetMs: number
+/**
+ * A broker's wall-clock time without the jumps that are not yet accepted. It is tracked from the start of the broker,
+ * because a replica that is created during a jump could not detect that jump.
+ */
+export class AcceptedWallClock {
+  /** The offset of the accepted time from the monotonic clock. */
+  #offsetMs: number
   #jumpedAtMs: number | undefined
+
+  constructor({ nowMs, wallMs }: Moment) {
+    this.#offsetMs = wallMs - nowMs
+  }
+
+  /** Returns the accepted time. Must be called every few seconds to detect jumps. */
+  observe({ nowMs, wallMs }: Moment): number {
+    const offsetMs = wallMs - nowMs
+    const hasJumped = Math.abs(offsetMs - this.#offsetMs) > stepMsMax
+    this.#jumpedAtMs = hasJumped ? (this.#jumpedAtMs ?? nowMs) : undefined
+    if (nowMs - (this.#jumpedAtMs ?? -Infinity) >= jumpConfirmMs) {
+      this.#offsetMs = offsetMs
+      this.#jumpedAtMs = undefined
+    }
+    return Math.round(nowMs + this.#offsetMs)
+  }
+}
+
+export class ScheduleClock {
+  readonly #wallClock: AcceptedWallClock
+  /** The offset of the elapsed time from the monotonic clock. */
+  #elapsedOffsetMs: number
   /** The leader epoch in which this replica saw a stamp arrive, or was the leader. */
   #syncedEpoch: Epoch | undefined
 
-  constructor({ nowMs, wallMs }: Moment) {
-    this.#wallOffsetMs = wallMs - nowMs
-    this.#elapsedOffsetMs = wallMs - nowMs
+  constructor(wallClock: AcceptedWallClock, moment: Moment) {
+    this.#wallClock = wallClock
+    this.#elapsedOffsetMs = wallClock.observe(moment) - moment.nowMs
   }
 
-  /** Reads both clocks to decide what is due. Must be called every few seconds to detect jumps. */
+  /** Reads both clocks to decide what is due. */
   read(moment: Moment): ClockStamp {
     const { elapsedMs, timeOfDayMs } = this.stamp(moment)
     return { elapsedMs, timeOfDayMs: Math.min(timeOfDayMs, moment.wallMs) }
   }
 
   /** Reads both clocks for the log. Unlike `read`, it also ignores a backward jump that is not yet accepted. */
-  stamp({ nowMs, wallMs }: Moment): ClockStamp {
-    const offsetMs = wallMs - nowMs
-    const hasJumped = Math.abs(offsetMs - this.#wallOffsetMs) > stepMsMax
-    this.#jumpedAtMs = hasJumped ? (this.#jumpedAtMs ?? nowMs) : undefined
-    if (nowMs - (this.#jumpedAtMs ?? -Infinity) >= jumpConfirmMs) {
-      this.#wallOffsetMs = offsetMs
-      this.#jumpedAtMs = undefined
-    }
+  stamp(moment: Moment): ClockStamp {
     return {
-      elapsedMs: Math.floor(nowMs + this.#elapsedOffsetMs),
-      timeOfDayMs: Math.round(nowMs + this.#wallOffsetMs),
+      elapsedMs: Math.floor(moment.nowMs + this.#elapsedOffsetMs),
+      timeOfDayMs: this.#wallClock.observe(moment),
     }
   }
 

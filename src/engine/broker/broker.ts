@@ -261,16 +261,20 @@ export class Broker {
     })
   }
 
-  /** Periodically removes lagging followers from ISRs, and handles corruption that no read has encountered. */
+  /**
+   * Periodically removes lagging followers from ISRs, handles corruption that no read has encountered, and checks for
+   * wall-clock jumps.
+   */
   async #checkLag(signal: AbortSignal): Promise<void> {
     const { ports, settings } = this.#options
-    const { partitions, isr, storage } = this.#deps
+    const { partitions, isr, storage, schedules } = this.#deps
     const check = (hosted: HostedPartition): void => {
       isr.maybeUpdateIsr(hosted)
       storage.checkCorruption(hosted)
     }
     while (!signal.aborted) {
       await sleep(ports.clock, settings['replica.lag.time.max.ms'] / 4, signal)
+      schedules.observeWallClock()
       await sweep(partitions.all(), check, { clock: ports.clock, signal })
     }
   }

@@ -1,7 +1,8 @@
 /**
  * Manages the `__scheduled` replicas on this broker. Request handlers use it to admit produced records and to list,
- * cancel and retry entries. It does nothing in a cluster without that topic.
+ * cancel and retry entries. In a cluster without that topic, it only tracks the wall clock.
  */
+import { type Moment } from '../../base/ages.ts'
 import { type PartitionIndex } from '../../base/id.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
@@ -14,7 +15,7 @@ import {
 } from '../../core/api/scheduled.ts'
 import { admit } from '../../core/schedule/admit.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
-import { timeFor } from '../../core/schedule/schedule-clock.ts'
+import { AcceptedWallClock, timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
 import { notLeader, type Dispatcher } from './dispatcher.ts'
@@ -30,18 +31,25 @@ const backlogCountMax = 2000
 
 export class ScheduleManager {
   readonly #deps: ScheduleDeps
+  readonly #wallClock: AcceptedWallClock
   readonly #replicas = new Map<PartitionIndex, ScheduleReplica>()
   /** Resolves when a partition's latest replica has closed its index. */
   readonly #runs = new Map<PartitionIndex, Promise<void>>()
 
   constructor(deps: ScheduleDeps) {
     this.#deps = deps
+    this.#wallClock = new AcceptedWallClock(this.#moment())
+  }
+
+  /** Must be called every few seconds, so that a lasting clock jump is accepted even while no replica is hosted. */
+  observeWallClock(): void {
+    this.#wallClock.observe(this.#moment())
   }
 
   /** Starts maintaining an index for a replica that this broker now hosts. */
   host(log: ScheduleLog): void {
     const { partition } = log
-    const replica = new ScheduleReplica(this.#deps, log)
+    const replica = new ScheduleReplica(this.#deps, log, this.#wallClock)
     this.#replicas.set(partition, replica)
     this.#deps.background.spawn('schedule', async (signal) => {
       const before = this.#runs.get(partition) ?? Promise.resolve()
@@ -148,5 +156,10 @@ export class ScheduleManager {
     if (replica === undefined) return notLeader(partition)
     const found = await replica.caughtUp(replica.log.highWatermark(), deadlineAtMs)
     return found.ok ? { ok: true, value: { replica, dispatcher: found.value } } : found
+  }
+
+  #moment(): Moment {
+    const { clock } = this.#deps.ports
+    return { nowMs: clock.nowMs(), wallMs: clock.wallMs() }
   }
 }

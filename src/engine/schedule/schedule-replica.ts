@@ -9,7 +9,7 @@ import { MalformedBytesError } from '../../base/bytes.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type ClockStamp } from '../../core/schedule/records.ts'
-import { ScheduleClock } from '../../core/schedule/schedule-clock.ts'
+import { ScheduleClock, type AcceptedWallClock } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { Backoff } from '../runtime/backoff.ts'
@@ -46,10 +46,10 @@ export class ScheduleReplica {
   /** The path of an index that must be deleted before another is opened. */
   #pathToDelete: string | undefined
 
-  constructor(deps: ScheduleDeps, log: ScheduleLog) {
+  constructor(deps: ScheduleDeps, log: ScheduleLog, wallClock: AcceptedWallClock) {
     this.log = log
     this.#deps = deps
-    this.#clock = new ScheduleClock(this.#moment())
+    this.#clock = new ScheduleClock(wallClock, this.#moment())
     this.#firstEnd = log.endOffset()
     this.#freshFrom = log.endOffset()
     log.retainTombstonesFrom(() => this.#index?.syncedEnd() ?? offset(0))

@@ -260,6 +260,32 @@ test('a forward clock jump triggers deliverAtMs only if the jump persists', asyn
   })
 })
 
+test('a replica that is created during a forward clock jump does not trust the jump', async () => {
+  await onSchedule(1, async (fixture) => {
+    const { producer, sleep, nowMs, wallMs, setClocks } = fixture
+    const dueAtMs = nowMs() + 3000
+    setClocks(hourMs)
+    // The first scheduled record creates `__scheduled`.
+    await producer.send('jobs', { value: 'noon', deliverAtMs: wallMs() + 3000 })
+    await sleep(1000)
+    setClocks(0)
+    await sleep(2500)
+    expectOnTime(fixture, 'noon', dueAtMs)
+  })
+})
+
+test('a replica that is created after a lasting forward clock jump uses the new time at once', async () => {
+  await onSchedule(1, async (fixture) => {
+    const { producer, sleep, nowMs, wallMs, setClocks } = fixture
+    setClocks(hourMs)
+    await sleep(41_000)
+    const dueAtMs = nowMs() + 2000
+    await producer.send('jobs', { value: 'noon', deliverAtMs: wallMs() + hourMs + 2000 })
+    await sleep(2500)
+    expectOnTime(fixture, 'noon', dueAtMs)
+  })
+})
+
 test('compaction removes delivered records from __scheduled and keeps pending ones', async () => {
   const settings = { 'log.cleaner.backoff.ms': '100' }
   await onSchedule(
