@@ -94,8 +94,12 @@ test('reassigning the leader away during produces keeps all records and deletes 
 
 /**
  * Reassigns a replica away and back while its broker is partitioned, and checks that it rejoins the ISR with a new log.
+ * `failure` says whether the log's directory fails, and whether the controller learns of it before the reassignments.
  */
-async function returnsWhilePartitioned(policy: string, isFailed: boolean): Promise<void> {
+async function returnsWhilePartitioned(
+  policy: string,
+  failure?: 'reported' | 'unreported',
+): Promise<void> {
   const work = async (fixture: BrokerFixture): Promise<void> => {
     const quorum = await fixture.request(1, 'describe-quorum', {})
     const controller = quorum.ok ? Number(quorum.value.leaderId) : 0
@@ -105,7 +109,10 @@ async function returnsWhilePartitioned(policy: string, isFailed: boolean): Promi
     await fixture.produce(leader, id, { bytes: keyedBatch(0, [['key', 'value']]) })
     const home = fixture.replica(away, 't')?.log.directory()
     const before = [home?.path, logIdOn(fixture, away)]
-    if (isFailed) {
+    const { links } = fixture.cluster.network
+    const [from, to] = [fixture.node(controller).host, fixture.node(away).host]
+    if (failure === 'unreported') links.cut(to, from)
+    if (failure !== undefined) {
       const fault = {
         on: 'write',
         code: 'io',
@@ -116,20 +123,29 @@ async function returnsWhilePartitioned(policy: string, isFailed: boolean): Promi
       await fixture.produce(leader, id, { bytes: keyedBatch(0, [['key', 'value']]) })
       await fixture.until(() => home?.state() === 'offline')
     }
-    const { links } = fixture.cluster.network
-    const [from, to] = [fixture.node(controller).host, fixture.node(away).host]
     links.cut(from, to)
     await startReassignment(fixture, leader, [leader, other])
     const isRemoved = (): boolean =>
       fixture.replica(leader, 't')?.state.leader()?.follower(nodeId(away)) === undefined
     await fixture.until(isRemoved)
-    if (!isFailed) await alter(fixture, leader, 't', { key: 'cleanup.policy', value: 'compact' })
+    if (failure === undefined)
+      await alter(fixture, leader, 't', { key: 'cleanup.policy', value: 'compact' })
     await startReassignment(fixture, leader, replicas)
     await fixture.sleep(100)
     const dropCount = countDrops()
     links.heal(from, to)
+    links.heal(to, from)
     await fixture.sleep(5000)
     expect(dropCount(), 'log deletions').toBeLessThan(dropCountMax)
+    if (failure === 'unreported') {
+      const { directories } = fixture.replica(leader, 't')?.state.registration() ?? {}
+      expect(directories).toContain(home?.directoryId)
+      expect(fixture.replica(away, 't') !== undefined, 'hosts the old log').toBe(false)
+      // The assigned directory cannot hold a new log, so only another reassignment restores the replica.
+      await startReassignment(fixture, leader, [leader, other])
+      await fixture.until(isRemoved)
+      await startReassignment(fixture, leader, replicas)
+    }
     await fixture.until(() => fixture.replica(leader, 't')?.state.registration()?.isr.length === 3)
     const after = fixture.replica(away, 't')?.log.directory().path
     expect([after, logIdOn(fixture, away)]).not.toEqual(before)
@@ -138,15 +154,19 @@ async function returnsWhilePartitioned(policy: string, isFailed: boolean): Promi
 }
 
 test('a compacted replica that was reassigned away and back while partitioned is refetched', async () => {
-  await returnsWhilePartitioned('compact', false)
+  await returnsWhilePartitioned('compact')
 })
 
 test('a returning replica is refetched if its topic became compacted while it was away', async () => {
-  await returnsWhilePartitioned('delete', false)
+  await returnsWhilePartitioned('delete')
 })
 
 test('a returning replica is refetched into another directory if its directory has failed', async () => {
-  await returnsWhilePartitioned('delete', true)
+  await returnsWhilePartitioned('delete', 'reported')
+})
+
+test('a returning replica releases its old log if it is assigned to the same directory, which has failed', async () => {
+  await returnsWhilePartitioned('delete', 'unreported')
 })
 
 test('a replica that was reassigned away and back keeps its log when a restart replays that history', async () => {
