@@ -52,8 +52,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     find: `    this.#generation += 1
     this.#state = undefined`,
     replacement: '    this.#state?.skipTo(this.#log.endOffset())',
-    firstSeed: 1024,
-    seedCountMax: 10,
+    stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
   },
   {
     ...defaults,
@@ -73,7 +72,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
   },
   {
-    name: 'a producer snapshot that a truncation deleted is treated as saved',
+    name: 'a producer snapshot that the log does not have is treated as saved',
     file: producers,
     find: 'isStored && this.#savedEnd',
     replacement: '(isStored || !isStored) && this.#savedEnd',

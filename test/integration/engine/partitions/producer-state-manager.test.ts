@@ -172,6 +172,37 @@ test('a log that was truncated and regrew to the same offset gets a new snapshot
   })
 })
 
+test('a snapshot that a full directory did not accept is saved again', async () => {
+  await onLog(async (log, world) => {
+    await write(log, 7, 'record')
+    const producers = new ProducerStateManager(log, world.clock)
+    await producers.load()
+    world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
+    log.checkpointSoon()
+    while (log.directory().state() === 'online') await world.sleep(1)
+    producers.save()
+    expect(log.producersSnapshot()).toBeUndefined()
+    while (log.directory().state() !== 'online') await world.sleep(100)
+    producers.save()
+    expect(log.producersSnapshot()?.endOffset).toBe(1)
+  })
+})
+
+test('a truncation removes the producers and transactions of the truncated records', async () => {
+  await onLog(async (log, world) => {
+    for (const id of [7, 8]) await write(log, id, 'record')
+    const producers = new ProducerStateManager(log, world.clock)
+    await producers.load()
+    await log.truncateTo(offset(1))
+    producers.invalidate()
+    await producers.load()
+    expect(producers.describe()).toMatchObject([{ producerId: 7 }])
+    expect(producers.openTransactions()).toMatchObject([{ producerId: 7 }])
+    const retry = { producerId: 8, producerEpoch: 0, firstSequence: 0, recordCount: 1 }
+    expect(producers.check(retry)).toMatchObject({ type: 'accept' })
+  })
+})
+
 test('a state that skipped a range is discarded once the range is no longer corrupt', async () => {
   await onLog(async (log, world) => {
     for (const step of ['record', 'abort', 'record'] as const) {
