@@ -118,7 +118,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    stagedIn: 'test/integration/engine/mirror/promotion.test.ts',
+    stagedIn: 'test/unit/core/coordinator/forward-only-commits.test.ts',
     name: "a late forward-only commit rewinds the group's offset",
     file: `${group}/offsets.ts`,
     find: 'if (request.onlyForward === true && isBehind(view, request, item)) return { topicId, partition }',
