@@ -60,3 +60,24 @@ test.each(['its retry', 'a timeout'])(
     }))
   },
 )
+
+// A broker of an older release sends no token, so only the change ID identifies a repeated reset.
+test('a repeated reset without a token does not undo a later reset', async () => {
+  await withBrokers(1, async (fixture) => {
+    const topicId = await fixture.topic('jobs', [1])
+    await fixture.produce(1, topicId, { values: ['0', '1', '2'] })
+    const resetTo = (start: number) => ({
+      groupId,
+      partitions: [{ topicId, partition, startOffset: offset(start) }],
+    })
+    await fixture.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+    while (!(await fixture.request(1, 'alter-share-offsets', resetTo(0))).ok)
+      await fixture.sleep(50)
+    const first = { ...resetTo(3), changeId: 'first' }
+    for (const request of [first, { ...resetTo(1), changeId: 'second' }, first])
+      expect(await fixture.request(1, 'reset-share-state', request)).toMatchObject({ ok: true })
+    expect(await fixture.request(1, 'describe-share-offsets', { groupId })).toMatchObject({
+      value: { partitions: [{ startOffset: 1 }] },
+    })
+  })
+})
