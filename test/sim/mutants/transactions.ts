@@ -79,6 +79,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'transactional offsets take effect before the transaction commits',
+    stagedIn: 'test/unit/core/coordinator/pending-offsets.test.ts',
     file: offsets,
     find: "if (transaction === undefined) records.push({ type: 'offset', ...fields })",
     replacement: "if (transaction !== null) records.push({ type: 'offset', ...fields })",
@@ -113,7 +114,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/client/group/stable-offsets.ts',
     find: 'if (outcome.ok && rejections.length === 0) return',
     replacement: 'if (outcome.ok) return',
-    firstSeed: 22,
+    stagedIn: 'test/integration/engine/client/group/stable-offsets.test.ts',
   },
   {
     ...defaults,

@@ -2,9 +2,13 @@
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { GroupStateMachine } from '../../../../src/core/coordinator/group/group-state-machine.ts'
-import { decideCompleteTransaction } from '../../../../src/core/coordinator/group/offsets.ts'
+import {
+  decideCommitOffsets,
+  decideCompleteTransaction,
+} from '../../../../src/core/coordinator/group/offsets.ts'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
+import { CoordinatorFixture, topicIdOf } from './coordinator-fixture.ts'
 
 const topicPartition = { groupId: 'billing', topic: 'orders', partition: partitionIndex(0) }
 
@@ -40,6 +44,19 @@ function afterEnd(
     groups.isPending(groupId, topic, partition),
   ]
 }
+
+test('an offset that is committed in a transaction stays pending until its marker', () => {
+  const fixture = new CoordinatorFixture()
+  const { groupId, topic, partition } = topicPartition
+  fixture.setTopic(topic, 1)
+  const partitions = [{ topicId: topicIdOf(topic), partition, offset: offset(42), metadata: '' }]
+  const transaction = { transactionalId: 'invoices', producerId: 7, producerEpoch: 3 }
+  const request = { groupId, partitions, transaction }
+  expect(fixture.errorOf((view) => decideCommitOffsets(view, request))).toBeUndefined()
+  expect(fixture.groups.offset(groupId, topic, partition)).toBeUndefined()
+  expect(fixture.groups.isPending(groupId, topic, partition)).toBe(true)
+  expect(afterEnd(fixture.groups, 3)).toEqual([42, false])
+})
 
 test('a commit marker applies the pending offsets, and an abort marker discards them', () => {
   expect(afterEnd(groupsAfter([pendingIn(3)]), 3)).toEqual([42, false])
