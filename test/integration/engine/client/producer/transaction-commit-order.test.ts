@@ -109,3 +109,21 @@ test('a commit that starts while a transaction ends does not undo it', async () 
   await fixture.transact()
   expect(await fixture.committed()).toEqual([3, 0])
 })
+
+test('the commit of a backward seek leaves the other partitions to a forward-only request', async () => {
+  const requests: CommitOffsetsRequest[] = []
+  await using fixture = await afterSeekBack(async (api, forward, request) => {
+    if (isPlainCommit(api, request)) requests.push(request as CommitOffsetsRequest)
+    return forward()
+  })
+  await fixture.seek(1, 1)
+  await fixture.consumer.commit()
+  requests.length = 0
+  await fixture.seek(0, 0)
+  await fixture.seek(1, 2)
+  await fixture.consumer.commit()
+  expect(requests).toMatchObject([
+    { partitions: [{ partition: 0, offset: 0 }] },
+    { partitions: [{ partition: 1, offset: 2 }], onlyForward: true },
+  ])
+})
