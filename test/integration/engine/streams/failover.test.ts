@@ -312,7 +312,9 @@ test('a process that is fenced while releasing its last task never commits the o
   await client.admin.createTopic('counts', { partitions: 1 })
   let phase: 'before' | 'told to go' | 'handing over' | 'given up' | 'back' = 'before'
   const changed = new Notifier()
-  const faultyClient = interceptedClient(cluster, async (api, send) => {
+  const endRequests: unknown[] = []
+  const faultyClient = interceptedClient(cluster, async (api, send, request) => {
+    if (api === 'end-transaction') endRequests.push(request)
     if (api === 'list-offsets' && phase === 'told to go') {
       phase = 'handing over'
       await changed.until(() => phase === 'back')
@@ -338,7 +340,10 @@ test('a process that is fenced while releasing its last task never commits the o
   await cluster.waitUntil(() => app.metrics().some(({ recordCount }) => recordCount === 1))
   phase = 'told to go'
   await cluster.waitUntil(() => phase === 'back')
-  await cluster.advance(25_000)
+  // An open transaction would block the restoration of the task until the next commit interval.
+  await cluster.advance(1000)
+  expect(endRequests).toMatchObject([{ isCommit: false }])
+  await cluster.advance(24_000)
   await app.close()
   await faultyClient.close()
   await client.producer().send(counts, { key: 'end', value: 0 })
