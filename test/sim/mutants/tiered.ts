@@ -45,6 +45,7 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a leader trusts its cached manifest after a write with unknown outcome',
+    stagedIn: 'test/integration/engine/tiered/unknown-outcome.test.ts',
     file: 'src/engine/tiered/manifest-store.ts',
     find: 'this.#written = undefined // the outcome of the write may remain unknown',
     replacement: '',
