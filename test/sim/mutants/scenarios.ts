@@ -58,7 +58,7 @@ export const scenarioMutants: readonly Mutant[] = [
     scenario: 'cluster',
     seedCountMax: 1,
     name: "the scenario counts a node's downtime toward the time allowed to detect its bit rot",
-    stagedIn: 'test/sim/cluster-seeds.test.ts',
+    stagedIn: 'test/unit/sim/cluster/fault-schedule.test.ts',
     file: 'src/sim/cluster/fault-schedule.ts',
     find: 'disk.flipBit(path, position, this.#rotRandom.below(8))',
     replacement: `disk.flipBit(path, position, this.#rotRandom.below(8))
