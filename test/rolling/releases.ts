@@ -78,6 +78,7 @@ export async function buildOf(release: Release): Promise<Build> {
     const archive = join(fresh, 'sources.tar')
     const parts = [
       'package.json',
+      'tsconfig.json',
       'src',
       'proto',
       'cluster',
