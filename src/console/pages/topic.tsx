@@ -11,10 +11,11 @@ import {
   Loaded,
   Section,
 } from '../components/basics.tsx'
-import { ChangeButton, numberField, parsePairs } from '../components/change.tsx'
+import { ChangeButton, numberField } from '../components/change.tsx'
 import { History } from '../components/charts.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { link } from '../route.ts'
+import { ProduceButton } from '../records/produce.tsx'
 import { RecordsTab } from '../records/records.tsx'
 import { useQuery } from '../use-query.ts'
 import { count, counted, duration, rate, size } from '../format.ts'
@@ -86,32 +87,7 @@ export function Topic({
 function Buttons({ name }: { readonly name: string }): VNode {
   return (
     <>
-      <ChangeButton
-        isMain
-        title="Produce"
-        endpoint="POST /topics/{topic}/records"
-        fields={{
-          key: { label: 'Key', hint: 'none' },
-          value: { label: 'Value', is: 'lines', hint: '{"item": "tea"}' },
-          empty: { label: 'Send an empty value as', options: ['empty', 'null (a tombstone)'] },
-          headers: { label: 'Headers', is: 'lines', hint: 'trace=x1' },
-          partition: { label: 'Partition', is: 'number', hint: 'chosen by key' },
-        }}
-        request={({ key, value, empty, headers, partition }) => {
-          const pairs = parsePairs(headers)
-          const all = pairs.map(
-            ([header]) =>
-              [header, pairs.flatMap(([other, text]) => (other === header ? text : []))] as const,
-          )
-          const record = {
-            ...(key !== '' && { key }),
-            value: value === '' && empty !== 'empty' ? null : value,
-            ...(all.length > 0 && { headers: Object.fromEntries(all) }),
-            ...numberField('partition', partition),
-          }
-          return { name, input: { records: [record] } }
-        }}
-      />
+      <ProduceButton topic={name} />
       <ChangeButton
         isDangerous
         title="Delete topic"
