@@ -110,21 +110,24 @@ async function send<E extends EndpointName>(
   const [method = '', path = ''] = endpoint.split(' ')
   const parameters = method === 'GET' ? Object.entries(requested) : dryRun ? [['dryRun', true]] : []
   const query = new URLSearchParams(parameters.map((pair) => pair.map(String)))
+  const filledPath = path.replace(/\{(\w+)\}/, (_, parameter: string) => {
+    if (/^\w[\w.-]*$/.test(name)) return name
+    // A browser or proxy may normalize any other name in a path, such as `..` or one with a slash.
+    query.set(`path.${parameter}`, name)
+    return name === '' ? '' : '-'
+  })
   const token = localStorage.getItem(tokenKey)
   const authorization = request.authorization ?? (token === null ? undefined : `Session ${token}`)
-  const response = await fetch(
-    `api/v1${path.replace(/\{\w+\}/, encodeURIComponent(name))}?${query}`,
-    {
-      method,
-      headers: {
-        'x-requested-with': 'console',
-        'content-type': 'application/json',
-        ...(authorization !== undefined && { authorization }),
-      },
-      signal: request.signal ?? null,
-      ...(method !== 'GET' && { body: JSON.stringify(requested) }),
+  const response = await fetch(`api/v1${filledPath}?${query}`, {
+    method,
+    headers: {
+      'x-requested-with': 'console',
+      'content-type': 'application/json',
+      ...(authorization !== undefined && { authorization }),
     },
-  )
+    signal: request.signal ?? null,
+    ...(method !== 'GET' && { body: JSON.stringify(requested) }),
+  })
   if (response.ok) return response
   const error = errorOf(response.status, await response.json().catch(() => undefined))
   if (response.status === 401 || accessErrorCodes.includes(error.code)) accessError.value = error

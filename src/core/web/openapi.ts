@@ -12,7 +12,8 @@ export function openApiDocument(): object {
   return {
     openapi: '3.1.0',
     info: { title: 'Sluice', version: '1' },
-    servers: [{ url: '/api/v1' }],
+    // Relative to this document, so that it is also correct under the path prefix of a proxy.
+    servers: [{ url: '../v1' }],
     security: [{}, { basic: [] }, { bearer: [] }],
     paths,
     components: {
@@ -45,12 +46,15 @@ function operationOf(
     operationId: `${method.toLowerCase()}${path.replaceAll(/\W+(\w?)/g, (_, first: string) => first.toUpperCase())}`,
     summary,
     parameters: [
-      ...Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => ({
-        name,
-        in: 'path',
-        required: true,
-        schema: text,
-      })),
+      ...Array.from(path.matchAll(/\{(\w+)\}/g)).flatMap(([, name = '']) => [
+        { name, in: 'path', required: true, schema: text },
+        {
+          name: `path.${name}`,
+          in: 'query',
+          description: `Replaces {${name}} if that is a hyphen. For names such as .. or a/b, which a URL path or a proxy cannot carry.`,
+          schema: text,
+        },
+      ]),
       ...inQuery.map(([name, { description, ...schema }]) => ({
         name,
         in: 'query',

@@ -17,6 +17,25 @@ export function matchPath(pattern: string, path: string): Record<string, string>
   return values
 }
 
+/**
+ * Replaces each path parameter that is `-` with the query parameter `path.NAME`, if there is one, and returns the
+ * remaining query. No path can carry the names `.` and `..`, and proxies such as nginx decode `%2F` in a path, but they
+ * all leave the query alone.
+ */
+export function takeNamesFromQuery(
+  params: Readonly<Record<string, string>>,
+  query: readonly (readonly [string, string])[],
+): { readonly params: Record<string, string>; readonly query: [string, string][] } {
+  const named = { ...params }
+  const rest: [string, string][] = []
+  for (const [key, value] of query) {
+    const name = key.startsWith('path.') ? key.slice('path.'.length) : ''
+    if (params[name] === '-' && value !== '') named[name] = value
+    else rest.push([key, value])
+  }
+  return { params: named, query: rest }
+}
+
 function decoded(text: string): string | undefined {
   try {
     return decodeURIComponent(text)

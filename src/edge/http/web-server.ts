@@ -16,7 +16,7 @@ import {
   type WebRejection,
 } from '../../core/web/admission.ts'
 import { isLocalCaller } from '../../core/web/local-caller.ts'
-import { matchPath } from '../../core/web/path-pattern.ts'
+import { matchPath, takeNamesFromQuery } from '../../core/web/path-pattern.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { type ListenOptions } from '../../engine/ports/transport.ts'
 import { type ItemBudget } from '../listener/item-budget.ts'
@@ -110,12 +110,15 @@ export class WebServer<Context> {
     principal: string,
   ): Promise<WebResponse> {
     const { request, response, family, abort } = exchange
-    const { route, params } = routeOf(family.routes, request.method ?? '', path, response)
+    const { route, params: inPath } = routeOf(family.routes, request.method ?? '', path, response)
+    const { params, query } = takeNamesFromQuery(inPath, [
+      ...new URLSearchParams((request.url ?? '').slice(path.length)),
+    ])
     const call = async (body: Uint8Array): Promise<WebResponse> => {
       abort.signal.throwIfAborted()
       const webRequest: WebRequest = {
         params,
-        query: new URLSearchParams((request.url ?? '').slice(path.length)),
+        query: new URLSearchParams(query),
         header: (name) => headerOf(request, name),
         body,
         json: () => jsonOf(body, this.#options.bodyBudget.requestCountMax),
