@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict'
 import { type Client } from '../../src/app/sdk/client.ts'
-import { metadataVersionMax } from '../../src/core/metadata/features.ts'
+import { extensionsLevel, metadataVersionMax } from '../../src/core/metadata/features.ts'
 import { SluiceError } from '../../src/engine/client/errors.ts'
 import { until } from '../chaos/until.ts'
 import { loadTopic } from './load.ts'
@@ -57,7 +57,7 @@ async function steps(scenario: Scenario): Promise<number> {
   const hasNewLevel = from.level < metadataVersionMax
   await roll(scenario, { to: thisBuild, triesToRaise: hasNewLevel })
   if (isFull) {
-    await useNewFeatures(client, hasNewLevel)
+    await useNewFeatures(client, from.level)
     await roll(scenario, { to: from, killsFirst: true })
     await roll(scenario, { to: thisBuild, killsFirst: true })
   }
@@ -149,11 +149,11 @@ async function expectRaiseRejected(
 }
 
 /** Before the feature upgrade, every new capability must either be rejected or be harmless to old nodes. */
-async function useNewFeatures({ admin }: Client, hasNewLevel: boolean): Promise<void> {
+async function useNewFeatures({ admin }: Client, level: number): Promise<void> {
   await admin.createTopic('made-by-new', { config: { 'segment.jitter.ms': '5' } })
   await admin.createTopic('deleted-by-new')
   await admin.deleteTopic('deleted-by-new')
-  if (!hasNewLevel) return
+  if (level >= extensionsLevel) return
   await assert.rejects(admin.quotas.set({ user: 'ann' }, { producer_byte_rate: 1000 }), {
     code: 'UNSUPPORTED_VERSION',
   })

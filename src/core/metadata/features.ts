@@ -1,13 +1,12 @@
 /** The cluster-wide feature flags (KIP-584), the levels that this build supports, and what each level enables. */
 import { type Rejection, reject } from '../api/error-code.ts'
-import { type FeatureDescription } from '../api/features.ts'
+import { metadataVersionMax, type FeatureDescription } from '../api/features.ts'
 import { type BrokerRegistration, type FeatureLevels, type MetadataImage } from './image/image.ts'
 
 /** The feature that versions the records of the metadata log. */
 export const metadataVersionFeature = 'metadata.version'
 
-/** A new cluster starts at this level. All other features start at their first level. */
-export const metadataVersionMax = 4
+export { metadataVersionMax }
 
 /**
  * Enables partition reassignment and unregistering brokers. Older builds count adding replicas when they compute
@@ -29,6 +28,11 @@ export const snapshotsLevel = 3
  * builds cannot read their records, or would treat their topics as ordinary ones.
  */
 export const extensionsLevel = 4
+
+/**
+ * Enables schedules (repeating jobs) and deduplication IDs. Older builds cannot read their entries in `__scheduled`.
+ */
+export const schedulesLevel = 5
 
 /**
  * At level 2, Kafka producers get a new epoch with each transaction, so that a delayed record of one transaction cannot

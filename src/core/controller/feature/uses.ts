@@ -2,7 +2,12 @@
 import { scheduledTopic, shareStateTopic } from '../../api/internal-topics.ts'
 import { needsMetadataVersion4 } from '../../config/client-quotas.ts'
 import { groupResourcePrefix } from '../../config/settings/group-settings.ts'
-import { extensionsLevel, reassignmentLevel, securityLevel } from '../../metadata/features.ts'
+import {
+  extensionsLevel,
+  reassignmentLevel,
+  schedulesLevel,
+  securityLevel,
+} from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isReassigning } from '../../metadata/image/reassignment.ts'
 import { usesObjectStore } from '../config/tiered-storage.ts'
@@ -75,6 +80,12 @@ const uses: readonly FeatureUse[] = [
       [...configs.keys()].some((resource) => resource.startsWith(groupResourcePrefix)),
     message:
       'Older nodes do not support share groups, which have been used or configured in this cluster.',
+  },
+  {
+    // The controller cannot see which kinds of entries the topic holds.
+    level: schedulesLevel,
+    isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
+    message: `The level cannot be lowered: ${scheduledTopic} may hold schedules or records with a deduplication ID, which older nodes cannot read.`,
   },
 ]
 

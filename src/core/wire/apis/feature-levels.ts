@@ -2,12 +2,13 @@
  * Translates feature levels for Kafka's tools (`kafka-features.sh`). Sluice has its own features, whose levels an
  * operator raises after an upgrade. It also reports some Kafka features at a fixed level.
  */
+import { metadataVersionMax } from '../../api/features.ts'
 
 /**
  * `metadata.version` is reported with a constant offset, so that it lines up with Kafka 4.3, whose protocol Sluice
- * speaks.
+ * speaks. Kafka's tools know no later level, so theirs also stands for all later levels of Sluice.
  */
-const metadataVersion = { name: 'metadata.version', ahead: 26 } // Sluice's level 4 is Kafka's 30 (4.3-IV0).
+const metadataVersion = { name: 'metadata.version', ahead: 26, kafkaMax: 30 } // Sluice's level 4 is Kafka's 30 (4.3-IV0).
 
 /** Kafka 4.3 features that have a fixed level in Sluice. */
 const fixedLevels: Readonly<Record<string, number>> = {
@@ -26,11 +27,13 @@ export const fixedFeatures = Object.entries(fixedLevels).map(([name, level]) => 
 }))
 
 export function toKafkaLevel(name: string, level: number): number {
-  return name === metadataVersion.name ? level + metadataVersion.ahead : level
+  if (name !== metadataVersion.name) return level
+  return Math.min(level + metadataVersion.ahead, metadataVersion.kafkaMax)
 }
 
 export function fromKafkaLevel(name: string, level: number): number {
-  return name === metadataVersion.name ? level - metadataVersion.ahead : level
+  if (name !== metadataVersion.name) return level
+  return level === metadataVersion.kafkaMax ? metadataVersionMax : level - metadataVersion.ahead
 }
 
 /** Returns the level of a fixed feature, or undefined for any other feature. */

@@ -44,7 +44,7 @@ test('an unsupported level and an unknown feature are rejected', () => {
   const harness = new ControllerHarness()
   harness.startBrokers(1)
   expect(update(harness, 'transaction.version', 3)).toMatch(/^Unsupported level 3 of .*: 1 to 2/)
-  expect(update(harness, 'metadata.version', 5)).toMatch(/^Unsupported level 5 of .*: 1 to 4/)
+  expect(update(harness, 'metadata.version', 6)).toMatch(/^Unsupported level 6 of .*: 1 to 5/)
   expect(update(harness, 'nonsense', 1)).toMatch(
     /^Unknown feature "nonsense". Known features: metadata.version/,
   )

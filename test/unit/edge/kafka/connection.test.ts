@@ -87,7 +87,7 @@ test('ApiVersions lists the served APIs, and responds with version 0 to a versio
 
 test("ApiVersions reports feature levels with Kafka's names and numbers", async () => {
   const features = [
-    { name: 'metadata.version', level: 3, min: 1, max: 4 },
+    { name: 'metadata.version', level: 3, min: 1, max: 5 },
     { name: 'transaction.version', level: 2, min: 1, max: 2 },
   ]
   const value = { metadataOffset: offset(9), features }
