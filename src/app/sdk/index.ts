@@ -65,7 +65,12 @@ export {
   type TransactionalHandler,
   type TransactionalRunOptions,
 } from '../../engine/client/group/run-options.ts'
-export { type FailureAction, type HandledRecord } from '../../engine/client/handler/options.ts'
+export {
+  type AttemptInfo,
+  type FailureAction,
+  type HandledRecord,
+} from '../../engine/client/handler/options.ts'
+export { RetryAfterError } from '../../engine/client/handler/retry-after.ts'
 export {
   type MirrorAdmin,
   type MirrorChoice,

@@ -29,6 +29,8 @@ export interface ParsedDeadLetter {
   /** The `contentChecksum` of the original record, if it was stored in place of the content. */
   readonly checksum: string | undefined
   readonly group: string | undefined
+  readonly code: string | undefined
+  readonly stack: string | undefined
   /** False if only the location of the original record was stored. */
   readonly hasContent: boolean
   /** The headers of the original record. */
@@ -92,6 +94,8 @@ export function readDeadLetter(record: {
     offset: Number(fields.get('offset')),
     checksum: fields.get('checksum'),
     group: fields.get('group'),
+    code: fields.get('code'),
+    stack: fields.get('stack'),
     hasContent: isFromSdk ? !fields.has('lacks') : !isEmpty,
     headers,
   }

@@ -288,6 +288,8 @@ export const queueView = object({
       object({
         id: text,
         reason: text,
+        code: nullable(text),
+        stack: nullable(text),
         atMs: integer,
         topic: text,
         group: nullable(text),

@@ -67,6 +67,8 @@ export const clientCodes = {
   DESERIALIZATION_FAILED: false,
   /** A record's handler failed on its last attempt. Its error is the `cause`. */
   HANDLER_FAILED: false,
+  /** A handler ran for longer than `handlerTimeoutMs`. It is retriable if the client was waiting for the cluster. */
+  HANDLER_TIMED_OUT: false,
 } satisfies Readonly<Record<string, boolean>>
 
 function isClientCode(code: SluiceErrorCode): code is ClientErrorCode {

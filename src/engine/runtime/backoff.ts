@@ -7,6 +7,8 @@ import { type Entropy } from '../ports/entropy.ts'
 export interface BackoffOptions {
   readonly initialMs: number
   readonly maxMs: number
+  /** With false, delays are exact. Default true. */
+  readonly jitter?: boolean
 }
 
 /** Counts consecutive failures and computes the next delay. */
@@ -36,6 +38,7 @@ export class Backoff {
       this.#options.maxMs,
       this.#options.initialMs * 2 ** Math.min(earlierCount, 20),
     )
+    if (this.#options.jitter === false) return stepMs
     return stepMs / 2 + (this.#entropy.random() * stepMs) / 2
   }
 

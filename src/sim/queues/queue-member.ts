@@ -33,6 +33,11 @@ export interface QueueMemberContext extends Pick<
 /** One record in this many is a poison message, for which every attempt fails. */
 const poisonEvery = 13
 
+/** An error without a stack trace, whose paths would make the size of a dead-letter record depend on the checkout. */
+export function handlerError(message: string): Error {
+  return Object.assign(new Error(message), { stack: '' })
+}
+
 export class QueueMember {
   readonly machine: SimMachine
   readonly #context: QueueMemberContext
@@ -108,7 +113,7 @@ export class QueueMember {
       record({ type: 'begun-after-stop', member: this.#name, recordName })
     await sleep(this.#clock, random.next() * (random.chance(0.03) ? 2 * lockMs : 20), signal)
     if (signal.aborted) throw new Error('told to stop')
-    if (at % poisonEvery === 1 || random.chance(0.1)) throw new Error('failed')
+    if (at % poisonEvery === 1 || random.chance(0.1)) throw handlerError('failed')
     record({ type: 'handled', recordName })
   }
 

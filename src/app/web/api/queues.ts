@@ -37,9 +37,11 @@ export const queueHandlers = {
         }
       },
     )
-    const letters = dead.letters.map(({ group = null, key, value, ...deadLetter }) => {
-      return { ...deadLetter, group, key: jsonBytes(key), value: jsonBytes(value) }
-    })
+    const letters = dead.letters.map(
+      ({ group = null, code = null, stack = null, key, value, ...deadLetter }) => {
+        return { ...deadLetter, group, code, stack, key: jsonBytes(key), value: jsonBytes(value) }
+      },
+    )
     const count = counts.find(({ topic }) => topic === name)?.waitingCount ?? 0
     return {
       topic: name,

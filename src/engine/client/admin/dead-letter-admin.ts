@@ -31,6 +31,10 @@ export interface DeadLetter {
   readonly id: string
   /** Why the record was dead-lettered. */
   readonly reason: string
+  /** The `code` of the handler's error, or of its first cause that has one. Absent if there is none. */
+  readonly code?: string
+  /** The stack traces of the handler's error and its causes, truncated to 4000 characters. Absent if none was stored. */
+  readonly stack?: string
   /** When the record was dead-lettered (in a dead-letter topic, its timestamp), in ms since the Unix epoch. */
   readonly atMs: number
   /** The topic to which `retry` writes it. */
@@ -327,11 +331,13 @@ function fromScheduled(
   return { id, reason, atMs, topic, group: undefined, key, value, valueBytes }
 }
 
-function fromTopic({ record, reason, topic, group }: StoredDeadLetter): DeadLetter {
+function fromTopic({ record, reason, code, stack, topic, group }: StoredDeadLetter): DeadLetter {
   const { key, value } = record.raw()
   return {
     id: `${record.partition}@${record.offset}`,
     reason,
+    ...(code !== undefined && { code }),
+    ...(stack !== undefined && { stack }),
     atMs: record.timestampMs,
     topic,
     group,

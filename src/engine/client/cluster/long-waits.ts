@@ -21,6 +21,13 @@ export interface FailedAttempt {
   readonly why: SluiceError
   /** When the operation first failed, on the monotonic clock. */
   readonly sinceMs: number
+  /** True if a handler threw the error. */
+  readonly isOfHandler?: boolean
+}
+
+interface RecentFailure {
+  readonly why: SluiceError
+  readonly atMs: number
 }
 
 export class LongWaits {
@@ -28,7 +35,8 @@ export class LongWaits {
   readonly #telemetry: Telemetry
   /** When each reason last occurred. */
   readonly #lastSeenAtMs = new Map<string, number>()
-  #latest: { readonly why: SluiceError; readonly atMs: number } | undefined
+  #latest: RecentFailure | undefined
+  #latestOfCluster: RecentFailure | undefined
 
   constructor(ports: { readonly clock: Clock; readonly telemetry: Telemetry }) {
     this.#clock = ports.clock
@@ -36,9 +44,10 @@ export class LongWaits {
   }
 
   /** Records a failed attempt, and logs it if the operation has been failing for long enough. */
-  failed({ what, why, sinceMs }: FailedAttempt): void {
+  failed({ what, why, sinceMs, isOfHandler = false }: FailedAttempt): void {
     const nowMs = this.#clock.nowMs()
     this.#latest = { why, atMs: nowMs }
+    if (!isOfHandler) this.#latestOfCluster = this.#latest
     if (nowMs - sinceMs < warnAfterMs) return
     // Strips the partition prefix that brokers add and the system error suffix that sockets add, so that equal reasons
     // match.
@@ -55,7 +64,15 @@ export class LongWaits {
 
   /** The error of the latest failure, if that is recent and later than `sinceMs`. */
   reason(sinceMs = -Infinity): SluiceError | undefined {
-    const latest = this.#latest
+    return this.#ifRecent(this.#latest, sinceMs)
+  }
+
+  /** As `reason`, without the errors of handlers. Otherwise handlers that time out would excuse each other forever. */
+  clusterReason(sinceMs: number): SluiceError | undefined {
+    return this.#ifRecent(this.#latestOfCluster, sinceMs)
+  }
+
+  #ifRecent(latest: RecentFailure | undefined, sinceMs: number): SluiceError | undefined {
     const fromMs = Math.max(sinceMs, this.#clock.nowMs() - recentMs)
     const isRecent = latest !== undefined && latest.atMs > fromMs
     return isRecent ? latest.why : undefined

@@ -169,7 +169,10 @@ export class FetchCollector {
   /** Suspends delivery from a partition for `ms`. */
   hold(reader: PartitionReader, ms: number): void {
     reader.isHeld = true
-    this.#cluster.ports.clock.after(ms, () => {
+    // The delay may be hours, and must not keep the process alive once the consumer is closed.
+    const { clock } = this.#cluster.ports
+    const background = clock.background ?? clock
+    background.after(ms, () => {
       reader.isHeld = false
       this.fetcher.arrived.notify()
     })

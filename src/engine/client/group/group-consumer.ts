@@ -14,7 +14,6 @@ import {
 } from '../consumer/consumer.ts'
 import { isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { FailureHandler } from '../handler/failure-handler.ts'
-import { type FailureOptions } from '../handler/options.ts'
 import { consumerPolicy } from '../handler/retry-policy.ts'
 import { instrumentHandler } from '../handler/instrument-handler.ts'
 import { rejectForeignOptions } from '../option-checks.ts'
@@ -232,13 +231,14 @@ export class GroupConsumer {
     return instrumentHandler(this.#cluster.ports, by, handler)
   }
 
-  #failureHandler<K, V>(options: FailureOptions<K, V>): FailureHandler<K, V> {
+  #failureHandler<K, V>(options: RunOptions<K, V>): FailureHandler<K, V> {
     const { group } = this.#options
     return new FailureHandler({
       cluster: this.#cluster,
       group,
       options,
       policy: consumerPolicy(options),
+      isStopping: () => this.isClosed || options.signal?.aborted === true,
     })
   }
 

@@ -73,7 +73,9 @@ export class RecordProcessor<K, V> {
       const decoded = decode(delayCount === 0 ? record : restore(record))
       if ('error' in decoded) return decoded
       const context = { signal: stopping, attempt }
-      const failure = await schedule(async () => runAttempt(handler, decoded, context))
+      const failure = await schedule(async () =>
+        runAttempt(handler, decoded, context, failures.attemptRules),
+      )
       if (failure === undefined || failure === 'ended') return failure
       failed(record, { attemptCount: attempt, reason: reasonOf(failure.error) })
       const step = nextStep(failure, failures.policy)

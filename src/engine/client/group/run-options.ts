@@ -1,8 +1,11 @@
 /** The public handler types and options of `consumer.run`, and their validation. */
 import {
+  type AttemptInfo,
   checkCount,
   checkFailureOptions,
   type FailureAction,
+  failureHints,
+  failureNames,
   type HandledRecord,
   rejectOption,
   retryNames,
@@ -15,7 +18,10 @@ import { type Transaction } from '../producer/transaction.ts'
 
 /** The second argument of a record handler. */
 export interface HandlerContext {
-  /** Aborts when `rebalanceTimeoutMs` has elapsed after the partition was revoked or `run` was asked to stop. */
+  /**
+   * Aborts after `handlerTimeoutMs`, and when `rebalanceTimeoutMs` has elapsed after the partition was revoked or `run`
+   * was asked to stop.
+   */
   readonly signal: AbortSignal
   /** The attempt number, starting at 1. */
   readonly attempt: number
@@ -46,8 +52,15 @@ export interface RunOptions<K = unknown, V = unknown> {
   readonly retry?: {
     /** Maximum number of attempts, including the first. */
     readonly attempts: number
-    /** Backoff between attempts. Default: from 200 to 30 000 ms. */
-    readonly backoff?: { readonly initialMs: number; readonly maxMs: number }
+    /**
+     * Backoff between attempts. It doubles from `initialMs` to `maxMs`, and is randomly shortened by up to half unless
+     * `jitter` is false. A handler overrides it by throwing `RetryAfterError`. Default: from 200 to 30 000 ms.
+     */
+    readonly backoff?: {
+      readonly initialMs: number
+      readonly maxMs: number
+      readonly jitter?: boolean
+    }
     /** Selects the errors to retry. Default: all. Transient errors are always retried, and so is a record for which it throws. */
     readonly when?: (error: unknown) => boolean
   }
@@ -62,6 +75,20 @@ export interface RunOptions<K = unknown, V = unknown> {
    * The default also applies if it throws, except that rethrowing `error` always stops the run.
    */
   readonly onFailure?: (error: unknown, record: Partial<HandledRecord<K, V>>) => FailureAction
+  /**
+   * Called after every failed attempt, including the last, for logs and metrics. It is not awaited, and an error that
+   * it throws is only logged. Default: none.
+   */
+  readonly onAttemptFailed?: (
+    error: unknown,
+    record: HandledRecord<K, V>,
+    info: AttemptInfo,
+  ) => unknown
+  /**
+   * Time limit for one attempt, in ms. The handler's `signal` then aborts, and the attempt fails with
+   * `HANDLER_TIMED_OUT`. A handler that is still running one second later is no longer awaited. Default: no limit.
+   */
+  readonly handlerTimeoutMs?: number
 }
 
 /**
@@ -81,12 +108,12 @@ export interface TransactionalRunOptions<K = unknown, V = unknown> extends Omit<
 const knownNames: readonly (keyof RunOptions | keyof TransactionalRunOptions)[] = [
   'signal',
   'concurrency',
-  'retry',
-  'deadLetter',
-  'onFailure',
+  ...failureNames,
   'transaction',
   'recordCountMax',
 ]
+
+const hints = { ...failureHints, rateLimit: 'only queue.run has a rate limit' }
 
 /**
  * Throws `INVALID_ARGUMENT` for an invalid handler or invalid options, before any record is read. Unknown fields of
@@ -99,7 +126,7 @@ export function checkRun<K, V>(
 ): void {
   if (typeof handler !== 'function')
     rejectOption('run requires a handler function: consumer.run(topic, async (record) => …)')
-  checkNames('run', options, knownNames)
+  checkNames('run', options, knownNames, hints)
   const retry: unknown = options.retry ?? {}
   if (typeof retry === 'object' && retry !== null)
     ignored.warnUnknown('retry', retry, retryNames, {
@@ -121,5 +148,5 @@ export function checkRun<K, V>(
   if (!isTransactional && Reflect.get(options, 'recordCountMax') !== undefined)
     ignored.warn('recordCountMax is ignored: it applies only to a run with a transaction')
   checkCount('concurrency.max', concurrency?.max)
-  checkFailureOptions(options)
+  checkFailureOptions(options, ignored)
 }

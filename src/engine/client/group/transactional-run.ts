@@ -23,7 +23,8 @@ import {
   type FailureHandler,
   type FinalFailure,
 } from '../handler/failure-handler.ts'
-import { delayMsOf, nextStep } from '../handler/retry-policy.ts'
+import { requestedDelayMs } from '../handler/retry-after.ts'
+import { delayMsOf, type Failure, nextStep } from '../handler/retry-policy.ts'
 import { type LongWaits } from '../cluster/long-waits.ts'
 import { type Producer } from '../producer/producer.ts'
 import { type FetchCollector } from '../consumer/fetch-collector.ts'
@@ -55,7 +56,14 @@ export const firstRecordCountMax = 100
 const transactionMs = 1000
 
 /** Thrown to abort a transaction whose handler failed. */
-class HandlerError extends Error {}
+class HandlerError extends Error {
+  readonly errorClass: ErrorClass
+
+  constructor({ error, errorClass }: Failure) {
+    super('its transaction was aborted', { cause: error })
+    this.errorClass = errorClass
+  }
+}
 /** Thrown to end the run. */
 class FinalError extends Error {}
 
@@ -202,9 +210,9 @@ export class TransactionalRun<K, V> {
         transaction,
       )
     const attempt = (known?.attemptCount ?? 0) + 1
-    const failure = await runAttempt(handler, decoded, { signal, attempt, tx: transaction })
-    if (failure !== undefined)
-      throw new HandlerError('its transaction was aborted', { cause: failure.error })
+    const context = { signal, attempt, tx: transaction }
+    const failure = await runAttempt(handler, decoded, context, failures.attemptRules)
+    if (failure !== undefined) throw new HandlerError(failure)
   }
 
   async #giveUp(
@@ -219,7 +227,7 @@ export class TransactionalRun<K, V> {
         throw new FinalError('the run is stopping', { cause: error })
       // A transaction with a rejected write cannot be committed.
       const { offset } = record
-      this.#failing.set(partitionText(record), { ...failure, offset, isLocationOnly: true })
+      this.#failing.set(partitionText(record), { ...failure, offset, omits: error.omits })
       throw error
     }
   }
@@ -257,11 +265,18 @@ export class TransactionalRun<K, V> {
         : cause
     const isReassigned = error instanceof SluiceError && error.code === 'UNKNOWN_MEMBER_ID'
     if (isReassigned) return this.#backoff.nextMs()
-    const errorClass = isTimedOut ? 'record' : classifyError(error)
+    const errorClass = isTimedOut
+      ? 'record'
+      : isHandlerError
+        ? cause.errorClass
+        : classifyError(error)
     if (errorClass === 'transient' || last === undefined) {
       if (errorClass !== 'transient') throw error
       this.#waitsSinceMs ??= startedAtMs
       if (last !== undefined) this.#deps.failures.reportTransient(last, error, this.#waitsSinceMs)
+      const delayMs = requestedDelayMs(error)
+      if (partition !== undefined && delayMs !== undefined)
+        this.#deps.collector.hold(partition.reader, delayMs)
       return this.#backoff.nextMs()
     }
     if (!isHandlerError && errorClass === 'fatal') throw error
@@ -269,7 +284,7 @@ export class TransactionalRun<K, V> {
     // is at fault.
     if (count > 1 && (isTimedOut || !isHandlerError))
       this.#isolatedThrough.set(partitionText(last), last.offset)
-    else this.#countFailure(last, { error, errorClass, partition })
+    else this.#countFailure(last, { error, errorClass, partition, isHandlerError })
     return 0
   }
 
@@ -279,6 +294,7 @@ export class TransactionalRun<K, V> {
       readonly error: unknown
       readonly errorClass: ErrorClass
       readonly partition: GroupPartition | undefined
+      readonly isHandlerError: boolean
     },
   ): void {
     const { ports, collector, failures } = this.#deps
@@ -290,6 +306,8 @@ export class TransactionalRun<K, V> {
     const { offset } = record
     const failure = { offset, error, errorClass, attemptCount }
     this.#failing.set(partitionName, failure)
+    // The handler returned, so `runAttempt` saw no failure.
+    if (!options.isHandlerError) failures.attemptRules.onFailed(decode(record), failure)
     if (partition === undefined) return
     partition.failed = { offset, attemptCount, reason: reasonOf(error) }
     // `retry.when` is called only once per failure, in the record's next transaction.

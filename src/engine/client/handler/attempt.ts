@@ -1,7 +1,10 @@
 /** One attempt at a record: deserializes it and calls the handler. Every kind of run calls its handler through here. */
+import { type Timer } from '../../ports/clock.ts'
+import { offAbort, onAbort } from '../../runtime/on-abort.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
-import { classifyError } from './error-classification.ts'
+import { classifyError, sluiceCauseOf } from './error-classification.ts'
 import { type HandledRecord } from './options.ts'
 import { type Failure } from './retry-policy.ts'
 
@@ -17,17 +20,98 @@ export function decode<K, V>(record: ConsumedRecord<K, V>): HandledRecord<K, V> 
   }
 }
 
-/** Resolves with the failure if the handler throws. Never rejects. */
-export async function runAttempt<R, C extends { readonly attempt: number }>(
+/** What a run applies to each of its attempts. */
+export interface AttemptRules {
+  readonly cluster: Pick<ClusterView, 'ports' | 'waits'>
+  readonly timeoutMs: number | undefined
+  /** Whether the run was asked to stop. */
+  readonly isStopping: () => boolean
+  readonly onFailed: (record: object, failure: Failure) => void
+  /** Called when a handler has ignored its time limit, and is no longer awaited. */
+  readonly onAbandoned: (error: SluiceError) => void
+}
+
+interface AttemptContext {
+  readonly signal: AbortSignal
+  readonly attempt: number
+}
+
+/** Time for a handler to clean up after its time limit, so that it does not overlap with the next attempt. */
+const cleanupMs = 1000
+
+/** Resolves with the failure if the handler throws or exceeds its time limit. Never rejects. */
+export async function runAttempt<R extends object, C extends AttemptContext>(
   handler: (record: R, context: C) => unknown,
   record: R,
   context: C,
+  rules: AttemptRules,
 ): Promise<Failure | undefined> {
   const attemptCount = context.attempt // the handler may modify its context
+  const { timeoutMs } = rules
   try {
-    await handler(record, context)
+    await (timeoutMs === undefined
+      ? handler(record, context)
+      : withTimeLimit((signal) => handler(record, { ...context, signal }), {
+          ...rules,
+          timeoutMs,
+          stopping: context.signal,
+        }))
     return undefined
   } catch (error) {
-    return { error, errorClass: classifyError(error), attemptCount }
+    // A shutdown has closed a producer under the handler. That is no failure, and the next run repeats the attempt.
+    if (rules.isStopping() && sluiceCauseOf(error)?.code === 'CLOSED')
+      return { error, errorClass: 'transient', attemptCount }
+    const failure = { error, errorClass: classifyError(error), attemptCount }
+    const { signal }: Partial<AttemptContext> = context
+    // A handler that was told to stop has not failed.
+    if (signal?.aborted !== true) rules.onFailed(record, failure)
+    return failure
   }
+}
+
+/**
+ * Rejects if `work` exceeds the time limit, even if it then returns normally: a handler may react to its signal by
+ * returning early.
+ */
+async function withTimeLimit(
+  work: (signal: AbortSignal) => unknown,
+  limit: AttemptRules & { readonly timeoutMs: number; readonly stopping: AbortSignal },
+): Promise<void> {
+  const { cluster, timeoutMs, stopping } = limit
+  const { clock } = cluster.ports
+  const startedAtMs = clock.nowMs()
+  const controller = new AbortController()
+  const stop = (): void => {
+    controller.abort()
+  }
+  if (stopping.aborted) stop()
+  onAbort(stopping, stop)
+  const state: { timer?: Timer; timeout?: SluiceError } = {}
+  const abandoned = new Promise<void>((resolve) => {
+    state.timer = clock.after(timeoutMs, () => {
+      const error = timeoutError(timeoutMs, cluster.waits.clusterReason(startedAtMs))
+      state.timeout = error
+      state.timer = clock.after(cleanupMs, () => {
+        limit.onAbandoned(error)
+        resolve()
+      })
+      controller.abort(error)
+    })
+  })
+  try {
+    await Promise.race([work(controller.signal), abandoned])
+  } catch (error) {
+    if (state.timeout === undefined) throw error
+  } finally {
+    state.timer?.cancel()
+    offAbort(stopping, stop)
+  }
+  if (state.timeout !== undefined) throw state.timeout
+}
+
+/** While the client waits for the cluster, the handler probably does too, so the error is transient. */
+function timeoutError(timeoutMs: number, clusterError: SluiceError | undefined): SluiceError {
+  const message = `the handler exceeded handlerTimeoutMs (${timeoutMs})`
+  const facts = { isRetriable: clusterError !== undefined, cause: clusterError }
+  return new SluiceError('HANDLER_TIMED_OUT', message, { ...facts, outcome: 'unknown' })
 }

@@ -30,14 +30,33 @@ const known: Readonly<Partial<Record<SluiceErrorCode, ErrorClass>>> = {
   CORRUPT_MESSAGE: 'record',
 }
 
+/** A chain of causes may be a cycle. */
+const causeCountMax = 10
+
 /** Also recognizes a `SluiceError` that the handler has wrapped as the `cause` of another error. */
 export function classifyError(error: unknown): ErrorClass {
-  for (let cause = error, depth = 0; cause instanceof Error && depth < 10; depth++) {
-    if (cause instanceof SluiceError) {
-      if (cause.code === 'PRODUCER_FENCED' && cause.isRetriable) return 'transient'
-      return known[cause.code] ?? (cause.isRetriable ? 'transient' : 'record')
+  const cause = sluiceCauseOf(error)
+  if (cause === undefined) return 'record'
+  if (cause.code === 'PRODUCER_FENCED' && cause.isRetriable) return 'transient'
+  return known[cause.code] ?? (cause.isRetriable ? 'transient' : 'record')
+}
+
+/** The first `SluiceError` among an error and its causes. */
+export function sluiceCauseOf(error: unknown): SluiceError | undefined {
+  return causeChainOf(error).find((cause) => cause instanceof SluiceError)
+}
+
+/** An error followed by its causes. Empty if something other than an `Error` was thrown. */
+export function causeChainOf(error: unknown): readonly Error[] {
+  const chain: Error[] = []
+  try {
+    let cause = error
+    while (cause instanceof Error && !chain.includes(cause) && chain.length < causeCountMax) {
+      chain.push(cause)
+      cause = cause.cause
     }
-    cause = cause.cause
+  } catch {
+    // A getter of the application threw, so the chain ends here.
   }
-  return 'record'
+  return chain
 }

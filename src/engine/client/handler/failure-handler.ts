@@ -9,8 +9,8 @@ import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type ProducerRecord } from '../records.ts'
 import { nameOf } from '../topic-handle.ts'
-import { decode } from './attempt.ts'
-import { deadLetterHeaders, locationOnlyHeaders, reasonOf } from './dead-letter.ts'
+import { type AttemptRules, decode } from './attempt.ts'
+import { deadLetterHeaders, locationOnlyHeaders, reasonOf, stackOf } from './dead-letter.ts'
 import { type FailureOptions, type HandledRecord } from './options.ts'
 import { defaultAction, type Failure, type RetryPolicy } from './retry-policy.ts'
 
@@ -23,29 +23,71 @@ export interface RecordWriter {
 
 /** The last failure of a record. */
 export interface FinalFailure extends Failure {
-  /** The whole record was too large for the dead-letter topic, so only its location and the reason are written. */
-  readonly isLocationOnly?: boolean
+  /**
+   * Set once the dead-letter topic has rejected the record as too large. It is written again without the error's stack,
+   * and then without its key, value and headers too.
+   */
+  readonly omits?: 'stack' | 'content'
 }
 
-/** The dead-letter topic rejected the whole record. The caller tries again with `isLocationOnly`. */
-export class DeadLetterTooLarge extends Error {}
+/** The dead-letter topic rejected a record as too large. The caller tries again with `omits`. */
+export class DeadLetterTooLarge extends Error {
+  readonly omits: NonNullable<FinalFailure['omits']>
+
+  constructor(message: string, omits: DeadLetterTooLarge['omits']) {
+    super(message)
+    this.omits = omits
+  }
+}
 
 export interface FailureHandlerDeps<K, V> {
   readonly cluster: Pick<ClusterView, 'ports' | 'waits'>
   readonly group: string
   readonly options: FailureOptions<K, V>
   readonly policy: RetryPolicy
+  /** Whether the run was asked to stop. */
+  readonly isStopping: () => boolean
 }
 
 export class FailureHandler<K, V> {
   readonly policy: RetryPolicy
+  readonly attemptRules: AttemptRules
   readonly #deps: FailureHandlerDeps<K, V>
   readonly #loggedCallbacks = new Set<string>()
   #hasLoggedDeadLetter = false
+  #hasLoggedAbandoned = false
 
   constructor(deps: FailureHandlerDeps<K, V>) {
     this.policy = { ...deps.policy, when: (error) => this.#isRetried(error) }
     this.#deps = deps
+    this.attemptRules = {
+      cluster: deps.cluster,
+      timeoutMs: deps.options.handlerTimeoutMs,
+      isStopping: deps.isStopping,
+      onFailed: (record, failure) => {
+        this.#callOnAttemptFailed(record, failure).catch((thrown: unknown) => {
+          const message = `onAttemptFailed threw: ${reasonOf(thrown)}. Its handler had failed: ${reasonOf(failure.error)}`
+          this.#logCallbackError('onAttemptFailed', message)
+        })
+      },
+      onAbandoned: (error) => {
+        this.#logAbandoned(error)
+      },
+    }
+  }
+
+  /** The hook is called synchronously, but nothing waits for its promise. */
+  async #callOnAttemptFailed(record: object, failure: Failure): Promise<void> {
+    const info = { attempt: failure.attemptCount, isTransient: failure.errorClass === 'transient' }
+    await this.#deps.options.onAttemptFailed?.(failure.error, record as never, info) // the handler's record
+  }
+
+  #logAbandoned({ message }: SluiceError): void {
+    if (this.#hasLoggedAbandoned) return
+    this.#hasLoggedAbandoned = true
+    const { cluster, group } = this.#deps
+    const reason = `In group ${group}, ${message} and ignored its signal. It may still be running during the next attempt: pass the signal to the calls that it awaits. Further such handlers are not logged.`
+    cluster.ports.telemetry.log('warn', 'handler-abandoned', { group, reason })
   }
 
   /** If `retry.when` throws, the record is retried, as it would be without that option. */
@@ -62,7 +104,8 @@ export class FailureHandler<K, V> {
   /** Reports a transient error. It is logged once it has lasted for a while. */
   reportTransient(record: ConsumedRecord<K, V>, error: unknown, sinceMs: number): void {
     const what = `the handler of ${record.topic}-${record.partition}`
-    this.#deps.cluster.waits.failed({ what, why: sluiceErrorOf(error, what), sinceMs })
+    const why = sluiceErrorOf(error, what)
+    this.#deps.cluster.waits.failed({ what, why, sinceMs, isOfHandler: true })
   }
 
   /**
@@ -71,14 +114,14 @@ export class FailureHandler<K, V> {
    */
   async giveUp(
     read: () => ConsumedRecord<K, V>,
-    failure: Failure,
+    failure: FinalFailure,
     writer: RecordWriter,
   ): Promise<void> {
     try {
       await this.giveUpOnce(read(), failure, writer)
     } catch (cause) {
       if (!(cause instanceof DeadLetterTooLarge)) throw cause
-      await this.giveUpOnce(read(), { ...failure, isLocationOnly: true }, writer)
+      await this.giveUp(read, { ...failure, omits: cause.omits }, writer)
     }
   }
 
@@ -89,6 +132,8 @@ export class FailureHandler<K, V> {
     writer: RecordWriter,
   ): Promise<void> {
     const content = copyOf({ ...record.raw(), headers: record.headers })
+    // `onFailure` has already chosen to dead-letter the record.
+    if (failure.omits !== undefined) return this.#writeDeadLetter(record, content, failure, writer)
     const decoded = decode(record)
     const shown = 'error' in decoded ? fieldsWithoutContent(record) : decoded
     const chosen: unknown = this.#callOnFailure(record, failure, shown)
@@ -131,7 +176,7 @@ export class FailureHandler<K, V> {
   async #writeDeadLetter(
     record: ConsumedRecord<K, V>,
     content: RawRecord & Pick<HandledRecord<K, V>, 'headers'>,
-    { error, attemptCount, isLocationOnly = false }: FinalFailure,
+    { error, attemptCount, omits }: FinalFailure,
     writer: RecordWriter,
   ): Promise<void> {
     const { options, group } = this.#deps
@@ -140,7 +185,9 @@ export class FailureHandler<K, V> {
       throw new SluiceError('INVALID_ARGUMENT', message, { cause: error })
     }
     const to = nameOf(options.deadLetter)
-    const details = { error, attempts: attemptCount, group }
+    const isLocationOnly = omits === 'content'
+    const stack = omits === undefined ? stackOf(error) : undefined
+    const details = { error, attempts: attemptCount, group, ...(stack !== undefined && { stack }) }
     const deadLetter = isLocationOnly
       ? {
           value: undefined,
@@ -152,7 +199,8 @@ export class FailureHandler<K, V> {
     } catch (cause) {
       const rejection = sluiceErrorOf(cause, 'writing a dead-letter record')
       const { code, isRetriable, outcome, message } = rejection
-      if (code === 'MESSAGE_TOO_LARGE' && !isLocationOnly) throw new DeadLetterTooLarge(message)
+      if (code === 'MESSAGE_TOO_LARGE' && !isLocationOnly)
+        throw new DeadLetterTooLarge(message, stack === undefined ? 'content' : 'stack')
       const text = `${positionOf(record)} cannot be written to dead-letter topic ${to}: ${message}. Its handler had failed: ${reasonOf(error)}`
       throw new SluiceError(code, text, { isRetriable, outcome, cause })
     }

@@ -3,6 +3,7 @@ import { type Offset, type PartitionIndex } from '../../../base/id.ts'
 import { type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { type BackoffOptions } from '../../runtime/backoff.ts'
 import { SluiceError } from '../errors.ts'
+import { type IgnoredArguments } from '../ignored-arguments.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 
 /**
@@ -29,6 +30,14 @@ export interface HandledRecord<K, V> {
 /** What `run` does when a record's last attempt fails. `stop` rejects with the error, and the record is redelivered. */
 export type FailureAction = 'dead-letter' | 'skip' | 'stop'
 
+/** Describes a failed attempt to `onAttemptFailed`. */
+export interface AttemptInfo {
+  /** The attempt number, starting at 1. */
+  readonly attempt: number
+  /** True for a transient error, such as a cluster outage. The attempt is repeated under the same number. */
+  readonly isTransient: boolean
+}
+
 /** The part of `RunOptions` and `QueueRunOptions` that concerns failures. Those types document the fields. */
 export interface FailureOptions<K = never, V = never> {
   readonly retry?: {
@@ -38,15 +47,37 @@ export interface FailureOptions<K = never, V = never> {
   }
   readonly deadLetter?: NamedTopic
   readonly onFailure?: (error: unknown, record: Partial<HandledRecord<K, V>>) => FailureAction
+  readonly handlerTimeoutMs?: number
+  /** Each kind of run passes the record that it passed to its handler. */
+  readonly onAttemptFailed?: (error: unknown, record: never, info: AttemptInfo) => unknown
+}
+
+/** The failure options that every kind of run has. */
+export const failureNames = [
+  'retry',
+  'deadLetter',
+  'onFailure',
+  'onAttemptFailed',
+  'handlerTimeoutMs',
+] as const
+
+/** Hints for other names of those options. */
+export const failureHints: Readonly<Record<string, string>> = {
+  timeout: 'use handlerTimeoutMs',
+  timeoutMs: 'use handlerTimeoutMs',
+  onError: 'use onAttemptFailed or onFailure',
 }
 
 /** The fields of `retry` that every kind of run has. */
 export const retryNames = ['attempts', 'backoff', 'when']
 
 /** Throws `INVALID_ARGUMENT` for failure options that cannot work. They may come from untyped code or from a file. */
-export function checkFailureOptions({ retry, onFailure }: FailureOptions): void {
+export function checkFailureOptions(options: FailureOptions, ignored: IgnoredArguments): void {
+  const { retry, onFailure, onAttemptFailed, handlerTimeoutMs } = options
   checkCount('retry.attempts', retry?.attempts)
-  for (const [name, callback] of Object.entries<unknown>({ onFailure, 'retry.when': retry?.when }))
+  checkCount('handlerTimeoutMs', handlerTimeoutMs)
+  const callbacks = { onFailure, onAttemptFailed, 'retry.when': retry?.when }
+  for (const [name, callback] of Object.entries<unknown>(callbacks))
     if (callback !== undefined && callback !== null && typeof callback !== 'function')
       rejectOption(`${name} is ${shown(callback)}, it must be a function of the error`)
   const { initialMs, maxMs } = retry?.backoff ?? { initialMs: 0, maxMs: 0 }
@@ -56,6 +87,10 @@ export function checkFailureOptions({ retry, onFailure }: FailureOptions): void 
     rejectOption(
       `retry.backoff must be { initialMs, maxMs }, two non-negative numbers, not ${shown(retry?.backoff)}`,
     )
+  const jitter: unknown = retry?.backoff?.jitter
+  if (jitter !== undefined && typeof jitter !== 'boolean')
+    rejectOption(`retry.backoff.jitter is ${shown(jitter)}, it must be true or false`)
+  ignored.warnUnknown('retry.backoff', retry?.backoff ?? {}, ['initialMs', 'maxMs', 'jitter'])
 }
 
 /** Throws `INVALID_ARGUMENT` unless `count` is undefined or a positive integer. */

@@ -6,6 +6,7 @@ import { type Entropy } from '../../ports/entropy.ts'
 import { Backoff, type BackoffOptions } from '../../runtime/backoff.ts'
 import { type ErrorClass } from './error-classification.ts'
 import { type FailureAction, type FailureOptions } from './options.ts'
+import { requestedDelayMs } from './retry-after.ts'
 
 export const defaultBackoff: BackoffOptions = { initialMs: 200, maxMs: 30_000 }
 
@@ -62,17 +63,24 @@ export function queuePolicy({ retry, deadLetter }: FailureOptions): RetryPolicy 
   }
 }
 
-/** Calls `policy.when` only for an error that is specific to the record, and only if attempts are left. */
+/**
+ * Calls `policy.when` only for an error that is specific to the record, if attempts are left and the handler has not
+ * requested a retry itself.
+ */
 export function nextStep(failure: Failure, policy: RetryPolicy): NextStep {
   const { error, errorClass, attemptCount } = failure
-  if (errorClass === 'transient') return { type: 'repeat', backoff: policy.transientBackoff }
+  const delayMs = requestedDelayMs(error)
+  const requested =
+    delayMs === undefined ? undefined : { initialMs: delayMs, maxMs: delayMs, jitter: false }
+  if (errorClass === 'transient')
+    return { type: 'repeat', backoff: requested ?? policy.transientBackoff }
   const hasAttemptsLeft = attemptCount > 0 && attemptCount < policy.attempts
-  if (errorClass === 'record' && hasAttemptsLeft && policy.when(error))
-    return { type: 'retry', backoff: policy.backoff }
+  if (errorClass === 'record' && hasAttemptsLeft && (requested !== undefined || policy.when(error)))
+    return { type: 'retry', backoff: requested ?? policy.backoff }
   return { type: 'give-up' }
 }
 
-/** The delay before `step`, with jitter. `earlierCount` is the number of delays that the record has already had. */
+/** The delay before `step`. `earlierCount` is the number of delays that the record has already had. */
 export function delayMsOf(step: RetryStep, earlierCount: number, entropy: Entropy): number {
   return new Backoff(step.backoff, entropy).afterMs(earlierCount)
 }

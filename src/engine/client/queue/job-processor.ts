@@ -20,6 +20,7 @@ import {
   type RetryStep,
 } from '../handler/retry-policy.ts'
 import { type TopicHandle } from '../topic-handle.ts'
+import { type Admission } from './admission.ts'
 import { type Job, JobContext } from './job.ts'
 import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
 import { type OriginalRecord, originalOf, retryOf, type RetryOwner } from './retry-topic.ts'
@@ -32,6 +33,9 @@ export interface JobProcessorDeps<K, V> {
   readonly group: string
   readonly topic: TopicHandle<K, V>
   readonly retryTopic: string
+  /** Creates the retry topic if it does not exist. A handler may request a long delay, whatever `retry.backoff` is. */
+  readonly requireRetryTopic: () => Promise<void>
+  readonly admission: Admission
   readonly handler: QueueHandler<K, V>
   readonly options: QueueRunOptions<K, V>
   /** Writes dead-letter and retry records. */
@@ -73,8 +77,9 @@ export class JobProcessor<K, V> {
     deps.ending.addEventListener('abort', () => {
       this.#ended.notify()
     })
+    const isStopping = (): boolean => deps.ending.aborted
     this.#isolatedAttempt = Math.max(policy.attempts, crashCountMin) + 1
-    this.#failures = new FailureHandler({ cluster, group, options, policy })
+    this.#failures = new FailureHandler({ cluster, group, options, policy, isStopping })
   }
 
   /**
@@ -91,7 +96,7 @@ export class JobProcessor<K, V> {
    * lock and as the same attempt.
    */
   async process(job: Job<K, V>): Promise<AckDecision> {
-    const { cluster, handler, ending } = this.#deps
+    const { cluster, handler, admission, ending } = this.#deps
     const { clock, entropy } = cluster.ports
     let sinceMs: number | undefined
     for (let repeatCount = 0; ; repeatCount++) {
@@ -104,13 +109,15 @@ export class JobProcessor<K, V> {
         if (decision !== undefined) return decision
         if (ending.aborted || job.isAborted()) return returnUncounted
       }
+      if (!admission.tryStart()) return returnUncounted
       const attempt = priorAttempts + job.deliveryCount
       const decoded =
         attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
       if ('error' in decoded) return job.isAborted() ? returnUncounted : this.#reject(job, decoded)
       const { topic, partition, offset, timestampMs, key, value, headers } = decoded
       const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
-      const failure = await runAttempt(handler, queued, new JobContext(job, attempt))
+      const context = new JobContext(job, attempt)
+      const failure = await runAttempt(handler, queued, context, this.#failures.attemptRules)
       if (failure === undefined) return accept
       // A handler that was aborted has not failed.
       if (job.isAborted()) return returnUncounted
@@ -168,16 +175,17 @@ export class JobProcessor<K, V> {
   }
 
   async #retry(job: Job<K, V>, step: RetryStep, priorAttempts: number): Promise<AckDecision> {
-    const { cluster, group, producer, retryTopic } = this.#deps
+    const { cluster, group, producer, retryTopic, requireRetryTopic } = this.#deps
     const delayMs = Math.ceil(delayMsOf(step, priorAttempts - 1, cluster.ports.entropy))
     if (delayMs <= releaseWaitMsMax) return { type: 'release', waitMs: delayMs }
     const original = this.#originalOf(job, job.restore())
-    const retryTopicId = cluster.cache.topic(retryTopic)?.id
-    const owner =
-      this.#isRetry(job) || retryTopicId === undefined
-        ? original.owner
-        : { retryTopicId, topic: this.#deps.topic.name, group }
     try {
+      await requireRetryTopic()
+      const retryTopicId = cluster.cache.topic(retryTopic)?.id
+      const owner =
+        this.#isRetry(job) || retryTopicId === undefined
+          ? original.owner
+          : { retryTopicId, topic: this.#deps.topic.name, group }
       await producer().send(retryTopic, retryOf({ ...original, owner }, { priorAttempts, delayMs }))
       return accept
     } catch (cause) {

@@ -2,12 +2,16 @@
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RunOptions } from '../group/run-options.ts'
 import {
+  type AttemptInfo,
   checkCount,
   checkFailureOptions,
+  failureHints,
+  failureNames,
   type HandledRecord,
   rejectOption,
   retryNames,
 } from '../handler/options.ts'
+import { type IgnoredArguments } from '../ignored-arguments.ts'
 import { checkIsObject, checkNames } from '../option-checks.ts'
 import { type NamedTopic } from '../topic-handle.ts'
 
@@ -38,7 +42,10 @@ export interface QueuedRecord<K, V> extends HandledRecord<K, V> {
 
 /** The second argument of a queue handler. */
 export interface QueueContext {
-  /** Aborts when the worker loses the record's lock, or when `stopTimeoutMs` has elapsed after a stop request. */
+  /**
+   * Aborts after `handlerTimeoutMs`, when the worker loses the record's lock, or when `stopTimeoutMs` has elapsed after
+   * a stop request.
+   */
   readonly signal: AbortSignal
   /** The attempt number, starting at 1. It counts attempts by all workers, including workers that crashed. */
   readonly attempt: number
@@ -65,12 +72,28 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
    * with a warning; `stop` for an error that would affect every record, such as a missing ACL.
    */
   readonly onFailure?: NonNullable<RunOptions<K, V>['onFailure']>
+  /** Called after every failed attempt, as in `consumer.run`. Default: none. */
+  readonly onAttemptFailed?: (
+    error: unknown,
+    record: QueuedRecord<K, V>,
+    info: AttemptInfo,
+  ) => unknown
+  /** Time limit for one attempt, in ms, as in `consumer.run`. Default: no limit. */
+  readonly handlerTimeoutMs?: number
+  /**
+   * This run starts at most `max` attempts within any period of `intervalMs`. Other workers have their own limits, and
+   * receive the records that this one may not start. Default: no limit.
+   */
+  readonly rateLimit?: { readonly max: number; readonly intervalMs: number }
 }
 
-const runNames = ['signal', 'concurrency', 'retry', 'deadLetter', 'onFailure']
+const runNames = ['signal', 'concurrency', 'rateLimit', ...failureNames]
 
 /** Hints for the option names of BullMQ and SQS. */
 const hints: Readonly<Record<string, string>> = {
+  ...failureHints,
+  limiter: 'use rateLimit: { max, intervalMs }',
+  duration: 'use rateLimit: { max, intervalMs }',
   attempts: 'use retry: { attempts }',
   backoff: 'use retry: { backoff: { initialMs, maxMs } }',
   lockDuration: 'use client.queue(topic, { lockMs })',
@@ -86,21 +109,42 @@ export function checkQueue(options: QueueOptions): void {
     rejectOption("a queue requires a group name: client.queue(topic, { group: 'resize' })")
   if (from !== 'earliest' && from !== 'latest')
     rejectOption(`from is ${JSON.stringify(from)}, it must be 'earliest' or 'latest'`)
+  const misplaced = runNames.find((name) => Reflect.get(options, name) !== undefined)
+  if (misplaced !== undefined)
+    rejectOption(
+      `client.queue has no option ${misplaced}, use queue.run(handler, { ${misplaced} })`,
+    )
 }
 
 /** Throws `INVALID_ARGUMENT` for an invalid handler or invalid options, before any record is read. */
-export function checkQueueRun<K, V>(handler: unknown, options: QueueRunOptions<K, V>): void {
+export function checkQueueRun<K, V>(
+  handler: unknown,
+  options: QueueRunOptions<K, V>,
+  ignored: IgnoredArguments,
+): void {
   if (typeof handler !== 'function')
     rejectOption('run requires a handler function: queue.run(async (record) => …)')
   checkIsObject(options, '{ concurrency: 32 }')
-  const { concurrency, retry = {} } = options
+  const { concurrency, rateLimit, retry = {} } = options
   checkIsObject(retry, 'retry: { attempts: 5 }')
   checkNames('run', options, runNames, hints)
   checkNames('retry', retry, [...retryNames, 'topic'], hints)
   checkCount('concurrency', concurrency)
-  checkFailureOptions(options)
+  if (rateLimit !== undefined) checkRateLimit(rateLimit)
+  checkFailureOptions(options, ignored)
   // A long delay becomes the due time of a scheduled record, so a queue also needs a real upper limit.
   const { initialMs, maxMs } = retry.backoff ?? { initialMs: 0, maxMs: 0 }
   if (!Number.isFinite(maxMs) || maxMs < initialMs)
     rejectOption('retry.backoff must be { initialMs, maxMs }, two numbers with initialMs <= maxMs')
+}
+
+function checkRateLimit(rateLimit: Partial<NonNullable<QueueRunOptions['rateLimit']>>): void {
+  const example = 'rateLimit: { max: 10, intervalMs: 1000 }'
+  checkIsObject(rateLimit, example)
+  const names = ['max', 'intervalMs'] as const
+  checkNames('rateLimit', rateLimit, names, hints)
+  for (const name of names) {
+    if (rateLimit[name] === undefined) rejectOption(`rateLimit.${name} is missing: use ${example}`)
+    checkCount(`rateLimit.${name}`, rateLimit[name])
+  }
 }

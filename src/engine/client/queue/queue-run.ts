@@ -17,6 +17,7 @@ import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { positionOf } from '../handler/failure-handler.ts'
 import { handlerSliceMs } from '../cluster/deadline.ts'
+import { type Admission } from './admission.ts'
 import { type Job } from './job.ts'
 import { returnUncounted, type JobProcessor } from './job-processor.ts'
 import { type QueueOptions } from './queue-options.ts'
@@ -33,6 +34,7 @@ export interface QueueRunDeps<K, V> {
     | undefined
   readonly member: ShareMember
   readonly processor: JobProcessor<K, V>
+  readonly admission: Admission
   readonly concurrency: number
   /** Aborted when no more handlers may start: by the caller, or by this class after a failure. */
   readonly ending: AbortController
@@ -110,6 +112,7 @@ export class QueueRun<K, V> {
     this.#background.spawn('heartbeats', async (signal) => member.run(signal))
     this.#background.spawn('ticks', async (signal) => this.#tick(signal))
     this.#background.spawn('retry-topic', async (signal) => this.#joinRetryTopic(signal))
+    this.#background.spawn('pauses', async (signal) => this.#followPauses(signal))
     fetcher.pollSoon()
     await new Notifier().wait({ signal: ending.signal })
     this.#returnWaitingUntil(Infinity)
@@ -149,6 +152,16 @@ export class QueueRun<K, V> {
     this.#fetcher.subscribe(retries)
   }
 
+  async #followPauses(signal: AbortSignal): Promise<void> {
+    const { pause } = this.#deps.admission
+    for (;;) {
+      await pause.changed.wait({ signal })
+      if (signal.aborted) return
+      if (pause.isPaused) this.#returnWaitingUntil(Infinity)
+      else this.#fetcher.pollSoon()
+    }
+  }
+
   async #tick(signal: AbortSignal): Promise<void> {
     const { cluster, options } = this.#deps
     const pauseMs = Math.min(tickMs, options.lockMs / 4)
@@ -178,10 +191,16 @@ export class QueueRun<K, V> {
     if (this.#isolated !== undefined || this.#deps.ending.signal.aborted) return 0
     this.#decayRecent()
     const prefetchCount = Math.floor(this.#recent.count)
-    const heldCount = this.#running.size + this.#waiting.length - this.#head
-    const count = this.#deps.concurrency + prefetchCount - heldCount
+    const { concurrency, admission } = this.#deps
+    const waitingCount = this.#waiting.length - this.#head
+    const count = concurrency + prefetchCount - this.#running.size - waitingCount
+    const admittedCount = admission.available()
+    if (admittedCount === 0 && !admission.pause.isPaused)
+      this.#fetcher.pollSoon(Math.max(1, admission.waitMs()))
     // A busy worker waits until it can fetch many records at once.
-    return count >= prefetchCount / 2 ? count : 0
+    return count >= prefetchCount / 2
+      ? Math.max(0, Math.min(count, admittedCount - waitingCount))
+      : 0
   }
 
   /** Decays `#recent` up to the current time. Call this before the number of lanes changes. */
@@ -195,7 +214,7 @@ export class QueueRun<K, V> {
   }
 
   #enqueue(jobs: readonly Job<K, V>[]): void {
-    const { processor, concurrency, ending } = this.#deps
+    const { processor, admission, concurrency, ending } = this.#deps
     this.#waiting = this.#waiting.slice(this.#head).concat(jobs)
     this.#head = 0
     const isolated = this.#isolated ?? jobs.find((job) => processor.needsIsolation(job))
@@ -204,7 +223,8 @@ export class QueueRun<K, V> {
       this.#waiting = this.#waiting.filter((job) => job !== isolated)
       this.#startLane(async () => this.#processIsolated(isolated))
     }
-    if (isolated !== undefined || ending.signal.aborted) this.#returnWaitingUntil(Infinity)
+    if (isolated !== undefined || ending.signal.aborted || admission.available() === 0)
+      this.#returnWaitingUntil(Infinity)
     if (this.#laneCount === 0) this.#turns.restart()
     while (this.#laneCount < Math.min(concurrency, this.#usefulLaneCount()))
       this.#startLane(async () => this.#drain())

@@ -1,15 +1,14 @@
 /** The public API of a queue, which is a topic consumed by a share group. `QueueRun` implements its worker loop. */
-import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { keepAlive } from '../../runtime/background.ts'
+import { Notifier } from '../../runtime/notifier.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
-import { requirePermissions } from '../cluster/permissions.ts'
 import { instrumentHandler } from '../handler/instrument-handler.ts'
 import { compressingWriter } from '../producer/compressing-writer.ts'
 import { type Producer } from '../producer/producer.ts'
-import { nameOf, type TopicHandle } from '../topic-handle.ts'
-import { awaitTopic, awaitCluster } from '../cluster/topic-lookup.ts'
-import { JobProcessor, needsRetryTopic } from './job-processor.ts'
+import { type TopicHandle } from '../topic-handle.ts'
+import { Admission, type PauseState } from './admission.ts'
+import { JobProcessor } from './job-processor.ts'
 import {
   checkQueueRun,
   type QueueHandler,
@@ -17,8 +16,7 @@ import {
   type QueueRunOptions,
 } from './queue-options.ts'
 import { QueueRun } from './queue-run.ts'
-import { awaitRetryTopic, prepareRetryTopic } from './retry-topic.ts'
-import { type SharedTopic } from './share-fetcher.ts'
+import { QueueTopics } from './queue-topics.ts'
 import { ShareMember } from './share-member.ts'
 import { ConsumerSchemas } from '../schemas/consumer-schemas.ts'
 
@@ -36,6 +34,7 @@ export class Queue<K, V> {
   readonly #newProducer: () => Producer
   /** The runs in progress, keyed by the controller that stops each. */
   readonly #runs = new Map<AbortController, Promise<void>>()
+  readonly #pause: PauseState = { isPaused: false, changed: new Notifier() }
   #isClosed = false
 
   constructor(
@@ -61,7 +60,7 @@ export class Queue<K, V> {
    * and if a topic or ACL is missing. If the cluster is not yet reachable, it logs a warning and waits.
    */
   async run(handler: QueueHandler<K, V>, options: QueueRunOptions<K, V> = {}): Promise<void> {
-    checkQueueRun(handler, options)
+    checkQueueRun(handler, options, this.#cluster.ignored)
     if (this.#isClosed) throw new SluiceError('CLOSED', 'the queue is closed')
     const { signal } = options
     if (signal?.aborted === true) return
@@ -81,6 +80,26 @@ export class Queue<K, V> {
       signal?.removeEventListener('abort', end)
       this.#runs.delete(ending)
     }
+  }
+
+  /** True from `pause` until `resume`. */
+  get isPaused(): boolean {
+    return this.#pause.isPaused
+  }
+
+  /**
+   * Starts no more handlers until `resume`, also in a later `run`. Running handlers continue, and prefetched records go
+   * to other workers without using an attempt. Other workers of the group are not paused.
+   */
+  pause(): void {
+    this.#pause.isPaused = true
+    this.#pause.changed.notify()
+  }
+
+  /** Undoes `pause`. */
+  resume(): void {
+    this.#pause.isPaused = false
+    this.#pause.changed.notify()
   }
 
   /** Whether the current call comes from a `run` handler. */
@@ -105,44 +124,28 @@ export class Queue<K, V> {
     ending: AbortController,
   ): Promise<void> {
     const cluster = this.#cluster
-    const { group } = this.#options
+    const { group, from } = this.#options
     const { signal } = ending
     const topic = this.#topic
-    const retryTopic = nameOf(options.retry?.topic ?? `${topic.name}.${group}.retry`)
-    const deadLetter = options.deadLetter === undefined ? undefined : nameOf(options.deadLetter)
-    if (new Set([topic.name, retryTopic, deadLetter]).size < 3) {
-      const message =
-        'the queue, its retry topic and its dead-letter topic must be three different topics'
-      throw new SluiceError('INVALID_ARGUMENT', message)
-    }
-    const used: string[] = []
-    const use = async (name: string): Promise<TopicDescription> => {
-      cluster.use(name)
-      used.push(name)
-      return awaitTopic(cluster, name, { atMs: Infinity, signal })
-    }
-    const lateRetryTopic = async (stop: AbortSignal): Promise<SharedTopic<K, V> | undefined> => {
-      if (!(await awaitRetryTopic(cluster, { name: retryTopic, group }, stop))) return undefined
-      cluster.use(retryTopic)
-      used.push(retryTopic)
-      cluster.refreshSoon()
-      return this.#retrySource(retryTopic)
-    }
+    const topics = new QueueTopics(cluster, { topic, group, from, options }, signal)
     let member: ShareMember | undefined
     let producer: Producer | undefined
     try {
-      const topics = await this.#prepare(options, { retryTopic, deadLetter, use, signal })
+      const consumed = await topics.prepare()
       member = new ShareMember(
         cluster,
         group,
-        topics.map((one) => one.topic.name),
+        consumed.map((one) => one.topic.name),
       )
       await member.heartbeat(signal)
+      const admission = new Admission(cluster.ports.clock, this.#pause, options.rateLimit)
       const processor = new JobProcessor({
         cluster,
         group,
         topic,
-        retryTopic,
+        retryTopic: topics.retryTopic,
+        requireRetryTopic: async () => topics.requireRetryTopic(),
+        admission,
         options,
         handler: instrumentHandler(cluster.ports, { group, owner: this }, handler),
         producer: () => compressingWriter(cluster, (producer ??= this.#newProducer())),
@@ -152,10 +155,14 @@ export class Queue<K, V> {
       const parts = {
         cluster,
         options: this.#options,
-        topics,
-        awaitRetryTopic: used.includes(retryTopic) ? undefined : lateRetryTopic,
+        topics: consumed,
+        awaitRetryTopic:
+          consumed.length > 1
+            ? undefined
+            : async (stop: AbortSignal) => topics.awaitRetryTopic(stop),
         member,
         processor,
+        admission,
         concurrency,
         ending,
       }
@@ -166,38 +173,7 @@ export class Queue<K, V> {
       if (!isCancelled || !signal.aborted) throw cause
     } finally {
       await Promise.all([member?.leave(), producer?.close()])
-      for (const name of used) cluster.release(name)
+      topics.release()
     }
-  }
-
-  /** Waits for the cluster, then checks permissions and topics. Returns the topics to consume. */
-  async #prepare(
-    options: QueueRunOptions<K, V>,
-    requestOptions: {
-      readonly retryTopic: string
-      readonly deadLetter: string | undefined
-      readonly use: (name: string) => Promise<TopicDescription>
-      readonly signal: AbortSignal
-    },
-  ): Promise<readonly SharedTopic<K, V>[]> {
-    const { retryTopic, deadLetter, use, signal } = requestOptions
-    const cluster = this.#cluster
-    const { group, from } = this.#options
-    const topic = this.#topic
-    const isNeeded = needsRetryTopic(options)
-    await awaitCluster(cluster, signal)
-    const resources = { topics: [topic.name], group, deadLetter }
-    await requirePermissions(cluster, { ...resources, ...(isNeeded && { retryTopic }) }, signal)
-    const source = await use(topic.name)
-    if (deadLetter !== undefined) await use(deadLetter)
-    const deadline = { atMs: Infinity, signal }
-    if (!(await prepareRetryTopic(cluster, { name: retryTopic, isNeeded, source }, deadline)))
-      return [{ topic, from }]
-    await use(retryTopic)
-    return [{ topic, from }, this.#retrySource(retryTopic)]
-  }
-
-  #retrySource(name: string): SharedTopic<K, V> {
-    return { topic: { ...this.#topic, name }, from: 'earliest' }
   }
 }

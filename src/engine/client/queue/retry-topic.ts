@@ -9,7 +9,7 @@ import { type NewTopic } from '../../../core/api/cluster-admin.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { nextOffset } from '../../../core/record/batch-header.ts'
 import { encodeBatch, type RecordHeader } from '../../../core/record/batch-writer.ts'
-import { sleep } from '../../runtime/sleep.ts'
+import { type Notifier } from '../../runtime/notifier.ts'
 import { isAuthorizationError, missingPermissions } from '../cluster/permissions.ts'
 import { existingTopic, requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -53,6 +53,11 @@ const messageBytesMax = 67_108_864
 const lookupIntervalMs = 30_000
 /** The interval while ACLs deny access, because brokers audit each denial. */
 const deniedLookupIntervalMs = 600_000
+
+/** The name of a queue's retry topic, unless `retry.topic` is set. */
+export function defaultRetryTopic(topic: string, group: string): string {
+  return `${topic}.${group}.retry`
+}
 
 /** The record to send to the retry topic. */
 export function retryOf<K, V>(
@@ -108,17 +113,21 @@ function ownerOf(header: RecordHeader | undefined): RetryOwner | undefined {
 }
 
 /**
- * Waits until another worker has created the retry topic and this client may read it. Returns false if `signal` aborts
- * first.
+ * Waits until a worker has created the retry topic and this client may read it. `created` is notified if this worker
+ * creates it. Returns false if `signal` aborts first.
  */
 export async function awaitRetryTopic(
   cluster: ClusterView,
-  { name, group }: { readonly name: string; readonly group: string },
+  {
+    name,
+    group,
+    created,
+  }: { readonly name: string; readonly group: string; readonly created: Notifier },
   signal: AbortSignal,
 ): Promise<boolean> {
   const { clock, telemetry } = cluster.ports
   for (let pauseMs = lookupIntervalMs; ;) {
-    await sleep(clock, pauseMs, signal)
+    await created.wait({ signal, timeout: { clock, ms: pauseMs } })
     if (signal.aborted) return false
     pauseMs = lookupIntervalMs
     try {

@@ -104,6 +104,7 @@ test('a failing record is retried, then dead-lettered with the details of the fa
       'dead-letter-partition': '0',
       'dead-letter-offset': '1',
       'dead-letter-attempts': '3',
+      'dead-letter-stack': expect.stringMatching(/^Error: no such customer\n +at /) as unknown,
       'dead-letter-group': 'g',
     })
     break

@@ -1,14 +1,20 @@
 /** Runs one table of failure and shutdown cases against `consumer.run`, its transactional form and `queue.run`. */
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { textOf } from '../../../../../src/base/bytes.ts'
 import { SluiceError } from '../../../../../src/engine/client/errors.ts'
-import { type RunOptions } from '../../../../../src/engine/client/group/run-options.ts'
+import {
+  type HandlerContext,
+  type RunOptions,
+} from '../../../../../src/engine/client/group/run-options.ts'
 import { type HandledRecord } from '../../../../../src/engine/client/handler/options.ts'
+import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
 import { startCluster, warningsTo } from '../start-cluster.ts'
 
 type RawRecord = HandledRecord<Uint8Array, Uint8Array | undefined>
-type Handler = (record: RawRecord, context: { readonly attempt: number }) => unknown
+type Handler = (record: RawRecord, context: HandlerContext) => unknown
 type Options = Omit<RunOptions, 'concurrency'>
 type Runner = (client: Client, handler: Handler, options: Options) => Promise<void>
 
@@ -23,14 +29,15 @@ const runners: Record<string, Runner> = {
   'queue.run': async (client, handler, options) =>
     client.queue('jobs', member).run(handler, options),
 }
+const loopContext = { attempt: 1, signal: new AbortController().signal }
 const loops: Record<string, Runner> = {
   subscribe: async (client, handler) => {
     for await (const record of client.consumer({ from: 'earliest' }).subscribe('jobs'))
-      await handler(record, { attempt: 1 })
+      await handler(record, loopContext)
   },
   batches: async (client, handler) => {
     for await (const batch of client.consumer(member).batches('jobs'))
-      for (const record of batch) await handler(record, { attempt: 1 })
+      for (const record of batch) await handler(record, loopContext)
   },
 }
 
@@ -61,6 +68,7 @@ async function start(values: readonly string[], compression: 'none' | 'gzip' = '
     warnings,
     deadReasons: async () =>
       (await admin.deadLetters.list('dead')).letters.map((one) => one.reason),
+    deadLetters: async () => (await admin.deadLetters.list('dead')).letters,
     outCount: async () => (await admin.listOffsets('out', { type: 'latest' }))[0]?.offset,
     /** Closes the client once `isDone`. Rejects if the run does. */
     finish: async (running: Promise<void>, isDone: () => boolean) => {
@@ -139,6 +147,155 @@ describe.each(Object.entries(runners))('%s', (runner, run) => {
     await fixture.finish(run(client, handler, options), () => hasStarted)
     expect([await fixture.outCount(), await fixture.deadReasons()]).toEqual([2, []])
     expect(() => client.producer()).toThrow('the client is closed')
+  })
+
+  test('the CLOSED error of a handler that outlasts client.close reaches no callback', async () => {
+    await using fixture = await start(['a'])
+    const { client, cluster, producer } = fixture
+    const calls: string[] = []
+    const handler = async () => {
+      calls.push('handler')
+      await cluster.advance(1500)
+      await producer.send('out', { value: 'late' })
+    }
+    const running = run(client, handler, {
+      deadLetter: 'dead',
+      onFailure: () => (calls.push('onFailure') > 0 ? 'dead-letter' : 'stop'),
+      onAttemptFailed: () => calls.push('onAttemptFailed'),
+    })
+    await cluster.waitUntil(() => calls.length > 0)
+    await Promise.all([client.close({ timeoutMs: 500 }).catch(() => undefined), running])
+    expect([calls, await fixture.deadReasons()]).toEqual([['handler'], []])
+    const next = cluster.client()
+    const attempts: number[] = []
+    await run(next, async (_, { attempt }) => attempts.push(attempt) > 0 && next.close(), {})
+    expect(attempts).toEqual([1])
+  })
+
+  test('RetryAfterError overrides the backoff and retry.when, and a backoff without jitter is exact', async () => {
+    await using fixture = await start(['a'])
+    const timesMs: number[] = []
+    const errors = [new Error('wrapped', { cause: new RetryAfterError(1500) }), new Error('busy')]
+    const handler: Handler = (_, { attempt }) => {
+      timesMs.push(fixture.cluster.nowMs())
+      const error = errors[attempt - 1]
+      if (error !== undefined) throw error
+    }
+    const exact = { initialMs: 400, maxMs: 1000, jitter: false }
+    const retry = { attempts: 3, backoff: exact, when: (error: unknown) => error === errors[1] }
+    await fixture.finish(run(fixture.client, handler, { retry }), () => timesMs.length === 3)
+    const [first = 0, second = 0, third = 0] = timesMs
+    expect([second - first, third - second].map((ms) => Math.floor(ms / 100) * 100)).toEqual([
+      1500, 800,
+    ])
+  })
+
+  test('an attempt fails at handlerTimeoutMs, whether its handler throws, returns or hangs', async () => {
+    await using fixture = await start(['slow', 'good'])
+    const reasons: unknown[] = []
+    let isGoodDone = false
+    const handler: Handler = async (record, { attempt, signal }) => {
+      if (valueOf(record) === 'good') return (isGoodDone = true)
+      await once(signal, 'abort')
+      reasons.push(signal.reason)
+      if (attempt === 1) throw new SluiceError('CANCELLED', 'the send was cancelled')
+      return attempt === 2 || new Promise(() => undefined)
+    }
+    const options = { handlerTimeoutMs: 200, retry: { attempts: 3, backoff }, deadLetter: 'dead' }
+    await fixture.finish(
+      run(fixture.client, handler, options),
+      () => isGoodDone && fixture.warnings.length === 2,
+    )
+    const timedOut = { code: 'HANDLER_TIMED_OUT' }
+    expect(reasons).toMatchObject([timedOut, timedOut, timedOut])
+    expect(await fixture.deadLetters()).toMatchObject([timedOut])
+    expect(fixture.warnings[0]).toContain('ignored its signal')
+  })
+
+  test('a handler that times out in a cluster outage uses no attempt', async () => {
+    await using fixture = await start(['a'])
+    const { client, cluster, producer } = fixture
+    const attempts: number[] = []
+    let isDone = false
+    const handler: Handler = async (_, { attempt, signal }) => {
+      if (attempts.push(attempt) === 1) await cluster.kill(1)
+      await producer.send('out', { value: 'x' }, { signal })
+      isDone = true
+    }
+    let isTransient: boolean | undefined
+    const running = run(client, handler, {
+      handlerTimeoutMs: 1000,
+      retry: { attempts: 1 },
+      deadLetter: 'dead',
+      onAttemptFailed: (_error, _record, info) => (isTransient ??= info.isTransient),
+    })
+    await cluster.waitUntil(() => isTransient !== undefined)
+    await cluster.start(1)
+    await fixture.finish(running, () => isDone)
+    expect([isTransient, await fixture.deadReasons()]).toEqual([true, []])
+  })
+
+  test('onAttemptFailed sees every failed attempt, and its own errors are only logged', async () => {
+    await using fixture = await start(['bad'])
+    const calls: unknown[] = []
+    const handler = () => {
+      throw calls.length === 0 ? new SluiceError('TIMED_OUT', 'outage') : new Error('declined')
+    }
+    const running = run(fixture.client, handler, {
+      retry: { attempts: 2, backoff },
+      deadLetter: 'dead',
+      onAttemptFailed: (error, { offset }, { attempt, isTransient }) => {
+        calls.push([(error as Error).message, offset, attempt, isTransient])
+        return isTransient ? fail('oops')() : Promise.reject(new Error('oops'))
+      },
+    })
+    await fixture.finish(running, () => fixture.warnings.length === 2)
+    expect(calls).toEqual([
+      ['outage', 0, 1, true],
+      ['declined', 0, 1, false],
+      ['declined', 0, 2, false],
+    ])
+    expect(fixture.warnings[0]).toMatch(/onAttemptFailed threw: oops/)
+    expect(await fixture.deadReasons()).toEqual(['declined'])
+  })
+
+  test('a dead-letter record keeps the code, causes and stack, but drops the stack before its content', async () => {
+    await using fixture = await start(['small', 'x'.repeat(8000)])
+    await fixture.cluster
+      .client()
+      .admin.alterConfig({ type: 'topic', name: 'dead' }, { 'max.message.bytes': '8400' })
+    await fixture.cluster.advance(200)
+    const cause = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' })
+    const chargeCard = (): never => {
+      throw new TypeError('fetch failed', { cause })
+    }
+    let failureCount = 0
+    const onFailure = () => (++failureCount > 0 ? 'dead-letter' : 'stop')
+    const running = run(fixture.client, chargeCard, {
+      retry: { attempts: 1 },
+      deadLetter: 'dead',
+      onFailure,
+    })
+    await fixture.cluster.waitUntil(async () => (await fixture.deadLetters()).length === 2)
+    await fixture.finish(running, () => true)
+    const [small, large] = await fixture.deadLetters()
+    expect(small).toMatchObject({ reason: 'fetch failed: refused', code: 'ECONNREFUSED' })
+    expect(small?.stack).toMatch(
+      /^TypeError: fetch failed\n +at chargeCard .*\nCaused by: Error \[ECONNREFUSED]: refused\n +at /s,
+    )
+    expect([large?.code, large?.valueBytes, failureCount]).toEqual(['ECONNREFUSED', 8000, 2])
+  })
+
+  test('a store that a handler sets with enterWith does not reach the next handler', async () => {
+    await using fixture = await start(Array.from({ length: 20 }, () => 'a'))
+    const tenant = new AsyncLocalStorage<number>()
+    const inherited: unknown[] = []
+    const handler: Handler = ({ offset }) => {
+      inherited.push(tenant.getStore())
+      tenant.enterWith(offset)
+    }
+    await fixture.finish(run(fixture.client, handler, {}), () => inherited.length === 20)
+    expect(new Set(inherited)).toEqual(new Set([undefined]))
   })
 
   test('a record that fails during client.close is dead-lettered', async () => {

@@ -14,6 +14,22 @@ const invalid = [
   [{ retry: { attempts: 0 } }, 'retry.attempts is 0'],
   [{ retry: { when: true } }, 'retry.when is true, it must be a function'],
   [{ onFailure: 'skip' }, 'onFailure is "skip", it must be a function'],
+  [{ onAttemptFailed: 'log' }, 'onAttemptFailed is "log", it must be a function'],
+  [{ handlerTimeoutMs: 0 }, 'handlerTimeoutMs is 0'],
+  [{ handlerTimeoutMs: '5s' }, 'handlerTimeoutMs is "5s"'],
+  [{ timeout: 5000 }, 'no option timeout, use handlerTimeoutMs'],
+  [{ retry: { backoff: { initialMs: 1, maxMs: 1, jitter: 0.5 } } }, 'retry.backoff.jitter is 0.5'],
+  [
+    { rateLimit: { max: 0, intervalMs: 1000 } },
+    /rateLimit.max is 0|only queue.run has a rate limit/,
+  ],
+  [{ rateLimit: { max: 1 } }, /rateLimit.intervalMs is missing|no option rateLimit/],
+  [
+    { rateLimit: { max: 1, duration: 1000 } },
+    /no option duration, use rateLimit|no option rateLimit/,
+  ],
+  [{ rateLimit: 10 }, /such as rateLimit: |no option rateLimit/],
+  [{ limiter: { max: 1, duration: 1000 } }, 'no option limiter'],
 ] as const
 
 test('every kind of run rejects unusable failure options before it reads a record', async () => {
@@ -42,6 +58,10 @@ test('every kind of run rejects unusable failure options before it reads a recor
       await expect(running).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
     }
   }
+  for (const name of ['concurrency', 'deadLetter', 'rateLimit'])
+    expect(() => client.queue('jobs', { group: 'g', [name]: 1 })).toThrow(
+      `use queue.run(handler, { ${name} })`,
+    )
   // These give finite delays, so `consumer.run` accepts them.
   for (const maxMs of [Infinity, 10, '5000'])
     await run('consumer', { retry: { attempts: 2, backoff: { initialMs: 1000, maxMs } } })
