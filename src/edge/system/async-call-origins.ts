@@ -10,8 +10,11 @@ const storage = new AsyncLocalStorage<CallOrigin>()
 
 /** One instance per process, because a handler may use several clients. */
 export const asyncCallOrigins: CallOrigins = {
-  // `run` restores only its own store. Without a scope, a store that one handler sets with `enterWith` would reach the next.
+  // `storage.run` would restore only this store, so one that a handler sets with `enterWith` would reach the next handler.
   within: (origin, work, ...args) =>
-    new AsyncResource('SluiceHandler').runInAsyncScope(() => storage.run(origin, work, ...args)),
+    new AsyncResource('SluiceHandler').runInAsyncScope(() => {
+      storage.enterWith(origin)
+      return work(...args)
+    }),
   current: () => storage.getStore() ?? noOrigin,
 }

@@ -62,11 +62,14 @@ export async function runAttempt<R extends object, C extends AttemptContext>(
     if (rules.isStopping() && sluiceCauseOf(error)?.code === 'CLOSED')
       return { error, errorClass: 'transient', attemptCount }
     const failure = { error, errorClass: classifyError(error), attemptCount }
-    const { signal }: Partial<AttemptContext> = context
     // A handler that was told to stop has not failed.
-    if (signal?.aborted !== true) rules.onFailed(record, failure)
+    if (!isAborted(context)) rules.onFailed(record, failure)
     return failure
   }
+}
+
+function isAborted({ signal }: Partial<AttemptContext>): boolean {
+  return signal?.aborted === true
 }
 
 /**

@@ -244,7 +244,7 @@ describe.each(Object.entries(runners))('%s', (runner, run) => {
     const running = run(fixture.client, handler, {
       retry: { attempts: 2, backoff },
       deadLetter: 'dead',
-      onAttemptFailed: (error, { offset }, { attempt, isTransient }) => {
+      onAttemptFailed: (error, { offset }, { attempt, isTransient }): unknown => {
         calls.push([(error as Error).message, offset, attempt, isTransient])
         return isTransient ? fail('oops')() : Promise.reject(new Error('oops'))
       },

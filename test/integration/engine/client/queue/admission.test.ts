@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
+import { present } from '../../../../../src/base/assert.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
 import { type QueueRunOptions } from '../../../../../src/engine/client/queue/queue-options.ts'
 import { startCluster } from '../start-cluster.ts'
@@ -85,7 +86,11 @@ test('a paused worker finishes its running job, returns the others unused, and r
   await send('paused', 40)
   const gate = new AbortController()
   let count = 0
-  await using paused = worker('paused', {}, () => ++count === 10 && once(gate.signal, 'abort'))
+  await using paused = worker(
+    'paused',
+    {},
+    async () => ++count === 10 && once(gate.signal, 'abort'),
+  )
   await cluster.waitUntil(() => count === 10)
   paused.queue.pause()
   await cluster.advance(200)
@@ -125,7 +130,7 @@ test('a delay of more than a minute creates the retry topic, whatever the backof
   })
   const pending = async () => client.admin.scheduled.list('later.later.retry').catch(() => [])
   await cluster.waitUntil(async () => (await pending()).length === 1)
-  const [{ scheduleId = '', deliverAtMs = 0 } = {}] = await pending()
+  const { scheduleId, deliverAtMs } = present((await pending())[0], 'a retry')
   expect(Math.round((deliverAtMs - client.connection().ports.clock.wallMs()) / 60_000)).toBe(60)
   await client.admin.scheduled.deliverNow(scheduleId)
   await cluster.waitUntil(() => count === 2)
