@@ -33,6 +33,12 @@ const entryPoints = [
     page: 'sdk-testkit',
     summary: 'An in-process cluster for tests',
   },
+  {
+    directory: 'opentelemetry',
+    name: 'sluice/opentelemetry',
+    page: 'sdk-opentelemetry',
+    summary: 'Tracing with OpenTelemetry',
+  },
 ]
 
 const options: TypeDocOptions & PluginOptions = {

@@ -2,7 +2,7 @@
  * The public `Client` class. It wires the host's ports (gRPC, clock, compression codecs) into `ClusterClient`. All
  * behavior lives in `engine/client`, so that the simulator runs the same code.
  */
-import { markAsUntransferable } from 'node:worker_threads'
+import { clientDefaults } from '../../core/config/client-defaults.ts'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { asyncCallOrigins } from '../../edge/system/async-call-origins.ts'
 import {
@@ -16,9 +16,9 @@ import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
 import { nodeDiagnostics } from '../../edge/system/node-diagnostics.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { systemEntropy } from '../../edge/system/system-entropy.ts'
-import { workerThreads } from '../../edge/system/threads/worker-threads.ts'
 import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
 import { countReceivedBytes } from '../../edge/system/memory/minor-gc.ts'
+import { markUntransferable } from '../../edge/system/memory/untransferable.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { withOptionChecks } from '../../engine/client/admin/admin-options.ts'
 import { type Admin } from '../../engine/client/admin/admin.ts'
@@ -33,9 +33,9 @@ import { type QueueOptions } from '../../engine/client/queue/queue-options.ts'
 import { type Queue } from '../../engine/client/queue/queue.ts'
 import { type CallOptions, type ProducerOptions } from '../../engine/client/records.ts'
 import { type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
-import { type KeyValueStores } from '../../engine/ports/key-value-store.ts'
 import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { callerTlsOf, type TlsOptions } from './client-tls.ts'
+import { streamsPorts } from './streams-ports.ts'
 
 /** Receives the client's log entries. Compatible with pino and similar loggers. */
 export type Logger = Readonly<
@@ -112,8 +112,8 @@ export class Client {
         ...(ports ?? hostPorts(telemetry, hostOptions)),
         telemetry,
         origins: asyncCallOrigins,
-        diagnostics: nodeDiagnostics,
-        markUntransferable: markAsUntransferable,
+        diagnostics: nodeDiagnostics(clientOptions.clientId ?? clientDefaults.clientId),
+        markUntransferable,
       },
       clientOptions,
     )
@@ -196,9 +196,8 @@ function hostPorts(
       ...(options.forceGarbageCollection === true && { onResponse: countReceivedBytes }),
     }),
     compressor: nativeCompressor(),
-    stores: lazyStores,
     passwords: systemPasswords,
-    threads: workerThreads(threadProgram, options),
+    ...streamsPorts(options),
   }
 }
 
@@ -216,18 +215,6 @@ function checkedCredentials({
     return new TokenAuthenticator(async () => (token as () => string | Promise<string>)())
   const message = "sasl takes { username: 'ann', password: '…' } or { token: '…' }"
   throw new SluiceError('INVALID_ARGUMENT', message)
-}
-
-/** Entry point of the Streams worker threads. The build compiles it along with this file. */
-const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-const threadProgram = new URL(`../streams/thread.${extension}`, import.meta.url).href
-
-/** Loads LevelDB only when a program opens a state store. */
-const lazyStores: KeyValueStores = {
-  open: async (path, options) => {
-    const { levelStores } = await import('../../edge/leveldb/level-stores.ts')
-    return levelStores().open(path, options)
-  },
 }
 
 /**

@@ -1,6 +1,7 @@
 /**
  * Publishes produced and consumed records on Node's diagnostics channels, for tracers: `sluice:producer:send`, and the
- * tracing channel `sluice:consumer:handle`.
+ * tracing channel `sluice:consumer:handle`. The instrumentation for OpenTelemetry supplies its tracer through a third
+ * channel, so it reaches every copy of the SDK in the thread without patching a module.
  */
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import {
@@ -9,22 +10,55 @@ import {
   type HandleMessage,
   type SendMessage,
 } from '../../engine/ports/diagnostics.ts'
+import { endWith, type Operation, type Tracer } from '../../engine/ports/tracer.ts'
 
+/** A client's request for a tracer. Subscribers overwrite each other, so only the last one creates spans. */
+export interface TracerMessage {
+  readonly clientId: string
+  tracer?: Tracer
+}
+
+export const tracerChannel = channel('sluice:client:tracer')
 const send = channel('sluice:producer:send')
 const handle = tracingChannel<unknown, HandleMessage>('sluice:consumer:handle')
 const { start, asyncEnd, error } = handle
 
-export const nodeDiagnostics: Diagnostics = {
-  sending: (topic, record) => {
-    if (!send.hasSubscribers) return undefined
-    const headers: AddedHeaders = {}
-    send.publish({ topic, record, headers } satisfies SendMessage)
-    return headers
-  },
-  handling: (group, handler, record, context) => {
-    const hasSubscribers = start.hasSubscribers || asyncEnd.hasSubscribers || error.hasSubscribers
-    if (!hasSubscribers) return handler(record, context)
-    const work = async (): Promise<unknown> => Promise.resolve(handler(record, context))
-    return handle.tracePromise(work, { group, record })
-  },
+export function nodeDiagnostics(clientId: string): Diagnostics {
+  const tracer = (): Tracer | undefined => {
+    if (!tracerChannel.hasSubscribers) return undefined
+    const message: TracerMessage = { clientId }
+    tracerChannel.publish(message)
+    return message.tracer
+  }
+  return {
+    tracer,
+    sending,
+    handling: (group, handler, record, context) => {
+      const span = tracer()?.start(processOperation(group, record, context))
+      if (span === undefined) return handling(group, handler, record, context)
+      const work = async (): Promise<unknown> =>
+        Promise.resolve(handling(group, handler, record, context))
+      return endWith(span, span.run(work))
+    },
+  }
+}
+
+const sending: Diagnostics['sending'] = (topic, record) => {
+  if (!send.hasSubscribers) return undefined
+  const headers: AddedHeaders = {}
+  send.publish({ topic, record, headers } satisfies SendMessage)
+  return headers
+}
+
+const handling: Diagnostics['handling'] = (group, handler, record, context) => {
+  const hasSubscribers = start.hasSubscribers || asyncEnd.hasSubscribers || error.hasSubscribers
+  if (!hasSubscribers) return handler(record, context)
+  const work = async (): Promise<unknown> => Promise.resolve(handler(record, context))
+  return handle.tracePromise(work, { group, record })
+}
+
+function processOperation(group: string, record: Partial<Operation>, context: unknown): Operation {
+  const { topic, partition, offset, id, headers } = record
+  const { attempt } = context as Pick<Operation, 'attempt'> // the context of every handler has it
+  return { name: 'process', group, topic, partition, offset, id, headers, attempt }
 }

@@ -2,6 +2,7 @@
  * The port that reports individual records to host tooling such as tracers. It costs nothing when there is no
  * subscriber.
  */
+import { type Tracer } from './tracer.ts'
 
 /** Headers that a tool adds to a record. */
 export type AddedHeaders = Record<string, string | Uint8Array>
@@ -25,6 +26,8 @@ export interface HandleMessage {
 }
 
 export interface Diagnostics {
+  /** Returns undefined while the process is not instrumented. */
+  readonly tracer: () => Tracer | undefined
   /** Reports that a record is being sent. Returns the headers to add, or undefined if there is no subscriber. */
   readonly sending: (topic: string, record: object) => AddedHeaders | undefined
   /** Calls a handler and reports its start, completion or failure. */

@@ -8,6 +8,7 @@ import { type PartitionReader, type StoredBatch } from '../../../core/client/par
 import { batchHeaderBytes } from '../../../core/record/batch-header.ts'
 import { inflatedBytesMax } from '../../../core/record/compression.ts'
 import { StorageFault } from '../../ports/fault.ts'
+import { type Tracer } from '../../ports/tracer.ts'
 import { keepAlive } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
@@ -16,10 +17,12 @@ import {
   BatchIterator,
   type OpenedBatch,
   RecordBatch,
+  type RecordSource,
   type RecordTracker,
 } from './consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { Fetcher, type FetcherOptions } from './fetcher.ts'
+import { traceReceive } from './receive-trace.ts'
 import { type Handles } from '../topic-handle.ts'
 import { cancelled, handlerSliceMs } from '../cluster/deadline.ts'
 import { ConsumerSchemas } from '../schemas/consumer-schemas.ts'
@@ -46,6 +49,7 @@ export class FetchCollector {
   readonly #cluster: ClusterView
   readonly #bufferBytesMax: number
   readonly #isClosed: () => boolean
+  readonly #group: string | undefined
   readonly #confirmed: ((signal: AbortSignal | undefined) => Promise<unknown>) | undefined
   /** Returns the tracker of a partition's records. Undefined for a consumer without a group. */
   readonly ownerOf: (reader: PartitionReader) => RecordTracker | undefined
@@ -57,7 +61,7 @@ export class FetchCollector {
 
   constructor(
     cluster: ClusterView,
-    options: FetcherOptions,
+    options: FetcherOptions & { readonly group?: string },
     host: {
       /** True once the consumer is closed. */
       readonly isClosed: () => boolean
@@ -71,6 +75,7 @@ export class FetchCollector {
     this.#cluster = cluster
     this.#bufferBytesMax = options.bufferBytesMax
     this.#isClosed = host.isClosed
+    this.#group = options.group
     this.#confirmed = host.confirmed
     this.ownerOf = host.ownerOf ?? (() => undefined)
     this.schemas = new ConsumerSchemas(cluster)
@@ -99,7 +104,29 @@ export class FetchCollector {
   takeFailure(): SluiceError | undefined {
     const failure = this.#failure ?? this.fetcher.takeFailure()
     this.#failure = undefined
+    if (failure !== undefined) this.#traceFailure(failure)
     return failure
+  }
+
+  /** Reports that the records in `range` leave the fetch buffer for the application. */
+  traceReceive<K, V>(
+    source: RecordSource<K, V>,
+    batches: readonly OpenedBatch[],
+    range: { readonly from: Offset; readonly to: Offset },
+  ): void {
+    const tracer = this.#tracer()
+    if (tracer === undefined) return
+    const place = { topic: source.topic.name, partition: source.partition, group: this.#group }
+    const iterator = new BatchIterator(source, batches, range)
+    traceReceive(tracer, place, { [Symbol.iterator]: () => iterator })
+  }
+
+  #traceFailure(error: unknown): void {
+    this.#tracer()?.start({ name: 'receive', group: this.#group }).fail(error)
+  }
+
+  #tracer(): Tracer | undefined {
+    return this.#cluster.ports.diagnostics?.tracer()
   }
 
   /**
@@ -210,13 +237,17 @@ export class FetchCollector {
       reader.advance(to)
       if (first !== undefined) owner?.batchDelivered(position)
       this.fetcher.replan()
-      if (first !== undefined) return new RecordBatch(source, opened, { from: position, to })
+      if (first === undefined) continue
+      this.traceReceive(source, opened, { from: position, to })
+      return new RecordBatch(source, opened, { from: position, to })
     }
   }
 
   /** Decompresses a batch if necessary. */
   async open(stored: StoredBatch): Promise<OpenedBatch> {
-    return openBatch(this.#cluster.ports, stored)
+    const opening = openBatch(this.#cluster.ports, stored)
+    if (this.#tracer() !== undefined) opening.catch(this.#traceFailure.bind(this))
+    return opening
   }
 
   /** Waits up to `waitMsMax` for `recordCountMax` records to be buffered. */

@@ -160,6 +160,7 @@ export class HandlerRun<K, V> {
     const owner = partition.owner()
     const source = { topic, partition: reader.partition, owner }
     const range = { from: position, to: stored.nextOffset }
+    collector.traceReceive(source, [opened], range)
     const records = new BatchIterator(source, [opened], range)
     const host: ProcessingHost<K, V> = {
       signals,

@@ -7,6 +7,7 @@
  */
 import { type Offset } from '../../../base/id.ts'
 import { type CommitOffsetsResponse } from '../../../core/api/group-offsets.ts'
+import { endWith } from '../../ports/tracer.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { type ClientPorts } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
@@ -45,7 +46,11 @@ export class OffsetCommitter {
 
   constructor(deps: CommitDeps) {
     this.#deps = deps
-    this.#coalescer = new Coalescer(async () => this.#commitAll())
+    this.#coalescer = new Coalescer(async () => {
+      const tracer = deps.ports.diagnostics?.tracer()
+      if (tracer === undefined || this.#due().length === 0) return this.#commitAll()
+      return endWith(tracer.start({ name: 'commit', group: deps.calls.key }), this.#commitAll())
+    })
   }
 
   /** Resolves when every record that is done now is committed, or its partition belongs to another member. */

@@ -47,21 +47,33 @@ export function encodeRecord<K, V>(
   const recordHeaders = headers === undefined ? noHeaders : headerList(headers, topic.name)
   const list =
     added === undefined ? recordHeaders : mergeHeaders(recordHeaders, headerList(added, topic.name))
-  const bytesMax = recordBytesMax(keyBytes, valueBytes, list)
-  // The broker might accept the record in compressed form, but then no consumer could read it or get past it.
-  if (bytesMax > inflatedBytesMax) {
-    const message = `a record for ${topic.name} has ${bytesMax} bytes, but consumers accept at most ${inflatedBytesMax}: split it into smaller records`
-    throw new SluiceError('MESSAGE_TOO_LARGE', message)
-  }
   return {
     key: keyBytes,
     value: valueBytes,
     headers: list,
     timestampMs: timestampMs ?? wallMs,
-    bytesMax,
+    bytesMax: checkedSize(recordBytesMax(keyBytes, valueBytes, list), topic.name),
     due:
       record.delayMs === undefined && record.deliverAtMs === undefined ? undefined : dueOf(record),
   }
+}
+
+/** Appends the headers whose names the record does not have yet. */
+export function withHeaders(
+  input: RecordInput,
+  added: readonly RecordHeader[],
+  topic: string,
+): RecordInput {
+  const headers = mergeHeaders(input.headers, added)
+  const bytesMax = checkedSize(recordBytesMax(input.key, input.value, headers), topic)
+  return { ...input, headers, bytesMax }
+}
+
+/** The broker might accept a larger record in compressed form, but then no consumer could read it or get past it. */
+function checkedSize(bytesMax: number, topic: string): number {
+  if (bytesMax <= inflatedBytesMax) return bytesMax
+  const message = `a record for ${topic} has ${bytesMax} bytes, but consumers accept at most ${inflatedBytesMax}: split it into smaller records`
+  throw new SluiceError('MESSAGE_TOO_LARGE', message)
 }
 
 function namesIn(record: object): string {

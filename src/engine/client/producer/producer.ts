@@ -31,6 +31,7 @@ import {
   type SendResult,
 } from '../records.ts'
 import { type SendManyHost, SendManyCall } from './send-many.ts'
+import { sendManyTraceOf, type SendTrace, sendTraceOf } from './send-trace.ts'
 import { handleOf, type TopicHandle } from '../topic-handle.ts'
 import { ProducerTopics, type ProducerTopic } from './producer-topics.ts'
 import { Transactions, type Transaction } from './transaction.ts'
@@ -177,21 +178,20 @@ export class Producer {
     if (options?.signal?.aborted === true) return Promise.reject(cancelled('the send', 'refused'))
     const sent = new Promise(captureDelivery)
     const delivery = capturedDelivery
+    const trace = sendTraceOf(this.#cluster.ports, topic)
     try {
       if (options !== undefined) this.#fields.checkOptions('send', options)
-      this.#accept(topic, record, delivery)
+      this.#accept(topic, record, delivery, trace)
     } catch (cause) {
       delivery.reject(cause as SluiceError)
     }
-    if (options?.signal === undefined && options?.timeoutMs === undefined) return sent
+    if (options?.signal === undefined && options?.timeoutMs === undefined)
+      return trace?.follow(sent) ?? sent
     const { clock } = this.#cluster.ports
     const deadline = deadlineOf(clock, options, this.#options.deliveryTimeoutMs)
-    return withDeadline(sent, deadline, {
-      clock,
-      what: 'the send',
-      outcome: 'unknown',
-      why: this.#waitReason,
-    })
+    const ending = { clock, what: 'the send', outcome: 'unknown', why: this.#waitReason } as const
+    const limited = withDeadline(sent, deadline, ending)
+    return trace?.follow(limited) ?? limited
   }
 
   /**
@@ -203,10 +203,22 @@ export class Producer {
    * for (const chunk of chunks) await producer.sendMany(orders, chunk)
    * await producer.flush()
    */
-  async sendMany<K = Uint8Array | string, V = Uint8Array | string | undefined>(
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- without tracing, async would only add a promise
+  sendMany<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
     records: Iterable<ProducerRecord<NotInferred<K>, NotInferred<V>>>,
     options: CallOptions = {},
+  ): Promise<void> {
+    const trace = sendManyTraceOf(this.#cluster.ports, topic, this.#sendManyHost)
+    const accepted = this.#acceptMany(topic, records, options, trace?.host ?? this.#sendManyHost)
+    return trace?.follow(accepted) ?? accepted
+  }
+
+  async #acceptMany<K, V>(
+    topic: TopicHandle<K, V> | string,
+    records: Iterable<ProducerRecord<K, V>>,
+    options: CallOptions,
+    host: SendManyHost,
   ): Promise<void> {
     if (options.signal?.aborted === true) throw cancelled('sendMany', 'refused')
     this.#fields.checkOptions('sendMany', options)
@@ -214,7 +226,7 @@ export class Producer {
     this.#checkWritable()
     const handle = this.#topics.schemas.bind(handleOf<K, V>(topic))
     const producerTopic = this.#topics.of(handle.name)
-    const manyCall = new SendManyCall(this.#sendManyHost, handle, iteratorOf(records))
+    const manyCall = new SendManyCall(host, handle, iteratorOf(records))
     const proceed = afterIds(handle.pendingIds, (queues) => manyCall.proceed(queues))
     try {
       await this.#submit(producerTopic, proceed, options)
@@ -371,10 +383,12 @@ export class Producer {
     topic: TopicHandle<K, V> | string,
     record: ProducerRecord<K, V>,
     delivery: Delivery,
+    trace: SendTrace | undefined,
   ): void {
     this.#checkWritable()
     const handle = this.#topics.schemas.bind(handleOf<K, V>(topic))
-    const input = this.#encode(handle, record, this.#wallMs())
+    const encoded = this.#encode(handle, record, this.#wallMs())
+    const input = trace === undefined ? encoded : trace.start(encoded)
     const producerTopic = this.#topics.of(handle.name)
     const { pendingIds } = handle
     if (

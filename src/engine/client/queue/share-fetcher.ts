@@ -21,6 +21,7 @@ import { SluiceError } from '../errors.ts'
 import { type TopicHandle } from '../topic-handle.ts'
 import { type Job, openDelivery } from './job.ts'
 import { type AckDecision } from './job-processor.ts'
+import { complete, ShareTracing } from './share-tracing.ts'
 import { SharedPartition } from './shared-partition.ts'
 
 /** A topic that the worker consumes, and the start position of a new group. */
@@ -68,6 +69,7 @@ export class ShareFetcher<K, V> {
   readonly changed = new Notifier()
   readonly #deps: ShareFetcherDeps<K, V>
   readonly #topics: SharedTopic<K, V>[]
+  readonly #tracing: ShareTracing
   readonly #fetches: Lifecycle
   readonly #acknowledgements: Lifecycle
   readonly #partitions = new Map<string, SharedPartition<K, V>>()
@@ -82,6 +84,7 @@ export class ShareFetcher<K, V> {
   constructor(deps: ShareFetcherDeps<K, V>) {
     this.#deps = deps
     this.#topics = [...deps.topics]
+    this.#tracing = new ShareTracing(deps.cluster, deps.member.groupId)
     this.#fetches = lifecycleOf(deps.fail)
     this.#acknowledgements = lifecycleOf(deps.fail)
   }
@@ -260,7 +263,10 @@ export class ShareFetcher<K, V> {
         const response = responses.get(partition.source.key)
         const error = outcome.ok ? response?.error : outcome
         if (error === undefined) partition.onResponse()
-        else this.#failed(partition, [], error)
+        else {
+          this.#tracing.receiveFailed(partition.source, error)
+          this.#failed(partition, [], error)
+        }
         if (response !== undefined && response.acquired.length > 0)
           unopened.set(partition, response)
       }
@@ -296,7 +302,9 @@ export class ShareFetcher<K, V> {
       budgetBytes -= delivery.inflatedBytes
       for (const range of delivery.unopened) partition.addAck({ ...range, type: 'return' })
       for (const gap of delivery.gaps) partition.addAck({ ...gap, type: 'accept' })
-      arrived(this.#hold(partition, delivery.jobs))
+      const jobs = this.#hold(partition, delivery.jobs)
+      this.#tracing.received(partition.source, jobs)
+      arrived(jobs)
     }
   }
 
@@ -319,12 +327,17 @@ export class ShareFetcher<K, V> {
   ): Promise<void> {
     this.#acknowledging.add(leader)
     for (const partition of targets) partition.isAcknowledging = true
-    const sent = targets.map((partition) => ({ partition, acks: partition.takeAcks() }))
+    const sent = targets.map((partition) => {
+      const acks = partition.takeAcks()
+      return { partition, acks, span: this.#tracing.acknowledging(partition.source, acks) }
+    })
     const partitions = sent.map(({ partition, acks }) => entryOf(partition, acks))
     const spec = { partitions, recordCountMax: 0, waitMsMax: 0 }
     const outcome = await this.#request(leader, spec, { timeoutMs: responseTimeoutMs, signal })
-    if (signal.aborted) return
     const responses = byKey(outcome)
+    for (const { partition, span } of sent)
+      complete(span, outcome.ok ? responses.get(partition.source.key)?.acknowledgeError : outcome)
+    if (signal.aborted) return
     for (const { partition, acks } of sent) {
       const response = responses.get(partition.source.key)
       const error = outcome.ok ? response?.acknowledgeError : outcome

@@ -8,7 +8,8 @@ import { type BytesRecord } from '../../../core/topology/record.ts'
 import { type Admin } from '../../client/admin/admin.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type ProducerRecord } from '../../client/records.ts'
-import { type BytesTopic, topic } from '../../client/topic-handle.ts'
+import { untracedTopic } from '../../client/producer/send-trace.ts'
+import { type BytesTopic } from '../../client/topic-handle.ts'
 import { batchBytesOf, fetchLimits, type TopicLimits } from '../plan/topic-limits.ts'
 
 /** Changelog records are buffered until the commit or until they reach this size. Each early send stalls the tasks. */
@@ -148,7 +149,7 @@ export class RecordCollector {
     if (pending.size === 0) return
     this.#pending = new Map()
     this.#pendingCount = 0
-    for (const [name, records] of pending) await this.#writer.sendMany(topic(name), records)
+    for (const [name, records] of pending) await this.#writer.sendMany(untracedTopic(name), records)
   }
 
   /** Drops the records that have not been passed to the producer. */

@@ -11,7 +11,7 @@ import { type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { type Producer } from '../../client/producer/producer.ts'
 import { type FetchCollector } from '../../client/consumer/fetch-collector.ts'
-import { topic } from '../../client/topic-handle.ts'
+import { untracedTopic } from '../../client/producer/send-trace.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { PartitionInput } from '../tasks/partition-input.ts'
@@ -117,7 +117,10 @@ export class QueryChannel {
   async #send(partition: number, message: QueryRequest | ResponseChunk): Promise<void> {
     const { producer, tasksTopic } = this.#deps
     const value = utf8(JSON.stringify(message))
-    await producer.send(topic(tasksTopic.fullName), { value, partition: partitionIndex(partition) })
+    await producer.send(untracedTopic(tasksTopic.fullName), {
+      value,
+      partition: partitionIndex(partition),
+    })
   }
 
   async #read(signal: AbortSignal): Promise<void> {

@@ -14,6 +14,7 @@ import { changelogTopic } from '../../../core/topology/topology.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { GroupPartition } from '../../client/group/group-partition.ts'
 import { StorageFault } from '../../ports/fault.ts'
+import { type Tracer } from '../../ports/tracer.ts'
 import { type TimeSlicer } from '../../runtime/time-slicer.ts'
 import { type CheckedChangelog } from '../state/changelog-checks.ts'
 import { ChangelogProgress } from '../state/changelog-progress.ts'
@@ -224,13 +225,15 @@ export class StreamTask {
     for (const { input } of this.#sources) if (input.needsRefill()) await input.refill()
     const nowMs = this.#context.wallMs()
     this.#latestMs = Math.max(this.#latestMs, nowMs)
+    const tracer = this.#context.diagnostics?.tracer()
     for (let count = 0; count < stepRecordCountMax; count++) {
       const source = this.#nextSource()
       const record = source?.input.peek()
       if (source === undefined || record === undefined) break
       this.#current = record
       try {
-        this.task.process(source.topic.name, bytesRecordOf(record), nowMs)
+        if (tracer === undefined) this.task.process(source.topic.name, bytesRecordOf(record), nowMs)
+        else this.#processTraced(tracer, source, record, nowMs)
         if (this.#flushesEachRecord) this.#flushRecord()
       } catch (error) {
         this.#handleFailure(error, record)
@@ -241,6 +244,25 @@ export class StreamTask {
     }
     this.#current = undefined
     this.punctuate()
+  }
+
+  /** The operators see the span's context in the record's headers, and pass it on to their output with the other headers. */
+  #processTraced(tracer: Tracer, source: Source, record: FailedRecord, nowMs: number): void {
+    const input = bytesRecordOf(record)
+    const { topic, partition, offset: at } = record
+    const place = { topic, partition, offset: at, group: this.#context.applicationId }
+    const span = tracer.start({ name: 'process', ...place, headers: input.headers })
+    const added = span.headers()
+    const kept = input.headers.filter(({ name }) => added.every((header) => header.name !== name))
+    try {
+      span.run(() => {
+        this.task.process(source.topic.name, { ...input, headers: [...kept, ...added] }, nowMs)
+      })
+    } catch (error) {
+      span.fail(error)
+      throw error
+    }
+    span.end()
   }
 
   /** Runs the wall-clock punctuations that are due. */

@@ -4,6 +4,7 @@ import { type Task } from '../../../core/topology/task.ts'
 import { type Admin } from '../../client/admin/admin.ts'
 import { type FetchCollector } from '../../client/consumer/fetch-collector.ts'
 import { type Clock } from '../../ports/clock.ts'
+import { type Diagnostics } from '../../ports/diagnostics.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { handleFailure } from './error-handler.ts'
 import { type RecordCollector } from '../producer/record-collector.ts'
@@ -36,6 +37,7 @@ export interface TaskContext {
   readonly continuesAfterError: boolean
   readonly clock: Clock
   readonly telemetry: Telemetry
+  readonly diagnostics?: Diagnostics | undefined
   readonly wallMs: () => number
   /** Fetches the end offset of a partition, as consumers see it. */
   readonly endOffsetOf: (topic: string, partition: number, signal: AbortSignal) => Promise<number>
@@ -62,7 +64,7 @@ export function createTaskContext(
 ): TaskContext {
   const { plan, options, client } = app
   const { applicationId, onError } = options
-  const { clock, telemetry } = client.connection().ports
+  const { clock, telemetry, diagnostics } = client.connection().ports
   return {
     ...shared,
     applicationId,
@@ -73,6 +75,7 @@ export function createTaskContext(
     continuesAfterError: onError !== 'fail' && onError !== streamsDefaults.onError,
     clock,
     telemetry,
+    diagnostics,
     wallMs: () => clock.wallMs(),
     endOffsetOf: async (topic, partition, signal) => {
       const listOptions = { partitions: [partition], signal }

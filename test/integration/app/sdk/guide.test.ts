@@ -7,6 +7,7 @@ import { Channel, hasSubscribers } from 'node:diagnostics_channel'
 import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { format, promisify } from 'node:util'
+import { context, propagation, trace } from '@opentelemetry/api'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Client } from '../../../../src/app/sdk/index.ts'
@@ -19,7 +20,9 @@ const run = promisify(execFile)
 
 afterAll(() => {
   expect(
-    ['sluice:producer:send', 'tracing:sluice:consumer:handle:start'].filter(hasSubscribers),
+    ['sluice:producer:send', 'sluice:client:tracer', 'tracing:sluice:consumer:handle:start'].filter(
+      hasSubscribers,
+    ),
   ).toEqual([])
 })
 
@@ -47,6 +50,7 @@ function expectedOutput(program: string): readonly string[] {
 function unsubscribeAfterTest(): void {
   const { mock } = vi.spyOn(Channel.prototype, 'subscribe')
   onTestFinished(() => {
+    for (const api of [context, propagation, trace]) api.disable()
     for (const [index, [listener]] of mock.calls.entries()) {
       const channel = mock.contexts[index] as Channel
       if (String(channel.name).includes('sluice:')) channel.unsubscribe(listener)
