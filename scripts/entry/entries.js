@@ -4,19 +4,25 @@
  */
 
 // `name` is the key in the `exports` of package.json, `file` is the path under dist/, and `source` is the path under
-// src/.
+// src/. `sluice-client` has the entry points that are marked `isInClient`.
 export const entries = [
-  { name: '.', file: 'index', source: 'app/sdk/index' },
+  { name: '.', file: 'index', source: 'app/sdk/index', isInClient: true },
   { name: './streams', file: 'streams', source: 'app/streams/index' },
   { name: './testkit', file: 'testkit', source: 'app/testkit/index' },
+  {
+    name: './opentelemetry',
+    file: 'opentelemetry',
+    source: 'app/opentelemetry/index',
+    isInClient: true,
+  },
 ]
 
-// Returns the fields of package.json that derive from `entries`. `exports` resolves to an ES module or a CommonJS
+// Returns the fields of package.json that derive from `included`. `exports` resolves to an ES module or a CommonJS
 // module. `main`, `types` and `typesVersions` are for tools that do not read `exports` (moduleResolution node10).
-export function packageFields() {
+export function packageFields(included = entries) {
   const library = ({ source }) => `./dist/library/${source}`
-  const [main, ...others] = entries
-  const exports = entries.map((entry) => [
+  const [main, ...others] = included
+  const exports = included.map((entry) => [
     entry.name,
     {
       import: { types: `./dist/${entry.file}.d.ts`, default: `./dist/${entry.file}.js` },

@@ -14,6 +14,7 @@ import { terminalTable, markdownTable } from './report.ts'
 import { plot } from './plot.ts'
 import { type Row, type Suite } from './row.ts'
 import { append } from './suites/append.ts'
+import { clientImport } from './suites/client-import.ts'
 import { clients } from './suites/with-kafka/clients.ts'
 import { codecs } from './suites/codecs.ts'
 import { compact } from './suites/compact.ts'
@@ -102,6 +103,7 @@ const suites: Readonly<Record<string, Suite>> = {
   mirror,
   recovery,
   startup,
+  import: clientImport,
   memory,
   later,
   idle,

@@ -8,6 +8,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   symlinkSync,
@@ -23,6 +24,8 @@ const tempDir = mkdtempSync(join(tmpdir(), 'sluice-installed-'))
 const checkout = join(tempDir, 'checkout')
 const isFromGit = process.env['INTEROP'] === 'all'
 const bundler = 'esbuild@0.28.2'
+const guide = readFileSync(join(root, 'docs/guides/installation.md'), 'utf8')
+const documentedBanner = /--banner:js="(.*)"/.exec(guide)?.[1] ?? ''
 const env = { ...process.env, PATH: `${dirname(process.execPath)}:${process.env['PATH'] ?? ''}` }
 
 /** Produces and consumes in each schema format. The library for a format must not be loaded before its first use. */
@@ -37,7 +40,7 @@ const schemaProgram = `const { Client, serde, topic } = require('sluice')
   async function main() {
     const client = new Client({ bootstrap: process.argv[2] })
     for (const [name, value] of Object.entries(formats)) {
-      await client.admin.createTopic(name)
+      await client.admin.createTopic(name, { ifNotExists: true })
       await client.producer().send(topic(name, { value }), { value: { item: 'tea' } })
       for await (const record of client.consumer({ from: 'earliest' }).subscribe(topic(name, { value }))) {
         console.log(record.value.item)
@@ -98,6 +101,7 @@ function commit(): void {
     'preact',
     '@preact/signals',
     'uplot',
+    '@opentelemetry/api',
   ].map((tool) => [tool, fields.devDependencies[tool]] as const)
   const devDependencies = Object.fromEntries<string | undefined>(tools)
   writeFileSync(path, JSON.stringify({ ...fields, devDependencies }))
@@ -164,6 +168,9 @@ test('without optional packages, the README’s program runs when imported, requ
     expect(run(project, process.execPath, [onlyCommonJs, 'schemas.cjs', bootstrap])).toBe(
       'loaded at the start: 0\ntea\ntea\ntea\n',
     )
+    const asModule = ['--format=esm', '--outfile=../bundle.mjs', `--banner:js=${documentedBanner}`]
+    run(project, esbuild, ['schemas.cjs', '--bundle', '--platform=node', ...asModule])
+    expect(run(tempDir, process.execPath, ['bundle.mjs', bootstrap])).toMatch(/\n(tea\n){3}$/)
     for (const format of ['avro', 'protobuf', 'json'])
       expect(sluice('consume', format, '--format', 'json', '--bootstrap', bootstrap)).toContain(
         '"value":{"item":"tea"}',
@@ -181,6 +188,14 @@ test('the package has no script that npm runs or warns about at installation', (
   const path = join(tempDir, 'project/node_modules/sluice/package.json')
   const { scripts } = JSON.parse(readFileSync(path, 'utf8')) as { scripts: object }
   expect(Object.keys(scripts).filter((name) => /install$|prepare$/.test(name))).toEqual([])
+})
+
+test.runIf(isFromGit)('pnpm installs the package with the documented flags', () => {
+  const pnpm = join(projectWith('pnpm-tool', ['pnpm@12']), 'node_modules/.bin/pnpm')
+  const project = projectWith('with-pnpm', [])
+  const tarball = readdirSync(tempDir).find((name) => name.endsWith('.tgz')) ?? ''
+  run(project, pnpm, ['add', ...(guide.match(/--allow-build=\S+/g) ?? []), join(tempDir, tarball)])
+  expect(run(project, pnpm, ['exec', 'sluice', '--version'])).toMatch(/^sluice \d/)
 })
 
 test('the package includes the docs, and all their links resolve', () => {

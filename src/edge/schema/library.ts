@@ -1,15 +1,29 @@
 /**
  * Loads a format's library when its first serde is created, so that programs without schemas do not pay for it at
- * startup.
+ * startup. It uses `require`, because serdes are synchronous.
  */
 import { createRequire } from 'node:module'
+import { present } from '../../base/assert.ts'
 
-/** Returns the package's exports. It uses `require`, because serdes are synchronous. */
+// The CommonJS builds delete this line, so that an application's bundler sees the calls below and includes the libraries.
+const require = createRequire(import.meta.url)
+
+const libraries: Readonly<Record<string, () => unknown>> = {
+  avsc: (): unknown => require('avsc'),
+  ajv: (): unknown => require('ajv'),
+  'ajv/dist/2019.js': (): unknown => require('ajv/dist/2019.js'),
+  'ajv/dist/2020.js': (): unknown => require('ajv/dist/2020.js'),
+  'ajv-draft-04': (): unknown => require('ajv-draft-04'),
+  '@bufbuild/protobuf': (): unknown => require('@bufbuild/protobuf'),
+  '@bufbuild/protobuf/wkt': (): unknown => require('@bufbuild/protobuf/wkt'),
+}
+
+/** Returns the exports of a module that is listed above. */
 export function loadLibrary(name: string): unknown {
+  const load = present(libraries[name], `${name} in the table of edge/schema/library.ts`)
   try {
-    return createRequire(import.meta.url)(name)
+    return load()
   } catch (cause) {
-    const hint = 'a bundled program needs it installed next to the bundle'
-    throw new Error(`the package ${name} cannot be loaded: ${hint}`, { cause })
+    throw new Error(`the package ${name} cannot be loaded: reinstall the dependencies`, { cause })
   }
 }
