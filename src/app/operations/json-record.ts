@@ -46,6 +46,7 @@ const fields = [
   'headers',
   'headerOrder',
   ...['keySchemaId', 'keyMessage', 'valueSchemaId', 'valueMessage'],
+  ...['keyRawDecimals', 'valueRawDecimals'],
 ]
 
 /** Converts a record to a value for `JSON.stringify`. */

@@ -2,7 +2,11 @@
 import { RecentMap } from '../../base/recent-map.ts'
 import { type StepBudget } from '../../core/schema/limits.ts'
 import { schemaIdAt } from '../../core/schema/wire-format.ts'
-import { recordJson, type RecordJson } from '../../edge/schema/record-json.ts'
+import {
+  recordJson,
+  type RecordJson,
+  type RecordJsonOptions,
+} from '../../edge/schema/record-json.ts'
 import { type ClusterView } from '../../engine/client/cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../../engine/client/errors.ts'
 import { schemaCacheOf } from '../../engine/client/schemas/schema-cache.ts'
@@ -14,6 +18,8 @@ export interface ReadableValue {
   readonly json: string
   /** The Protobuf message name. Absent for the first message of the file. */
   readonly message?: string
+  /** Set if the bytes of an Avro decimal look like a number, which `write` would otherwise reject. */
+  readonly rawDecimals?: boolean
 }
 
 const lookupTimeoutMs = 5000
@@ -25,12 +31,14 @@ const missCountMax = 20
 
 export class ReadableRecords {
   readonly #cluster: ClusterView
+  readonly #options: RecordJsonOptions
   /** The converter for each schema ID, or the reason why there is none. */
   readonly #converters = new RecentMap<number, RecordJson | string>(1000)
   #missCount = 0
   #failure: SluiceError | undefined
 
-  constructor(client: { readonly connection: () => ClusterView }) {
+  constructor(client: { readonly connection: () => ClusterView }, options: RecordJsonOptions = {}) {
+    this.#options = options
     this.#cluster = client.connection()
   }
 
@@ -73,11 +81,11 @@ export class ReadableRecords {
   }
 
   /** Serializes a value. Rejects with `INVALID_RECORD`, which names the invalid field, or with the registry's error. */
-  async write({ schemaId, json, message }: ReadableValue): Promise<Uint8Array> {
+  async write({ schemaId, json, message, rawDecimals }: ReadableValue): Promise<Uint8Array> {
     const converter = this.#converters.get(schemaId) ?? (await this.#loadConverter(schemaId))
     if (typeof converter === 'string') throw new SluiceError('INVALID_RECORD', converter)
     try {
-      return converter.write(json, message)
+      return converter.write(json, message, rawDecimals)
     } catch (cause) {
       throw new SluiceError(
         'INVALID_RECORD',
@@ -101,7 +109,7 @@ export class ReadableRecords {
     const writer = known.get(id) ?? ''
     let converter: RecordJson | string
     try {
-      converter = typeof writer === 'string' ? writer : recordJson(id, writer)
+      converter = typeof writer === 'string' ? writer : recordJson(id, writer, this.#options)
     } catch (cause) {
       converter = `the schema ${id} cannot be used here: ${messageOf(cause)}`
     }

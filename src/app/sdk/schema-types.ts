@@ -3,10 +3,10 @@
  * schema yields `unknown`.
  */
 
-/** The value type of an Avro schema. `Long` is the type used for Avro longs. */
-export type AvroValue<S, Long = number> = unknown extends S
+/** The value type of an Avro schema. `Long` is the type used for Avro longs, and `Logical` is the option `logicalTypes`. */
+export type AvroValue<S, Long = number, Logical = false> = unknown extends S
   ? unknown
-  : Avro<S, Definitions<S>, Long>
+  : Avro<S, Definitions<S>, { long: Long; logical: Logical }>
 
 /** The value type of a JSON Schema. */
 export type JsonSchemaValue<S> = S extends { readonly const: infer Only }
@@ -78,27 +78,66 @@ type Defined<Name, All> = All extends { readonly name: infer Own }
     : never
   : never
 
-type Avro<S, All, Long> = S extends keyof AvroScalars<Long>
-  ? AvroScalars<Long>[S]
+type DateSchema =
+  | { readonly logicalType: 'timestamp-millis' }
+  | { readonly 'connect.name': 'org.apache.kafka.connect.data.Timestamp' }
+
+type TimeUnit = 'millis' | 'micros' | 'nanos'
+
+/** The schemas for which `core/schema/avro/logical-types.ts` has a text form. */
+type TextSchema =
+  | {
+      readonly logicalType:
+        | 'decimal'
+        | 'big-decimal'
+        | 'uuid'
+        | 'date'
+        | `time-${'millis' | 'micros'}`
+        | `${'' | 'local-'}timestamp-${TimeUnit}`
+    }
+  | {
+      readonly 'connect.name':
+        | `org.apache.kafka.connect.data.${'Decimal' | 'Date' | 'Time'}`
+        | `io.debezium.data.${'Uuid' | 'VariableScaleDecimal'}`
+        | `io.debezium.time.${'Date' | `${'' | 'Micro' | 'Nano'}${'Time' | 'Timestamp'}`}`
+    }
+
+/** The value type of a logical type that is converted, or `undefined`. */
+type Converted<S, Mode> = Mode extends { logical: true }
+  ? S extends DateSchema
+    ? Date
+    : S extends TextSchema
+      ? string
+      : undefined
+  : undefined
+
+type Avro<S, All, Mode> = S extends unknown
+  ? Converted<S, Mode> extends undefined
+    ? Underlying<S, All, Mode>
+    : Converted<S, Mode>
+  : never
+
+type Underlying<S, All, Mode> = S extends keyof AvroScalars<unknown>
+  ? AvroScalars<Mode extends { long: infer Long } ? Long : never>[S]
   : S extends string
     ? [Defined<S, All>] extends [never]
       ? unknown
-      : Avro<Defined<S, All>, All, Long>
+      : Avro<Defined<S, All>, All, Mode>
     : S extends readonly unknown[]
-      ? Union<S, All, Long>
+      ? Union<S, All, Mode>
       : S extends {
             readonly type: 'record' | 'error'
             readonly fields: readonly (infer F extends Field)[]
           }
-        ? { [One in F as One['name']]: Avro<One['type'], All, Long> }
+        ? { [One in F as One['name']]: Avro<One['type'], All, Mode> }
         : S extends { readonly type: 'enum'; readonly symbols: readonly (infer One)[] }
           ? One
           : S extends { readonly type: 'array'; readonly items: infer Item }
-            ? Avro<Item, All, Long>[]
+            ? Avro<Item, All, Mode>[]
             : S extends { readonly type: 'map'; readonly values: infer Item }
-              ? { [key: string]: Avro<Item, All, Long> }
+              ? { [key: string]: Avro<Item, All, Mode> }
               : S extends { readonly type: infer Name }
-                ? Avro<Name, All, Long>
+                ? Avro<Name, All, Mode>
                 : unknown
 
 interface Field {
@@ -110,16 +149,16 @@ interface Field {
  * If two branches map to the same JavaScript type, each value is wrapped in an object keyed by its branch name:
  * `{ int: 5 }`.
  */
-type Union<S extends readonly unknown[], All, Long> =
-  IsAmbiguous<S, All, never> extends true
-    ? | { [branch: string]: Avro<Exclude<S[number], 'null'>, All, Long> }
+type Union<S extends readonly unknown[], All, Mode> =
+  IsAmbiguous<S, All, Mode, never> extends true
+    ? | { [branch: string]: Avro<Exclude<S[number], 'null'>, All, Mode> }
       | ('null' extends S[number] ? null : never)
-    : Avro<S[number], All, Long>
+    : Avro<S[number], All, Mode>
 
-type IsAmbiguous<S, All, Seen> = S extends readonly [infer First, ...infer Rest]
-  ? Kind<First, All> extends Seen
+type IsAmbiguous<S, All, Mode, Seen> = S extends readonly [infer First, ...infer Rest]
+  ? Kind<First, All, Mode> extends Seen
     ? true
-    : IsAmbiguous<Rest, All, Seen | Kind<First, All>>
+    : IsAmbiguous<Rest, All, Mode, Seen | Kind<First, All, Mode>>
   : false
 
 interface Kinds {
@@ -133,10 +172,17 @@ interface Kinds {
   error: 'record'
 }
 
-type Kind<S, All> = S extends { readonly type: infer Name }
-  ? Kind<Name, All>
-  : S extends keyof Kinds
-    ? Kinds[S]
-    : [Defined<S, All>] extends [never]
-      ? S
-      : Kind<Defined<S, All>, never>
+type Kind<S, All, Mode> =
+  Converted<S, Mode> extends string | Date
+    ? Converted<S, Mode> extends string
+      ? 'string'
+      : 'date'
+    : S extends { readonly type: infer Name }
+      ? Kind<Name, All, Mode>
+      : [S, Mode] extends ['long', { long: bigint }]
+        ? 'bigint'
+        : S extends keyof Kinds
+          ? Kinds[S]
+          : [Defined<S, All>] extends [never]
+            ? S
+            : Kind<Defined<S, All>, never, Mode>

@@ -22,6 +22,16 @@ export interface SchemaOptions {
 export interface AvroOptions extends SchemaOptions {
   /** How longs are represented. Default `number`, which rejects values beyond 2^53 instead of rounding them. */
   readonly longs?: 'number' | 'bigint'
+  /**
+   * Converts logical types, including those of Kafka Connect and Debezium. A timestamp in milliseconds is a `Date`. A
+   * decimal (`'40.58'`), date, time, UUID or any other timestamp is a string. A value that would be rounded is
+   * rejected. Default false: a logical type is a value of its underlying type.
+   */
+  readonly logicalTypes?: boolean
+  /** Schemas that this one references, by the full name of their type. Each is registered with that name as its subject. */
+  readonly imports?: Readonly<Record<string, string | object>>
+  /** Writes and reads the schema `"bytes"` without a length prefix, as Confluent's serializers do. Default false. */
+  readonly rawBytes?: boolean
 }
 
 /** Options of `serde.protobuf` when it is given the source of a .proto file. */
@@ -34,18 +44,39 @@ export interface ProtobufOptions extends SchemaOptions {
 
 type AvroSchema = string | readonly unknown[] | { readonly type: unknown }
 type LongOf<O> = O extends { readonly longs: 'bigint' } ? bigint : number
+type LogicalOf<O> = O extends { readonly logicalTypes: true } ? true : false
 
 function avro<const S extends AvroSchema, const O extends AvroOptions = AvroOptions>(
   schema: S,
   options?: O,
-): Serde<AvroValue<S, LongOf<O>>>
+): Serde<AvroValue<S, LongOf<O>, LogicalOf<O>>>
 function avro<T>(schema: unknown, options?: AvroOptions): Serde<T>
 function avro(schema: unknown, options: AvroOptions = {}): unknown {
-  const text =
-    typeof schema === 'string' && /^\s*[{["]/.test(schema) ? schema : JSON.stringify(schema)
-  const createCodec = (): SchemaCodec<unknown> =>
-    avroCodec(text, { isBig: options.longs === 'bigint' })
-  return markReadOnly(registered('avro', createCodec, { options, names: ['longs'] }))
+  const createCodec = (): SchemaCodec<unknown> => {
+    const { longs = 'number', logicalTypes = false, rawBytes = false, imports = {} } = options
+    if (!['number', 'bigint'].includes(longs)) throw new Error("longs must be 'number' or 'bigint'")
+    if ([logicalTypes, rawBytes].some((flag) => typeof flag !== 'boolean'))
+      throw new Error('logicalTypes and rawBytes must be true or false')
+    const texts = Object.entries(imports).map(([name, one]) => [name, avroText(one)] as const)
+    return avroCodec(avroText(schema), {
+      isBig: longs === 'bigint',
+      logicalTypes,
+      rawBytes,
+      imports: new Map(texts),
+    })
+  }
+  const names = ['longs', 'logicalTypes', 'imports', 'rawBytes']
+  return markReadOnly(registered('avro', createCodec, { options, names }))
+}
+
+/** A string is the text of a schema, unless it is the bare name of a type. A default may be a `bigint`. */
+function avroText(schema: unknown): string {
+  if (schema === undefined) throw new Error('pass a schema, as an object or as JSON text')
+  if (typeof schema === 'string' && /^\s*[{["/]/.test(schema)) return schema
+  const marked = JSON.stringify(schema, (_, value: unknown) =>
+    typeof value === 'bigint' ? `\0bigint ${value}` : value,
+  )
+  return marked.replace(/"\\u0000bigint (-?\d+)"/g, '$1')
 }
 
 function protobuf<T>(

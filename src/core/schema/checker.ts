@@ -9,7 +9,7 @@ import { type Outcome, reject } from '../api/error-code.ts'
 import { type SchemaType } from '../api/schemas.ts'
 import { avroIncompatibilities } from './avro/compatibility.ts'
 import { avroForms } from './avro/forms.ts'
-import { parseAvro } from './avro/parse.ts'
+import { parseAvro, parseAvroJson } from './avro/parse.ts'
 import { StepBudget, SchemaError } from './limits.ts'
 import { type Incompatibility, type Format } from './format.ts'
 import { jsonIncompatibilities } from './json/compatibility.ts'
@@ -84,7 +84,7 @@ const compact = (text: string): string => printJson(parseJson(text))
 
 const formats: Readonly<Record<SchemaType, FormatChecker>> = {
   AVRO: checkerFor({
-    stored: compact,
+    stored: (text) => printJson(parseAvroJson(text)),
     forms: avroForms,
     parse: parseAvro,
     incompatibilities: avroIncompatibilities,

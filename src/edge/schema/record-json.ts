@@ -6,7 +6,7 @@
 import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
 import { setInt32 } from '../../base/big-endian.ts'
 import { parseAvro } from '../../core/schema/avro/parse.ts'
-import { avroFromJson, avroToJson } from '../../core/schema/avro/values.ts'
+import { avroJson } from '../../core/schema/avro/values.ts'
 import { StepBudget } from '../../core/schema/limits.ts'
 import { schemaHeaderBytes, messageAt, messageIndexBytes } from '../../core/schema/wire-format.ts'
 import { parseJson, printJson } from '../../core/schema/json-value.ts'
@@ -24,27 +24,39 @@ export interface RecordJson {
   readonly read: (
     bytes: Uint8Array,
     budget?: StepBudget,
-  ) => { readonly json: string; readonly message?: string }
-  readonly write: (json: string, message: string | undefined) => Uint8Array
+  ) => { readonly json: string; readonly message?: string; readonly rawDecimals?: boolean }
+  /** Takes what `read` returned. `rawDecimals` allows the bytes of an Avro decimal to look like a number. */
+  readonly write: (json: string, message: string | undefined, rawDecimals?: boolean) => Uint8Array
+}
+
+export interface RecordJsonOptions {
+  /** Avro decimals are numbers, and dates, times, timestamps and UUIDs are strings. Default false. */
+  readonly logicalTypes?: boolean | undefined
 }
 
 /** Throws if the schema is invalid. */
-export function recordJson(id: number, writer: WriterSchema): RecordJson {
-  const { read, write } = { AVRO: avroJson, JSON: plainJson, PROTOBUF: protobufJson }[
+export function recordJson(
+  id: number,
+  writer: WriterSchema,
+  options: RecordJsonOptions = {},
+): RecordJson {
+  const { read, write } = { AVRO: avroRecordJson, JSON: plainJson, PROTOBUF: protobufJson }[
     writer.schema.type
-  ](writer)
+  ](writer, options)
   const header = new Uint8Array(schemaHeaderBytes)
   setInt32(header, 1, id)
-  return { read, write: (json, message) => concatBytes([header, write(json, message)]) }
+  return { read, write: (...given) => concatBytes([header, write(...given)]) }
 }
 
-function avroJson({ schema, imports }: WriterSchema): RecordJson {
+function avroRecordJson({ schema, imports }: WriterSchema, options: RecordJsonOptions): RecordJson {
   const type = parseAvro({ text: schema.text, imports }, { budget: new StepBudget(), isNew: false })
+  const { read, write } = avroJson(type, options.logicalTypes === true)
   return {
-    read: (bytes, budget) => ({
-      json: printJson(avroToJson(type, bytes.subarray(schemaHeaderBytes), budget)),
-    }),
-    write: (json) => avroFromJson(type, parseJson(json)),
+    read: (bytes, budget) => {
+      const { json, rawDecimals } = read(bytes.subarray(schemaHeaderBytes), budget)
+      return { json: printJson(json), ...(rawDecimals && { rawDecimals }) }
+    },
+    write: (json, _, rawDecimals) => write(parseJson(json), rawDecimals),
   }
 }
 

@@ -4,7 +4,12 @@ import { type Isolation } from '../../../core/api/fetch.ts'
 import { withClient } from '../connect.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { warnIfTimestamp } from './offsets.ts'
-import { type RecordPrinter, recordPrinter, schemaLines } from './record-format.ts'
+import {
+  checkLogicalTypes,
+  type RecordPrinter,
+  recordPrinter,
+  schemaLines,
+} from './record-format.ts'
 import { type Shell } from '../shell.ts'
 import { requireTopic } from './topic-rules.ts'
 import { escapeControlBytes } from '../terminal-escape.ts'
@@ -22,6 +27,7 @@ export interface MemberOptions {
   readonly format?: string
   readonly raw?: boolean
   readonly schemas: boolean
+  readonly logicalTypes?: boolean
   readonly isolation: string
 }
 
@@ -101,6 +107,8 @@ export function prepareOutput(options: MemberOptions, shell: Shell): MemberOutpu
   }
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
   const print = recordPrinter(format)
+  checkLogicalTypes(format, options)
+  const { logicalTypes } = options
   const isEscaped = process.stdout.isTTY && options.raw !== true
   const countMax =
     options.max === undefined ? Infinity : parseInteger(options.max, { what: '--max' })
@@ -110,7 +118,9 @@ export function prepareOutput(options: MemberOptions, shell: Shell): MemberOutpu
   const timeout = timeoutMs === undefined ? undefined : AbortSignal.timeout(timeoutMs)
   const signal = timeout === undefined ? shell.signal : AbortSignal.any([shell.signal, timeout])
   const writerFor: MemberOutput['writerFor'] = async (of) => {
-    const schemas = options.schemas ? await schemaLines(format, { ...of, shell }) : undefined
+    const schemas = options.schemas
+      ? await schemaLines(format, { ...of, shell, logicalTypes })
+      : undefined
     return async (record) => {
       if (schemas?.needsSchemas(record) === true) await schemas.loadSchemas(record)
       const printed = schemas?.print(record) ?? print(record)

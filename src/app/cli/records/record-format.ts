@@ -20,6 +20,17 @@ export function recordPrinter(format: string): RecordPrinter {
   return templatePrinter(format)
 }
 
+/** Rejects `--logical-types` where no record is converted with its schema. */
+export function checkLogicalTypes(
+  format: string,
+  { logicalTypes, schemas }: { readonly logicalTypes?: boolean; readonly schemas?: boolean },
+): void {
+  if (logicalTypes !== true) return
+  if (format !== 'json') throw new CommandError('USAGE', '--logical-types needs --format json.')
+  if (schemas === false)
+    throw new CommandError('USAGE', '--logical-types cannot be combined with --no-schemas.')
+}
+
 /** For the `json` format, lazily loads the codec for records with registered schemas. Undefined for other formats. */
 export async function schemaLines(
   format: string,

@@ -24,6 +24,7 @@ export interface SchemaLinesDeps {
   readonly client: Client
   readonly shell: Pick<Shell, 'note'>
   readonly topic: string
+  readonly logicalTypes?: boolean | undefined
 }
 
 type Side = 'key' | 'value'
@@ -40,7 +41,7 @@ export class SchemaLines {
 
   constructor(deps: SchemaLinesDeps) {
     this.#deps = deps
-    this.#records = new ReadableRecords(deps.client)
+    this.#records = new ReadableRecords(deps.client, { logicalTypes: deps.logicalTypes })
   }
 
   /** Whether `loadSchemas` must be called before `print`. */
@@ -67,7 +68,8 @@ export class SchemaLines {
       if (read === undefined) return [`"${name}":${JSON.stringify(plain)}`]
       const message =
         read.message === undefined ? [] : [`"${name}Message":${JSON.stringify(read.message)}`]
-      return [`"${name}":${read.json}`, `"${name}SchemaId":${read.schemaId}`, ...message]
+      const raw = read.rawDecimals === true ? [`"${name}RawDecimals":true`] : []
+      return [`"${name}":${read.json}`, `"${name}SchemaId":${read.schemaId}`, ...message, ...raw]
     })
     return utf8(`{${fields.join(',')}}`)
   }
@@ -95,7 +97,13 @@ export class SchemaLines {
             : await this.#idFor(side, json, fields.get(`${side}SchemaId`))
         if (json === undefined || schemaId === undefined) continue
         const named = typeof message === 'string' && { message }
-        encoded[side] = await this.#records.write({ schemaId, json: printJson(json), ...named })
+        const rawDecimals = fields.get(`${side}RawDecimals`) === true
+        encoded[side] = await this.#records.write({
+          schemaId,
+          json: printJson(json),
+          rawDecimals,
+          ...named,
+        })
       } catch (cause) {
         const error = sluiceErrorOf(cause, 'querying the schema registry')
         if (error.code !== 'INVALID_RECORD') throw error

@@ -5,6 +5,7 @@
 import { type StepBudget } from '../limits.ts'
 import { type Incompatibility } from '../format.ts'
 import { incompatible, PairWalk, within } from '../pair-walk.ts'
+import { isPromotable, matchingFields, namesMatch } from './resolution.ts'
 import {
   type AvroEnum,
   type AvroField,
@@ -15,15 +16,6 @@ import {
 } from './types.ts'
 
 type AvroWalk = PairWalk<AvroType>
-
-/** The writer types that can be promoted to each reader type. */
-const promotions: Readonly<Partial<Record<AvroType['type'], readonly AvroType['type'][]>>> = {
-  long: ['int'],
-  float: ['int', 'long'],
-  double: ['int', 'long', 'float'],
-  bytes: ['string'],
-  string: ['bytes'],
-}
 
 export function avroIncompatibilities(
   { reader, writer }: { readonly reader: AvroType; readonly writer: AvroType },
@@ -39,7 +31,7 @@ function compare(reader: AvroType, writer: AvroType, walk: AvroWalk): readonly I
   if (reader.type === 'union')
     return intoUnion(reader.branches, writer, walk) ?? mismatch(reader, writer)
   if (reader.type !== writer.type)
-    return promotions[reader.type]?.includes(writer.type) === true ? [] : mismatch(reader, writer)
+    return isPromotable(reader, writer) ? [] : mismatch(reader, writer)
   if ('of' in reader && 'of' in writer)
     return within(reader.type === 'array' ? '[]' : '{}', walk.compare(reader.of, writer.of))
   if (!('name' in reader && 'name' in writer)) return []
@@ -78,12 +70,6 @@ function intoUnion(
   return found[candidates.findIndex(({ type }) => type === writer.type)]
 }
 
-/** Names are compared without their namespaces. Aliases are compared in full. */
-function namesMatch(reader: AvroType, writer: AvroType): boolean {
-  if (!('name' in reader && 'name' in writer)) return true
-  return shortName(reader.name) === shortName(writer.name) || reader.aliases.includes(writer.name)
-}
-
 function compareFields(
   reader: AvroRecord,
   writer: AvroRecord,
@@ -93,8 +79,7 @@ function compareFields(
   const written = new Map(writer.fields.map((field) => [field.name, field]))
   const ofField = (field: AvroField): readonly Incompatibility[] => {
     walk.budget.spend(field.aliases.length)
-    const names = [field.name, ...new Set(field.aliases)]
-    const [match, second] = names.flatMap((name) => written.get(name) ?? [])
+    const [match, second] = matchingFields(field, written)
     if (match !== undefined && second !== undefined)
       return incompatible(
         `matches both ${match.name} and ${second.name} in the writer schema: remove an alias`,

@@ -10,17 +10,17 @@ import {
   itemsOf,
   type Json,
   type JsonObject,
-  parseJson,
   printJson,
   stringsOf,
 } from '../json-value.ts'
+import { parseAvroJson } from './parse.ts'
 import { fullName, namespaceOf, primitives } from './types.ts'
 
 const namedTypes: readonly Json[] = ['record', 'error', 'enum', 'fixed']
 
 /** For Avro, the plain and normalized forms are the same. */
 export function avroForms(text: string): SchemaForms {
-  const form = printJson(canonicalize(parseJson(text), '', new Set()), true)
+  const form = printJson(canonicalize(parseAvroJson(text), '', new Set()), true)
   return { plain: form, normal: form }
 }
 

@@ -11,6 +11,7 @@ import {
   formatJson,
   stringsOf,
 } from '../json-value.ts'
+import { withLogicalType } from './logical-types.ts'
 import {
   type AvroField,
   type AvroRecord,
@@ -30,6 +31,20 @@ interface ParserPosition {
 }
 
 const identifier = /^[\p{L}_][\p{L}\p{N}_]*$/u
+
+/** A string or a comment. Either may be unterminated, so that the search never restarts inside it. */
+const stringOrComment = /"[^"\\]*(?:\\[^]?[^"\\]*)*"?|\/\/[^\n\r]*|\/\*[^]*?(?:\*\/|$)/g
+
+/** Parses the JSON of a schema. Like Avro's Java library, it allows comments. Errors keep their line and column. */
+export function parseAvroJson(text: string): Json {
+  const isComment = (match: string): boolean =>
+    match.startsWith('//') || (match.startsWith('/*') && match.endsWith('*/'))
+  return parseJson(
+    text.replace(stringOrComment, (match) =>
+      isComment(match) ? match.replace(/[^\n]/g, ' ') : match,
+    ),
+  )
+}
 
 /** Throws `SchemaError`. Names and defaults are validated only for a new schema. */
 export function parseAvro(
@@ -58,7 +73,7 @@ class AvroParser {
   }
 
   parse(text: string): AvroType {
-    return this.#type(parseJson(text), { namespace: '', path: 'the schema' })
+    return this.#type(parseAvroJson(text), { namespace: '', path: 'the schema' })
   }
 
   #type(json: Json | undefined, position: ParserPosition): AvroType {
@@ -74,11 +89,15 @@ class AvroParser {
     if (type === 'map') return { type, of: this.#type(json.get('values'), position) }
     if (type === 'record' || type === 'error') return this.#record(json, position)
     if (type === 'enum') return this.#enum(json, position)
-    if (type !== 'fixed') return this.#byName(type, position)
+    if (type !== 'fixed') {
+      const found = this.#byName(type, position)
+      return 'name' in found ? found : withLogicalType(found, json)
+    }
     const size = json.get('size')
     if (!(size instanceof JsonNumber) || !/^\d{1,9}$/.test(size.text))
       throw schemaError(position, 'is of type fixed but has no size')
-    return this.#define({ type, ...this.#names(json, position), size: Number(size.text) }, position)
+    const fixed = { type, ...this.#names(json, position), size: Number(size.text) } as const
+    return this.#define(withLogicalType(fixed, json), position)
   }
 
   #byName(name: string, position: ParserPosition): AvroType {
@@ -131,6 +150,7 @@ class AvroParser {
     this.#open.delete(record.name)
     const names = record.fields.map(({ name }) => name)
     rejectDuplicates(names, within, 'field')
+    markVariableDecimal(record, json)
     return record
   }
 
@@ -176,6 +196,18 @@ class AvroParser {
       `has the invalid name ${quoted(name)}: use only letters, digits and underscores`,
     )
   }
+}
+
+/** Debezium writes a decimal column without a declared scale as a record of the scale and the unscaled value. */
+function markVariableDecimal(record: AvroRecord, json: JsonObject): void {
+  const shape = record.fields.map(({ name, schema }) => `${name} ${schema.type}`).join()
+  const [, value] = record.fields
+  const isNamed = [record.name, json.get('connect.name')].includes(
+    'io.debezium.data.VariableScaleDecimal',
+  )
+  if (!isNamed || value === undefined || shape !== 'scale int,value bytes') return
+  record.logical = { kind: 'big-decimal', scale: 0 }
+  record.fields[1] = { ...value, schema: { type: 'bytes', logical: { kind: 'decimal', scale: 0 } } }
 }
 
 function checkDefaults(record: AvroRecord, budget: StepBudget): void {
@@ -226,7 +258,7 @@ function isDefaultOf(schema: AvroType, value: Json | undefined, budget: StepBudg
 export const notFinite = /^(NaN|-?Infinity)$/
 
 /** Whether a value is an integer that fits in 32 bits (`int`) or 64 bits (`long`). */
-export function isIntegerOf(type: 'int' | 'long', value: Json | undefined): value is JsonNumber {
+function isIntegerOf(type: 'int' | 'long', value: Json | undefined): value is JsonNumber {
   if (!(value instanceof JsonNumber) || !value.isInteger() || value.text.length > 20) return false
   const integer = BigInt(value.text)
   return BigInt.asIntN(type === 'int' ? 32 : 64, integer) === integer

@@ -14,7 +14,38 @@ export const primitives = [
   'string',
 ] as const
 
-interface Named {
+/** The meaning of a type's values. A number or timestamp is stored as an integer count of `10^-scale`. */
+export interface LogicalType {
+  /** A `big-decimal` stores its scale in each value. */
+  readonly kind:
+    | 'decimal'
+    | 'big-decimal'
+    | 'uuid'
+    | 'date'
+    | 'time'
+    | 'timestamp'
+    | 'local-timestamp'
+  readonly scale: number
+  /** Maximum number of digits of a decimal. */
+  readonly precision?: number
+  /** The time can be negative or longer than a day. */
+  readonly mayExceedDay?: boolean
+}
+
+/** The fields of Debezium's record `VariableScaleDecimal`. */
+export interface VariableDecimal {
+  readonly scale: number
+  readonly value: Uint8Array
+}
+
+/** The value of a scalar type, between its bytes and its representation as JSON or in the SDK. */
+export type Datum = null | boolean | number | bigint | string | Uint8Array | VariableDecimal
+
+interface Annotated {
+  readonly logical?: LogicalType
+}
+
+interface Named extends Annotated {
   /** The full name, including the namespace. */
   readonly name: string
   /** Full names, including their namespaces. */
@@ -32,6 +63,7 @@ export interface AvroField {
 export interface AvroRecord extends Named {
   readonly type: 'record'
   readonly fields: AvroField[]
+  logical?: LogicalType
 }
 
 export interface AvroEnum extends Named {
@@ -40,13 +72,24 @@ export interface AvroEnum extends Named {
   readonly default: string | undefined
 }
 
+export interface AvroUnion extends Annotated {
+  readonly type: 'union'
+  readonly branches: readonly AvroType[]
+}
+
 export type AvroType =
-  | { readonly type: (typeof primitives)[number] }
-  | { readonly type: 'array' | 'map'; readonly of: AvroType }
-  | { readonly type: 'union'; readonly branches: readonly AvroType[] }
+  | (Annotated & { readonly type: (typeof primitives)[number] })
+  | (Annotated & { readonly type: 'array' | 'map'; readonly of: AvroType })
+  | AvroUnion
   | (Named & { readonly type: 'fixed'; readonly size: number })
   | AvroRecord
   | AvroEnum
+
+/** Whether a type's value is one `Datum`. With `logicalTypes`, that includes a record that stands for a decimal. */
+export function isScalar(schema: AvroType, logicalTypes: boolean): boolean {
+  if (schema.type === 'record') return logicalTypes && schema.logical !== undefined
+  return schema.type !== 'union' && !('of' in schema)
+}
 
 /** The name that identifies a branch within a union. */
 export function branchName(schema: AvroType): string {

@@ -1,17 +1,20 @@
-/** Tests the conversion between Avro binary and JSON against `avsc`, the library that the SDK uses. */
+/** Tests the conversion between Avro binary and JSON against `avsc`, an independent implementation. */
 import avsc from 'avsc'
 import { expect, test } from 'vitest'
 import { parseAvro } from '../../../../src/core/schema/avro/parse.ts'
 import { type AvroType } from '../../../../src/core/schema/avro/types.ts'
-import { avroFromJson, avroToJson } from '../../../../src/core/schema/avro/values.ts'
+import { avroJson } from '../../../../src/core/schema/avro/values.ts'
 import { StepBudget } from '../../../../src/core/schema/limits.ts'
-import { parseJson, printJson } from '../../../../src/core/schema/json-value.ts'
+import { type Json, parseJson, printJson } from '../../../../src/core/schema/json-value.ts'
 
 const parsed = (schema: unknown): AvroType =>
   parseAvro(
     { text: JSON.stringify(schema), imports: [] },
     { budget: new StepBudget(), isNew: true },
   )
+
+const avroToJson = (type: AvroType, bytes: Uint8Array) => avroJson(type, false).read(bytes).json
+const avroFromJson = (type: AvroType, json: Json) => avroJson(type, false).write(json)
 
 const item = { type: 'record', name: 'Item', fields: [{ name: 'string', type: 'string' }] }
 const order = {
@@ -60,7 +63,9 @@ test.each([
   expect(() => avroFromJson(parsed(order), parseJson(json))).toThrow(message)
 })
 
-test('a short record that declares a huge item count exhausts the step budget', () => {
+test('a short record that declares a huge item count is rejected', () => {
+  const nulls = parsed({ type: 'array', items: 'null' })
+  expect(() => avroToJson(nulls, Uint8Array.of(0xfe, 0xff, 0xff, 0x01))).toThrow('steps')
   const bytes = Uint8Array.of(0xfe, 0xff, 0xff, 0xff, 0xff, 0x7f)
-  expect(() => avroToJson(parsed({ type: 'array', items: 'null' }), bytes)).toThrow('steps')
+  expect(() => avroToJson(nulls, bytes)).toThrow('items cannot fit')
 })

@@ -15,7 +15,12 @@ import {
 } from '../../records/consume-plan.ts'
 import { consumeAsShareMember } from '../../records/consume-share.ts'
 import { CommandError } from '../../../operations/failure.ts'
-import { type RecordPrinter, recordPrinter, schemaLines } from '../../records/record-format.ts'
+import {
+  checkLogicalTypes,
+  type RecordPrinter,
+  recordPrinter,
+  schemaLines,
+} from '../../records/record-format.ts'
 import { leaderlessError, watchLeaders } from '../../records/leaderless-partitions.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
@@ -27,6 +32,7 @@ interface ConsumeOptions extends RangeOptions {
   readonly format?: string
   readonly raw?: boolean
   readonly schemas: boolean
+  readonly logicalTypes?: boolean
   readonly group?: string
   readonly share?: boolean
 }
@@ -57,6 +63,7 @@ Examples:
   sluice consume orders
   sluice consume orders --from latest --follow --format '{partition} {offset} {key}={value}'
   sluice consume orders --from 2026-11-23T08:00:00Z --until end --format json
+  sluice consume orders --format json --logical-types
   sluice consume orders --partition 0 --from 1000 --max 10
   sluice consume orders --from -10              # the last 10 records of each partition
   sluice consume orders --group billing         # until Ctrl-C; --from applies if no offset is committed
@@ -78,6 +85,10 @@ export function addCommand(program: Command): void {
     .option('--share', 'with --group: join a share group, which delivers unordered records')
     .option('--format <value|json|TEMPLATE>', 'output format (default: value, or json with --json)')
     .option('--no-schemas', 'with --format json, do not decode records with their schemas')
+    .option(
+      '--logical-types',
+      'with --format json, print Avro decimals as numbers, and dates and times in ISO 8601',
+    )
     .option('--raw', 'do not escape control characters on a terminal')
     .option(
       '--isolation <committed|uncommitted>',
@@ -101,6 +112,7 @@ const pollIntervalMs = 50
 async function consume(topic: string, options: ConsumeOptions, shell: Shell): Promise<void> {
   const format = options.format ?? (shell.options.json ? 'json' : 'value')
   const printer = recordPrinter(format)
+  checkLogicalTypes(format, options)
   let schemas: SchemaLines | undefined
   const plain: RecordPrinter = (record) => schemas?.print(record) ?? printer(record)
   const isEscaped = process.stdout.isTTY && options.raw !== true
@@ -124,7 +136,13 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
       const plan = await withMissingAcls(client, { topics: [topic] }, async () =>
         planConsume(client, shell, { ...range, topic, signal }),
       )
-      if (options.schemas) schemas = await schemaLines(format, { client, shell, topic })
+      if (options.schemas)
+        schemas = await schemaLines(format, {
+          client,
+          shell,
+          topic,
+          logicalTypes: options.logicalTypes,
+        })
       const printing = { countMax, print: counted, schemas }
       await read(client, shell, { ...range, ...plan, ...printing, topic, signal })
       if (plan.missing.length > 0)

@@ -24,10 +24,11 @@ import { checkInputs } from '../../records/record-lines.ts'
 import { requireTopic, rulesOf, type TopicRules } from '../../records/topic-rules.ts'
 import { collect, durationMs, Shell } from '../../shell.ts'
 import { parseTime } from '../../../operations/times.ts'
-import { schemaLines } from '../../records/record-format.ts'
+import { checkLogicalTypes, schemaLines } from '../../records/record-format.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
 interface ProduceOptions extends RecordOptions {
+  readonly logicalTypes?: boolean
   readonly acks: string
   readonly compression: string
   readonly rate?: string
@@ -94,6 +95,10 @@ export function addCommand(program: Command): void {
       'lines',
     )
     .option(
+      '--logical-types',
+      'with --format json, read Avro decimals as numbers, and dates and times in ISO 8601',
+    )
+    .option(
       '--key-separator <text>',
       'split each line into key and value at this text; \\t is a tab',
     )
@@ -137,6 +142,7 @@ async function produce(
   files: readonly string[],
   { options, shell }: { readonly options: ProduceOptions; readonly shell: Shell },
 ): Promise<void> {
+  checkLogicalTypes(options.format, options)
   const perSecond =
     options.rate === undefined ? undefined : parseInteger(options.rate, { what: '--rate', min: 1 })
   if (options.acks === '0' && options.ackedLog !== undefined)
@@ -180,7 +186,12 @@ async function produce(
       rules,
       stop,
     }
-    const schemas = await schemaLines(options.format, { client, shell, topic: name })
+    const schemas = await schemaLines(options.format, {
+      client,
+      shell,
+      topic: name,
+      logicalTypes: options.logicalTypes,
+    })
     const sendTo = async (writer: Pick<Producer, 'send'>): Promise<Error | undefined> =>
       sendAndFlush({ ...run, producer: writer }, input.read(files, stop, schemas), perSecond)
     const failure = await (transactionalId === undefined
