@@ -9,4 +9,6 @@ test('under faults, scheduled records are delivered once and not early, unless t
   expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['scheduled delivered']).toBeGreaterThan(200)
   expect(verdict.counts['cancelled']).toBeGreaterThan(3)
+  expect(verdict.counts['occurrences']).toBeGreaterThan(20)
+  expect(verdict.counts['deduplicated']).toBeGreaterThan(10)
 })

@@ -116,10 +116,18 @@ export {
 } from '../../engine/client/admin/quota-admin.ts'
 export {
   type ChangeOptions,
+  type DeduplicatedRecord,
   type ScheduledAdmin,
   type ScheduledCounts,
   type ScheduledRecord,
 } from '../../engine/client/admin/scheduled-admin.ts'
+export {
+  type ChangedSchedule,
+  type Schedule,
+  type ScheduleAdmin,
+  type ScheduleChangeOptions,
+  type ScheduleInput,
+} from '../../engine/client/admin/schedule-admin.ts'
 export {
   type DeadLetter,
   type DeadLetterAdmin,

@@ -173,10 +173,26 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
     })
   },
 
-  'change-scheduled': ({ request: { partition, action, ids, topic = scheduledTopic }, response }) =>
-    ids
+  'change-scheduled': ({ request, response }) => {
+    const { partition, action, ids, deduplicationId, topic = scheduledTopic } = request
+    const selected =
+      deduplicationId === undefined
+        ? ids.map((id) => scheduleIdOf(partition, id))
+        : [deduplicationId]
+    return selected
       .filter((_, index) => response.changes[index]?.isDone === true)
-      .map((id) => onTopic('delete', topic, `${action} ${scheduleIdOf(partition, id)}`)),
+      .map((id) => onTopic('delete', topic, `${action} ${id}`))
+  },
+  'change-schedule': ({ request: { action, topic, schedule, validateOnly }, response }) =>
+    validateOnly || response.outcome === 'unchanged' || response.outcome === 'missing'
+      ? []
+      : [
+          onTopic(
+            action === 'upsert' ? 'write' : 'delete',
+            topic,
+            `${action} schedule ${schedule}`,
+          ),
+        ],
 
   'register-schema': ({ request }) => [onSubject('write', request.subject, 'schema registered')],
   'delete-schemas': ({ request: { subject, version = 'all', isPermanent } }) => [

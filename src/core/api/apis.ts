@@ -55,6 +55,7 @@ import { alterReassignments, listReassignments } from './reassignments.ts'
 import { registerBroker, unregisterBroker } from './register-broker.ts'
 import { replicaFetch } from './replica-fetch.ts'
 import { changeScheduled, listScheduled } from './scheduled.ts'
+import { changeSchedule, listSchedules } from './schedules.ts'
 import {
   alterUsers,
   checkRights,
@@ -122,6 +123,8 @@ export const apis = {
   'write-transaction-markers': writeTransactionMarkers,
   'list-scheduled': listScheduled,
   'change-scheduled': changeScheduled,
+  'list-schedules': listSchedules,
+  'change-schedule': changeSchedule,
   'replica-fetch': replicaFetch,
   metadata,
   'create-topics': createTopics,

@@ -106,6 +106,8 @@ const operations = {
 
   'list-scheduled': { service: 'Scheduled', handledBy: 'partition-leader', isRead: true },
   'change-scheduled': { service: 'Scheduled', handledBy: 'partition-leader' },
+  'list-schedules': { service: 'Scheduled', handledBy: 'partition-leader', isRead: true },
+  'change-schedule': { service: 'Scheduled', handledBy: 'partition-leader' },
   ...schemaOperations,
 
   'replica-fetch': { service: 'Replication', handledBy: 'partition-leader' },

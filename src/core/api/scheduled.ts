@@ -5,6 +5,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { type RecordHeader } from '../record/batch-writer.ts'
+import { truncateUtf8 } from './request-limits.ts'
 import {
   count,
   error,
@@ -26,6 +27,13 @@ export interface Due {
   readonly ms: number
   /** The record has an explicit timestamp. Otherwise it is stamped with its delivery time. */
   readonly keepsTimestamp: boolean
+  readonly deduplication?: Deduplication
+}
+
+/** An ID chosen by the sender, and what happens to a pending record of the same topic that has it. */
+export interface Deduplication {
+  readonly id: string
+  readonly ifPending: 'keep' | 'replace'
 }
 
 /** The destination and due time of a scheduled record. */
@@ -40,13 +48,20 @@ export interface ScheduleSpec extends Due {
 }
 
 const scheduleHeaderName = 'later'
+/** A record with a deduplication ID has another header name, so that an older broker rejects it instead of ignoring the ID. */
+const deduplicationHeaderName = 'later-id'
 
 /** Encodes the header that must come first in a scheduled record. */
 export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
-  const flags = (spec.kind === 'delay' ? 1 : 0) | (spec.keepsTimestamp ? 2 : 0)
+  const { deduplication } = spec
+  const flags =
+    (spec.kind === 'delay' ? 1 : 0) |
+    (spec.keepsTimestamp ? 2 : 0) |
+    (deduplication?.ifPending === 'replace' ? 4 : 0)
   const writer = new ByteWriter(64).uint8(flags).int64(spec.ms).text(spec.topic)
-  const value = writer.varint(spec.partition).varint(spec.metadataOffset).finish()
-  return { name: scheduleHeaderName, value }
+  writer.varint(spec.partition).varint(spec.metadataOffset)
+  if (deduplication === undefined) return { name: scheduleHeaderName, value: writer.finish() }
+  return { name: deduplicationHeaderName, value: writer.text(deduplication.id).finish() }
 }
 
 /**
@@ -54,7 +69,9 @@ export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
  * if it is malformed.
  */
 export function decodeScheduleHeader(header: RecordHeader | undefined): ScheduleSpec | undefined {
-  if (header?.name !== scheduleHeaderName || header.value === undefined) return undefined
+  if (header?.value === undefined) return undefined
+  const hasId = header.name === deduplicationHeaderName
+  if (!hasId && header.name !== scheduleHeaderName) return undefined
   const reader = new ByteReader(header.value)
   const flags = reader.uint8()
   return {
@@ -64,7 +81,23 @@ export function decodeScheduleHeader(header: RecordHeader | undefined): Schedule
     topic: reader.text(),
     partition: reader.varint(),
     metadataOffset: reader.varint(),
+    ...(hasId && {
+      deduplication: { id: reader.text(), ifPending: (flags & 4) === 0 ? 'keep' : 'replace' },
+    }),
   }
+}
+
+const nameBytesMax = 255
+
+/** Returns why `name` is not a valid deduplication ID or schedule name. `what` names the option. */
+export function nameProblem(what: string, name: unknown): string | undefined {
+  if (typeof name !== 'string')
+    return `${what} must be a string, not a value of type ${typeof name}`
+  if (name === '' || truncateUtf8(name, nameBytesMax) !== name)
+    return `${what} must have 1 to ${nameBytesMax} bytes of UTF-8`
+  return /[\p{Cc}\p{Surrogate}]/u.test(name)
+    ? `${what} must not contain a control character or a lone surrogate`
+    : undefined
 }
 
 /** Returns the user-facing ID of a scheduled record: its `__scheduled` partition and offset, such as `2-1517`. */
@@ -95,6 +128,7 @@ const scheduledEntry = shape({
   key: optional(copiedBytes),
   value: optional(copiedBytes),
   valueBytes: count,
+  deduplicationId: optional(text),
 })
 export type ScheduledEntry = Value<typeof scheduledEntry>
 
@@ -132,6 +166,8 @@ export const changeScheduled = {
     topic: optional(text),
     /** Skips records that may already have been delivered. `cancel` returns UNKNOWN_OUTCOME for them. */
     sparesDoubtful: optional(flag),
+    /** Selects the pending record of `topic` with this deduplication ID, instead of `ids`. The response has one result. */
+    deduplicationId: optional(text),
   }),
   /** Results for a non-empty prefix of `ids`. The caller sends another request for the rest. */
   response: shape({ changes: list(scheduledChange) }),

@@ -74,10 +74,19 @@ export function supportsExtensions(image: MetadataImage): boolean {
  * group'.
  */
 export function requireExtensions(image: MetadataImage, what: string): Rejection | undefined {
-  if (supportsExtensions(image)) return undefined
+  return requireLevel(image, extensionsLevel, what)
+}
+
+/** Like {@link requireExtensions}, for any level of `metadata.version`. */
+export function requireLevel(
+  image: MetadataImage,
+  level: number,
+  what: string,
+): Rejection | undefined {
+  if ((image.features.get(metadataVersionFeature) ?? firstLevel.min) >= level) return undefined
   return reject(
     'UNSUPPORTED_VERSION',
-    `${what} needs ${metadataVersionFeature} ${extensionsLevel}. Once all nodes run this version, run: sluice features upgrade`,
+    `${what} needs ${metadataVersionFeature} ${level}. Once all nodes run this version, run: sluice features upgrade`,
   )
 }
 

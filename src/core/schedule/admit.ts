@@ -8,7 +8,8 @@ import { ByteWriter, concatBytes, MalformedBytesError } from '../../base/bytes.t
 import { epoch, offset, partitionIndex, type Offset } from '../../base/id.ts'
 import { reject, type Outcome } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
-import { decodeScheduleHeader } from '../api/scheduled.ts'
+import { decodeScheduleHeader, nameProblem, type ScheduleSpec } from '../api/scheduled.ts'
+import { requireLevel, schedulesLevel } from '../metadata/features.ts'
 import {
   baseSequence,
   batchBytes,
@@ -115,5 +116,22 @@ function entryOf(record: RecordView, { validator, sender, now }: Admission): Out
     value: record.value(),
     headers,
   }
-  return validator.validateRecord(entry, now.timeOfDayMs + waitMs) ?? { ok: true, value: entry }
+  return (
+    validator.validateRecord(entry, now.timeOfDayMs + waitMs) ??
+    withDeduplication(entry, spec, validator)
+  )
+}
+
+/** The index may lag the log here, so a later round compares the deduplication ID with those of the pending entries. */
+function withDeduplication(
+  entry: Entry,
+  { kind, deduplication }: ScheduleSpec,
+  { image }: EntryValidator,
+): Outcome<Entry> {
+  if (deduplication === undefined) return { ok: true, value: entry }
+  const { id: name, ifPending } = deduplication
+  const problem = nameProblem('deduplicationId', name)
+  if (problem !== undefined) return reject('INVALID_RECORD', problem)
+  const value: Entry = { ...entry, kind: 'incoming', name, incoming: { kind, ifPending } }
+  return requireLevel(image, schedulesLevel, 'A deduplicationId') ?? { ok: true, value }
 }

@@ -17,7 +17,7 @@ import { isRegistryTopic } from '../metadata/schemas-topic.ts'
 import { batchHeaderBytes } from '../record/batch-header.ts'
 import { recordBytesMax } from '../record/batch-writer.ts'
 import { schemaIdAt } from '../schema/wire-format.ts'
-import { type RequestOperation } from '../security/acl.ts'
+import { clusterName, type RequestOperation } from '../security/acl.ts'
 import { isInDoubt, markInDoubt, type Entry, type Sender } from './entry.ts'
 
 export interface ValidationContext {
@@ -54,6 +54,14 @@ export class EntryValidator {
     const id = this.image.topicIds.get(topic)
     if (id !== undefined) return access.denialByTopicId(operation, id)
     return access.denial(operation, { type: 'topic', name: topic })
+  }
+
+  /** Returns the client on whose behalf a request runs. Only a node may name another client than itself. */
+  clientOf(caller: Sender, onBehalfOf: Sender | undefined): Sender {
+    const access = this.#context.authorizer?.accessOf(caller.principal, caller.peer)
+    const denial = access?.denial('cluster-action', { type: 'cluster', name: clusterName })
+    const { principal, peer } = denial === undefined ? (onBehalfOf ?? caller) : caller
+    return { principal, peer }
   }
 
   /** Resolves a topic name, provided that the caller may write to the topic. */
@@ -144,7 +152,16 @@ export class EntryValidator {
     const target = { topicId, partition: partitionIndex(partition) }
     const reason = markInDoubt('', isInDoubt(entry))
     const due = { kind: 'at', dueMs: timeOfDayMs, reason } as const
-    return { ok: true, value: { ...entry, ...target, ...due, principal, peer } }
+    const retried = { ...entry, ...target, ...due, principal, peer }
+    // The entry of an open transaction is still deduplicated at the commit.
+    if (entry.incoming !== undefined) {
+      const incoming = { ...entry.incoming, kind: due.kind }
+      return { ok: true, value: { ...retried, kind: 'incoming', incoming } }
+    }
+    return {
+      ok: true,
+      value: topicId === entry.topicId ? retried : { ...retried, name: undefined },
+    }
   }
 }
 

@@ -10,11 +10,12 @@ import { partitionIndex, topicId, type PartitionIndex, type TopicId } from '../.
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
 import { type RecordHeader } from '../record/batch-writer.ts'
 
-const kinds = ['at', 'delay', 'dead'] as const
+const kinds = ['at', 'delay', 'dead', 'incoming', 'repeat'] as const
 
 /**
  * `at` is due at a wall-clock time, `delay` is due at an elapsed time (see `schedule-clock.ts`), and `dead` is a dead
- * letter.
+ * letter. An `incoming` entry has a deduplication ID that the leader has not yet compared with those of the pending
+ * entries (`deduplication.ts`). A `repeat` entry is a schedule (`repeating.ts`).
  */
 export type EntryKind = (typeof kinds)[number]
 
@@ -37,7 +38,7 @@ export interface Entry extends Target, Sender {
   readonly topic: string
   /**
    * Why the entry is a dead letter. Otherwise empty, except that a retried dead letter keeps its in-doubt suffix
-   * (`isInDoubt`).
+   * (`isInDoubt`), and that a schedule states why its next occurrence cannot be produced.
    */
   readonly reason: string
   /** -1 means that the record is timestamped at delivery. */
@@ -45,6 +46,33 @@ export interface Entry extends Target, Sender {
   readonly key: Uint8Array | undefined
   readonly value: Uint8Array | undefined
   readonly headers: readonly RecordHeader[]
+  /** The deduplication ID, or the name of a schedule. */
+  readonly name?: string | undefined
+  /** Set if and only if the kind is `incoming`. */
+  readonly incoming?: Incoming | undefined
+  /** Set if and only if the kind is `repeat`. */
+  readonly repeat?: Repeat | undefined
+}
+
+/** What becomes of an incoming entry. */
+interface Incoming {
+  readonly kind: 'at' | 'delay'
+  readonly ifPending: 'keep' | 'replace'
+}
+
+/** When a schedule's occurrences are. Those of an interval are at `anchorMs` plus multiples of `everyMs`. */
+export type Timing =
+  | { readonly type: 'cron'; readonly cron: string; readonly timeZone: string }
+  | { readonly type: 'interval'; readonly everyMs: number; readonly anchorMs: number }
+
+/** The state of a schedule. Only the leader computes times, so replicas with different time zone data agree. */
+export interface Repeat {
+  readonly timing: Timing
+  readonly catchUpMs: number
+  /** The earliest occurrence without a record. Undefined while the schedule is paused. */
+  readonly nextAtMs: number | undefined
+  /** The latest occurrence with a record. */
+  readonly lastAtMs: number | undefined
 }
 
 /** The fields of an entry that the index needs. They hold no reference to the entry's buffer. */
@@ -58,6 +86,18 @@ export interface EntryHeader {
 
 /** The length of an encoded target and kind. */
 export const laneBytes = 21
+
+/** Whether all entries of this kind are in one lane, whatever their target. Such entries are not delivered. */
+export function hasSharedLane(kind: EntryKind | undefined): kind is 'incoming' | 'repeat' {
+  return kind === 'incoming' || kind === 'repeat'
+}
+
+/** Returns the encoded lane of a kind with a shared lane. Its target is all zeros. */
+export function sharedLane(kind: 'incoming' | 'repeat'): Uint8Array {
+  const lane = new Uint8Array(laneBytes)
+  lane[laneBytes - 1] = kinds.indexOf(kind)
+  return lane
+}
 
 /** This text is stored in dead letters and matched by `isInDoubt`, so it must not change. */
 const inDoubtSuffix = ' (an earlier try may have arrived)'
@@ -81,6 +121,7 @@ export function encodeEntry(entry: Entry, writer = new ByteWriter()): Uint8Array
   writeField(writer, key)
   writeField(writer, value).varint(headers.length)
   for (const header of headers) writeField(writer.text(header.name), header.value)
+  if (entry.name !== undefined) writeExtension(writer.text(entry.name), entry)
   const bytes = writer.int32(0).finish().subarray(from)
   setInt32(bytes, bytes.length - 4, crc32c(bytes.subarray(0, -4)))
   return bytes
@@ -94,7 +135,7 @@ export function hasValidCrc(bytes: Uint8Array): boolean {
 /** Throws `MalformedBytesError`. Key, value and headers are views of `bytes`. */
 export function decodeEntry(bytes: Uint8Array): Entry {
   const reader = new ByteReader(bytes)
-  return {
+  const entry: Entry = {
     ...readLane(reader),
     dueMs: reader.int64(),
     topic: reader.text(),
@@ -109,13 +150,48 @@ export function decodeEntry(bytes: Uint8Array): Entry {
       value: readField(reader),
     })),
   }
+  if (reader.remaining <= 4) return entry
+  return { ...entry, name: reader.text(), ...readExtension(reader, entry.kind) }
+}
+
+function writeExtension(writer: ByteWriter, { incoming, repeat }: Entry): void {
+  if (incoming !== undefined)
+    writer.uint8((incoming.kind === 'delay' ? 1 : 0) | (incoming.ifPending === 'replace' ? 2 : 0))
+  if (repeat === undefined) return
+  const { timing, catchUpMs, nextAtMs = -1, lastAtMs = -1 } = repeat
+  if (timing.type === 'cron') writer.uint8(0).text(timing.cron).text(timing.timeZone)
+  else writer.uint8(1).int64(timing.everyMs).int64(timing.anchorMs)
+  writer.int64(catchUpMs).int64(nextAtMs).int64(lastAtMs)
+}
+
+function readExtension(reader: ByteReader, kind: EntryKind): Pick<Entry, 'incoming' | 'repeat'> {
+  if (!hasSharedLane(kind)) return {}
+  const flags = reader.uint8()
+  if (kind === 'incoming') {
+    const ifPending = (flags & 2) === 0 ? 'keep' : 'replace'
+    return { incoming: { kind: (flags & 1) === 0 ? 'at' : 'delay', ifPending } }
+  }
+  const timing: Timing =
+    flags === 0
+      ? { type: 'cron', cron: reader.text(), timeZone: reader.text() }
+      : { type: 'interval', everyMs: reader.int64(), anchorMs: reader.int64() }
+  const readTime = (): number | undefined => {
+    const atMs = reader.int64()
+    return atMs < 0 ? undefined : atMs
+  }
+  return {
+    repeat: { timing, catchUpMs: reader.int64(), nextAtMs: readTime(), lastAtMs: readTime() },
+  }
 }
 
 /** Throws `MalformedBytesError`. */
 export function entryHeaderOf(bytes: Uint8Array): EntryHeader {
   const reader = new ByteReader(bytes)
   const lane = new Uint8Array(reader.bytes(laneBytes))
-  return { lane, dueMs: reader.int64(), topic: reader.text(), entryBytes: bytes.length }
+  const [kind, dueMs, entryBytes] = [kinds[lane[laneBytes - 1] ?? 0], reader.int64(), bytes.length]
+  if (!hasSharedLane(kind)) return { lane, dueMs, topic: reader.text(), entryBytes }
+  // Incoming entries are all due at once, so their lane is in send order.
+  return { lane: sharedLane(kind), dueMs: kind === 'incoming' ? 0 : dueMs, topic: '', entryBytes }
 }
 
 /** Reads the target and kind at the start of an entry. */

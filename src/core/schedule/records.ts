@@ -2,9 +2,10 @@
  * The records of a `__scheduled` partition and their encoding. The log is compacted, so each record holds the complete
  * state of its key. The index stores them as rows under the same keys.
  */
-import { ByteReader, ByteWriter } from '../../base/bytes.ts'
+import { ByteReader, ByteWriter, MalformedBytesError, utf8 } from '../../base/bytes.ts'
 import { setInt64 } from '../../base/big-endian.ts'
-import { offset, type Offset } from '../../base/id.ts'
+import { offset, type Offset, type TopicId } from '../../base/id.ts'
+import { uuidToBytes } from '../../base/uuid.ts'
 import { type KeyedRecord, type RecordCodec } from '../state-machine/state-machine.ts'
 import { readTarget, writeTarget, type Target } from './entry.ts'
 
@@ -30,9 +31,41 @@ export type ScheduleRecord =
   | { readonly type: 'delivery'; readonly delivery: DeliveryBatch }
   | { readonly type: 'delivery-ended'; readonly target: Target }
   | { readonly type: 'stamp'; readonly stamp: ClockStamp }
+  /** Assigns a deduplication ID or a schedule name to an entry. Without `id`, the name is free again. */
+  | { readonly type: 'name'; readonly key: Uint8Array; readonly id: Offset | undefined }
 
-/** The first byte of a key. The types from `position` onward exist only in the index. */
-export const keyTypes = { entry: 1, delivery: 2, stamp: 3, position: 4, held: 5, lane: 6 } as const
+/** The first byte of a key. The types `position`, `held` and `lane` exist only in the index. */
+export const keyTypes = {
+  entry: 1,
+  delivery: 2,
+  stamp: 3,
+  position: 4,
+  held: 5,
+  lane: 6,
+  deduplication: 7,
+  schedule: 8,
+} as const
+
+/** A deduplication ID belongs to a topic ID, so the records of a deleted topic do not affect its successor's. */
+export function deduplicationKey(topicId: TopicId, name: string): Uint8Array {
+  return new ByteWriter(64)
+    .uint8(keyTypes.deduplication)
+    .bytes(uuidToBytes(topicId))
+    .bytes(utf8(name))
+    .finish()
+}
+
+/** A schedule belongs to a topic name, so it outlives its topic. With an empty name, this is a prefix of the topic's keys. */
+export function scheduleKey(topic: string, name: string): Uint8Array {
+  return new ByteWriter(64).uint8(keyTypes.schedule).text(topic).bytes(utf8(name)).finish()
+}
+
+/** Decodes the value of a `name` record. */
+export function namedEntryId(value: Uint8Array): Offset {
+  const id = new ByteReader(value).int64()
+  if (id < 0) throw new MalformedBytesError(`not an entry ID: ${id}`)
+  return offset(id)
+}
 
 export function entryKey(id: number): Uint8Array {
   const key = allocateFromSlab(9)
@@ -68,6 +101,10 @@ function encode(record: ScheduleRecord): KeyedRecord {
     }
     case 'delivery-ended':
       return { key: deliveryKey(record.target) }
+    case 'name': {
+      const { key, id } = record
+      return { key, ...(id !== undefined && { value: new ByteWriter(8).int64(id).finish() }) }
+    }
     case 'stamp': {
       const { elapsedMs, timeOfDayMs } = record.stamp
       const value = new ByteWriter(16).int64(elapsedMs).int64(timeOfDayMs).finish()
@@ -92,6 +129,8 @@ function decode({ key, value }: KeyedRecord): ScheduleRecord | undefined {
     const ids = Array.from({ length: reader.count(1) }, () => offset(reader.varint()))
     return { type: 'delivery', delivery: { ...target, ...producer, ids } }
   }
+  if (key[0] === keyTypes.deduplication || key[0] === keyTypes.schedule)
+    return { type: 'name', key, id: value && namedEntryId(value) }
   if (key[0] !== keyTypes.stamp || value === undefined) return undefined
   const reader = new ByteReader(value)
   return { type: 'stamp', stamp: { elapsedMs: reader.int64(), timeOfDayMs: reader.int64() } }

@@ -7,15 +7,17 @@
  * - An entry is in at most one delivery batch, and cannot be changed there, because it may already be in its topic.
  * - An entry that may be in its topic stays marked as in doubt until it is deleted, even if it is retried or
  *   dead-lettered again.
+ * - A deduplication ID is assigned to at most one entry, and is released when that entry joins a delivery batch.
  * - A target has at most one delivery batch in flight, so the producer epochs that it sees only increase.
  */
 import { assert } from '../../base/assert.ts'
-import { type Offset } from '../../base/id.ts'
+import { offset, type Offset } from '../../base/id.ts'
 import { type ItemError, type Rejection } from '../api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
 import {
   decodeEntry,
   encodeEntry,
+  hasSharedLane,
   isInDoubt,
   targetKey,
   markInDoubt,
@@ -23,9 +25,14 @@ import {
   type Sender,
 } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
-import { type ScheduleRecord, type DeliveryBatch, type ClockStamp } from './records.ts'
+import {
+  deduplicationKey,
+  type ScheduleRecord,
+  type DeliveryBatch,
+  type ClockStamp,
+} from './records.ts'
 import { timeFor } from './schedule-clock.ts'
-import { type Lane, type LaneRow, type Schedule } from './schedule.ts'
+import { nameOf, type Lane, type LaneRow, type Schedule } from './schedule.ts'
 
 /** The maximum number of entries in one delivery batch. */
 export const deliveryEntryCountMax = 1000
@@ -45,25 +52,120 @@ export interface StoredEntry {
   readonly entry: Entry
 }
 
+type EntryChange = Omit<ChangeScheduledRequest, 'partition' | 'ids'> & { readonly caller: Sender }
+
+/** Synchronous reads from the index, which does not change during a round. */
+export interface NameIndex {
+  /** Returns the entry to which the name with this key is assigned. */
+  readonly idOf: (key: Uint8Array) => Offset | undefined
+  readonly read: (id: Offset) => Uint8Array | undefined
+}
+
+/** An event to log once its round is committed. */
+interface ScheduleWarning {
+  readonly event: 'schedule-blocked' | 'schedule-occurrences-skipped'
+  readonly fields: Readonly<Record<string, string | number>>
+}
+
 export class Round {
+  /** The round's records, except those of added entries. */
   readonly records: ScheduleRecord[] = []
+  readonly warnings: ScheduleWarning[] = []
   /** The number of entries dead-lettered in this round, by reason. */
   readonly deadLettered = new Map<string, { readonly topic: string; count: number }>()
   readonly #schedule: Schedule
   readonly #validator: EntryValidator
   readonly #now: ClockStamp
+  readonly #index: NameIndex
   readonly #changed = new Set<Offset>()
+  /** The entries with a name that this round has rewritten, and the names that it has assigned or released. */
+  readonly #rewritten = new Map<Offset, Entry>()
+  readonly #names = new Map<string, Offset | undefined>()
+  /** New entries. An entry's ID is its offset, which is known only when the round is appended. */
+  readonly #added: { readonly bytes: Uint8Array; readonly key: Uint8Array | undefined }[] = []
+  readonly #addedNames = new Set<string>()
   readonly #startedTargets = new Set<string>()
   #entryBytes = 0
 
-  constructor(schedule: Schedule, validator: EntryValidator, now: ClockStamp) {
+  constructor(schedule: Schedule, validator: EntryValidator, now: ClockStamp, index: NameIndex) {
+    this.#index = index
     this.#schedule = schedule
     this.#validator = validator
     this.#now = now
   }
 
+  get validator(): EntryValidator {
+    return this.#validator
+  }
+
+  get now(): ClockStamp {
+    return this.#now
+  }
+
+  isEmpty(): boolean {
+    return this.records.length + this.#added.length === 0
+  }
+
+  /** Returns all records of the round, for an append at `baseOffset`. */
+  recordsAt(baseOffset: Offset): readonly ScheduleRecord[] {
+    const records = [...this.records]
+    for (const { bytes, key } of this.#added) {
+      const id = offset(baseOffset + records.length)
+      records.push({ type: 'entry', id, bytes })
+      if (key !== undefined) records.push({ type: 'name', key, id })
+    }
+    return records
+  }
+
+  /** Rewrites an entry, or deletes it. */
+  write(id: Offset, entry: Entry | undefined): void {
+    const bytes = entry && encodeEntry(entry)
+    this.#entryBytes += bytes?.length ?? 0
+    this.#changed.add(id)
+    if (entry?.name === undefined) this.#rewritten.delete(id)
+    else this.#rewritten.set(id, entry)
+    this.records.push({ type: 'entry', id, bytes })
+  }
+
+  /** Adds a new entry. With `key`, it also assigns that name to the entry. */
+  add(entry: Entry, key?: Uint8Array): void {
+    const bytes = encodeEntry(entry)
+    this.#entryBytes += bytes.length
+    this.#added.push({ bytes, key })
+    if (key !== undefined) this.#addedNames.add(nameOf(key))
+  }
+
+  /** Whether this round has added an entry with this name. Only a later round can look it up. */
+  hasAdded(key: Uint8Array): boolean {
+    return this.#addedNames.has(nameOf(key))
+  }
+
+  /** Returns the number of schedules, including those that this round has added. */
+  scheduleCount(): number {
+    return (this.#schedule.sharedLane('repeat')?.count ?? 0) + this.#addedNames.size
+  }
+
+  /** Assigns a name to an entry, or releases it. */
+  assign(key: Uint8Array, id: Offset | undefined): void {
+    this.#names.set(nameOf(key), id)
+    this.records.push({ type: 'name', key, id })
+  }
+
+  /** Returns the entry that has this name, as this round has left it so far. */
+  named(key: Uint8Array, name: string): StoredEntry | undefined {
+    const id = this.#idOf(key)
+    if (id === undefined) return undefined
+    const bytes = this.#changed.has(id) ? undefined : this.#index.read(id)
+    this.#entryBytes += bytes?.length ?? 0
+    const entry = bytes === undefined ? this.#rewritten.get(id) : decodeEntry(bytes)
+    // The row of a name has no checksum, so the entry confirms it.
+    return entry?.name === name ? { id, entry } : undefined
+  }
+
   isFull(): boolean {
-    return this.#changed.size >= roundCountMax || this.#entryBytes >= roundBytesMax
+    return (
+      this.#changed.size + this.#added.length >= roundCountMax || this.#entryBytes >= roundBytesMax
+    )
   }
 
   /** Finishes a delivery batch. Its entries are deleted, or dead-lettered if `reason` is set. */
@@ -74,25 +176,36 @@ export class Round {
   ): void {
     this.records.push({ type: 'delivery-ended', target: delivery })
     for (const stored of entries) {
-      if (reason === undefined) this.#write(stored.id, undefined)
-      else this.#deadLetter(stored, reason)
+      if (reason === undefined) this.write(stored.id, undefined)
+      else this.deadLetter(stored, reason)
     }
   }
 
   /** Cancels or retries an entry. `bytes` is what the index holds for `id`. */
-  change(
-    {
-      action,
-      topic,
-      sparesDoubtful,
-      caller,
-    }: Omit<ChangeScheduledRequest, 'partition' | 'ids'> & { readonly caller: Sender },
-    id: Offset,
-    bytes: Uint8Array | undefined,
-  ): ScheduledChange {
+  change(request: EntryChange, id: Offset, bytes: Uint8Array | undefined): ScheduledChange {
     if (bytes === undefined) return { isDone: false }
     this.#entryBytes += bytes.length
-    const entry = decodeEntry(bytes)
+    return this.#change(request, { id, entry: decodeEntry(bytes) })
+  }
+
+  /** Cancels or retries the pending entry of the request's topic that has this deduplication ID. */
+  changeNamed(request: EntryChange, name: string): ScheduledChange {
+    const topic = request.topic ?? ''
+    // The result would reveal whether the ID is pending.
+    const denial = this.#validator.authorize(request.caller, 'describe', topic)
+    if (denial !== undefined) return { isDone: false, error: itemErrorOf(denial) }
+    const topicId = this.#validator.image.topicIds.get(topic)
+    if (topicId === undefined) return { isDone: false }
+    const pending = this.named(deduplicationKey(topicId, name), name)
+    return pending === undefined ? { isDone: false } : this.#change(request, pending)
+  }
+
+  #change(
+    { action, topic, sparesDoubtful, caller }: EntryChange,
+    stored: StoredEntry,
+  ): ScheduledChange {
+    const { id, entry } = stored
+    if (entry.kind === 'repeat') return { isDone: false }
     if (topic !== undefined && topic !== entry.topic) return { isDone: false }
     const rejection = this.#validator.authorizeChange(caller, entry)
     if (rejection !== undefined) return { isDone: false, error: itemErrorOf(rejection) }
@@ -101,7 +214,8 @@ export class Round {
     if (sparesDoubtful === true && isInDoubt(entry))
       return { isDone: false, ...(action === 'cancel' && { error: inDoubtError(entry) }) }
     if (action === 'cancel') {
-      this.#write(id, undefined)
+      this.#release(stored)
+      this.write(id, undefined)
       return { isDone: true }
     }
     const retried = this.#validator.retried(caller, entry, this.#now.timeOfDayMs)
@@ -110,7 +224,8 @@ export class Round {
       !isInDoubt(entry) || isInDoubt(retried.value),
       'a retry cleared the in-doubt mark of an entry',
     )
-    this.#write(id, retried.value)
+    if (retried.value.name === undefined) this.#release(stored)
+    this.write(id, retried.value)
     return { isDone: true }
   }
 
@@ -119,9 +234,11 @@ export class Round {
     return this.#changed.has(id)
   }
 
-  /** Returns the lanes that may have due entries, most overdue first. */
+  /** Returns the lanes that may have entries to deliver, most overdue first. */
   dueLanes(): readonly Lane[] {
-    const lanes = [...this.#schedule.lanes.values()].filter((lane) => this.#dueInMs(lane) <= 0)
+    const lanes = [...this.#schedule.lanes.values()].filter(
+      (lane) => !hasSharedLane(lane.kind) && this.#dueInMs(lane) <= 0,
+    )
     return lanes.sort((left, right) => this.#dueInMs(left) - this.#dueInMs(right))
   }
 
@@ -163,9 +280,10 @@ export class Round {
   ): void {
     const ids: Offset[] = []
     for (const stored of entries) {
+      this.#release(stored)
       const reason = this.#validator.deadLetterReason(stored.entry, this.#now.timeOfDayMs)
       if (reason === undefined) ids.push(stored.id)
-      else this.#deadLetter(stored, reason)
+      else this.deadLetter(stored, reason)
     }
     if (ids.length === 0) return
     const isBusy =
@@ -182,19 +300,26 @@ export class Round {
     return lane.first.dueMs - timeFor(lane.kind, this.#now)
   }
 
-  #deadLetter({ id, entry }: StoredEntry, cause: string): void {
+  /** Rewrites an entry that holds no name as a dead letter. */
+  deadLetter({ id, entry: before }: StoredEntry, cause: string): void {
+    const entry = { ...before, name: undefined, incoming: undefined }
     const reason = markInDoubt(cause, isInDoubt(entry))
-    this.#write(id, { ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason })
+    this.write(id, { ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason })
     const tally = this.deadLettered.get(reason) ?? { topic: entry.topic, count: 0 }
     tally.count += 1
     this.deadLettered.set(reason, tally)
   }
 
-  #write(id: Offset, entry: Entry | undefined): void {
-    const bytes = entry && encodeEntry(entry)
-    this.#entryBytes += bytes?.length ?? 0
-    this.#changed.add(id)
-    this.records.push({ type: 'entry', id, bytes })
+  /** Releases the entry's deduplication ID, unless a later entry has taken it. */
+  #release({ id, entry: { topicId, name } }: StoredEntry): void {
+    if (name === undefined) return
+    const key = deduplicationKey(topicId, name)
+    if (this.#idOf(key) === id) this.assign(key, undefined)
+  }
+
+  #idOf(key: Uint8Array): Offset | undefined {
+    const name = nameOf(key)
+    return this.#names.has(name) ? this.#names.get(name) : this.#index.idOf(key)
   }
 }
 

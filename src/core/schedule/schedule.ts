@@ -14,6 +14,7 @@ import {
   laneBytes,
   entryHeaderOf,
   readLane,
+  sharedLane,
   targetKey,
   type EntryKind,
   type EntryHeader,
@@ -77,6 +78,11 @@ export class RowDraft {
 
 const start: LanePosition = { dueMs: 0, id: offset(0) }
 
+const sharedLaneNames = {
+  incoming: nameOf(sharedLane('incoming')),
+  repeat: nameOf(sharedLane('repeat')),
+}
+
 export class Schedule {
   readonly lanes = new Map<string, Lane>()
   /** In-flight delivery batches by target. A target has at most one. */
@@ -96,6 +102,11 @@ export class Schedule {
       const record = scheduleCodec.decode({ key, value })
       if (record !== undefined) this.#trackDelivery(record)
     }
+  }
+
+  /** Returns the lane of the incoming entries or of the schedules, unless it is empty. */
+  sharedLane(kind: 'incoming' | 'repeat'): Lane | undefined {
+    return this.lanes.get(sharedLaneNames[kind])
   }
 
   /** Keeps the entries of a transactional batch out of their lanes. Must be called before they are replayed. */
@@ -230,6 +241,7 @@ function heldKey({ producerId, from }: HeldBatch): Uint8Array {
   return new ByteWriter(17).uint8(keyTypes.held).int64(producerId).int64(from).finish()
 }
 
-function nameOf(lane: Uint8Array): string {
-  return String(Reflect.apply(String.fromCharCode, undefined, lane))
+/** Returns a string that identifies a short key in a map. */
+export function nameOf(key: Uint8Array): string {
+  return String(Reflect.apply(String.fromCharCode, undefined, key))
 }

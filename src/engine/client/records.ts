@@ -35,6 +35,16 @@ export interface ProducerRecord<K, V> {
   readonly deliverAtMs?: number | undefined
   /** Schedules delivery this many ms after the cluster accepts the record, regardless of clock changes. */
   readonly delayMs?: number | undefined
+  /**
+   * An ID for a scheduled record, of 1 to 255 bytes. A topic has at most one pending record with each ID, and
+   * `admin.scheduled.cancel` accepts it. Requires `deliverAtMs` or `delayMs`.
+   */
+  readonly deduplicationId?: string | undefined
+  /**
+   * What happens if a record with this `deduplicationId` is pending: `keep` discards the new record (deduplication), and
+   * `replace` discards the pending one (debouncing). Default `keep`.
+   */
+  readonly ifPending?: 'keep' | 'replace' | undefined
 }
 
 /** A scheduled record: one with `deliverAtMs` or `delayMs`. */

@@ -10,20 +10,16 @@
  * predecessors.
  */
 import { assert } from '../../base/assert.ts'
-import { offset, type Epoch, type Offset } from '../../base/id.ts'
+import { offset, type Epoch } from '../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
-import {
-  scheduledCountMax,
-  type ChangeScheduledRequest,
-  type ChangeScheduledResponse,
-  type ScheduledChange,
-} from '../../core/api/scheduled.ts'
-import { type Sender } from '../../core/schedule/entry.ts'
+import { resolveIncoming, ResolvedTime } from '../../core/schedule/deduplication.ts'
 import { scheduleCodec, type DeliveryBatch, type ClockStamp } from '../../core/schedule/records.ts'
+import { occurrenceCountMax, produceOccurrences } from '../../core/schedule/repeating.ts'
 import { Round, deliveryEntryCountMax, type StoredEntry } from '../../core/schedule/round.ts'
 import { stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type LeaderLog } from '../state-machine/leader-log.ts'
+import { type Change } from './changes.ts'
 import { deliver, type DeliveryResult } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
@@ -40,11 +36,13 @@ export interface DispatcherOptions {
   readonly wake: () => void
 }
 
-/** A request to cancel or retry entries. */
-interface ChangeRequest extends ChangeScheduledRequest {
-  readonly caller: Sender
+/** A change that waits for a round. */
+interface QueuedChange {
   readonly deadlineAtMs: number
-  readonly respond: (outcome: Outcome<ChangeScheduledResponse>) => void
+  readonly isBlocked: (round: Round) => boolean
+  /** Adds the change to the round, and resolves with the function that sends its result. */
+  readonly decide: (round: Round) => Promise<() => void>
+  readonly refuse: (rejection: Rejection) => void
 }
 
 /** A delivery batch that this dispatcher is sending or has sent. */
@@ -63,6 +61,8 @@ const stampMsMax = 60_000
 /** The retry delay while the log rejects appends or no producer ID is available. */
 const retryDelayMs = 100
 const changeCountMax = 10_000
+/** The share of a round that incoming entries may take, so that they do not crowd out deliveries. */
+const incomingMax = { count: 1000, bytes: 1024 * 1024 }
 const producerEpochMax = 32_000
 
 export class Dispatcher {
@@ -77,9 +77,10 @@ export class Dispatcher {
    * doubles again.
    */
   readonly #entryLimits = new Map<string, number>()
-  #changes: ChangeRequest[] = []
-  /** The change requests in the current round, with their results. */
-  #decided = new Map<ChangeRequest, ScheduledChange[]>()
+  readonly #resolvedTime = new ResolvedTime()
+  #changes: QueuedChange[] = []
+  /** The change requests in the current round, with the functions that send their results. */
+  #decided = new Map<QueuedChange, () => void>()
   /** The end offset of the last round in the log. */
   #roundEnd = offset(0)
   #stamp: ClockStamp | undefined
@@ -109,12 +110,18 @@ export class Dispatcher {
   }
 
   /** Resolves once the changes are committed. */
-  async change(request: Omit<ChangeRequest, 'respond'>): Promise<Outcome<ChangeScheduledResponse>> {
+  async change<T>({ isBlocked, decide }: Change<T>, deadlineAtMs: number): Promise<Outcome<T>> {
     if (this.isEnded()) return this.#notLeader()
     if (this.#changes.length >= changeCountMax)
       return reject('THROTTLED', 'too many changes are pending on this broker: try again shortly')
     return new Promise((respond) => {
-      this.#changes.push({ ...request, respond })
+      const decideAndHold = async (round: Round): Promise<() => void> => {
+        const outcome = await decide(round, this.index)
+        return () => {
+          respond(outcome)
+        }
+      }
+      this.#changes.push({ deadlineAtMs, isBlocked, decide: decideAndHold, refuse: respond })
       this.#options.wake()
     })
   }
@@ -135,12 +142,19 @@ export class Dispatcher {
       return retryDelayMs
     }
     const now = this.#options.now()
-    const round = new Round(this.index.schedule, newEntryValidator(this.#options.deps), now)
+    const round = new Round(
+      this.index.schedule,
+      newEntryValidator(this.#options.deps),
+      now,
+      this.index,
+    )
     for (const { delivery, entries, end } of this.#inFlight.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
       round.finishDelivery(delivery, end.canSplit === true ? [] : entries, end.reason)
     }
+    await this.#resolveIncoming(round)
+    await this.#produceOccurrences(round)
     await this.#decideChanges(round)
     const hasProducer = await this.#startDeliveries(round, now)
     // A round with change requests always writes a record, because only a commit proves that this broker was still the
@@ -148,8 +162,7 @@ export class Dispatcher {
     const stamp = this.#options.stamp()
     const isStamped = this.#isStampDue(stamp) || this.#decided.size > 0
     if (isStamped) round.records.push({ type: 'stamp', stamp })
-    if (round.records.length === 0)
-      return Math.max(hasProducer ? 0 : retryDelayMs, round.nextDueInMs())
+    if (round.isEmpty()) return Math.max(hasProducer ? 0 : retryDelayMs, round.nextDueInMs())
     assert(this.index.position().end === replayedEnd, 'the index changed during a round')
     if (!this.#append(round)) return retryDelayMs
     if (isStamped) this.#stamp = stamp
@@ -186,24 +199,46 @@ export class Dispatcher {
     else if (reason === undefined) this.#entryLimits.set(key, doubled)
   }
 
+  async #resolveIncoming(round: Round): Promise<void> {
+    const lane = this.index.schedule.sharedLane('incoming')
+    const rows = lane === undefined ? [] : await this.index.dueRows(lane, 0, incomingMax.count)
+    let bytes = 0
+    for (const { id, entryBytes } of rows) {
+      if (round.isFull() || bytes >= incomingMax.bytes) break
+      bytes += entryBytes
+      resolveIncoming(round, await this.index.laneEntry(id))
+    }
+    this.#resolvedTime.advance(
+      round.now,
+      this.#options.log.highWatermark(),
+      this.index.resolvedEnd(),
+    )
+  }
+
+  async #produceOccurrences(round: Round): Promise<void> {
+    const lane = this.index.schedule.sharedLane('repeat')
+    const nowMs = round.now.timeOfDayMs
+    if (lane === undefined || lane.first.dueMs > nowMs) return
+    let remainingCount = occurrenceCountMax
+    for (const { id } of await this.index.dueRows(lane, nowMs, occurrenceCountMax)) {
+      if (round.isFull() || remainingCount === 0) break
+      remainingCount -= produceOccurrences(round, await this.index.laneEntry(id), remainingCount)
+    }
+  }
+
   async #decideChanges(round: Round): Promise<void> {
     const { clock } = this.#options.deps.ports
     for (;;) {
       const [change] = this.#changes
-      const isBlocked = (id: Offset | undefined): boolean =>
-        round.isFull() || (id !== undefined && round.hasChanged(id))
-      if (change === undefined || isBlocked(change.ids[0])) return
+      if (change === undefined || round.isFull() || change.isBlocked(round)) return
       this.#changes.shift()
       if (clock.nowMs() >= change.deadlineAtMs) {
-        change.respond(reject('THROTTLED', 'the change timed out in the queue of this broker'))
+        change.refuse(reject('THROTTLED', 'the change timed out in the queue of this broker'))
         continue
       }
-      const results: ScheduledChange[] = []
-      this.#decided.set(change, results)
-      for (const id of change.ids.slice(0, scheduledCountMax)) {
-        if (isBlocked(id)) break
-        results.push(round.change(change, id, await this.index.entryBytes(id)))
-      }
+      // Registered first, so that it is rejected if the dispatcher ends or the index fails meanwhile.
+      this.#decided.set(change, () => undefined)
+      this.#decided.set(change, await change.decide(round))
     }
   }
 
@@ -220,7 +255,7 @@ export class Dispatcher {
       const entries = await this.index.entries(ids)
       if (entries.length < ids.length)
         throw new StorageFault('corrupt', `${this.index.path} lacks entries`)
-      round.startDelivery(lane, entries, producer)
+      round.startDelivery(lane, this.#resolvedTime.deliverable(entries), producer)
     }
     return true
   }
@@ -255,12 +290,14 @@ export class Dispatcher {
   /** Returns false if the log rejects the round, in which case none of it takes effect. */
   #append(round: Round): boolean {
     const { deps, log: replica } = this.#options
-    const records = round.records.map(scheduleCodec.encode)
+    const baseOffset = replica.endOffset()
+    const records = round.recordsAt(baseOffset).map(scheduleCodec.encode)
     const proposed = this.#log()?.propose({ records }) ?? this.#notLeader()
     if (!proposed.ok) {
       this.#refuseChanges(proposed)
       return false
     }
+    assert(proposed.baseOffset === baseOffset, 'the IDs of new entries are not their offsets')
     this.#roundEnd = offset(proposed.baseOffset + records.length)
     if (typeof this.#producer === 'object' && round.records.some(({ type }) => type === 'delivery'))
       this.#producer.producerEpoch += 1
@@ -268,8 +305,10 @@ export class Dispatcher {
     this.#decided = new Map()
     deps.background.spawn('schedule-round', async (signal) => {
       const isCommitted = await unlessAborted(proposed.committed, signal)
-      for (const [{ respond }, changes] of decided)
-        respond(isCommitted ? { ok: true, value: { changes } } : unknownOutcome(replica))
+      for (const [{ refuse }, respond] of decided) {
+        if (isCommitted) respond()
+        else refuse(unknownOutcome(replica))
+      }
       if (!isCommitted) {
         this.end()
         this.#options.wake()
@@ -277,6 +316,8 @@ export class Dispatcher {
       }
       for (const [reason, tally] of round.deadLettered)
         deps.ports.telemetry.log('warn', 'scheduled-records-dead', { ...tally, reason })
+      for (const { event, fields } of round.warnings)
+        deps.ports.telemetry.log('warn', event, fields)
     })
     return true
   }
@@ -292,7 +333,7 @@ export class Dispatcher {
   }
 
   #refuseChanges(rejection: Rejection): void {
-    for (const { respond } of [...this.#decided.keys(), ...this.#changes]) respond(rejection)
+    for (const { refuse } of [...this.#decided.keys(), ...this.#changes]) refuse(rejection)
     this.#decided = new Map()
     this.#changes = []
   }

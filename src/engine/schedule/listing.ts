@@ -6,8 +6,10 @@ import {
   type ScheduledEntry,
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
-import { decodeEntry } from '../../core/schedule/entry.ts'
+import { type ScheduleDescription } from '../../core/api/schedules.ts'
+import { decodeEntry, hasSharedLane, type Entry } from '../../core/schedule/entry.ts'
 import { type ClockStamp } from '../../core/schedule/records.ts'
+import { describeSchedule } from '../../core/schedule/repeating.ts'
 import { timeFor } from '../../core/schedule/schedule-clock.ts'
 import { comparePositions, type Lane, type LanePosition } from '../../core/schedule/schedule.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
@@ -19,6 +21,7 @@ const shownBytesMax = 1024
 export function countsOf(lanes: Iterable<Lane>): readonly ScheduledTopicCounts[] {
   const counts = new Map<string, ScheduledTopicCounts>()
   for (const { topic, kind, count } of lanes) {
+    if (hasSharedLane(kind)) continue
     const { waitingCount = 0, deadCount = 0 } = counts.get(topic) ?? {}
     const dead = kind === 'dead' ? count : 0
     counts.set(topic, {
@@ -38,7 +41,8 @@ export async function listEntries(
 ): Promise<readonly ScheduledEntry[]> {
   const countMax = Math.min(requestedCount, scheduledCountMax)
   const lanes = [...index.schedule.lanes.values()].filter(
-    (lane) => lane.topic === topic && (lane.kind === 'dead') === isDead,
+    (lane) =>
+      lane.topic === topic && !hasSharedLane(lane.kind) && (lane.kind === 'dead') === isDead,
   )
   let earliest: readonly LanePosition[] = []
   for (const lane of lanes) {
@@ -53,17 +57,39 @@ export async function listEntries(
     const bytes = await index.entryBytes(id)
     const entry = bytes && decodeEntry(bytes)
     if (entry === undefined || (entry.kind === 'dead') !== isDead) continue
-    const { partition, principal, reason, key, value } = entry
+    const { partition, principal, reason, name, value } = entry
     entries.push({
       id,
       partition,
       atMs: dueMs,
       principal,
       ...(isDead && { reason }),
-      ...(key && { key: new Uint8Array(key.subarray(0, shownBytesMax)) }),
-      ...(value && { value: new Uint8Array(value.subarray(0, shownBytesMax)) }),
+      ...previewOf(entry),
+      ...(name !== undefined && { deduplicationId: name }),
       valueBytes: value?.length ?? 0,
     })
   }
   return entries
+}
+
+/** Returns all schedules, or those of one topic with their keys and values. */
+export async function listSchedules(
+  index: ScheduleIndex,
+  topic: string | undefined,
+): Promise<readonly ScheduleDescription[]> {
+  const schedules: ScheduleDescription[] = []
+  for (const id of await index.scheduleIds(topic)) {
+    const bytes = await index.entryBytes(id)
+    const entry = bytes && decodeEntry(bytes)
+    if (entry?.kind !== 'repeat') continue
+    schedules.push({ ...describeSchedule(entry), ...(entry.topic === topic && previewOf(entry)) })
+  }
+  return schedules
+}
+
+function previewOf({ key, value }: Entry): Pick<ScheduledEntry, 'key' | 'value'> {
+  return {
+    ...(key && { key: new Uint8Array(key.subarray(0, shownBytesMax)) }),
+    ...(value && { value: new Uint8Array(value.subarray(0, shownBytesMax)) }),
+  }
 }

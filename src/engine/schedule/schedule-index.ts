@@ -28,7 +28,9 @@ import {
 import {
   entryKey,
   keyTypes,
+  namedEntryId,
   scheduleCodec,
+  scheduleKey,
   type ScheduleRecord,
   type ClockStamp,
 } from '../../core/schedule/records.ts'
@@ -112,6 +114,12 @@ export class ScheduleIndex {
     return this.#position
   }
 
+  /** Returns the offset before which every committed entry has been deduplicated. */
+  resolvedEnd(): Offset {
+    const firstIncoming = this.schedule.sharedLane('incoming')?.first.id ?? Infinity
+    return offset(Math.min(this.#position.end, firstIncoming))
+  }
+
   /** Returns the offset up to which the index would survive a power loss. */
   syncedEnd(): Offset {
     return this.#synced.end
@@ -144,8 +152,34 @@ export class ScheduleIndex {
 
   /** Returns an encoded entry, or undefined if it does not exist. */
   async entryBytes(id: Offset): Promise<Uint8Array | undefined> {
+    await this.yieldIfBusy()
+    return this.read(id)
+  }
+
+  /** Returns the entry of a row in a lane, without caching it. */
+  async laneEntry(id: Offset): Promise<StoredEntry> {
+    const bytes = await this.entryBytes(id)
+    if (bytes === undefined) throw new StorageFault('corrupt', `${this.path} lacks entries`)
+    return { id, entry: decodeEntry(bytes) }
+  }
+
+  /** Returns the entry to which the name with this key is assigned. */
+  idOf(key: Uint8Array): Offset | undefined {
+    const value = this.#store.getNow(key)
+    this.#sinceYield.rowCount += 1
+    return value && namedEntryId(value)
+  }
+
+  /** Returns the entry IDs of all schedules, or of those of one topic. */
+  async scheduleIds(topic: string | undefined): Promise<readonly Offset[]> {
+    const from = topic === undefined ? undefined : scheduleKey(topic, '')
+    const range = from === undefined ? rangeOf(keyTypes.schedule) : { from, to: laneEnd(from) }
+    return (await this.#store.scan(range, Infinity)).map(({ value }) => namedEntryId(value))
+  }
+
+  /** Yields to the event loop if many rows have been read since the last time. */
+  async yieldIfBusy(): Promise<void> {
     if (this.#shouldYield()) await sleep(this.#options.ports.clock, 0)
-    return this.#read(id)
   }
 
   /** Returns the first rows of a lane that are due by `nowMs`, and advances the lane's `first`. */
@@ -174,12 +208,13 @@ export class ScheduleIndex {
   ): Promise<void> {
     for (const id of ids) {
       if (this.#shouldYield()) await sleep(this.#options.ports.clock, 0)
-      const bytes = this.#read(id)
+      const bytes = this.read(id)
       if (bytes !== undefined) visit(id, bytes)
     }
   }
 
-  #read(id: Offset): Uint8Array | undefined {
+  /** Like `entryBytes`, without yielding. */
+  read(id: Offset): Uint8Array | undefined {
     const bytes = this.#store.getNow(entryKey(id))
     if (bytes !== undefined && !hasValidCrc(bytes))
       throw new StorageFault('corrupt', `${this.path} has a corrupt entry, ${id}`)

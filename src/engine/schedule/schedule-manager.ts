@@ -1,25 +1,35 @@
 /**
- * Manages the `__scheduled` replicas on this broker. Request handlers use it to admit produced records and to list,
- * cancel and retry entries. In a cluster without that topic, it only tracks the wall clock.
+ * Manages the `__scheduled` replicas on this broker. Request handlers use it to admit produced records and to list
+ * and change entries and schedules. In a cluster without that topic, it only tracks the wall clock.
  */
 import { type Moment } from '../../base/ages.ts'
+import { MalformedBytesError } from '../../base/bytes.ts'
 import { type PartitionIndex } from '../../base/id.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
+  nameProblem,
   type ChangeScheduledRequest,
   type ChangeScheduledResponse,
   type ListScheduledRequest,
   type ListScheduledResponse,
 } from '../../core/api/scheduled.ts'
+import {
+  type ChangeScheduleRequest,
+  type ChangeScheduleResponse,
+  type ListSchedulesRequest,
+  type ListSchedulesResponse,
+} from '../../core/api/schedules.ts'
 import { admit } from '../../core/schedule/admit.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
+import { validateScheduleChange } from '../../core/schedule/schedule-change.ts'
 import { AcceptedWallClock, timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
+import { entryChange, scheduleChange } from './changes.ts'
 import { notLeader, type Dispatcher } from './dispatcher.ts'
-import { countsOf, listEntries } from './listing.ts'
+import { countsOf, listEntries, listSchedules } from './listing.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-replica.ts'
 
@@ -90,23 +100,47 @@ export class ScheduleManager {
     if (!found.ok) return found
     const { index } = found.value.dispatcher
     const topics = countsOf(index.schedule.lanes.values())
-    try {
-      const entries = await listEntries(index, request, found.value.replica.now())
-      return { ok: true, value: { topics, entries } }
-    } catch (cause) {
-      if (!(cause instanceof StorageFault)) throw cause
-      return reject('NOT_READY', `the index of ${scheduledTopic} cannot be read: ${cause.message}`)
-    }
+    const now = found.value.replica.now()
+    return readIndex(async () => ({ topics, entries: await listEntries(index, request, now) }))
+  }
+
+  async listSchedules(
+    { partition, topic }: ListSchedulesRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ListSchedulesResponse>> {
+    const found = await this.#upToDate(partition, context)
+    if (!found.ok) return found
+    const { index } = found.value.dispatcher
+    return readIndex(async () => ({ schedules: await listSchedules(index, topic) }))
   }
 
   async change(
     request: ChangeScheduledRequest,
     context: RequestContext,
   ): Promise<Outcome<ChangeScheduledResponse>> {
+    const { deduplicationId, topic, ids } = request
+    if (deduplicationId !== undefined) {
+      const problem =
+        topic === undefined || ids.length > 0
+          ? 'a request with a deduplication ID needs a topic, and no other IDs'
+          : nameProblem('deduplicationId', deduplicationId)
+      if (problem !== undefined) return reject('INVALID_REQUEST', problem)
+    }
     const found = await this.#upToDate(request.partition, context)
     if (!found.ok) return found
-    const { deadlineAtMs } = context
-    return found.value.dispatcher.change({ ...request, caller: context, deadlineAtMs })
+    return found.value.dispatcher.change(entryChange(request, context), context.deadlineAtMs)
+  }
+
+  async changeSchedule(
+    request: ChangeScheduleRequest,
+    context: RequestContext,
+  ): Promise<Outcome<ChangeScheduleResponse>> {
+    const found = await this.#upToDate(request.partition, context)
+    if (!found.ok) return found
+    return (
+      validateScheduleChange(this.#deps.metadata.current(), request) ??
+      found.value.dispatcher.change(scheduleChange(request, context), context.deadlineAtMs)
+    )
   }
 
   /** Deletes the indexes of partitions that moved out of these log directories while the broker was down. */
@@ -131,7 +165,8 @@ export class ScheduleManager {
       if (!found.ok) return []
       const now = replica.now()
       return [...found.value.index.schedule.lanes.values()].map((lane) => {
-        const lateMs = lane.kind === 'dead' ? 0 : timeFor(lane.kind, now) - lane.first.dueMs
+        const hasDueTime = lane.kind !== 'dead' && lane.kind !== 'incoming'
+        const lateMs = hasDueTime ? timeFor(lane.kind, now) - lane.first.dueMs : 0
         return { ...lane, lateMs }
       })
     })
@@ -161,5 +196,15 @@ export class ScheduleManager {
   #moment(): Moment {
     const { clock } = this.#deps.ports
     return { nowMs: clock.nowMs(), wallMs: clock.wallMs() }
+  }
+}
+
+/** A listing runs outside the replica's loop, so the index may be closed or fail under it. */
+async function readIndex<T>(read: () => Promise<T>): Promise<Outcome<T>> {
+  try {
+    return { ok: true, value: await read() }
+  } catch (cause) {
+    if (!(cause instanceof StorageFault || cause instanceof MalformedBytesError)) throw cause
+    return reject('NOT_READY', `the index of ${scheduledTopic} cannot be read: ${cause.message}`)
   }
 }

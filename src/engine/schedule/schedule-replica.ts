@@ -73,12 +73,12 @@ export class ScheduleReplica {
     return leadership.rejection() ?? reject('NOT_READY', `__scheduled-${partition} is being loaded`)
   }
 
-  /** Like `dispatcher`, but first waits until the index has replayed the log up to `end` or the deadline passes. */
+  /** Like `dispatcher`, but first waits until the index has replayed and deduplicated the log up to `end`, or the deadline passes. */
   async caughtUp(end: number, deadlineAtMs: number): Promise<Outcome<Dispatcher>> {
     const { clock } = this.#deps.ports
     const isDone = (): boolean => {
       const found = this.dispatcher()
-      return found.ok ? found.value.index.position().end >= end : found.code !== 'NOT_READY'
+      return found.ok ? found.value.index.resolvedEnd() >= end : found.code !== 'NOT_READY'
     }
     const timeout = { clock, ms: deadlineAtMs - clock.nowMs() }
     if (await this.#progressed.until(isDone, { timeout, signal: this.#deps.background.signal }))

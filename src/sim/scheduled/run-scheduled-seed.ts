@@ -1,6 +1,6 @@
 /**
- * Runs one seed of the `later` scenario, which tests scheduled records: they are sent, cancelled, dead-lettered and
- * retried under the faults of the cluster scenario.
+ * Runs one seed of the `later` scenario, which tests schedules and scheduled records: they are sent, deduplicated,
+ * cancelled, dead-lettered and retried under the faults of the cluster scenario.
  */
 import { type Random } from '../../base/random.ts'
 import { type TimingChecks } from '../checker/scheduled-checker.ts'
@@ -54,6 +54,7 @@ function scheduledShape(random: Random): ScheduledShape {
       jobs: { name: 'jobs', partitionCount: 1 + stream.below(3) },
       hasTransactions: stream.chance(0.6),
       hasDeadLetters: !isFaultFree && stream.chance(0.5),
+      hasClockJumps: shape.clockPauseMs !== undefined,
       waitMsMax: [100, 1000, 4000][stream.below(3)] ?? 1000,
       pauseMsMax: 30 + stream.below(200),
       ...(isCompacted && { tombstoneMs: stream.below(500) }),

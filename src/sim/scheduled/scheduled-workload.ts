@@ -3,6 +3,7 @@
  * transactions and in transactions that commit or abort. Some records are cancelled or delivered early on request, and
  * some are dead-lettered because their topic temporarily accepts only small records. After the faults, the dead letters
  * are retried. Every expected record must then be delivered, and every replica's index must be empty.
+ * Schedules and records with deduplication IDs go to a second topic, which dead-letters nothing.
  */
 import { textOf } from '../../base/bytes.ts'
 import { type Random } from '../../base/random.ts'
@@ -23,13 +24,16 @@ import { JobRunner } from '../cluster/job-runner.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { type WorkloadTopic } from '../cluster/workload.ts'
 import { assertSdkError } from '../transactions/writer.ts'
+import { DeduplicationWorkload } from './deduplication-workload.ts'
 import { findLeftoverRows } from './leftover-rows.ts'
+import { SchedulesWorkload } from './schedules-workload.ts'
 
 /** The configuration of a seed's scheduled records. */
 export interface ScheduledPlan {
   readonly jobs: WorkloadTopic
   readonly hasTransactions: boolean
   readonly hasDeadLetters: boolean
+  readonly hasClockJumps: boolean
   /** Maximum delay of a record, and maximum pause between two sends, in ms. */
   readonly waitMsMax: number
   readonly pauseMsMax: number
@@ -38,6 +42,7 @@ export interface ScheduledPlan {
   readonly timing: TimingChecks
 }
 
+const namedTopic: WorkloadTopic = { name: 'named', partitionCount: 2 }
 const pollMs = 50
 const producerOptions = { deliveryTimeoutMs: 4000, requestTimeoutMs: 1000 }
 /** Makes a record exceed the topic's size limit while that limit is low. */
@@ -49,12 +54,14 @@ export class ScheduledWorkload implements ScenarioWorkload {
   readonly #plan: ScheduledPlan
   readonly #checker: ScheduledChecker
   readonly #client: ClusterClient
+  readonly #schedules: SchedulesWorkload
+  readonly #deduplication: DeduplicationWorkload
   readonly #wallMs: () => number
   readonly #jobs: JobRunner[] = []
   readonly #pending = new Set<Promise<unknown>>()
   /** Acknowledged records that have not been cancelled or delivered on request, newest last. */
   readonly #waiting: { readonly scheduleId: string; readonly tracked: TrackedRecord }[] = []
-  readonly #readTo = new Map<number, number>()
+  readonly #readTo = new Map<string, number>()
   readonly #stopReading = new AbortController()
   #sentCount = 0
   #pendingWork: string | undefined = 'records are being sent'
@@ -64,11 +71,21 @@ export class ScheduledWorkload implements ScenarioWorkload {
     const { cluster } = context
     const ports = cluster.clientPorts()
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.topics = [plan.jobs]
+    this.topics = [plan.jobs, namedTopic]
     this.#context = context
     this.#plan = plan
     this.#checker = new ScheduledChecker(plan.timing)
     this.#client = new ClusterClient(ports, { bootstrap, requestTimeoutMs: 3000 })
+    const { admin } = this.#client
+    const topic = namedTopic.name
+    this.#schedules = new SchedulesWorkload(context, admin, { ...plan, topic })
+    this.#deduplication = new DeduplicationWorkload(context, {
+      topic,
+      producer: this.#client.producer(producerOptions),
+      admin: admin.scheduled,
+      checker: this.#checker,
+      areClocksReliable: plan.timing.early.includes('delay'),
+    })
     this.#wallMs = ports.clock.wallMs
   }
 
@@ -79,6 +96,11 @@ export class ScheduledWorkload implements ScenarioWorkload {
     const transactional = this.#client.producer({ ...producerOptions, ...transactions })
     this.#repeat('send', pauseMsMax, async (random) => this.#sendSome(plain, random))
     this.#repeat('cancel', 3 * pauseMsMax, async (random) => this.#cancelOrDeliverNow(random))
+    this.#repeat('deduplicate', 2 * pauseMsMax, async (random) =>
+      this.#deduplication.sendSeries(random),
+    )
+    this.#repeat('upsert', 1000, async (random) => this.#schedules.upsert(random))
+    this.#repeat('pause', 3000, async (random) => this.#schedules.pauseAndResume(random))
     if (hasTransactions)
       this.#repeat('transact', 3 * pauseMsMax, async (random) =>
         this.#transact(transactional, random),
@@ -99,12 +121,12 @@ export class ScheduledWorkload implements ScenarioWorkload {
 
   pendingWork(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
-    const { jobs } = this.#plan
-    for (let partition = 0; partition < jobs.partitionCount; partition++) {
-      const end = this.#context.monitor.highWatermarkOf(jobs.name, partition)
-      if ((this.#readTo.get(partition) ?? 0) < end)
-        return `${jobs.name} has not been read to its end`
-    }
+    for (const { name, partitionCount } of this.topics)
+      for (let partition = 0; partition < partitionCount; partition++) {
+        const end = this.#context.monitor.highWatermarkOf(name, partition)
+        if ((this.#readTo.get(`${name}-${partition}`) ?? 0) < end)
+          return `${name} has not been read to its end`
+      }
     return this.#pendingWork ?? findLeftoverRows(this.#context.cluster)
   }
 
@@ -112,15 +134,22 @@ export class ScheduledWorkload implements ScenarioWorkload {
     const { cluster, monitor } = this.#context
     this.#stopReading.abort()
     await this.#client.close()
-    const partitions = partitionsOf(monitor.image()).filter(
-      ({ topic }) => topic === this.#plan.jobs.name,
+    const partitions = partitionsOf(monitor.image()).filter(({ topic }) =>
+      this.topics.some(({ name }) => name === topic),
     )
     const context = { cluster, partitions, compaction: undefined }
-    return [...(await checkFinalState(context, () => undefined)), ...this.#checker.finish()]
+    return [
+      ...(await checkFinalState(context, () => undefined)),
+      ...this.#checker.finish(),
+      ...this.#schedules.finish(),
+    ]
   }
 
   counts(): Readonly<Record<string, number>> {
-    return { 'scheduled delivered': this.#checker.deliveredCount() }
+    return {
+      'scheduled delivered': this.#checker.deliveredCount(),
+      occurrences: this.#schedules.deliveredCount(),
+    }
   }
 
   async #sendSome(producer: Producer, random: Random): Promise<void> {
@@ -243,11 +272,13 @@ export class ScheduledWorkload implements ScenarioWorkload {
     const { clock, scheduler } = this.#context.cluster
     const consumer = this.#client.consumer({ from: 'earliest', requestTimeoutMs: 1000 })
     const consume = async (): Promise<void> => {
-      for await (const record of consumer.subscribe(this.#plan.jobs.name, { signal })) {
+      const names = this.topics.map(({ name }) => name)
+      for await (const record of consumer.subscribe(names, { signal })) {
         const { topic, partition, offset } = record
         const at = { partition: `${topic}-${partition}`, offset, nowMs: scheduler.nowMs() }
-        this.#checker.delivered(nameIn(record.value), at)
-        this.#readTo.set(partition, offset + 1)
+        if (!this.#schedules.delivered(record.headers, `${at.partition} at ${offset}`))
+          this.#checker.delivered(nameIn(record.value), at)
+        this.#readTo.set(at.partition, offset + 1)
       }
     }
     while (!signal.aborted) {
@@ -270,6 +301,8 @@ export class ScheduledWorkload implements ScenarioWorkload {
   async #pollCompletion(): Promise<boolean> {
     const { admin } = this.#client
     const { name } = this.#plan.jobs
+    if (!(await this.#schedules.drain())) return false
+    await this.#deduplication.drain()
     if (this.#plan.hasDeadLetters) {
       await this.#setSizeLimit(false)
       const { letters } = await admin.deadLetters.list(name, { countMax: Infinity })

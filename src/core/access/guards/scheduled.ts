@@ -24,6 +24,28 @@ export const list: Guard<'list-scheduled'> = (access, request) => {
 
 export const change: Guard<'change-scheduled'> = describesScheduled
 
+export const listSchedules: Guard<'list-schedules'> = (access, request) => {
+  const { topic: name } = request
+  if (name !== undefined) return access.denial('read', { type: 'topic', name })
+  return (
+    describesScheduled(access) ?? {
+      request,
+      complete: ({ schedules } = { schedules: [] }) => ({
+        schedules: schedules.filter(({ topic }) => mayDescribe(access, 'topic', topic)),
+      }),
+    }
+  )
+}
+
+/** The leader also checks that the caller may change a schedule that another principal owns. */
+export const changeSchedule: Guard<'change-schedule'> = (access, { action, topic }) => {
+  const operation = action === 'upsert' || action === 'resume' ? 'write' : 'describe'
+  return (
+    access.denial(operation, { type: 'topic', name: topic }) ??
+    access.denial(operation, { type: 'topic', name: scheduledTopic })
+  )
+}
+
 function describesScheduled(access: Access): Rejection | undefined {
   return access.denial('describe', { type: 'topic', name: scheduledTopic })
 }

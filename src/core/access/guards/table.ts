@@ -58,6 +58,8 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
 
   'list-scheduled': scheduled.list,
   'change-scheduled': scheduled.change,
+  'list-schedules': scheduled.listSchedules,
+  'change-schedule': scheduled.changeSchedule,
   ...schemaGuards,
 
   'replica-fetch': isNode,

@@ -102,6 +102,10 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'write-transaction-markers': writeTransactionMarkers,
   'list-scheduled': async ({ schedules }, request, context) => schedules.list(request, context),
   'change-scheduled': async ({ schedules }, request, context) => schedules.change(request, context),
+  'list-schedules': async ({ schedules }, request, context) =>
+    schedules.listSchedules(request, context),
+  'change-schedule': async ({ schedules }, request, context) =>
+    schedules.changeSchedule(request, context),
   'replica-fetch': replicaFetch,
   metadata,
   'describe-configs': describeConfigs,

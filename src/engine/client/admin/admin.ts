@@ -49,6 +49,7 @@ import { checkSelector, rejectForeignOptions } from '../option-checks.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { type CallOptions } from '../records.ts'
 import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
+import { ScheduleAdmin } from './schedule-admin.ts'
 import { ScheduledAdmin, ScheduledClient } from './scheduled-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
 import { type NamedPlace, type NamedTopic, nameOf, topicPartitionFrom } from '../topic-handle.ts'
@@ -83,6 +84,8 @@ export class Admin {
   readonly quotas: QuotaAdmin
   /** Scheduled records (delayed messages). */
   readonly scheduled: ScheduledAdmin
+  /** Schedules (repeating jobs). */
+  readonly schedules: ScheduleAdmin
   /** Dead-letter records: list, retry and delete. */
   readonly deadLetters: DeadLetterAdmin
   /** The schema registry. */
@@ -101,6 +104,7 @@ export class Admin {
     this.quotas = new QuotaAdmin(cluster, timeoutMs)
     const scheduled = new ScheduledClient(cluster, timeoutMs)
     this.scheduled = new ScheduledAdmin(scheduled)
+    this.schedules = new ScheduleAdmin(cluster, scheduled)
     this.deadLetters = new DeadLetterAdmin(cluster, scheduled, timeoutMs)
     this.transactions = new TransactionAdmin(cluster, timeoutMs)
     const listOffsets: GroupAdminDeps['listOffsets'] = async (...call) => this.listOffsets(...call)

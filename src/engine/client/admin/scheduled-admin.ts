@@ -7,7 +7,9 @@ import { offset, type Offset } from '../../../base/id.ts'
 import { type Apis } from '../../../core/api/apis.ts'
 import { outcomeOf, type Outcome } from '../../../core/api/error-code.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
+import { operationOf } from '../../../core/api/operations.ts'
 import {
+  nameProblem,
   scheduledCountMax,
   scheduleIdOf,
   type ChangeScheduledRequest,
@@ -15,11 +17,12 @@ import {
   type ScheduledEntry,
   type ScheduledTopicCounts,
 } from '../../../core/api/scheduled.ts'
+import { partitionOfName } from '../../../core/client/scheduled-partition.ts'
 import { existingTopic } from '../cluster/request-any-broker.ts'
 import { requestLeaders, retryUntilDone } from '../cluster/request-leaders.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { errorOfRejection, SluiceError, sluiceErrorOf } from '../errors.ts'
-import { checkSelector } from '../option-checks.ts'
+import { checkFields, checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
 import { nameOf, type NamedTopic } from '../topic-handle.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
@@ -53,6 +56,8 @@ export interface ScheduledRecord {
   readonly value: Uint8Array | undefined
   /** Size of the untruncated value, in bytes. */
   readonly valueBytes: number
+  /** The `deduplicationId` with which it was sent, if any. */
+  readonly deduplicationId?: string
 }
 
 /** Options of a call that changes a scheduled record. */
@@ -61,7 +66,27 @@ export interface ChangeOptions extends CallOptions {
   readonly topic?: NamedTopic
 }
 
-type ScheduledApi = 'list-scheduled' | 'change-scheduled'
+/** Selects the pending record that was sent with a `deduplicationId`. */
+export interface DeduplicatedRecord {
+  /** Name or handle of the target topic. */
+  readonly topic: NamedTopic
+  /** The ID with which the record was sent. */
+  readonly deduplicationId: string
+}
+
+type ScheduledApi = 'list-scheduled' | 'change-scheduled' | 'list-schedules' | 'change-schedule'
+
+/** Records by their `scheduleId`, or one record by its deduplication ID. */
+type ScheduledSelection =
+  | readonly string[]
+  | { readonly topic: string; readonly deduplicationId: string }
+
+/** The records of a selection that one partition of `__scheduled` holds. */
+interface PartitionSelection {
+  readonly ids: Offset[]
+  readonly topic?: string
+  readonly deduplicationId?: string
+}
 
 const attemptMs = 5000
 const listedCountDefault = 100
@@ -110,7 +135,7 @@ export class ScheduledAdmin {
     }
     const lists = await this.#client.listAll({ topic, isDead: false, countMax }, options)
     const records = lists.flatMap(({ entries }, scheduledPartition) =>
-      entries.map(({ id, atMs, partition, principal, key, value, valueBytes }) => {
+      entries.map(({ id, atMs, partition, principal, key, value, valueBytes, deduplicationId }) => {
         const scheduleId = scheduleIdOf(scheduledPartition, id)
         return {
           scheduleId,
@@ -121,6 +146,7 @@ export class ScheduledAdmin {
           key,
           value,
           valueBytes,
+          ...(deduplicationId !== undefined && { deduplicationId }),
         }
       }),
     )
@@ -130,19 +156,24 @@ export class ScheduledAdmin {
   /**
    * Cancels a pending or dead-lettered scheduled record. Resolves with true if it will never be delivered, and false if
    * it was already delivered or cancelled. The caller must be its sender or have delete permission on its topic.
+   * Select it by its `scheduleId`, or by `{ topic, deduplicationId }` while it is pending.
    *
    * @throws SluiceError `UNKNOWN_OUTCOME` if the record is gone and an attempt whose response was lost may have
    * cancelled it, or if a dead-lettered record may have been delivered (it is then kept).
    */
-  async cancel(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
+  async cancel(
+    scheduleId: string | DeduplicatedRecord,
+    options: ChangeOptions = {},
+  ): Promise<boolean> {
     checkSelector('scheduled.cancel', options, ['topic'])
     const { doneCount, isCertain } = await this.#client.change(
       { action: 'cancel', sparesDoubtful: true },
-      [scheduleId],
+      selectionOf(scheduleId, options),
       options,
     )
     if (doneCount > 0 || isCertain) return doneCount > 0
-    const message = `the record ${scheduleId} is no longer scheduled, and a response was lost: either this call cancelled it, or it was delivered`
+    const id = typeof scheduleId === 'string' ? scheduleId : scheduleId.deduplicationId
+    const message = `the record ${id} is no longer scheduled, and a response was lost: either this call cancelled it, or it was delivered`
     throw new SluiceError('UNKNOWN_OUTCOME', message, { isRetriable: false })
   }
 
@@ -150,18 +181,21 @@ export class ScheduledAdmin {
    * Makes a record due immediately, with the caller's permissions. Resolves with false if it is no longer pending, or
    * is dead-lettered and may have been delivered.
    */
-  async deliverNow(scheduleId: string, options: ChangeOptions = {}): Promise<boolean> {
+  async deliverNow(
+    scheduleId: string | DeduplicatedRecord,
+    options: ChangeOptions = {},
+  ): Promise<boolean> {
     checkSelector('scheduled.deliverNow', options, ['topic'])
     const { doneCount } = await this.#client.change(
       { action: 'retry', sparesDoubtful: true },
-      [scheduleId],
+      selectionOf(scheduleId, options),
       options,
     )
     return doneCount > 0
   }
 }
 
-/** The requests behind `admin.scheduled` and `admin.deadLetters`. */
+/** The requests behind `admin.scheduled`, `admin.schedules` and `admin.deadLetters`. */
 export class ScheduledClient {
   readonly #cluster: ClusterView
   readonly #timeoutMs: number
@@ -176,11 +210,11 @@ export class ScheduledClient {
     request: Omit<ListScheduledRequest, 'partition'>,
     options: CallOptions,
   ): Promise<readonly Apis['list-scheduled']['response'][]> {
-    const deadline = this.#deadline(options)
+    const deadline = this.deadline(options)
     const lists = Array.from(
       { length: await this.partitionCount(options) },
       async (_, scheduledPartition) =>
-        this.#request('list-scheduled', { scheduledPartition, request, deadline }),
+        this.request('list-scheduled', { scheduledPartition, request, deadline }),
     )
     return (await Promise.all(lists)).map(({ response }) => response)
   }
@@ -190,7 +224,7 @@ export class ScheduledClient {
     const known = this.#cluster.cache.topic(scheduledTopic)?.partitions.length ?? 0
     if (known > 0) return known
     try {
-      const topic = await existingTopic(this.#cluster, scheduledTopic, this.#deadline(options))
+      const topic = await existingTopic(this.#cluster, scheduledTopic, this.deadline(options))
       return topic?.partitions.length ?? 0
     } catch (cause) {
       if (cause instanceof SluiceError && cause.code === 'UNSUPPORTED_VERSION') return 0
@@ -206,9 +240,9 @@ export class ScheduledClient {
   ): AsyncGenerator<readonly ScheduledEntry[]> {
     for (let after: ListScheduledRequest['after']; ;) {
       const request = { topic, isDead: true, countMax: scheduledCountMax, ...(after && { after }) }
-      const deadline = this.#deadline(options)
+      const deadline = this.deadline(options)
       const { entries } = (
-        await this.#request('list-scheduled', { scheduledPartition, request, deadline })
+        await this.request('list-scheduled', { scheduledPartition, request, deadline })
       ).response
       const last = entries.at(-1)
       if (last === undefined) return
@@ -220,19 +254,17 @@ export class ScheduledClient {
   /** Rejects with the first error. `isCertain` is true if no attempt had an unknown outcome. */
   async change(
     what: Pick<ChangeScheduledRequest, 'action' | 'sparesDoubtful'>,
-    scheduleIds: readonly string[],
-    options: ChangeOptions,
+    selection: ScheduledSelection,
+    options: CallOptions & { readonly topic?: NamedTopic },
   ): Promise<{ readonly doneCount: number; readonly isCertain: boolean }> {
-    const byPartition = new Map<number, Offset[]>()
-    for (const { scheduledPartition, id } of scheduleIds.map(parseScheduleId))
-      byPartition.set(scheduledPartition, [...(byPartition.get(scheduledPartition) ?? []), id])
+    const byPartition = await this.#byPartition(selection, options)
     const only = options.topic === undefined ? {} : { topic: nameOf(options.topic) }
     let [doneCount, isCertain] = [0, true]
-    for (const [scheduledPartition, ids] of byPartition) {
-      while (ids.length > 0) {
-        const request = { ...what, ids: ids.slice(0, scheduledCountMax), ...only }
-        const deadline = this.#deadline(options)
-        const result = await this.#request('change-scheduled', {
+    for (const [scheduledPartition, { ids, ...named }] of byPartition) {
+      do {
+        const request = { ...what, ids: ids.slice(0, scheduledCountMax), ...only, ...named }
+        const deadline = this.deadline(options)
+        const result = await this.request('change-scheduled', {
           scheduledPartition,
           request,
           deadline,
@@ -245,12 +277,36 @@ export class ScheduledClient {
         doneCount += changes.filter(({ isDone }) => isDone).length
         isCertain &&= result.isCertain
         ids.splice(0, Math.max(1, changes.length))
-      }
+      } while (ids.length > 0)
     }
     return { doneCount, isCertain }
   }
 
-  async #request<A extends ScheduledApi>(
+  async #byPartition(
+    selection: ScheduledSelection,
+    options: CallOptions,
+  ): Promise<ReadonlyMap<number, PartitionSelection>> {
+    const byPartition = new Map<number, PartitionSelection>()
+    if ('deduplicationId' in selection) {
+      const count = await this.partitionCount(options)
+      if (count === 0) return byPartition
+      const { topic, deduplicationId } = selection
+      return byPartition.set(partitionOfName(topic, deduplicationId, count), {
+        ids: [],
+        topic,
+        deduplicationId,
+      })
+    }
+    for (const { scheduledPartition, id } of selection.map(parseScheduleId)) {
+      const selected = byPartition.get(scheduledPartition) ?? { ids: [] }
+      selected.ids.push(id)
+      byPartition.set(scheduledPartition, selected)
+    }
+    return byPartition
+  }
+
+  /** Sends a request to one partition's leader, with retries. `isCertain` is true if no attempt had an unknown outcome. */
+  async request<A extends ScheduledApi>(
     api: A,
     call: {
       readonly scheduledPartition: number
@@ -289,14 +345,15 @@ export class ScheduledClient {
       }
     } catch (cause) {
       const error = sluiceErrorOf(cause, 'querying scheduled records')
-      if (api === 'list-scheduled' || (attempts.isSure && error.code !== 'CANCELLED')) throw error
+      if (operationOf(api).isRead === true || (attempts.isSure && error.code !== 'CANCELLED'))
+        throw error
       throw new SluiceError(error.code, error.message, { outcome: 'unknown', cause })
     } finally {
       cluster.release(scheduledTopic)
     }
   }
 
-  #deadline(options: CallOptions): Deadline {
+  deadline(options: CallOptions): Deadline {
     if (this.#cluster.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
     return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
   }
@@ -314,4 +371,20 @@ function parseScheduleId(scheduleId: unknown): {
 function invalidScheduleId(given: string): SluiceError {
   const message = `${given} is not a scheduleId of this cluster: send returns one, such as 2-1517, for a record with deliverAtMs or delayMs`
   return new SluiceError('INVALID_ARGUMENT', message)
+}
+
+function selectionOf(
+  record: string | DeduplicatedRecord,
+  { topic }: ChangeOptions,
+): ScheduledSelection {
+  if (typeof record !== 'object' || (record as unknown) === null) return [record as string] // validated when it is parsed
+  checkFields('the selector of a scheduled record', record, ['topic', 'deduplicationId'])
+  const { deduplicationId } = record
+  const name = nameOf(record.topic)
+  const isContradictory = topic !== undefined && nameOf(topic) !== name
+  const problem = isContradictory
+    ? `the option topic differs from the record's topic, ${name}`
+    : nameProblem('deduplicationId', deduplicationId)
+  if (problem !== undefined) throw new SluiceError('INVALID_ARGUMENT', problem)
+  return { topic: name, deduplicationId }
 }

@@ -6,12 +6,24 @@ import { SluiceError } from '../errors.ts'
 import { hintFor } from '../option-checks.ts'
 import { callOptionNames, type IgnoredArguments } from '../ignored-arguments.ts'
 
-const known = ['key', 'value', 'headers', 'timestampMs', 'partition', 'deliverAtMs', 'delayMs']
+const known = [
+  'key',
+  'value',
+  'headers',
+  'timestampMs',
+  'partition',
+  'deliverAtMs',
+  'delayMs',
+  'deduplicationId',
+  'ifPending',
+]
 
 /** Hints for the field names of kafkajs and BullMQ. */
 const hints: ReadonlyMap<string, string> = new Map([
   ['timestamp', 'use timestampMs, a number'],
   ['delay', 'use delayMs'],
+  ['jobId', 'use deduplicationId'],
+  ['deduplication', 'use deduplicationId and ifPending'],
   ['topic', 'the topic is the first argument of send'],
 ])
 
@@ -32,6 +44,8 @@ interface CheckedRecord {
   readonly headers?: unknown
   readonly delayMs?: unknown
   readonly deliverAtMs?: unknown
+  readonly deduplicationId?: unknown
+  readonly ifPending?: unknown
 }
 
 /** Checks the records of one producer. */
@@ -49,6 +63,8 @@ export class RecordFieldChecker {
     // `false` is accepted as "no headers", because `isTraced && { trace }` evaluates to it.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
       this.#ignored.warn('headers of a record are ignored: they must be { name: value }')
+    if (record.deduplicationId !== undefined || record.ifPending !== undefined)
+      checkDeduplication(record)
     for (const name in record)
       if (name !== 'value' && name !== 'key' && !known.includes(name)) this.#unknown(record, name)
   }
@@ -58,6 +74,11 @@ export class RecordFieldChecker {
     for (const name in options) {
       if (callOptionNames.includes(name)) continue
       rejectDelay(`${owner} has no option ${name}`, name, Reflect.get(options, name))
+      if (name === 'deduplicationId' || name === 'ifPending')
+        throw new SluiceError(
+          'INVALID_ARGUMENT',
+          `${owner} has no option ${name}: it is a field of the record`,
+        )
       this.#ignored.warnUnknown(owner, options, callOptionNames, optionHints)
     }
   }
@@ -74,6 +95,15 @@ export class RecordFieldChecker {
     const hint = hints.get(name) ?? hintFor(name, known) ?? `valid fields: ${known.join(', ')}`
     this.#ignored.warn(`The field ${name} of a record is ignored, ${hint}`)
   }
+}
+
+function checkDeduplication({ deduplicationId, delayMs, deliverAtMs }: CheckedRecord): void {
+  if (deduplicationId === undefined)
+    throw new SluiceError('INVALID_ARGUMENT', 'ifPending needs a deduplicationId')
+  if (delayMs !== undefined || deliverAtMs !== undefined) return
+  const message =
+    'deduplicationId applies only while a record is pending: add delayMs or deliverAtMs'
+  throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
 function rejectDelay(problem: string, name: string, value: unknown): void {

@@ -5,11 +5,17 @@
  */
 import { partitionIndex } from '../../../base/id.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
-import { scheduleIdOf, encodeScheduleHeader, type Due } from '../../../core/api/scheduled.ts'
+import {
+  scheduleIdOf,
+  encodeScheduleHeader,
+  nameProblem,
+  type Due,
+} from '../../../core/api/scheduled.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { type TopicQueues } from '../../../core/client/accumulator.ts'
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import { type RecordInput } from '../../../core/client/partition-queue.ts'
+import { partitionOfName } from '../../../core/client/scheduled-partition.ts'
 import { recordBytesMax } from '../../../core/record/batch-writer.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type Delivery } from './deliveries.ts'
@@ -32,6 +38,19 @@ const epochMsMin = 1e12
 
 /** The due time of a record that has `deliverAtMs` or `delayMs`. Throws `INVALID_ARGUMENT`. */
 export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
+  const due = dueTimeOf(record)
+  const { deduplicationId: id, ifPending = 'keep' } = record
+  if (id === undefined) return due
+  const given: unknown = ifPending // untyped callers may pass anything
+  const isKnown = given === 'keep' || given === 'replace'
+  const problem = isKnown
+    ? nameProblem('deduplicationId', id)
+    : `ifPending must be 'keep' or 'replace', not ${String(given)}`
+  if (problem !== undefined) throw new SluiceError('INVALID_ARGUMENT', problem)
+  return { ...due, deduplication: { id, ifPending } }
+}
+
+function dueTimeOf(record: ProducerRecord<unknown, unknown>): Due {
   const { deliverAtMs, delayMs } = record
   if (deliverAtMs !== undefined && delayMs !== undefined)
     throw new SluiceError('INVALID_ARGUMENT', 'a record can have deliverAtMs or delayMs, not both')
@@ -86,13 +105,15 @@ export class ScheduledRouter {
       ...recordHeaders,
     ]
     // All records for one target partition go to the same partition of `__scheduled`, so they are delivered in order of
-    // due time.
+    // due time. Records with one deduplication ID must meet in one partition instead, whatever their targets.
     const scheduledPartitionCount = scheduled.partitionCount
     return {
       topic: scheduled,
       partition:
-        (partitionOfKey(utf8(topic), scheduledPartitionCount) + partition) %
-        scheduledPartitionCount,
+        due.deduplication === undefined
+          ? (partitionOfKey(utf8(topic), scheduledPartitionCount) + partition) %
+            scheduledPartitionCount
+          : partitionOfName(topic, due.deduplication.id, scheduledPartitionCount),
       input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
       delivery: record.delivery && this.#withScheduleId(record.delivery, partition),
     }

@@ -3,6 +3,7 @@
  * arrives in it.
  */
 import { textOf } from '../../../../src/base/bytes.ts'
+import { type NewAcl } from '../../../../src/engine/client/admin/security-admin.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type Producer } from '../../../../src/engine/client/producer/producer.ts'
 import { onCluster, type ClusterFixture } from '../client/cluster-fixture.ts'
@@ -24,6 +25,15 @@ export interface ScheduleFixture extends ClusterFixture {
   readonly wallMs: () => number
   /** Sets the wall clocks of all nodes this many ms ahead. */
   readonly setClocks: (aheadMs: number) => void
+}
+
+export const secured = {
+  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  'super.users': 'User:ANONYMOUS',
+}
+
+export function acl(user: string, operation: NewAcl['operation'], name: string): NewAcl {
+  return { principal: `User:${user}`, operation, resourceType: 'topic', name }
 }
 
 /** `__scheduled` has one partition unless `settings` overrides that. */

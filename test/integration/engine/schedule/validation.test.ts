@@ -1,18 +1,9 @@
 /** Tests scheduled records that are rejected when sent, or dead-lettered when due. */
 import { expect, test } from 'vitest'
 import { type ProducerRecord } from '../../../../src/engine/client/records.ts'
-import { type NewAcl } from '../../../../src/engine/client/admin/security-admin.ts'
-import { onSchedule } from './schedule-fixture.ts'
+import { acl, onSchedule, secured } from './schedule-fixture.ts'
 
 const dayMs = 86_400_000
-const secured = {
-  'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-  'super.users': 'User:ANONYMOUS',
-}
-
-function acl(user: string, operation: NewAcl['operation'], name: string): NewAcl {
-  return { principal: `User:${user}`, operation, resourceType: 'topic', name }
-}
 
 test('an undeliverable record is rejected on send with the reason, and does not affect other records', async () => {
   await onSchedule(1, async ({ client, producer, wallMs, sleep, values }) => {

@@ -313,6 +313,10 @@ const otherCalls: Readonly<
   'quotas.list': async (admin, options) => admin.quotas.list(options),
   'scheduled.counts': async (admin, options) => admin.scheduled.counts(options),
   'scheduled.cancel': async (admin, options) => admin.scheduled.cancel('0-0', options),
+  'schedules.list': async (admin, options) => admin.schedules.list(options),
+  'schedules.upsert': async (admin, options) =>
+    admin.schedules.upsert('t', 'a', { everyMs: 1000, value: 'x' }, options),
+  'schedules.remove': async (admin, options) => admin.schedules.remove('t', 'a', options),
   'schemas.list': async (admin, options) => admin.schemas.list(options),
   'schemas.register': async (admin, options) => admin.schemas.register('s', text, options),
   'mirrors.list': async (admin, options) => admin.mirrors.list(options),

@@ -1,0 +1,196 @@
+/**
+ * Decides requests to create, update, pause, resume and remove a schedule. Each is idempotent, so a client can repeat
+ * it after a lost response, and every instance of an application can upsert its schedules when it starts.
+ */
+import { equalBytes } from '../../base/bytes.ts'
+import { partitionIndex } from '../../base/id.ts'
+import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
+import { scheduledTopic } from '../api/internal-topics.ts'
+import { nameProblem } from '../api/scheduled.ts'
+import {
+  catchUpMsDefault,
+  occurrenceHeaderNames,
+  scheduleCountMax,
+  scheduleRecordBytesMax,
+  timingProblem,
+  type ChangeScheduleRequest,
+  type ChangeScheduleResponse,
+  type ScheduleDefinition,
+} from '../api/schedules.ts'
+import { partitionOfName } from '../client/scheduled-partition.ts'
+import { requireLevel, schedulesLevel } from '../metadata/features.ts'
+import { type MetadataImage } from '../metadata/image/image.ts'
+import { recordBytesMax, type RecordHeader } from '../record/batch-writer.ts'
+import { encodeEntry, type Entry, type Sender, type Timing } from './entry.ts'
+import { scheduleKey } from './records.ts'
+import { describeSchedule, occurrenceOf, repeatOf, withRepeat } from './repeating.ts'
+import { type Round } from './round.ts'
+import { occurrenceAfter } from './timing.ts'
+
+/** Returns the rejection of a request that is invalid whatever the partition stores. */
+export function validateScheduleChange(
+  image: MetadataImage,
+  request: ChangeScheduleRequest,
+): Rejection | undefined {
+  const { action, topic, schedule, definition } = request
+  if (request.metadataOffset > image.offset)
+    return reject('NOT_READY', `this broker’s metadata for ${topic} is older than the client’s`)
+  const problem =
+    nameProblem('the name of a schedule', schedule) ??
+    nameProblem('topic', topic) ??
+    (action === 'upsert' ? timingProblem(definition ?? {}) : undefined)
+  if (problem !== undefined) return reject('INVALID_REQUEST', problem)
+  const scheduledId = image.topicIds.get(scheduledTopic)
+  const scheduled = scheduledId === undefined ? undefined : image.topics.get(scheduledId)
+  const partition = partitionOfName(topic, schedule, scheduled?.partitions.length ?? 1)
+  if (partition !== request.partition)
+    return reject(
+      'INVALID_REQUEST',
+      `the schedule ${schedule} belongs in ${scheduledTopic}-${partition}`,
+    )
+  if (action !== 'upsert' || definition === undefined) return undefined
+  return requireLevel(image, schedulesLevel, 'A schedule') ?? validateRecordOf(definition)
+}
+
+function validateRecordOf(definition: ScheduleDefinition): Rejection | undefined {
+  const headers = headersOf(definition)
+  const reserved = headers.find(({ name }) => Object.values(occurrenceHeaderNames).includes(name))
+  if (reserved !== undefined)
+    return reject(
+      'INVALID_REQUEST',
+      `the header ${reserved.name} is set by the schedule: remove it from headers`,
+    )
+  const bytes = recordBytesMax(definition.key, definition.value, headers)
+  if (bytes <= scheduleRecordBytesMax) return undefined
+  const message = `the record of a schedule has ${bytes} bytes, but the limit is ${scheduleRecordBytesMax}: send a reference to the data instead`
+  return reject('MESSAGE_TOO_LARGE', message)
+}
+
+/** Adds a validated change to the round, unless it is rejected, has no effect or is only to be validated. */
+export function decideScheduleChange(
+  round: Round,
+  request: ChangeScheduleRequest,
+  caller: Sender,
+): Outcome<ChangeScheduleResponse> {
+  const { action, topic, schedule: name, definition, validateOnly } = request
+  const client = round.validator.clientOf(caller, request.onBehalfOf)
+  const key = scheduleKey(topic, name)
+  const stored = round.named(key, name)
+  if (stored === undefined) {
+    if (action !== 'upsert') return { ok: true, value: { outcome: 'missing' } }
+    const created =
+      rejectAtLimit(round) ?? defined(round, { topic, name, definition, client }, undefined)
+    if (!created.ok) return created
+    if (!validateOnly) round.add(created.value, key)
+    return responseOf('created', created.value)
+  }
+  const { id, entry: before } = stored
+  const after =
+    action === 'upsert'
+      ? defined(round, { topic, name, definition, client }, before)
+      : withPause(round, before, action !== 'resume')
+  if (!after.ok) return after
+  if (action !== 'remove' && isUnchanged(before, after.value))
+    return responseOf('unchanged', before)
+  const denial = round.validator.authorizeChange(client, before)
+  if (denial !== undefined) return denial
+  if (action !== 'remove') {
+    if (!validateOnly) round.write(id, after.value)
+    return responseOf('updated', after.value)
+  }
+  if (!validateOnly) {
+    round.write(id, undefined)
+    round.assign(key, undefined)
+  }
+  return { ok: true, value: { outcome: 'removed' } }
+}
+
+function rejectAtLimit(round: Round): Rejection | undefined {
+  if (round.scheduleCount() < scheduleCountMax) return undefined
+  const message = `a partition of ${scheduledTopic} holds at most ${scheduleCountMax} schedules: remove unused ones, or let one schedule start several jobs`
+  return reject('POLICY_VIOLATION', message)
+}
+
+interface Upsert {
+  readonly topic: string
+  readonly name: string
+  readonly definition: ScheduleDefinition | undefined
+  readonly client: Sender
+}
+
+/** Returns the schedule with a new definition. It stays paused, and keeps its next occurrence if its timing is the same. */
+function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outcome<Entry> {
+  const { topic, name, client, definition = { headers: [] } } = upsert
+  const target = round.validator.writable(client, topic)
+  if (!target.ok) return target
+  const old = before?.repeat
+  const timing = timingOf(definition, old?.timing, round.now.timeOfDayMs)
+  const next = nextOccurrence(round, timing, old?.lastAtMs)
+  if (!next.ok) return next
+  const keepsNext = old !== undefined && (timing === old.timing || old.nextAtMs === undefined)
+  const entry: Entry = {
+    topicId: target.value.id,
+    partition: partitionIndex(0),
+    kind: 'repeat',
+    dueMs: 0,
+    topic,
+    name,
+    ...client,
+    reason: '',
+    timestampMs: -1,
+    key: definition.key,
+    value: definition.value,
+    headers: headersOf(definition),
+  }
+  const value = withRepeat(entry, {
+    timing,
+    catchUpMs: definition.catchUpMs ?? catchUpMsDefault,
+    nextAtMs: keepsNext ? old.nextAtMs : next.value,
+    lastAtMs: old?.lastAtMs,
+  })
+  const occurrence = occurrenceOf(round, value, next.value)
+  return occurrence.ok ? { ok: true, value } : occurrence
+}
+
+/** Returns `old` itself if the definition has the same timing, so that an interval keeps its phase. */
+function timingOf(definition: ScheduleDefinition, old: Timing | undefined, nowMs: number): Timing {
+  const { cron = '', timeZone = 'UTC', everyMs } = definition
+  if (everyMs !== undefined)
+    return old?.type === 'interval' && old.everyMs === everyMs
+      ? old
+      : { type: 'interval', everyMs, anchorMs: nowMs }
+  const isSame = old?.type === 'cron' && old.cron === cron && old.timeZone === timeZone
+  return isSame ? old : { type: 'cron', cron, timeZone }
+}
+
+function withPause(round: Round, schedule: Entry, isPaused: boolean): Outcome<Entry> {
+  const repeat = repeatOf(schedule)
+  if (isPaused === (repeat.nextAtMs === undefined)) return { ok: true, value: schedule }
+  if (isPaused) return { ok: true, value: withRepeat(schedule, { ...repeat, nextAtMs: undefined }) }
+  const next = nextOccurrence(round, repeat.timing, repeat.lastAtMs)
+  return next.ok
+    ? { ok: true, value: withRepeat(schedule, { ...repeat, nextAtMs: next.value }) }
+    : next
+}
+
+/** This leader's clock may be behind the one that produced the last occurrence. */
+function nextOccurrence({ now }: Round, timing: Timing, lastAtMs = 0): Outcome<number> {
+  return occurrenceAfter(timing, Math.max(now.timeOfDayMs, lastAtMs))
+}
+
+/** Another caller alone is no change, unless the schedule is blocked: its owner may have lost a permission. */
+function isUnchanged(before: Entry, after: Entry): boolean {
+  const { principal, peer, topicId } = before
+  return equalBytes(encodeEntry(before), encodeEntry({ ...after, principal, peer, topicId }))
+}
+
+function headersOf({ headers }: ScheduleDefinition): readonly RecordHeader[] {
+  return headers.map(({ header, value }) => ({ name: header, value }))
+}
+
+function responseOf(
+  outcome: ChangeScheduleResponse['outcome'],
+  schedule: Entry,
+): Outcome<ChangeScheduleResponse> {
+  return { ok: true, value: { outcome, description: describeSchedule(schedule) } }
+}

@@ -1,0 +1,315 @@
+/**
+ * Implements `admin.schedules`. The broker parses cron expressions and computes every time, so the SDK needs no cron
+ * library.
+ */
+import { present } from '../../../base/assert.ts'
+import { scheduledTopic } from '../../../core/api/internal-topics.ts'
+import { nameProblem } from '../../../core/api/scheduled.ts'
+import {
+  timingProblem,
+  type ChangeScheduleRequest,
+  type ChangeScheduleResponse,
+  type ScheduleDefinition,
+  type ScheduleDescription,
+} from '../../../core/api/schedules.ts'
+import { partitionOfName } from '../../../core/client/scheduled-partition.ts'
+import { Lifecycle } from '../../runtime/lifecycle.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { withDeadline, remainingMs, type Deadline } from '../cluster/deadline.ts'
+import { existingTopic } from '../cluster/request-any-broker.ts'
+import { awaitTopic } from '../cluster/topic-lookup.ts'
+import { SluiceError } from '../errors.ts'
+import { checkIsObject, checkNames, checkSelector } from '../option-checks.ts'
+import { encodeRecord } from '../producer/encode-record.ts'
+import { type CallOptions, type HeadersInput, type NotInferred } from '../records.ts'
+import { ProducerSchemas } from '../schemas/producer-schemas.ts'
+import { handleOf, nameOf, type NamedTopic, type TopicHandle } from '../topic-handle.ts'
+import { type ScheduledClient } from './scheduled-admin.ts'
+
+/** When a schedule produces a record, and which. Exactly one of `cron` and `everyMs` is required. */
+export interface ScheduleInput<K, V> {
+  /** A cron expression with five fields, or six with seconds first, such as `30 9 * * MON-FRI`. */
+  readonly cron?: string | undefined
+  /** The IANA time zone of `cron`, such as `Europe/Berlin`. Default `UTC`. */
+  readonly timeZone?: string | undefined
+  /** The interval in ms, from 1000 to 366 days. The first occurrence is one interval after the call. */
+  readonly everyMs?: number | undefined
+  /**
+   * After an outage, the first missed occurrence produces a record, and so does each one that is at most this many ms
+   * late. The others are skipped. Default 600 000.
+   */
+  readonly catchUpMs?: number | undefined
+  /** The key of each record. Default: none. */
+  readonly key?: K | undefined
+  /** The value of each record. */
+  readonly value: V
+  /** The headers of each record. `sluice-schedule` and `sluice-schedule-time` are added. Default: none. */
+  readonly headers?: HeadersInput
+}
+
+/** A schedule (a repeating job) and its state. */
+export interface Schedule {
+  /** Name of the topic that receives the records. */
+  readonly topic: string
+  /** Name of the schedule, unique within its topic. */
+  readonly name: string
+  /** The cron expression. Absent for an interval. */
+  readonly cron?: string
+  /** The time zone of the cron expression. Absent for an interval. */
+  readonly timeZone?: string
+  /** The interval, in ms. Absent for a cron expression. */
+  readonly everyMs?: number
+  /** How late a missed occurrence may be and still produce a record, in ms. */
+  readonly catchUpMs: number
+  /** Whether the schedule is paused. */
+  readonly isPaused: boolean
+  /** Time of the next occurrence, in ms since the Unix epoch. Absent while the schedule is paused. */
+  readonly nextAtMs?: number
+  /** Time of the latest occurrence that produced a record, in ms since the Unix epoch. Absent before the first. */
+  readonly lastAtMs?: number
+  /** The principal that last defined the schedule. Its records are written with that principal's ACLs. */
+  readonly principal: string
+  /** Why the schedule is blocked, such as a deleted topic. It continues when that is fixed. */
+  readonly problem?: string
+  /** The serialized key, truncated to 1024 bytes. Only in the list of one topic. */
+  readonly key?: Uint8Array
+  /** The serialized value, truncated to 1024 bytes. Only in the list of one topic. */
+  readonly value?: Uint8Array
+  /** Size of the untruncated value, in bytes. */
+  readonly valueBytes: number
+}
+
+/** A schedule after a change. */
+export interface ChangedSchedule extends Schedule {
+  /** The effect of the call. A call that was retried after a lost response may report `unchanged` for its own change. */
+  readonly outcome: 'created' | 'updated' | 'unchanged'
+}
+
+/** Options of a call that changes a schedule. */
+export interface ScheduleChangeOptions extends CallOptions {
+  /** Returns the result without applying the change. Default `false`. */
+  readonly validateOnly?: boolean
+}
+
+const inputNames = ['cron', 'timeZone', 'everyMs', 'catchUpMs', 'key', 'value', 'headers']
+
+/** Hints for the option names of BullMQ and of cron libraries. */
+const hints = {
+  pattern: 'use cron',
+  every: 'use everyMs',
+  tz: 'use timeZone',
+  timezone: 'use timeZone',
+  data: 'use value',
+}
+
+/**
+ * Manages schedules (repeating jobs). Available as `client.admin.schedules`. Every call is idempotent, accepts `signal`
+ * and `timeoutMs`, and rejects with `SluiceError`. Changing a schedule requires being its owner or having delete
+ * permission on its topic.
+ *
+ * @example
+ * await client.admin.schedules.upsert(reports, 'daily', { cron: '0 9 * * *', timeZone: 'Europe/Berlin', value })
+ */
+export class ScheduleAdmin {
+  readonly #cluster: ClusterView
+  readonly #client: ScheduledClient
+
+  constructor(cluster: ClusterView, client: ScheduledClient) {
+    this.#cluster = cluster
+    this.#client = client
+  }
+
+  /**
+   * Creates a schedule, or replaces its definition. An existing schedule stays paused if it is, and keeps its next
+   * occurrence unless `cron`, `timeZone` or `everyMs` changes. Requires write permission on the topic.
+   *
+   * @throws SluiceError `INVALID_ARGUMENT` for an invalid option, expression or time zone, `MESSAGE_TOO_LARGE`,
+   * `POLICY_VIOLATION` at the limit of schedules, and `UNSUPPORTED_VERSION` below `metadata.version` 5.
+   */
+  async upsert<K = Uint8Array | string, V = Uint8Array | string | undefined>(
+    topic: TopicHandle<K, V> | string,
+    name: string,
+    input: ScheduleInput<NotInferred<K>, NotInferred<V>>,
+    options: ScheduleChangeOptions = {},
+  ): Promise<ChangedSchedule> {
+    const handle = handleOf<K, V>(topic)
+    const change = changeOf('upsert', handle, name, options)
+    checkIsObject(input, "{ cron: '0 9 * * *', value }")
+    checkNames('a schedule', input, inputNames, hints)
+    throwProblem(timingProblem(input))
+    const cluster = this.#cluster
+    const deadline = this.#client.deadline(options)
+    // The lookup below may create the topic, as a producer's does.
+    if (change.validateOnly && (await existingTopic(cluster, handle.name, deadline)) === undefined)
+      throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${handle.name}`)
+    const topics = [handle.name, scheduledTopic]
+    for (const each of topics) cluster.use(each)
+    try {
+      await awaitTopic(cluster, handle.name, deadline)
+      const definition = await definitionOf(cluster, handle, input, deadline)
+      const { partitions } = await awaitTopic(cluster, scheduledTopic, deadline)
+      const request = { ...change, definition, metadataOffset: cluster.cache.offsetOf(handle.name) }
+      return changedSchedule(change, await this.#send(request, partitions.length, deadline))
+    } finally {
+      for (const each of topics) cluster.release(each)
+    }
+  }
+
+  /**
+   * Lists the schedules of the topics that the caller may describe, sorted by topic and name. With `topic`, it lists
+   * that topic's schedules with their keys and values, which requires read permission.
+   */
+  async list(
+    options: CallOptions & { readonly topic?: NamedTopic } = {},
+  ): Promise<readonly Schedule[]> {
+    checkSelector('schedules.list', options, ['topic'])
+    const request = options.topic === undefined ? {} : { topic: nameOf(options.topic) }
+    const deadline = this.#client.deadline(options)
+    const lists = Array.from(
+      { length: await this.#client.partitionCount(options) },
+      async (_, scheduledPartition) =>
+        this.#client.request('list-schedules', { scheduledPartition, request, deadline }),
+    )
+    const schedules = (await Promise.all(lists)).flatMap(({ response }) => response.schedules)
+    const order = ({ topic, name }: Schedule): string => `${topic} ${name}`
+    return schedules.map(scheduleOf).sort((left, right) => (order(left) < order(right) ? -1 : 1))
+  }
+
+  /**
+   * Pauses a schedule. Occurrences during the pause produce no records.
+   *
+   * @throws SluiceError `RESOURCE_NOT_FOUND` if there is no such schedule.
+   */
+  async pause(
+    topic: NamedTopic,
+    name: string,
+    options: ScheduleChangeOptions = {},
+  ): Promise<ChangedSchedule> {
+    const change = changeOf('pause', topic, name, options)
+    return changedSchedule(change, await this.#changeExisting(change, options))
+  }
+
+  /**
+   * Resumes a schedule with its next occurrence in the future. Requires write permission on the topic.
+   *
+   * @throws SluiceError `RESOURCE_NOT_FOUND` if there is no such schedule.
+   */
+  async resume(
+    topic: NamedTopic,
+    name: string,
+    options: ScheduleChangeOptions = {},
+  ): Promise<ChangedSchedule> {
+    const change = changeOf('resume', topic, name, options)
+    return changedSchedule(change, await this.#changeExisting(change, options))
+  }
+
+  /**
+   * Removes a schedule. Resolves with false if there was none, which includes a retry after a lost response. The
+   * records of past occurrences are still delivered.
+   */
+  async remove(
+    topic: NamedTopic,
+    name: string,
+    options: ScheduleChangeOptions = {},
+  ): Promise<boolean> {
+    const { outcome } = await this.#changeExisting(
+      changeOf('remove', topic, name, options),
+      options,
+    )
+    return outcome === 'removed'
+  }
+
+  /** Does not create `__scheduled`: without it, there is no schedule. */
+  async #changeExisting(change: Change, options: CallOptions): Promise<ChangeScheduleResponse> {
+    const deadline = this.#client.deadline(options)
+    const partitionCount = await this.#client.partitionCount(options)
+    return partitionCount === 0
+      ? { outcome: 'missing' }
+      : this.#send(change, partitionCount, deadline)
+  }
+
+  async #send(
+    request: Change,
+    partitionCount: number,
+    deadline: Deadline,
+  ): Promise<ChangeScheduleResponse> {
+    const scheduledPartition = partitionOfName(request.topic, request.schedule, partitionCount)
+    try {
+      return (
+        await this.#client.request('change-schedule', { scheduledPartition, request, deadline })
+      ).response
+    } catch (cause) {
+      if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_REQUEST') throw cause
+      throw new SluiceError('INVALID_ARGUMENT', cause.message, { cause })
+    }
+  }
+}
+
+type Change = Omit<ChangeScheduleRequest, 'partition'>
+
+function changeOf(
+  action: Change['action'],
+  topic: NamedTopic,
+  name: string,
+  options: ScheduleChangeOptions,
+): Change {
+  checkSelector(`schedules.${action}`, options, ['validateOnly'])
+  throwProblem(nameProblem('the name of a schedule', name))
+  const { validateOnly = false } = options
+  if (typeof (validateOnly as unknown) !== 'boolean')
+    throwProblem('validateOnly must be true or false')
+  return { action, topic: nameOf(topic), schedule: name, metadataOffset: 0, validateOnly }
+}
+
+function throwProblem(problem: string | undefined): void {
+  if (problem !== undefined) throw new SluiceError('INVALID_ARGUMENT', problem)
+}
+
+/** Serializes the record as a producer would, including the lookup of its schema IDs. */
+async function definitionOf<K, V>(
+  cluster: ClusterView,
+  topic: TopicHandle<K, V>,
+  { cron, timeZone, everyMs, catchUpMs, ...record }: ScheduleInput<K, V>,
+  deadline: Deadline,
+): Promise<ScheduleDefinition> {
+  const { clock, telemetry } = cluster.ports
+  const lifecycle = new Lifecycle(telemetry)
+  let onKnown = (): void => undefined
+  const known = new Promise<void>((resolve) => (onKnown = resolve))
+  const timeoutMs = remainingMs(clock, deadline)
+  const bound = new ProducerSchemas(cluster, { lifecycle, timeoutMs, onKnown }).bind(topic)
+  try {
+    if (bound.pendingIds !== undefined)
+      await withDeadline(known, deadline, { clock, what: 'the schema lookup', outcome: 'refused' })
+  } finally {
+    await lifecycle.close()
+  }
+  if (bound.pendingIds?.end instanceof SluiceError) throw bound.pendingIds.end
+  const { key, value, headers } = encodeRecord(bound, record, 0)
+  return {
+    ...(cron !== undefined && { cron }),
+    ...(timeZone !== undefined && { timeZone }),
+    ...(everyMs !== undefined && { everyMs }),
+    ...(catchUpMs !== undefined && { catchUpMs }),
+    ...(key && { key }),
+    ...(value && { value }),
+    headers: headers.map((each) => ({
+      header: each.name,
+      ...(each.value && { value: each.value }),
+    })),
+  }
+}
+
+function changedSchedule(
+  { topic, schedule }: Change,
+  { outcome, description }: ChangeScheduleResponse,
+): ChangedSchedule {
+  if (outcome !== 'missing' && outcome !== 'removed')
+    return { ...scheduleOf(present(description, 'the schedule in a response')), outcome }
+  const message = `${topic} has no schedule ${schedule}. To list the schedules: sluice schedule list`
+  throw new SluiceError('RESOURCE_NOT_FOUND', message)
+}
+
+function scheduleOf({ topic, schedule: name, ...state }: ScheduleDescription): Schedule {
+  return { topic, name, ...state }
+}

@@ -1,0 +1,104 @@
+/**
+ * The schedules of the `later` scenario. One is upserted again and again with new values, and must produce every
+ * occurrence exactly once. The other is paused and resumed.
+ */
+import { textOf } from '../../base/bytes.ts'
+import { type Random } from '../../base/random.ts'
+import { occurrenceHeaderNames } from '../../core/api/schedules.ts'
+import { type RecordHeader } from '../../core/record/batch-writer.ts'
+import { type Admin } from '../../engine/client/admin/admin.ts'
+import { sleep } from '../../engine/runtime/sleep.ts'
+import { type Violation } from '../checker/history.ts'
+import { OccurrenceChecker, occurrenceMs } from '../checker/occurrence-checker.ts'
+import { type WorkloadContext } from '../cluster/start-workload.ts'
+
+const everySecond = { cron: '* * * * * *' }
+
+export class SchedulesWorkload {
+  readonly #context: WorkloadContext
+  readonly #admin: Admin['schedules']
+  readonly #scheduled: Admin['scheduled']
+  readonly #topic: string
+  /** A clock jump is an outage of any length, after which occurrences are skipped. */
+  readonly #hasClockJumps: boolean
+  readonly #steady = new OccurrenceChecker('steady')
+  readonly #toggled = new OccurrenceChecker('toggled')
+  #timing: { readonly cron: string } | { readonly everyMs: number } | undefined
+  #firstMs: number | undefined
+  #lastMs: number | undefined
+
+  constructor(
+    context: WorkloadContext,
+    admin: Admin,
+    plan: { readonly topic: string; readonly hasClockJumps: boolean },
+  ) {
+    this.#context = context
+    this.#admin = admin.schedules
+    this.#scheduled = admin.scheduled
+    this.#topic = plan.topic
+    this.#hasClockJumps = plan.hasClockJumps
+  }
+
+  async upsert(random: Random): Promise<void> {
+    this.#timing ??= random.chance(0.5) ? everySecond : { everyMs: occurrenceMs }
+    const input = { ...this.#timing, ...this.#catchUp(), value: String(random.below(3)) }
+    const { nextAtMs } = await this.#admin.upsert(this.#topic, 'steady', input)
+    this.#firstMs ??= nextAtMs
+  }
+
+  async pauseAndResume(random: Random): Promise<void> {
+    await this.#admin.upsert(this.#topic, 'toggled', {
+      ...everySecond,
+      ...this.#catchUp(),
+      value: '',
+    })
+    const paused = await this.#admin.pause(this.#topic, 'toggled')
+    await sleep(this.#context.cluster.clock, random.below(2000))
+    const { outcome, nextAtMs = 0 } = await this.#admin.resume(this.#topic, 'toggled')
+    // Otherwise a delayed attempt of an earlier call may have ended the pause.
+    if (outcome === 'updated') this.#toggled.paused(paused.lastAtMs ?? 0, nextAtMs)
+  }
+
+  /** Returns false if the record is not from a schedule. */
+  delivered(headers: readonly RecordHeader[], location: string): boolean {
+    const [name, time] = [occurrenceHeaderNames.name, occurrenceHeaderNames.time].map((header) =>
+      textOf(headers.find((each) => each.name === header)?.value ?? new Uint8Array(0)),
+    )
+    if (name === '') return false
+    const checker = name === 'steady' ? this.#steady : this.#toggled
+    checker.delivered(Number(time), location)
+    return true
+  }
+
+  /** Removes the schedules, and returns true once none is left. */
+  async drain(): Promise<boolean> {
+    const schedules = await this.#admin.list()
+    for (const { name } of schedules) {
+      const { lastAtMs } = await this.#admin.pause(this.#topic, name)
+      if (name === 'steady') this.#lastMs ??= lastAtMs
+      await this.#admin.remove(this.#topic, name)
+    }
+    // An occurrence that was produced while a clock was ahead would wait for its time.
+    if (this.#hasClockJumps)
+      for (const { scheduleId, deduplicationId } of await this.#scheduled.list(this.#topic))
+        if (deduplicationId === undefined) await this.#scheduled.deliverNow(scheduleId)
+    return schedules.length === 0
+  }
+
+  deliveredCount(): number {
+    return this.#steady.deliveredCount + this.#toggled.deliveredCount
+  }
+
+  finish(): readonly Violation[] {
+    const [firstMs, lastMs] = [this.#firstMs, this.#lastMs]
+    const isComplete = !this.#hasClockJumps && firstMs !== undefined && lastMs !== undefined
+    return [
+      ...this.#steady.finish(isComplete ? { firstMs, lastMs } : undefined),
+      ...this.#toggled.finish(),
+    ]
+  }
+
+  #catchUp(): { readonly catchUpMs?: number } {
+    return this.#hasClockJumps ? { catchUpMs: 5 * occurrenceMs } : {}
+  }
+}
