@@ -7,6 +7,7 @@ import { type ClientPorts } from '../../engine/client/cluster/cluster-view.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Compressor } from '../../engine/ports/compressor.ts'
 import { type Transport } from '../../engine/ports/transport.ts'
+import { preventSkips } from '../../engine/runtime/skipped-time.ts'
 import { SimDisk } from '../../sim/disk/sim-disk.ts'
 import { simEntropy } from '../../sim/runtime/sim-entropy.ts'
 import { simKeyValueStores } from '../../sim/disk/sim-key-value-store.ts'
@@ -37,27 +38,30 @@ export function testClientPorts(
     })
   const process = processOn(time.timeline)
   const clock = { ...simClock(process), wallMs: () => time.wallMs() }
+  const holding = time.withSkips({ ...clock, after: holdingAfter(clock, () => time.hold()) }, process)
+  // A client that waits for a timer is not idle, unless the timer is on the long-term clock.
+  const after = holdingAfter(holding, () => preventSkips(holding)?.cancel)
   return {
-    clock: { ...clock, after: holdingAfter(clock, time), background: clock },
+    clock: { ...holding, after, background: clock },
     entropy: simEntropy(random.fork('entropy')),
     passwords: systemPasswords,
-    transport: holdingTransport(network.portsOf(name, process).transport, time),
+    transport: holdingTransport(network.portsOf(name, process).transport, time, holding),
     compressor,
     stores: simKeyValueStores(new SimDisk(random.fork('disk')), processOn(holdingTimeline(time))),
   }
 }
 
-/** Timers that hold time: like timers that keep a process alive, they make time advance while they are pending. */
-function holdingAfter({ after }: Pick<Clock, 'after'>, time: TestTime): Clock['after'] {
+/** Timers that have a hold while they are pending. A hold on time makes it advance, as a timer keeps a process alive. */
+function holdingAfter({ after }: Pick<Clock, 'after'>, hold: () => (() => void) | undefined): Clock['after'] {
   return (delayMs, work) => {
-    const release = time.hold()
+    const release = hold()
     const timer = after(delayMs, () => {
-      release()
+      release?.()
       work()
     })
     return {
       cancel: () => {
-        release()
+        release?.()
         timer.cancel()
       },
     }
@@ -70,7 +74,7 @@ function holdingTimeline(time: TestTime): Timeline {
   return {
     random: timeline.random,
     nowMs: () => timeline.nowMs(),
-    after: holdingAfter({ after: (delayMs, work) => timeline.after(delayMs, work) }, time),
+    after: holdingAfter({ after: (delayMs, work) => timeline.after(delayMs, work) }, () => time.hold()),
     trace: (event) => {
       timeline.trace(event)
     },
@@ -80,8 +84,10 @@ function holdingTimeline(time: TestTime): Timeline {
 /**
  * A request in flight also holds time. Fetches do not, because they run in the background, and a consumer that waits
  * for records has its own timer.
+ *
+ * No time is skipped while a Streams application runs, because its state stores and punctuations depend on both clocks.
  */
-function holdingTransport(transport: Transport, time: TestTime): Transport {
+function holdingTransport(transport: Transport, time: TestTime, clock: Clock): Transport {
   return {
     ...transport,
     connect: (options) => {
@@ -91,9 +97,11 @@ function holdingTransport(transport: Transport, time: TestTime): Transport {
         request: async (api, request, requestOptions) => {
           if (api === 'fetch') return channel.request(api, request, requestOptions)
           const release = time.hold()
+          const streams = api === 'streams-group-heartbeat' ? preventSkips(clock) : undefined
           try {
             return await channel.request(api, request, requestOptions)
           } finally {
+            streams?.cancel()
             release()
           }
         },

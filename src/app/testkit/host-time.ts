@@ -22,6 +22,7 @@ const resolutionMs = 1
 export class HostTime implements TestTime, Timeline {
   readonly timeline = this
   readonly wallMs = host.wallMs
+  readonly withSkips: TestTime['withSkips'] = (clock) => clock
   readonly timeoutMs = 15_000
   readonly random: Random = seededRandom(randomUUID())
   readonly #startMs = host.nowMs()

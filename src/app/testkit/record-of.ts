@@ -5,19 +5,22 @@ import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { BatchIterator, type ConsumedRecord } from '../../engine/client/consumer/consumed-record.ts'
 import { encodeRecord } from '../../engine/client/producer/encode-record.ts'
 import { type ProducerRecord } from '../../engine/client/records.ts'
+import { type QueuedRecord } from '../../engine/client/queue/queue-options.ts'
 import { handleOf, type TopicHandle } from '../../engine/client/topic-handle.ts'
 import { invalidArgument } from './cluster-plan.ts'
 import { host } from './host-timers.ts'
 import { allowOffline } from '../../base/serde.ts'
 
-/** The input of `recordOf`: a producer record with an optional offset. Its partition defaults to 0. */
+/** The input of `recordOf`: a producer record with an optional offset and ID. Its partition defaults to 0. */
 export interface RecordToRead<K, V> extends ProducerRecord<K, V> {
   /** The offset that the handler sees. Default: 0. */
   readonly offset?: number
+  /** The `id` that a queue handler sees. Default: a string made of the topic, partition and offset. */
+  readonly id?: string
 }
 
 /**
- * Builds the record that a consumer would pass to a handler, without a cluster. The key and value
+ * Builds the record that a consumer or a queue worker would pass to a handler, without a cluster. The key and value
  * are serialized and deserialized with the topic's serdes, so a value that cannot be produced also
  * fails here. `done` and `commit` do nothing.
  *
@@ -27,7 +30,7 @@ export interface RecordToRead<K, V> extends ProducerRecord<K, V> {
 export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
   topic: TopicHandle<K, V> | string,
   record: RecordToRead<K, V>,
-): ConsumedRecord<K, V> {
+): ConsumedRecord<K, V> & QueuedRecord<K, V> {
   const handle = handleOf(topic)
   allowOffline(handle)
   const { key, value, headers, timestampMs } = encodeRecord(handle, record, host.wallMs())
@@ -54,7 +57,10 @@ export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
   }
   const source = { topic: handle, partition: partitionIndex(partition), owner: noopOwner }
   const records = new BatchIterator(source, [{ stored, decompressed: undefined }], range)
-  return present(records.nextRecord(), 'the encoded record')
+  const consumed = present(records.nextRecord(), 'the encoded record')
+  const queued = Object.assign(consumed, { id: record.id ?? `${handle.name}:${partition}:${from}` })
+  // Not enumerable, so that the record still equals one from a consumer.
+  return Object.defineProperty(queued, 'id', { enumerable: false })
 }
 
 /** A no-op offset tracker, because no group commits these records. */

@@ -19,7 +19,7 @@ import {
   type TestClusterOptions,
 } from './cluster-plan.ts'
 import { HostTime } from './host-time.ts'
-import { leaderOf, missingReplicas, unreadyNode } from './wait-conditions.ts'
+import { leaderOf, missingReplicas, progressOf, unreadyNode } from './wait-conditions.ts'
 import { testClientPorts } from './client-ports.ts'
 import { type RealPorts } from './real-ports.ts'
 import { type TestTime } from './test-time.ts'
@@ -31,6 +31,12 @@ const pollIntervalMs = 5
 const startTimeoutMs = 60_000
 /** How long clients may take to flush their records when the cluster closes. */
 const closeTimeoutMs = 1000
+const failureTimeouts = [
+  'broker.session.timeout.ms',
+  'controller.quorum.fetch.timeout.ms',
+  'group.consumer.session.timeout.ms',
+  'replica.lag.time.max.ms',
+] as const
 
 /**
  * An in-process cluster for a test or a test file. It starts in about 200 ms. `close` also closes
@@ -68,7 +74,7 @@ export class TestCluster {
       violate: ({ message }) => this.#defects.push(message),
       onResponse: () => undefined,
       portsOf: (node, process, simulated) => {
-        const clock = { ...simulated.clock, wallMs: () => time.wallMs() }
+        const clock = time.withSkips({ ...simulated.clock, wallMs: () => time.wallMs() }, process)
         const ports = { ...simulated, clock, compressor: this.#compressor }
         return realPorts?.portsFor(node, process, ports) ?? ports
       },
@@ -126,6 +132,7 @@ export class TestCluster {
     if (!node.shouldRun)
       throw invalidArgument(`broker ${id} is not running: call start(${id}) first`)
     this.#cluster.stop(node, 'kill')
+    this.#simulateFailover()
     return Promise.resolve()
   }
 
@@ -140,6 +147,7 @@ export class TestCluster {
     if (process.isPaused)
       throw invalidArgument(`broker ${id} is already paused: call resume(${id}) first`)
     process.pause()
+    this.#simulateFailover()
   }
 
   /** Resumes a paused broker. */
@@ -147,6 +155,7 @@ export class TestCluster {
     const process = this.#running(id)
     if (!process.isPaused) throw invalidArgument(`broker ${id} is not paused`)
     process.resume()
+    this.#simulateFailover()
   }
 
   /** Restarts a killed broker and resolves when it is ready. */
@@ -155,6 +164,7 @@ export class TestCluster {
     if (node.shouldRun)
       throw invalidArgument(`broker ${id} is already running: call kill(${id}) first`)
     await this.#startNodes([node])
+    this.#simulateFailover()
   }
 
   /**
@@ -174,16 +184,23 @@ export class TestCluster {
       const others = hosts.filter((other) => other !== group).flat()
       for (const from of group) for (const to of others) this.#cluster.network.links.cut(from, to)
     }
+    this.#simulateFailover()
   }
 
   /** Removes all network partitions. */
   heal(): void {
     this.#checkOpen()
     this.#cluster.network.links.healAll()
+    this.#simulateFailover()
   }
 
-  /** Advances virtual time, so that hours of retention, timeouts and backoff pass almost instantly. */
-  async advance(ms: number): Promise<void> {
+  /**
+   * Advances virtual time, so that days of delays, retention and backoff pass almost instantly. An
+   * advance of more than five minutes skips the time in which the cluster is idle: scheduled records
+   * and retention see that time pass, but no heartbeats are sent and no sessions expire in it. With
+   * `skipIdle: false`, all of the time is simulated.
+   */
+  async advance(ms: number, { skipIdle = true }: { readonly skipIdle?: boolean } = {}): Promise<void> {
     this.#checkOpen()
     if (!(this.#time instanceof VirtualTime)) {
       throw invalidArgument(
@@ -193,7 +210,10 @@ export class TestCluster {
     if (!Number.isFinite(ms) || ms < 0) {
       throw invalidArgument(`ms is ${String(ms)}: expected a non-negative number of milliseconds`)
     }
-    await this.#time.advance(ms)
+    const { nodes } = this.#cluster
+    // Tiered storage paces its uploads and deletions by the monotonic clock.
+    const isTiered = nodes.some(({ settings }) => settings['remote.log.storage.url'] !== '')
+    await this.#time.advance(ms, skipIdle && !isTiered ? () => progressOf(nodes) : undefined)
   }
 
   /**
@@ -290,6 +310,13 @@ export class TestCluster {
       return Promise.resolve()
     })
     await this.#until(() => unreadyNode(this.#cluster.nodes, nodes), startTimeoutMs)
+  }
+
+  /** After a failure or a repair, no time is skipped until the timeouts that detect it have run out. */
+  #simulateFailover(): void {
+    if (!(this.#time instanceof VirtualTime)) return
+    for (const { settings } of this.#cluster.nodes)
+      for (const name of failureTimeouts) this.#time.skipper.simulate(2 * settings[name])
   }
 
   /** Polls `missing` until it returns undefined. On timeout, its last result becomes the error message. */

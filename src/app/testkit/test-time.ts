@@ -1,11 +1,14 @@
 /** The clock of a test cluster. `HostTime` implements it with real time, and `VirtualTime` with simulated time. */
 import { type Timeline } from '../../sim/runtime/timeline.ts'
+import { type WithSkips } from './time-skipper.ts'
 
 export interface TestTime {
   /** Schedules all events inside the cluster. */
   readonly timeline: Timeline
   /** The wall clock of all nodes and clients. */
   readonly wallMs: () => number
+  /** Adds `skips` to the clock of a node or client, if this time can be skipped. */
+  readonly withSkips: WithSkips
   /** The default timeout of the wait methods, in cluster time. */
   readonly timeoutMs: number
   /** Runs a callback that leaves the simulator and enters test code. */

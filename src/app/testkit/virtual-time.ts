@@ -8,6 +8,7 @@ import { wallStartMs } from '../../sim/runtime/sim-process.ts'
 import { SimScheduler } from '../../sim/runtime/sim-scheduler.ts'
 import { host } from './host-timers.ts'
 import { type TestTime } from './test-time.ts'
+import { type ClusterProgress, TimeSkipper, type WithSkips } from './time-skipper.ts'
 
 /** Virtual time between two checks of the host clock. */
 const sliceMs = 1000
@@ -17,6 +18,8 @@ const headStartMs = 10_000
 
 export class VirtualTime implements TestTime {
   readonly timeline: SimScheduler
+  readonly skipper: TimeSkipper
+  readonly withSkips: WithSkips
   readonly timeoutMs = 60_000
   readonly #host = openSimHost()
   #holdCount = 0
@@ -30,6 +33,8 @@ export class VirtualTime implements TestTime {
   constructor(seed: string | number, fullSpeed: boolean) {
     if (fullSpeed) this.#fullSpeedCount = 1
     this.timeline = new SimScheduler({ seed, host: this.#host })
+    this.skipper = new TimeSkipper(this.timeline)
+    this.withSkips = this.skipper.withSkips
     const endSlice = (): void => {
       this.#pause()
       this.timeline.after(sliceMs, endSlice)
@@ -38,7 +43,7 @@ export class VirtualTime implements TestTime {
   }
 
   wallMs(): number {
-    return Math.floor(wallStartMs + this.timeline.nowMs())
+    return Math.floor(wallStartMs + this.skipper.nowMs())
   }
 
   cross(work: () => void): void {
@@ -60,12 +65,12 @@ export class VirtualTime implements TestTime {
     this.#holdCount = -Infinity
   }
 
-  /** Advances time by `ms` as fast as possible. */
-  async advance(ms: number): Promise<void> {
+  /** Advances time by `ms` as fast as possible. With `progress`, idle time may be skipped. */
+  async advance(ms: number, progress: (() => ClusterProgress) | undefined): Promise<void> {
     const release = this.hold()
     this.#fullSpeedCount += 1
     await new Promise<void>((resolve) => {
-      this.timeline.after(ms, () => {
+      this.skipper.advance(ms, progress, () => {
         this.cross(resolve)
       })
     })

@@ -1,10 +1,11 @@
 /**
- * Inspects the nodes of a test cluster for the wait methods of `TestCluster`. Each function describes what is still
+ * Inspects the nodes of a test cluster for the wait methods of `TestCluster`. A condition describes what is still
  * missing, which becomes the message of the timeout error.
  */
 import { nodeId } from '../../base/id.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../core/metadata/image/image.ts'
 import { type ClusterNode } from '../../sim/sim-cluster.ts'
+import { type ClusterProgress } from './time-skipper.ts'
 
 /**
  * Describes a broker in `nodes` that is not ready yet, or returns undefined if all are. A broker is ready once every
@@ -60,6 +61,17 @@ export function leaderOf(
   const isRunning = all.some(({ shouldRun, planned }) => shouldRun && planned.id === found.leader)
   if (found.leader !== undefined && isRunning) return found.leader
   return `no running broker leads ${topic}-${partition}`
+}
+
+/** Sums up the offsets of all replicas, which change with every append, commit and deletion. */
+export function progressOf(all: readonly ClusterNode[]): ClusterProgress {
+  const progress = { metadata: 0, logs: 0 }
+  for (const each of all) {
+    progress.metadata += imageOf(each)?.offset ?? 0
+    for (const { log, state } of each.node?.internals().hosted() ?? [])
+      progress.logs += log.startOffset() + log.endOffset() + state.highWatermark()
+  }
+  return progress
 }
 
 function partitionsOf(

@@ -43,6 +43,7 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
@@ -305,7 +306,7 @@ export class GroupCoordinator {
   async #expireOffsets(signal: AbortSignal): Promise<void> {
     const { settings, ports } = this.#options
     for (;;) {
-      await sleep(ports.clock, settings['offsets.retention.check.interval.ms'], signal)
+      await sleep(longTermOf(ports.clock), settings['offsets.retention.check.interval.ms'], signal)
       if (signal.aborted) return
       for (const opening of this.#services.values()) {
         const service = await opening

@@ -36,6 +36,7 @@ import { decided, type Decision } from '../../core/state-machine/state-machine.t
 import { type Ports } from '../ports/ports.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
@@ -287,7 +288,7 @@ export class TransactionCoordinator {
     const { coordinator, ports } = this.#options
     while (!signal.aborted) {
       for (const shard of coordinator.loadedShards()) await this.#checkShard(shard)
-      await sleep(ports.clock, checkIntervalMs, signal)
+      await sleep(longTermOf(ports.clock), checkIntervalMs, signal)
     }
   }
 

@@ -13,6 +13,7 @@ import { isCompacted } from '../../core/config/settings/topic-settings.ts'
 import { planCompaction, type CompactionPlan } from '../../core/replica/compaction-plan.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
+import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { Throttle } from '../runtime/throttle.ts'
@@ -59,7 +60,7 @@ export class LogCleaner {
   /** Compacts the due logs every `log.cleaner.backoff.ms`, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await sleep(this.#deps.ports.clock, this.#setting('log.cleaner.backoff.ms'), signal)
+      await sleep(longTermOf(this.#deps.ports.clock), this.#setting('log.cleaner.backoff.ms'), signal)
       const directories = new Set<ParentDirectory>()
       for (const hosted of this.#deps.hosted()) {
         directories.add(hosted.log.directory())

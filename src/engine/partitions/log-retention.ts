@@ -8,6 +8,7 @@ import { type Offset } from '../../base/id.ts'
 import { planRetention } from '../../core/replica/retention-plan.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
+import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type HostedPartition } from './hosted-partition.ts'
@@ -25,7 +26,7 @@ export interface LogRetentionDeps {
 export async function runRetention(deps: LogRetentionDeps, signal: AbortSignal): Promise<void> {
   const ages = new Ages()
   for (;;) {
-    await sleep(deps.ports.clock, deps.intervalMs, signal)
+    await sleep(longTermOf(deps.ports.clock), deps.intervalMs, signal)
     if (signal.aborted) return
     const ageOf = ages.at(deps.time.now())
     for (const hosted of [...deps.hosted()]) await enforceRetention(deps, hosted, ageOf)

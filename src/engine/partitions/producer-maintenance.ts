@@ -8,6 +8,7 @@ import { type Notifier } from '../runtime/notifier.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sweep } from '../runtime/sweep.ts'
 import { type HostedPartition } from './hosted-partition.ts'
+import { longTermOf } from '../runtime/skipped-time.ts'
 
 export interface ProducerMaintenanceDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
@@ -50,7 +51,7 @@ export class ProducerMaintenance {
   async run(signal: AbortSignal): Promise<void> {
     for (let round = 1; !signal.aborted; round++) {
       // A reopened directory may contain records whose writes appeared to fail.
-      const timeout = { clock: this.#deps.ports.clock, ms: snapshotEveryMs }
+      const timeout = { clock: longTermOf(this.#deps.ports.clock), ms: snapshotEveryMs }
       await this.#deps.directoryChanged.wait({ signal, timeout })
       const maintain = (hosted: HostedPartition): void => {
         // An old image may have a shorter expiration than the effective one.

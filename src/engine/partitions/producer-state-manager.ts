@@ -26,6 +26,7 @@ import {
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
+import { longTermOf } from '../runtime/skipped-time.ts'
 
 /** A snapshot is taken after this many appended bytes, which limits the replay after a crash. */
 const snapshotAfterBytes = 8 * 1024 * 1024
@@ -48,7 +49,7 @@ export class ProducerStateManager {
 
   constructor(log: PartitionLog, clock: Clock) {
     this.#log = log
-    this.#clock = clock
+    this.#clock = longTermOf(clock)
     const state = this.#latestSnapshotState()
     if (state.endOffset() === log.endOffset()) this.#state = state
   }

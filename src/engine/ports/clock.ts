@@ -21,4 +21,11 @@ export interface Clock {
    * simulator.
    */
   readonly background?: Clock
+  /** Present only in the testkit, which can skip idle time. See `engine/runtime/skipped-time.ts`. */
+  readonly skips?: {
+    /** The long-term clock, whose `nowMs` and timers count skipped time. */
+    readonly clock: Clock
+    /** Until cancelled, `msMax` is called before each skip and returns how much time may be skipped. */
+    readonly limit: (msMax: () => number) => Timer
+  }
 }

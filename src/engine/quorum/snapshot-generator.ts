@@ -69,7 +69,7 @@ export class SnapshotGenerator {
   /** Writes snapshots until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, metadata, files } = this.#deps
-    let last = { bytes: 0, atMs: clock.nowMs(), damagedCount: files.corruptCount() }
+    let last = { bytes: 0, atMs: this.#time.now().nowMs, damagedCount: files.corruptCount() }
     while (!signal.aborted) {
       const ms = this.#time.now().nowMs - last.atMs
       const since = { bytes: metadata.logBytes() - last.bytes, ms }
@@ -80,7 +80,7 @@ export class SnapshotGenerator {
       }
       const started = {
         bytes: metadata.logBytes(),
-        atMs: clock.nowMs(),
+        atMs: this.#time.now().nowMs,
         damagedCount: files.corruptCount(),
       }
       if (await this.#take(metadata.current())) last = started

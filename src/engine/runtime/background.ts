@@ -4,6 +4,7 @@
  * `background` are for environments where process exit does not apply, such as the simulator.
  */
 import { type Clock, type Timer } from '../ports/clock.ts'
+import { longTermOf } from './skipped-time.ts'
 
 /** The maximum delay of `setTimeout`, about 24 days. */
 const delayMsMax = 0x7fffffff
@@ -19,5 +20,5 @@ export function keepAlive(
   ms = delayMsMax,
   onExpired: () => void = () => undefined,
 ): Timer | undefined {
-  return clock.background === undefined ? undefined : clock.after(ms, onExpired)
+  return clock.background === undefined ? undefined : longTermOf(clock).after(ms, onExpired)
 }

@@ -7,6 +7,7 @@
  */
 import { type Moment } from '../../base/ages.ts'
 import { type Clock } from '../ports/clock.ts'
+import { longTermOf } from './skipped-time.ts'
 
 /**
  * The minimum and maximum offset of the wall clock from the monotonic clock during the minute that starts at `fromMs`.
@@ -27,7 +28,7 @@ export class SteadyTime {
   #maxOffsetMs = -Infinity
 
   constructor(clock: Clock) {
-    this.#clock = clock
+    this.#clock = longTermOf(clock)
     this.now()
   }
 

@@ -32,6 +32,7 @@ import { notLeader, type Dispatcher } from './dispatcher.ts'
 import { countsOf, listEntries, listSchedules } from './listing.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-replica.ts'
+import { momentOf } from '../runtime/skipped-time.ts'
 
 /**
  * Producers wait while the index lags the log by more than this many records, because rounds are replayed after that
@@ -194,8 +195,7 @@ export class ScheduleManager {
   }
 
   #moment(): Moment {
-    const { clock } = this.#deps.ports
-    return { nowMs: clock.nowMs(), wallMs: clock.wallMs() }
+    return momentOf(this.#deps.ports.clock)
   }
 }
 

@@ -13,6 +13,7 @@ import { ScheduleClock, type AcceptedWallClock } from '../../core/schedule/sched
 import { StorageFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { Backoff } from '../runtime/backoff.ts'
+import { longTermOf, momentOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Dispatcher, notLeader } from './dispatcher.ts'
 import { ScheduleIndex } from './schedule-index.ts'
@@ -45,6 +46,8 @@ export class ScheduleReplica {
   #freshFrom: Offset
   /** The path of an index that must be deleted before another is opened. */
   #pathToDelete: string | undefined
+  /** When the dispatcher has work next, by the long-term clock. */
+  #dueAtMs = Infinity
 
   constructor(deps: ScheduleDeps, log: ScheduleLog, wallClock: AcceptedWallClock) {
     this.log = log
@@ -88,7 +91,11 @@ export class ScheduleReplica {
 
   /** Follows the log until `signal` aborts or the replica is removed from this broker. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, entropy, telemetry } = this.#deps.ports
+    const { entropy, telemetry } = this.#deps.ports
+    const clock = longTermOf(this.#deps.ports.clock)
+    const skipLimit = this.#deps.ports.clock.skips?.limit(() =>
+      (this.#dispatcher?.index.schedule.deliveries.size ?? 0) > 0 ? 0 : this.#dueAtMs - clock.nowMs(),
+    )
     const backoff = new Backoff(faultBackoff, entropy)
     while (!signal.aborted && !this.log.isDropped()) {
       this.#isWoken = false
@@ -105,6 +112,7 @@ export class ScheduleReplica {
         await sleep(clock, backoff.nextMs(), signal)
       }
     }
+    skipLimit?.cancel()
     await this.#close({ deleteIndex: this.log.isDropped() })
     this.#progressed.notify()
     await this.#deleteStaleIndex().catch(ignoreFault)
@@ -124,7 +132,9 @@ export class ScheduleReplica {
       return 0
     }
     this.#syncLeadership(index)
+    const { nowMs } = this.#moment()
     const dueInMs = (await this.#dispatcher?.step()) ?? Infinity
+    this.#dueAtMs = nowMs + dueInMs
     const from = offset(Math.max(end, log.startOffset()))
     const upTo = log.highWatermark()
     if (from >= upTo) return this.#dispatcher ? Math.min(dueInMs, leaderIdleMs) : followerIdleMs
@@ -207,8 +217,7 @@ export class ScheduleReplica {
   }
 
   #moment(): Moment {
-    const { clock } = this.#deps.ports
-    return { nowMs: clock.nowMs(), wallMs: clock.wallMs() }
+    return momentOf(this.#deps.ports.clock)
   }
 }
 

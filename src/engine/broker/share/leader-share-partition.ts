@@ -26,8 +26,10 @@ import {
   type ShareRules,
 } from '../../../core/replica/share/share-partition.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { type Timer } from '../../ports/clock.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
+import { preventSkips } from '../../runtime/skipped-time.ts'
 import { type WheelEntry } from '../../runtime/timer-wheel.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { fetch } from '../handlers/fetch.ts'
@@ -82,6 +84,8 @@ export class LeaderSharePartition {
   #usedAtMs: number
   #failure: ItemError | undefined
   #timer: { readonly atMs: number; readonly entry: WheelEntry } | undefined
+  /** Set while there are locks or redelivery delays, which run on the monotonic clock. */
+  #noSkips: Timer | undefined
   #isEnded = false
   /** A moving average of the record size, which keeps reads no larger than necessary. */
   #recordBytes = 1024
@@ -119,6 +123,7 @@ export class LeaderSharePartition {
     this.#isEnded = true
     this.#unwatch()
     this.#timer?.entry.cancel()
+    this.#noSkips?.cancel()
     this.#claimed.ended(this)
     this.#notify()
   }
@@ -277,7 +282,10 @@ export class LeaderSharePartition {
   #armTimer(): void {
     const { ports, wheel } = this.#deps
     const nowMs = ports.clock.nowMs()
-    const atMs = Math.min(this.state.nextDeadlineMs(nowMs), nowMs + confirmMs)
+    const deadlineAtMs = this.state.nextDeadlineMs(nowMs)
+    this.#noSkips?.cancel()
+    this.#noSkips = deadlineAtMs < Infinity ? preventSkips(ports.clock) : undefined
+    const atMs = Math.min(deadlineAtMs, nowMs + confirmMs)
     if (this.#timer !== undefined && this.#timer.atMs <= atMs) return
     this.#timer?.entry.cancel()
     const entry = wheel.at(atMs, () => {

@@ -19,6 +19,7 @@ import {
   ShareStateMachine,
 } from '../../../core/coordinator/share/share-state-machine.ts'
 import { type Decision } from '../../../core/state-machine/state-machine.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type CoordinatorRuntime } from '../../state-machine/coordinator-runtime.ts'
 import { type StateMachineSpec } from '../../state-machine/coordinator-shard.ts'
@@ -105,7 +106,7 @@ export class ShareCoordinator {
     const { ports, metadata, registrationState } = this.#deps
     let missingBefore = new Set<TopicId>()
     for (;;) {
-      await sleep(ports.clock, sweepPauseMs, signal)
+      await sleep(longTermOf(ports.clock), sweepPauseMs, signal)
       if (signal.aborted) return
       const missing = new Set<TopicId>()
       const isDeleted = (id: TopicId): boolean => {

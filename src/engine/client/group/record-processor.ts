@@ -1,5 +1,5 @@
 /** Runs the attempts of one record for `consumer.run`, and sleeps between them. `handler/` decides what follows a failure. */
-import { sleep } from '../../runtime/sleep.ts'
+import { preventSkips, skippableSleep } from '../../runtime/skipped-time.ts'
 import { type ClientPorts } from '../cluster/cluster-view.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { decode, runAttempt } from '../handler/attempt.ts'
@@ -73,9 +73,11 @@ export class RecordProcessor<K, V> {
       const decoded = decode(delayCount === 0 ? record : restore(record))
       if ('error' in decoded) return decoded
       const context = { signal: stopping, attempt }
+      const running = preventSkips(ports.clock)
       const failure = await schedule(async () =>
         runAttempt(handler, decoded, context, failures.attemptRules),
       )
+      running?.cancel()
       if (failure === undefined || failure === 'ended') return failure
       failed(record, { attemptCount: attempt, reason: reasonOf(failure.error) })
       const step = nextStep(failure, failures.policy)
@@ -83,7 +85,7 @@ export class RecordProcessor<K, V> {
       sinceMs ??= ports.clock.nowMs()
       if (step.type === 'retry') attempt += 1
       else failures.reportTransient(record, failure.error, sinceMs)
-      await sleep(ports.clock, delayMsOf(step, delayCount, ports.entropy), ending)
+      await skippableSleep(ports.clock, delayMsOf(step, delayCount, ports.entropy), ending)
       if (ending.aborted) return 'ended'
     }
   }

@@ -11,6 +11,7 @@ import { assert, present } from '../../../base/assert.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { TimeSlicer } from '../../runtime/time-slicer.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -166,7 +167,7 @@ export class QueueRun<K, V> {
     const { cluster, options } = this.#deps
     const pauseMs = Math.min(tickMs, options.lockMs / 4)
     for (;;) {
-      await sleep(this.#clock, pauseMs, signal)
+      await sleep(longTermOf(this.#clock), pauseMs, signal)
       if (signal.aborted) return
       if (cluster.lost !== undefined) throw cluster.lost
       const nowMs = this.#clock.nowMs()

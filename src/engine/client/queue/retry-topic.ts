@@ -10,6 +10,7 @@ import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { nextOffset } from '../../../core/record/batch-header.ts'
 import { encodeBatch, type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { type Notifier } from '../../runtime/notifier.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 import { isAuthorizationError, missingPermissions } from '../cluster/permissions.ts'
 import { existingTopic, requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -127,7 +128,7 @@ export async function awaitRetryTopic(
 ): Promise<boolean> {
   const { clock, telemetry } = cluster.ports
   for (let pauseMs = lookupIntervalMs; ;) {
-    await created.wait({ signal, timeout: { clock, ms: pauseMs } })
+    await created.wait({ signal, timeout: { clock: longTermOf(clock), ms: pauseMs } })
     if (signal.aborted) return false
     pauseMs = lookupIntervalMs
     try {

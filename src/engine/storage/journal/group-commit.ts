@@ -28,6 +28,7 @@ import { type Checkpointer } from '../maintenance/checkpointer.ts'
 import { type IntervalFlush } from './interval-flush.ts'
 import { type TruncationEntry, groupHeadBytes, type JournalEntry } from './journal-group.ts'
 import { type CommittedGroup, type GroupLocation, type JournalRing } from './journal-ring.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 
 /** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
 const checkpointAllFraction = 0.6
@@ -370,7 +371,7 @@ export class GroupCommit {
     const { clock, checkpointer, interval, disk, settings } = this.#deps
     const { generation } = location
     const done: CommittedGroup = { number: location.header.number, generation }
-    const atMs = clock.nowMs()
+    const atMs = longTermOf(clock).nowMs()
     let heldBytes = 0
     for (const item of journaled) {
       const { log, entry, commitTruncation } = item

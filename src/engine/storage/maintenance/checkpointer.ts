@@ -13,6 +13,7 @@ import { extentsOf, maxTimestampOf } from '../log/placement.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
 import { type Extent } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 
 /**
  * The size limit of a round. The journal's next write waits behind the round's fsync: with 4 MiB rounds one append in
@@ -224,7 +225,7 @@ export class Checkpointer {
     this.#checkpointing.delete(log)
     log.endOperation()
     const [oldest] = log.held
-    const ageMs = this.#deps.clock.nowMs() - (oldest?.atMs ?? Infinity)
+    const ageMs = longTermOf(this.#deps.clock).nowMs() - (oldest?.atMs ?? Infinity)
     if (ageMs > log.policy.segmentMs) this.checkpointSoon(log)
     else if (log.isCheckpointDue(this.#deps.settings.checkpointBytes))
       this.checkpointEventually(log)

@@ -1,0 +1,152 @@
+/**
+ * Skips idle time during a long `advance`. A skip moves the wall clock and the long-term clock of all nodes and clients
+ * at once, while their monotonic clock does not advance (see `engine/runtime/skipped-time.ts`).
+ *
+ * Invariant: time is skipped only while no log is changing, and never beyond a limit that a node or client has set.
+ * When in doubt, time is simulated, which is slower but always right.
+ */
+import { type Clock, type Timer } from '../../engine/ports/clock.ts'
+import { type SimProcess } from '../../sim/runtime/sim-process.ts'
+import { type Timeline } from '../../sim/runtime/timeline.ts'
+
+/** Numbers that change whenever the cluster does more than exchange heartbeats. */
+export interface ClusterProgress {
+  readonly metadata: number
+  readonly logs: number
+}
+
+/** Turns a clock of a process into one that knows about skips. Long-term timers run on `clock.after`. */
+export type WithSkips = (clock: Clock, process: SimProcess) => Clock
+
+/** An advance up to this length is simulated in full. */
+const simulatedMsMax = 300_000
+/** The start of an advance is simulated, so that the transaction coordinator sees open transactions begin. */
+const headMs = 2000
+/** The end of an advance is simulated, so that consumers commit and the last maintenance finishes. */
+const tailMs = 6000
+/** An advance takes at least this many skips, because maintenance such as compaction needs several rounds. */
+const skipCountMin = 50
+/** The cluster is idle if no log has changed for this long. */
+const quietMs = 125
+/** Clients and coordinators have this long to react to a metadata change. */
+const metadataSettleMs = 15_000
+
+export class TimeSkipper {
+  readonly #timeline: Timeline
+  readonly #limits = new Set<{ readonly msMax: () => number }>()
+  /** For each pending long-term timer, the function that reschedules it after a skip. */
+  readonly #timers = new Set<() => void>()
+  #skippedMs = 0
+  /** Nothing is skipped before this time on the timeline. */
+  #simulateUntilMs = 0
+  #seen: ClusterProgress | undefined
+  #advanceCount = 0
+  #nextCheck: Timer | undefined
+
+  constructor(timeline: Timeline) {
+    this.#timeline = timeline
+  }
+
+  /** The long-term clock: simulated time plus skipped time. */
+  nowMs(): number {
+    return this.#timeline.nowMs() + this.#skippedMs
+  }
+
+  /** Skips nothing during the next `ms`. */
+  simulate(ms: number): void {
+    this.#simulateUntilMs = Math.max(this.#simulateUntilMs, this.#timeline.nowMs() + ms)
+  }
+
+  readonly withSkips: WithSkips = (clock, process) => {
+    const owned = new Set<Timer>()
+    process.whenKilled(() => {
+      for (const each of owned) each.cancel()
+    })
+    const own = (timer: Timer): Timer => {
+      const cancel = (): void => {
+        owned.delete(timer)
+        timer.cancel()
+      }
+      owned.add(timer)
+      return { cancel }
+    }
+    const after: Clock['after'] = (delayMs, work) => {
+      const timer: Timer = own(
+        this.#after(clock, delayMs, () => {
+          timer.cancel()
+          work()
+        }),
+      )
+      return timer
+    }
+    const skips: Clock['skips'] = {
+      clock: { nowMs: () => this.nowMs(), wallMs: clock.wallMs, after },
+      // A paused process can do nothing about what is due.
+      limit: (msMax) => own(this.#limit(() => (process.isPaused ? Infinity : msMax()))),
+    }
+    return { ...clock, skips }
+  }
+
+  /** Calls `done` after `ms`. Without `progress`, all of that time is simulated. */
+  advance(ms: number, progress: (() => ClusterProgress) | undefined, done: () => void): void {
+    const maySkip = progress !== undefined && ms > simulatedMsMax
+    const tailAtMs = this.nowMs() + ms - tailMs
+    const limit = this.#limit(() =>
+      maySkip ? Math.min(ms / skipCountMin, tailAtMs - this.nowMs()) : 0,
+    )
+    if (maySkip) {
+      this.simulate(headMs)
+      if (this.#advanceCount++ === 0) this.#check(progress)
+    }
+    this.#after(this.#timeline, ms, () => {
+      limit.cancel()
+      if (maySkip && --this.#advanceCount === 0) this.#nextCheck?.cancel()
+      done()
+    })
+  }
+
+  #check(progress: () => ClusterProgress): void {
+    const seen = progress()
+    if (seen.metadata !== this.#seen?.metadata) this.simulate(metadataSettleMs)
+    const isQuiet = seen.logs === this.#seen?.logs
+    this.#seen = seen
+    if (isQuiet && this.#timeline.nowMs() >= this.#simulateUntilMs) this.#skip()
+    this.#nextCheck = this.#timeline.after(quietMs, () => {
+      this.#check(progress)
+    })
+  }
+
+  #skip(): void {
+    let ms = Infinity
+    for (const { msMax } of this.#limits) ms = Math.min(ms, Math.floor(msMax()))
+    if (ms <= quietMs) return
+    this.#skippedMs += ms
+    for (const reschedule of this.#timers) reschedule()
+  }
+
+  #limit(msMax: () => number): Timer {
+    const limit = { msMax }
+    this.#limits.add(limit)
+    return { cancel: () => this.#limits.delete(limit) }
+  }
+
+  #after(clock: Pick<Clock, 'after'>, delayMs: number, work: () => void): Timer {
+    const atMs = this.nowMs() + delayMs
+    const fire = (): void => {
+      this.#timers.delete(reschedule)
+      work()
+    }
+    let timer = clock.after(delayMs, fire)
+    const reschedule = (): void => {
+      timer.cancel()
+      timer = clock.after(Math.max(0, atMs - this.nowMs()), fire)
+    }
+    this.#timers.add(reschedule)
+    return {
+      cancel: () => {
+        this.#timers.delete(reschedule)
+        timer.cancel()
+      },
+    }
+  }
+}
