@@ -42,7 +42,7 @@ export class PersistentMap<K extends Key, V> {
     let node = this.#root
     for (let shift = 0; node?.kind === 'branch'; shift += bitsPerLevel) {
       const bit = bitFor(hash, shift)
-      node = (node.bitmap & bit) === 0 ? undefined : node.children[indexFor(node.bitmap, bit)]
+      node = childAt(node, bit)
     }
     if (node?.hash !== hash) return undefined
     return node.pairs.find(([candidate]) => candidate === key)?.[1]
@@ -65,6 +65,15 @@ export class PersistentMap<K extends Key, V> {
       remove(this.#root, key, { hash: hashOf(key), shift: 0 }),
       this.size - 1,
     )
+  }
+
+  /**
+   * Yields the keys whose values differ from those in `before`. Shared subtrees are skipped, so for a map that was
+   * derived from `before`, the cost depends on the changes and not on the size.
+   */
+  *changedKeys(before: PersistentMap<K, V>): Generator<K> {
+    for (const key of new Set(unsharedKeys(before.#root, this.#root)))
+      if (before.get(key) !== this.get(key)) yield key
   }
 
   *entries(): Generator<readonly [K, V]> {
@@ -164,6 +173,20 @@ function remove<K extends Key, V>(
     bitmap: shrunk === undefined ? node.bitmap & ~bit : node.bitmap,
     children,
   }
+}
+
+/** Yields the keys of both trees, except those in subtrees that they share. A key may be yielded twice. */
+function* unsharedKeys<K, V>(one: MapNode<K, V> | undefined, other: MapNode<K, V> | undefined): Generator<K> {
+  if (one === other) return
+  if (one?.kind === 'branch' && other?.kind === 'branch') {
+    for (let bit = 1; bit !== 0; bit <<= 1) yield* unsharedKeys(childAt(one, bit), childAt(other, bit))
+    return
+  }
+  for (const node of [one, other]) if (node !== undefined) for (const [key] of walk(node)) yield key
+}
+
+function childAt<K, V>({ bitmap, children }: Branch<K, V>, bit: number): MapNode<K, V> | undefined {
+  return (bitmap & bit) === 0 ? undefined : children[indexFor(bitmap, bit)]
 }
 
 function* walk<K, V>(node: MapNode<K, V>): Generator<readonly [K, V]> {

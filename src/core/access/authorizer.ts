@@ -4,6 +4,7 @@
  * lookup.
  */
 import { type TopicId } from '../../base/id.ts'
+import { PersistentMap } from '../../base/persistent-map.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { type ErrorCode, reject, type Rejection } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
@@ -31,10 +32,9 @@ const callerCountMax = 10_000
 
 export class Authorizer {
   readonly #options: AuthorizerOptions
-  #acls: MetadataImage['acls'] | undefined
+  /** The ACLs that are in the index. */
+  #acls: MetadataImage['acls'] = PersistentMap.empty()
   #index = new AclIndex([])
-  /** True if any ACL is restricted to one host. */
-  #dependsOnHost = false
   #cache = new RecentMap<string, Access>(callerCountMax)
   /** The caller of the previous request, which often also sends the next one. */
   #last: (Caller & { readonly access: Access | undefined }) | undefined
@@ -46,8 +46,8 @@ export class Authorizer {
   /** Returns the permissions of a caller, or undefined for a super user. `peer` is the caller's address and port. */
   accessOf(principal: string, peer: string): Access | undefined {
     const { acls } = this.#options.image()
-    if (acls !== this.#acls) this.#rebuildIndex(acls)
-    const host = this.#dependsOnHost ? hostOf(peer) : ''
+    if (acls !== this.#acls) this.#updateIndex(acls)
+    const host = this.#index.dependsOnHost() ? hostOf(peer) : ''
     const last = this.#last
     if (last?.principal === principal && last.host === host) return last.access
     const access = this.#options.superUsers.has(principal)
@@ -87,11 +87,17 @@ export class Authorizer {
     return access
   }
 
-  #rebuildIndex(acls: MetadataImage['acls']): void {
-    const entries = [...acls.values()]
+  #updateIndex(acls: MetadataImage['acls']): void {
+    const changed = [...acls.changedKeys(this.#acls)]
+    const addsHost = changed.some((key) => (acls.get(key)?.host ?? wildcard) !== wildcard)
+    // A request in flight may hold an `Access` without a host, which must never see an ACL that depends on one.
+    if (addsHost && !this.#index.dependsOnHost()) this.#index = new AclIndex(this.#acls.values())
+    for (const key of changed) {
+      const [removed, added] = [this.#acls.get(key), acls.get(key)]
+      if (removed !== undefined) this.#index.remove(removed)
+      if (added !== undefined) this.#index.add(added)
+    }
     this.#acls = acls
-    this.#index = new AclIndex(entries)
-    this.#dependsOnHost = entries.some(({ host }) => host !== wildcard)
     this.#cache = new RecentMap(callerCountMax)
     this.#last = undefined
   }

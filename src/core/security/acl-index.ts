@@ -2,6 +2,7 @@
  * Evaluates ACLs like Kafka's `StandardAuthorizer`: a deny ACL overrides all allow ACLs. ACLs are indexed by resource
  * name, so a decision costs one lookup per distinct prefix length, regardless of the number of ACLs.
  */
+import { present } from '../../base/assert.ts'
 import {
   type Acl,
   type AclOperation,
@@ -23,11 +24,12 @@ export interface Caller {
 /** The result of evaluating ACLs. `none` means that the resource has no ACL for any principal. */
 export type AclDecision = 'allowed' | 'denied' | 'none'
 
-/** The ACLs of one resource type, by resource name. */
-interface AclsByName {
-  readonly literal: Map<string, Acl[]>
-  readonly prefixed: Map<string, Acl[]>
-  readonly prefixLengths: Set<number>
+/** The ACLs of one resource type. `literal` and `prefixed` are keyed by resource name. No set is empty. */
+interface AclsOfType {
+  readonly literal: Map<string, Set<Acl>>
+  readonly prefixed: Map<string, Set<Acl>>
+  readonly byPrefixLength: Map<number, Set<Acl>>
+  readonly byPrincipal: Map<string, Set<Acl>>
 }
 
 /** Maps an operation to the operations whose permission implies it. */
@@ -37,24 +39,22 @@ const impliedBy: { readonly [O in RequestOperation]?: readonly AclOperation[] } 
 }
 
 export class AclIndex {
-  readonly #types = new Map<ResourceType, AclsByName>()
+  readonly #types = new Map<ResourceType, AclsOfType>()
+  /** Maps each added ACL to its copy with a normalized host. */
+  readonly #indexed = new Map<Acl, Acl>()
+  #hostCount = 0
 
   constructor(acls: Iterable<Acl>) {
-    for (const acl of acls) this.#add(acl)
+    for (const acl of acls) this.add(acl)
   }
 
   /** Decides whether the caller may perform an operation on a resource. */
   decide(caller: Caller, operation: RequestOperation, { type, name }: Resource): AclDecision {
-    let hasEntries = false
-    let isAllowed = false
-    for (const acls of this.#aclsFor(type, name)) {
-      hasEntries = true
-      const matching = acls.filter((acl) => matches(acl, caller, operation))
-      if (matching.some(({ permission }) => permission === 'deny')) return 'denied'
-      isAllowed ||= matching.length > 0
-    }
-    if (isAllowed) return 'allowed'
-    return hasEntries ? 'denied' : 'none'
+    const acls = this.#aclsFor(type, name)
+    if (acls.length === 0) return 'none'
+    const matching = acls.filter((acl) => matches(acl, caller, operation))
+    const isDenied = matching.length === 0 || matching.some(({ permission }) => permission === 'deny')
+    return isDenied ? 'denied' : 'allowed'
   }
 
   /** Returns an allow ACL that matches, if there is one. */
@@ -64,7 +64,6 @@ export class AclIndex {
     { type, name }: Resource,
   ): Acl | undefined {
     return this.#aclsFor(type, name)
-      .flat()
       .find((acl) => acl.permission === 'allow' && matches(acl, caller, operation))
   }
 
@@ -74,7 +73,6 @@ export class AclIndex {
    */
   isDenied(caller: Caller, operation: RequestOperation, { type, name }: Resource): boolean {
     return this.#aclsFor(type, name)
-      .flat()
       .some((acl) => acl.permission === 'deny' && matches(acl, caller, operation))
   }
 
@@ -83,10 +81,9 @@ export class AclIndex {
    * `authorizeByResourceType`.
    */
   allowsAny(caller: Caller, operation: RequestOperation, type: ResourceType): boolean {
-    const byName = this.#types.get(type)
-    if (byName === undefined) return false
-    const matching = [...byName.literal.values(), ...byName.prefixed.values()]
-      .flat()
+    const byPrincipal = this.#types.get(type)?.byPrincipal
+    const matching = [caller.principal, wildcardPrincipal]
+      .flatMap((principal) => [...(byPrincipal?.get(principal) ?? [])])
       .filter((acl) => matches(acl, caller, operation))
     const denials = matching.filter(({ permission }) => permission === 'deny')
     return matching.some(
@@ -94,31 +91,61 @@ export class AclIndex {
     )
   }
 
-  #add(entry: Acl): void {
+  /** Adds an ACL that is not in the index. */
+  add(entry: Acl): void {
     const acl = { ...entry, host: normalizeAddress(entry.host) ?? entry.host }
-    const byName = this.#types.get(acl.resourceType) ?? {
-      literal: new Map<string, Acl[]>(),
-      prefixed: new Map<string, Acl[]>(),
-      prefixLengths: new Set<number>(),
+    const { resourceType, patternType, name, principal } = acl
+    const ofType = this.#types.get(resourceType) ?? {
+      literal: new Map<string, Set<Acl>>(),
+      prefixed: new Map<string, Set<Acl>>(),
+      byPrefixLength: new Map<number, Set<Acl>>(),
+      byPrincipal: new Map<string, Set<Acl>>(),
     }
-    this.#types.set(acl.resourceType, byName)
-    const { name, patternType } = acl
-    const named = byName[patternType].get(name)
-    if (named === undefined) byName[patternType].set(name, [acl])
-    else named.push(acl)
-    if (patternType === 'prefixed') byName.prefixLengths.add(name.length)
+    this.#types.set(resourceType, ofType)
+    this.#indexed.set(entry, acl)
+    addTo(ofType[patternType], name, acl)
+    addTo(ofType.byPrincipal, principal, acl)
+    if (patternType === 'prefixed') addTo(ofType.byPrefixLength, name.length, acl)
+    if (acl.host !== wildcard) this.#hostCount += 1
   }
 
-  #aclsFor(type: ResourceType, name: string): readonly (readonly Acl[])[] {
-    const byName = this.#types.get(type)
-    if (byName === undefined) return []
-    const { literal, prefixed, prefixLengths } = byName
+  /** Removes an ACL. `entry` must be the object that was added. */
+  remove(entry: Acl): void {
+    const acl = present(this.#indexed.get(entry), 'the ACL to remove')
+    const { resourceType, patternType, name, principal } = acl
+    const ofType = present(this.#types.get(resourceType), 'the ACLs of its type')
+    this.#indexed.delete(entry)
+    removeFrom(ofType[patternType], name, acl)
+    removeFrom(ofType.byPrincipal, principal, acl)
+    if (patternType === 'prefixed') removeFrom(ofType.byPrefixLength, name.length, acl)
+    if (acl.host !== wildcard) this.#hostCount -= 1
+  }
+
+  /** Whether any ACL is restricted to one host. */
+  dependsOnHost(): boolean {
+    return this.#hostCount > 0
+  }
+
+  #aclsFor(type: ResourceType, name: string): readonly Acl[] {
+    const ofType = this.#types.get(type)
+    if (ofType === undefined) return []
+    const { literal, prefixed, byPrefixLength } = ofType
     const found = [literal.get(name), name === wildcard ? undefined : literal.get(wildcard)]
-    for (const length of prefixLengths) {
+    for (const length of byPrefixLength.keys()) {
       if (length <= name.length) found.push(prefixed.get(name.slice(0, length)))
     }
-    return found.filter((acls) => acls !== undefined)
+    return found.flatMap((acls) => [...(acls ?? [])])
   }
+}
+
+function addTo<K>(index: Map<K, Set<Acl>>, key: K, acl: Acl): void {
+  index.set(key, (index.get(key) ?? new Set<Acl>()).add(acl))
+}
+
+function removeFrom<K>(index: Map<K, Set<Acl>>, key: K, acl: Acl): void {
+  const acls = index.get(key)
+  acls?.delete(acl)
+  if (acls?.size === 0) index.delete(key)
 }
 
 function matches(acl: Acl, { principal, host }: Caller, operation: RequestOperation): boolean {

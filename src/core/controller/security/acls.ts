@@ -10,7 +10,7 @@ import {
 } from '../../api/security.ts'
 import { supportsSecurity } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
-import { aclKey, matchesFilter } from '../../security/acl.ts'
+import { type Acl, type AclFilter, aclKey, matchesFilter } from '../../security/acl.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { validateAcl } from './validate-acl.ts'
@@ -21,8 +21,7 @@ export function decideDescribeAcls(
 ): Decision<DescribeAclsResponse> {
   const disabled = requireAuthorizer(view)
   if (disabled !== undefined) return disabled
-  const acls = [...view.image.acls.values()].filter((acl) => matchesFilter(filter, acl))
-  return decided([], { acls })
+  return decided([], { acls: aclsMatching(view, filter) })
 }
 
 /** Creates each ACL independently. Creating an existing ACL succeeds without a record. */
@@ -49,17 +48,34 @@ export function decideDeleteAcls(
 ): Decision<DeleteAclsResponse> {
   const disabled = requireAuthorizer(view)
   if (disabled !== undefined) return disabled
-  const remaining = new Set(view.image.acls.values())
+  const removed = new Set<Acl>()
   const records: MetadataRecord[] = []
   const results = filters.map((filter) => {
-    const deleted = [...remaining].filter((acl) => matchesFilter(filter, acl))
+    const deleted = aclsMatching(view, filter).filter((acl) => !removed.has(acl))
     for (const acl of deleted) {
-      remaining.delete(acl)
+      removed.add(acl)
       records.push({ type: 'remove-access-control-entry', ...acl })
     }
     return { deleted }
   })
   return decided(records, { results })
+}
+
+/** A filter that names one ACL completely needs no scan. */
+function aclsMatching({ image }: ClusterView, filter: AclFilter): readonly Acl[] {
+  const named = aclNamedBy(filter)
+  if (named === undefined) return [...image.acls.values()].filter((acl) => matchesFilter(filter, acl))
+  const found = image.acls.get(aclKey(named))
+  return found === undefined ? [] : [found]
+}
+
+function aclNamedBy(filter: AclFilter): Acl | undefined {
+  const { resourceType, patternType, name, principal, host, operation, permission } = filter
+  if (resourceType === undefined || name === undefined) return undefined
+  if (patternType === undefined || patternType === 'match') return undefined
+  if (principal === undefined || host === undefined) return undefined
+  if (operation === undefined || permission === undefined) return undefined
+  return { resourceType, patternType, name, principal, host, operation, permission }
 }
 
 /** Users and ACLs are stored in records that older nodes cannot read. */

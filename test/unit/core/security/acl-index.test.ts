@@ -95,14 +95,14 @@ function decideNaively(
   return applicable.length === 0 ? 'none' : 'denied'
 }
 
-test('the index agrees with the naive model on random ACLs', () => {
+test('the index agrees with the naive model on random ACLs, also after removals', () => {
   const random = seededRandom('acl-index')
   const one = <T>(items: readonly T[]): T => items[random.below(items.length)] as T
   const names = ['a', 'ab', 'abc', 'b', 'ba', '*']
   const operations = ['read', 'write', 'describe', 'describe-configs', 'alter-configs'] as const
   const verdicts = new Map<string, number>()
   for (let round = 0; round < 3000; round++) {
-    const acls = Array.from({ length: random.below(8) }, (): Acl => ({
+    const acls = Array.from({ length: random.below(10) }, (): Acl => ({
       resourceType: one(['topic', 'group']),
       patternType: one(['literal', 'prefixed']),
       name: one(names),
@@ -114,7 +114,11 @@ test('the index agrees with the naive model on random ACLs', () => {
     const caller = { principal: one(['User:ann', 'User:bob']), host: one(['10.0.0.1', '::1']) }
     const resource = { type: one(['topic', 'group'] as const), name: one(names) }
     const operation = one(operations)
-    const verdict = new AclIndex(acls).decide(caller, operation, resource)
+    const index = new AclIndex(acls)
+    for (const removed of acls.splice(0, random.below(3))) index.remove(removed)
+    const verdict = index.decide(caller, operation, resource)
+    expect(index.dependsOnHost()).toBe(acls.some(({ host }) => host !== '*'))
+    expect(index.allowsAny(caller, operation, resource.type)).toBe(new AclIndex(acls).allowsAny(caller, operation, resource.type))
     expect(verdict, JSON.stringify({ acls, caller, operation, asked: resource })).toBe(
       decideNaively(acls, caller, operation, resource),
     )
