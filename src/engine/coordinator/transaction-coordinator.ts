@@ -4,7 +4,6 @@
  * commit or abort decision, the outcome is final: this coordinator or its successor writes a marker to each partition
  * and then records the transaction as complete.
  */
-import { Ages } from '../../base/ages.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type ExplainResponse } from '../../core/api/explain.ts'
@@ -44,6 +43,7 @@ import { type StateMachineSpec, type CoordinatorShard } from '../state-machine/c
 import { loadMsMax } from './group-coordinator.ts'
 import { type MarkerWriter } from './marker-writer.ts'
 import { PastEvents } from './past-events.ts'
+import { TransactionAges } from './transaction-ages.ts'
 
 /** The state machine that runs on each partition of `__transaction_state`. */
 export const transactionPlan: StateMachineSpec<TransactionStateMachine, TransactionRecord> = {
@@ -75,12 +75,6 @@ type Handler<A extends TransactionApi> = (
   request: Apis[A]['request'],
   context: RequestContext,
 ) => Promise<Outcome<Apis[A]['response']>>
-
-/** By transactional ID, how long each transaction has been open and how long each ID has been idle. */
-interface ShardAges {
-  readonly open: Ages
-  readonly idle: Ages
-}
 
 /** A transaction whose markers are all written, but whose `complete-…` record has not been appended yet. */
 interface PendingCompletion {
@@ -122,7 +116,7 @@ export class TransactionCoordinator {
    * By transactional ID. Notified when all markers are written, for requests that wait to begin the next transaction.
    */
   readonly #markersWritten = new Map<string, Notifier>()
-  readonly #ages = new WeakMap<TransactionShard, ShardAges>()
+  readonly #ages = new WeakMap<TransactionShard, TransactionAges>()
   /** Recent aborts and their reasons, which the log does not store. */
   readonly #aborts = new PastEvents()
 
@@ -296,7 +290,7 @@ export class TransactionCoordinator {
     const { ports, settings, time } = this.#options
     const nowMs = ports.clock.wallMs()
     const deadline = this.#backgroundOptions()
-    const ages = this.#ages.get(shard) ?? newAges()
+    const ages = this.#ages.get(shard) ?? new TransactionAges(checkIntervalMs)
     this.#ages.set(shard, ages)
     const openFor = ages.open.at(time.now())
     const timedOut = await shard.execute(
@@ -311,13 +305,13 @@ export class TransactionCoordinator {
       )
     }
     const idleMsMax = settings['transactional.id.expiration.ms']
-    const idleFor = ages.idle.at(time.now())
-    const expired = await shard.execute(
-      (machine) => machine.decideExpire(idleMsMax, idleFor),
-      deadline,
-    )
+    const now = time.now()
+    const idleFor = ages.idleIfDue(now, idleMsMax)
+    if (idleFor !== undefined) {
+      const expired = await shard.execute((machine) => machine.decideExpire(idleMsMax, idleFor), deadline)
+      if (expired.ok) ages.scanned(now, expired.value)
+    }
     if (timedOut.ok) ages.open.sweep()
-    if (expired.ok) ages.idle.sweep()
     const ending = await shard.execute((machine) => decided([], machine.ending()), deadline)
     for (const each of ending.ok ? ending.value : []) this.#startCompletion(shard, each)
   }
@@ -500,14 +494,6 @@ export class TransactionCoordinator {
     }
     return { ok: true, value: { transactions } }
   }
-}
-
-/**
- * A transaction inherited from another coordinator gets its full timeout again, as group members do. By this host's
- * clock it could look far older than it is.
- */
-function newAges(): ShardAges {
-  return { open: new Ages({ startMsMax: checkIntervalMs }), idle: new Ages() }
 }
 
 /**

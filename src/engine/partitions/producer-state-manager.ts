@@ -8,6 +8,7 @@
  * - A state that skipped a corrupt range, in memory or in a snapshot, is valid only while the log still lists that
  *   range.
  */
+import { ExpiryPacer } from '../../base/expiry-pacer.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../../core/api/describe-producers.ts'
 import { batchBytes, isControl, verifyBatch } from '../../core/record/batch-header.ts'
@@ -38,6 +39,7 @@ const loadAttemptsMax = 10
 export class ProducerStateManager {
   readonly #log: PartitionLog
   readonly #clock: Clock
+  readonly #expiry = new ExpiryPacer()
   #state: ProducerState | undefined
   #loading: Promise<void> | undefined
   /** The state that `mergeFrom` has completed. */
@@ -211,7 +213,10 @@ export class ProducerStateManager {
 
   /** Removes producers that have been idle for `idleMsMax`. */
   expire(idleMsMax: number): void {
-    this.#state?.expire(this.#clock.nowMs(), idleMsMax)
+    const nowMs = this.#clock.nowMs()
+    if (this.#state === undefined || !this.#expiry.isDue(nowMs, idleMsMax)) return
+    this.#state.expire(nowMs, idleMsMax)
+    this.#expiry.scanned(nowMs)
   }
 
   /** The skipped corrupt ranges that have not been deleted yet, in offset order. */

@@ -8,7 +8,7 @@ export const coordinatorSettings = {
   'producer.id.expiration.ms': int(
     'dynamic',
     day,
-    'Time after which a partition forgets an idle idempotent producer, in ms.',
+    'Time after which a partition forgets an idle idempotent producer, in ms. The check runs a hundred times in this period.',
     { min: 1000 },
   ),
   'group.consumer.session.timeout.ms': int(
@@ -91,7 +91,7 @@ export const coordinatorSettings = {
   'transactional.id.expiration.ms': int(
     'static',
     604_800_000,
-    'Time after which an idle transactional ID expires, in ms.',
+    'Time after which an idle transactional ID expires, in ms. The check runs a hundred times in this period.',
     { min: 1, max: 2_147_483_647 },
   ),
 } as const

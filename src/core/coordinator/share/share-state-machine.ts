@@ -66,6 +66,8 @@ const fenced: ItemError = {
 export class ShareStateMachine implements StateMachine<ShareStateRecord> {
   readonly #groups = new Map<string, Map<string, StoredRecord>>()
   readonly #revisions = new Map<string, number>()
+  /** The number of stored states of each topic, so that a sweep need not visit them. */
+  readonly #countsByTopic = new Map<TopicId, number>()
   #replayedCount = 0
   /** The revision shared by all groups that have no state. */
   #emptyRevision = 0
@@ -77,8 +79,12 @@ export class ShareStateMachine implements StateMachine<ShareStateRecord> {
 
   replay({ value, ...key }: ShareStateRecord): void {
     const states = this.#groups.get(key.groupId) ?? new Map<string, StoredRecord>()
+    const sizeBefore = states.size
     if (value === undefined) states.delete(partitionKey(key))
     else states.set(partitionKey(key), { ...key, value })
+    const count = (this.#countsByTopic.get(key.topicId) ?? 0) + states.size - sizeBefore
+    if (count === 0) this.#countsByTopic.delete(key.topicId)
+    else this.#countsByTopic.set(key.topicId, count)
     if (states.size === 0) this.#groups.delete(key.groupId)
     else this.#groups.set(key.groupId, states)
     this.#replayedCount += 1
@@ -150,8 +156,10 @@ export class ShareStateMachine implements StateMachine<ShareStateRecord> {
 
   /** Deletes the states of deleted topics. */
   decideSweep(isDeleted: (id: TopicId) => boolean): StateDecision<undefined> {
+    const deleted = new Set([...this.#countsByTopic.keys()].filter((id) => isDeleted(id)))
+    if (deleted.size === 0) return decided([], undefined)
     const all = [...this.#groups.values()].flatMap((states) => [...states.values()])
-    return decided(all.filter((stored) => isDeleted(stored.topicId)).map(tombstoneOf), undefined)
+    return decided(all.filter((stored) => deleted.has(stored.topicId)).map(tombstoneOf), undefined)
   }
 
   #find(

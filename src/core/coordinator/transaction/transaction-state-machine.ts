@@ -76,13 +76,20 @@ export type NextTransaction =
 
 type TransactionDecision<T> = Decision<TransactionRecord, T>
 
+/** Limits the batch of tombstones after a long downtime. */
+export const expiredCountMax = 10_000
+
 /** The state of all transactional IDs that map to one partition. */
 export class TransactionStateMachine implements StateMachine<TransactionRecord> {
   readonly #transactions = new Map<string, Transaction>()
+  /** The transactions that are open or ending. Only these need a check every second. */
+  readonly #active = new Map<string, Transaction>()
 
   replay({ transactionalId, value }: TransactionRecord): void {
     if (value === undefined) this.#transactions.delete(transactionalId)
     else this.#transactions.set(transactionalId, value)
+    if (value !== undefined && isActive(value)) this.#active.set(transactionalId, value)
+    else this.#active.delete(transactionalId)
   }
 
   /**
@@ -222,7 +229,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
 
   /** Aborts the transactions that have exceeded their timeout, and bumps their producer epochs. */
   decideTimeouts(ageOf: AgeOf, nowMs: number): TransactionDecision<readonly string[]> {
-    const timedOut = [...this.#transactions].filter(
+    const timedOut = [...this.#active].filter(
       ([id, known]) => isOpen(known) && ageOf(id, known.startedAtMs) >= known.timeoutMs,
     )
     const records = timedOut.map(([transactionalId, known]) => ({
@@ -245,19 +252,19 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
     return decided([{ transactionalId, value }], true)
   }
 
-  /** Deletes transactional IDs that have been idle for `idleMsMax`. */
+  /** Deletes transactional IDs that have been idle for `idleMsMax`, up to `expiredCountMax` of them. Visits all IDs. */
   decideExpire(idleMsMax: number, ageOf: AgeOf): TransactionDecision<number> {
-    const idle = [...this.#transactions].filter(
-      ([id, known]) =>
-        !isOpen(known) && !isEnding(known) && ageOf(id, known.updatedAtMs) >= idleMsMax,
-    )
-    const records = idle.map(([transactionalId]) => ({ transactionalId }))
-    return decided(records, idle.length)
+    const records: TransactionRecord[] = []
+    for (const [transactionalId, known] of this.#transactions) {
+      if (isActive(known) || ageOf(transactionalId, known.updatedAtMs) < idleMsMax) continue
+      if (records.length < expiredCountMax) records.push({ transactionalId })
+    }
+    return decided(records, records.length)
   }
 
   /** Returns the transactions that are prepared but not complete. */
   ending(): readonly EndingTransaction[] {
-    return [...this.#transactions.keys()].flatMap((id) => this.endingOf(id) ?? [])
+    return [...this.#active.keys()].flatMap((id) => this.endingOf(id) ?? [])
   }
 
   /** Returns this ID's transaction if it is prepared but not complete. */
@@ -286,7 +293,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
       timeoutMs,
       topics,
       ...identityOf(known),
-      ...((isOpen(known) || isEnding(known)) && { startedAtMs }),
+      ...(isActive(known) && { startedAtMs }),
     }
   }
 
@@ -391,6 +398,10 @@ function emptyTransaction(
     resumableFrom: current ?? identity,
     incarnationId,
   }
+}
+
+function isActive(transaction: Transaction): boolean {
+  return isOpen(transaction) || isEnding(transaction)
 }
 
 function identityOf({ producerId, producerEpoch }: Transaction): ProducerIdentity {

@@ -250,6 +250,7 @@ export class LeaderSharePartition {
     if (error === undefined) this.#savedVersion = Math.max(this.#savedVersion, sequence)
     else if (error.code === 'FENCED_LEADER_EPOCH') this.end()
     else this.#isConfirmDue = true
+    if (this.isSaveDue()) this.#armTimer()
   }
 
   /** Returns why the changes up to `version` are not saved, or undefined if they are. */
@@ -278,14 +279,14 @@ export class LeaderSharePartition {
     this.changed.notify()
   }
 
-  /** Sets the timer, unless it is already set to fire earlier. */
+  /** Sets the timer, unless it is already set to fire earlier. An idle share-partition wakes only to be unloaded. */
   #armTimer(): void {
     const { ports, wheel } = this.#deps
     const nowMs = ports.clock.nowMs()
     const deadlineAtMs = this.state.nextDeadlineMs(nowMs)
     this.#noSkips?.cancel()
     this.#noSkips = deadlineAtMs < Infinity ? preventSkips(ports.clock) : undefined
-    const atMs = Math.min(deadlineAtMs, nowMs + confirmMs)
+    const atMs = this.#isIdle(deadlineAtMs) ? this.#usedAtMs + idleMs : Math.min(deadlineAtMs, nowMs + confirmMs)
     if (this.#timer !== undefined && this.#timer.atMs <= atMs) return
     this.#timer?.entry.cancel()
     const entry = wheel.at(atMs, () => {
@@ -299,12 +300,13 @@ export class LeaderSharePartition {
     if (!this.isOwned()) return
     const rules = this.rules()
     this.state.expire(rules)
-    const isIdle =
-      !this.isSaveDue() &&
-      this.state.nextDeadlineMs(rules.nowMs) === Infinity &&
-      this.state.nextToDeadLetter() === undefined
-    if (isIdle && rules.nowMs - this.#usedAtMs >= idleMs) this.end()
+    const isIdle = this.#isIdle(this.state.nextDeadlineMs(rules.nowMs))
+    if (isIdle && rules.nowMs >= this.#usedAtMs + idleMs) this.end()
     else this.stateChanged()
+  }
+
+  #isIdle(deadlineAtMs: number): boolean {
+    return deadlineAtMs === Infinity && !this.isSaveDue() && this.state.nextToDeadLetter() === undefined
   }
 
   /** Logs that records were discarded without a dead-letter record. */

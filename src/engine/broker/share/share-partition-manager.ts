@@ -60,10 +60,16 @@ interface ShareCall {
   readonly isolation: Isolation
 }
 
+/** A connection of members, and the groups in which it may hold locks. */
+interface MemberConnection {
+  readonly id: number
+  readonly groupIds: Set<string>
+}
+
 export class SharePartitionManager {
   readonly #deps: BrokerDeps
   readonly #groups = new Map<string, LeaderShareGroup>()
-  readonly #connectionIds = new WeakMap<AbortSignal, number>()
+  readonly #connections = new WeakMap<AbortSignal, MemberConnection>()
   #connectionCount = 0
 
   constructor(deps: BrokerDeps) {
@@ -177,22 +183,29 @@ export class SharePartitionManager {
         : Math.min(lockLimitsMs.max, Math.max(lockLimitsMs.min, worker.lockMs))
     const groupIsolation =
       config['share.isolation.level'] === 'read_committed' ? 'committed' : 'uncommitted'
-    const connectionId = this.#connectionIdOf(context.connection)
+    const connectionId = this.#connectionIdOf(context.connection, request.groupId)
     const holder = { memberId, isWorker: worker !== undefined, lockMs, connectionId }
     return { request, context, holder, isolation: worker?.isolation ?? groupIsolation }
   }
 
   /** Assigns an ID to a connection. When the connection closes, the locks with that ID expire early. */
-  #connectionIdOf(connection: AbortSignal | undefined): number {
+  #connectionIdOf(connection: AbortSignal | undefined, groupId: string): number {
     if (connection === undefined) return 0
-    const known = this.#connectionIds.get(connection)
-    if (known !== undefined) return known
+    const known = this.#connections.get(connection)
+    if (known !== undefined) {
+      // Groups that were unloaded hold no locks. Dropping them limits the set.
+      if (known.groupIds.size > 2 * this.#groups.size)
+        for (const id of known.groupIds) if (!this.#groups.has(id)) known.groupIds.delete(id)
+      known.groupIds.add(groupId)
+      return known.id
+    }
     const connectionId = ++this.#connectionCount
-    this.#connectionIds.set(connection, connectionId)
+    const groupIds = new Set([groupId])
+    this.#connections.set(connection, { id: connectionId, groupIds })
     const expireLocks = (): void => {
       if (this.#deps.background.isClosing) return
       const atMs = this.#deps.ports.clock.nowMs() + reconnectGraceMs
-      for (const share of [...this.#groups.values()].flatMap((group) => group.shares())) {
+      for (const share of [...groupIds].flatMap((id) => this.#groups.get(id)?.shares() ?? [])) {
         share.state.expireConnectionLocks(connectionId, atMs)
         share.stateChanged()
       }

@@ -61,7 +61,7 @@ export interface HeldEntry {
   readonly entry: TailEntry | undefined
   /** The bytes that the journal holds for the entry, regardless of later truncations. */
   readonly bytes: number
-  /** When its group was written, by the monotonic clock. Absent for an entry that recovery replayed. */
+  /** When its group was written, by the long-term clock. Absent for an entry that recovery replayed. */
   readonly atMs?: number
 }
 
