@@ -53,6 +53,7 @@ const { values, positionals } = parseOrExit(() =>
       minutes: { type: 'string' },
       partitions: { type: 'string' },
       groups: { type: 'string' },
+      stored: { type: 'string' },
       quick: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
       markdown: { type: 'boolean', default: false },
@@ -106,7 +107,7 @@ const suites: Readonly<Record<string, Suite>> = {
   import: clientImport,
   memory,
   later,
-  idle,
+  idle: idle(positiveNumber(values.stored, values.quick ? 1 : 100)),
   failover,
   endurance: endurance(positiveNumber(values.minutes, 10)),
   ...kafkaSuites,
@@ -128,6 +129,7 @@ const help = `npm run bench -- [suite…] [options]
   --minutes M        length of each part of endurance (default 10)
   --partitions N     partitions in the large suite (default 5000)
   --groups N         groups in the large suite (default 5000)
+  --stored PERCENT   objects in the idle suite, as a share of a million transactional IDs, 1000 share groups and 10000 ACLs (default 100; quick 1)
   --quick            a smoke test of a few seconds per suite; the results are not meaningful
   --json             rows as JSON: {name, value, unit, baseline?, ratio?, goal?, floorShare?}
   --markdown         rows as a Markdown table, with machine, date and command
