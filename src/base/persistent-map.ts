@@ -176,10 +176,14 @@ function remove<K extends Key, V>(
 }
 
 /** Yields the keys of both trees, except those in subtrees that they share. A key may be yielded twice. */
-function* unsharedKeys<K, V>(one: MapNode<K, V> | undefined, other: MapNode<K, V> | undefined): Generator<K> {
+function* unsharedKeys<K, V>(
+  one: MapNode<K, V> | undefined,
+  other: MapNode<K, V> | undefined,
+): Generator<K> {
   if (one === other) return
   if (one?.kind === 'branch' && other?.kind === 'branch') {
-    for (let bit = 1; bit !== 0; bit <<= 1) yield* unsharedKeys(childAt(one, bit), childAt(other, bit))
+    for (let bit = 1; bit !== 0; bit <<= 1)
+      yield* unsharedKeys(childAt(one, bit), childAt(other, bit))
     return
   }
   for (const node of [one, other]) if (node !== undefined) for (const [key] of walk(node)) yield key

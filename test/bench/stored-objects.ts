@@ -58,7 +58,9 @@ export async function addShareGroup(
     await client.connection().request(nodeId(1), 'share-fetch', fetch, { timeoutMs: 60_000 }),
   )
   for (const { error } of fetched) if (error !== undefined) throw new Error(error.message)
-  valueOf(await coordinator.request('share-group-heartbeat', { ...member, memberEpoch: -1 }, forever))
+  valueOf(
+    await coordinator.request('share-group-heartbeat', { ...member, memberEpoch: -1 }, forever),
+  )
 }
 
 function valueOf<T>(outcome: Outcome<T>): T {

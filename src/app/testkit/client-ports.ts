@@ -38,7 +38,10 @@ export function testClientPorts(
     })
   const process = processOn(time.timeline)
   const clock = { ...simClock(process), wallMs: () => time.wallMs() }
-  const holding = time.withSkips({ ...clock, after: holdingAfter(clock, () => time.hold()) }, process)
+  const holding = time.withSkips(
+    { ...clock, after: holdingAfter(clock, () => time.hold()) },
+    process,
+  )
   // A client that waits for a timer is not idle, unless the timer is on the long-term clock.
   const after = holdingAfter(holding, () => preventSkips(holding)?.cancel)
   return {
@@ -52,7 +55,10 @@ export function testClientPorts(
 }
 
 /** Timers that have a hold while they are pending. A hold on time makes it advance, as a timer keeps a process alive. */
-function holdingAfter({ after }: Pick<Clock, 'after'>, hold: () => (() => void) | undefined): Clock['after'] {
+function holdingAfter(
+  { after }: Pick<Clock, 'after'>,
+  hold: () => (() => void) | undefined,
+): Clock['after'] {
   return (delayMs, work) => {
     const release = hold()
     const timer = after(delayMs, () => {
@@ -74,7 +80,9 @@ function holdingTimeline(time: TestTime): Timeline {
   return {
     random: timeline.random,
     nowMs: () => timeline.nowMs(),
-    after: holdingAfter({ after: (delayMs, work) => timeline.after(delayMs, work) }, () => time.hold()),
+    after: holdingAfter({ after: (delayMs, work) => timeline.after(delayMs, work) }, () =>
+      time.hold(),
+    ),
     trace: (event) => {
       timeline.trace(event)
     },

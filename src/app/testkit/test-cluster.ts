@@ -200,7 +200,10 @@ export class TestCluster {
    * and retention see that time pass, but no heartbeats are sent and no sessions expire in it. With
    * `skipIdle: false`, all of the time is simulated.
    */
-  async advance(ms: number, { skipIdle = true }: { readonly skipIdle?: boolean } = {}): Promise<void> {
+  async advance(
+    ms: number,
+    { skipIdle = true }: { readonly skipIdle?: boolean } = {},
+  ): Promise<void> {
     this.#checkOpen()
     if (!(this.#time instanceof VirtualTime)) {
       throw invalidArgument(

@@ -53,7 +53,8 @@ export class AclIndex {
     const acls = this.#aclsFor(type, name)
     if (acls.length === 0) return 'none'
     const matching = acls.filter((acl) => matches(acl, caller, operation))
-    const isDenied = matching.length === 0 || matching.some(({ permission }) => permission === 'deny')
+    const isDenied =
+      matching.length === 0 || matching.some(({ permission }) => permission === 'deny')
     return isDenied ? 'denied' : 'allowed'
   }
 
@@ -63,8 +64,9 @@ export class AclIndex {
     operation: RequestOperation,
     { type, name }: Resource,
   ): Acl | undefined {
-    return this.#aclsFor(type, name)
-      .find((acl) => acl.permission === 'allow' && matches(acl, caller, operation))
+    return this.#aclsFor(type, name).find(
+      (acl) => acl.permission === 'allow' && matches(acl, caller, operation),
+    )
   }
 
   /**
@@ -72,8 +74,9 @@ export class AclIndex {
    * an operation that no ACL allows.
    */
   isDenied(caller: Caller, operation: RequestOperation, { type, name }: Resource): boolean {
-    return this.#aclsFor(type, name)
-      .some((acl) => acl.permission === 'deny' && matches(acl, caller, operation))
+    return this.#aclsFor(type, name).some(
+      (acl) => acl.permission === 'deny' && matches(acl, caller, operation),
+    )
   }
 
   /**

@@ -24,7 +24,8 @@ export class TransactionAges {
   idleIfDue(now: Moment, idleMsMax: number): AgeOf | undefined {
     if (!this.#pacer.isDue(now.nowMs, idleMsMax)) return undefined
     const futureAge = this.#future.at(now)
-    return (id, updatedAtMs) => updatedAtMs > now.wallMs ? futureAge(id, updatedAtMs) : now.wallMs - updatedAtMs
+    return (id, updatedAtMs) =>
+      updatedAtMs > now.wallMs ? futureAge(id, updatedAtMs) : now.wallMs - updatedAtMs
   }
 
   /** Records a scan. If it could not delete all expired IDs at once, the next one is due immediately. */

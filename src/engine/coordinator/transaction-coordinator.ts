@@ -308,7 +308,10 @@ export class TransactionCoordinator {
     const now = time.now()
     const idleFor = ages.idleIfDue(now, idleMsMax)
     if (idleFor !== undefined) {
-      const expired = await shard.execute((machine) => machine.decideExpire(idleMsMax, idleFor), deadline)
+      const expired = await shard.execute(
+        (machine) => machine.decideExpire(idleMsMax, idleFor),
+        deadline,
+      )
       if (expired.ok) ages.scanned(now, expired.value)
     }
     if (timedOut.ok) ages.open.sweep()

@@ -60,7 +60,11 @@ export class LogCleaner {
   /** Compacts the due logs every `log.cleaner.backoff.ms`, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await sleep(longTermOf(this.#deps.ports.clock), this.#setting('log.cleaner.backoff.ms'), signal)
+      await sleep(
+        longTermOf(this.#deps.ports.clock),
+        this.#setting('log.cleaner.backoff.ms'),
+        signal,
+      )
       const directories = new Set<ParentDirectory>()
       for (const hosted of this.#deps.hosted()) {
         directories.add(hosted.log.directory())

@@ -74,7 +74,11 @@ async function stored(percent: number, isQuick: boolean): Promise<readonly Row[]
   return [
     { name: `idle: CPU, one node with ${objects}`, value: cpu, unit: '%', atMost: 3 },
     { name: 'idle: resident memory of that node', value: resident, unit: 'MiB' },
-    { name: `idle: CPU of that node with ${workerCount} waiting queue workers`, value: cpuWithWorkers, unit: '%' },
+    {
+      name: `idle: CPU of that node with ${workerCount} waiting queue workers`,
+      value: cpuWithWorkers,
+      unit: '%',
+    },
   ]
 }
 

@@ -23,7 +23,9 @@ test('it matches a plain Map after any updates, and earlier versions are unchang
       for (const version of versions) {
         const keys = new Set([...model.keys(), ...version.model.keys()])
         const changed = [...keys].filter((key) => model.get(key) !== version.model.get(key))
-        expect([...map.changedKeys(version.map)].map(String).sort()).toEqual(changed.map(String).sort())
+        expect([...map.changedKeys(version.map)].map(String).sort()).toEqual(
+          changed.map(String).sort(),
+        )
         expect(version.map.size).toBe(version.model.size)
         expect(new Map(version.map.entries())).toEqual(version.model)
         for (const [key, value] of version.model) expect(version.map.get(key)).toBe(value)

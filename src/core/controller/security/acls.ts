@@ -64,7 +64,8 @@ export function decideDeleteAcls(
 /** A filter that names one ACL completely needs no scan. */
 function aclsMatching({ image }: ClusterView, filter: AclFilter): readonly Acl[] {
   const named = aclNamedBy(filter)
-  if (named === undefined) return [...image.acls.values()].filter((acl) => matchesFilter(filter, acl))
+  if (named === undefined)
+    return [...image.acls.values()].filter((acl) => matchesFilter(filter, acl))
   const found = image.acls.get(aclKey(named))
   return found === undefined ? [] : [found]
 }

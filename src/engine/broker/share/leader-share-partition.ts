@@ -286,7 +286,9 @@ export class LeaderSharePartition {
     const deadlineAtMs = this.state.nextDeadlineMs(nowMs)
     this.#noSkips?.cancel()
     this.#noSkips = deadlineAtMs < Infinity ? preventSkips(ports.clock) : undefined
-    const atMs = this.#isIdle(deadlineAtMs) ? this.#usedAtMs + idleMs : Math.min(deadlineAtMs, nowMs + confirmMs)
+    const atMs = this.#isIdle(deadlineAtMs)
+      ? this.#usedAtMs + idleMs
+      : Math.min(deadlineAtMs, nowMs + confirmMs)
     if (this.#timer !== undefined && this.#timer.atMs <= atMs) return
     this.#timer?.entry.cancel()
     const entry = wheel.at(atMs, () => {
@@ -306,7 +308,9 @@ export class LeaderSharePartition {
   }
 
   #isIdle(deadlineAtMs: number): boolean {
-    return deadlineAtMs === Infinity && !this.isSaveDue() && this.state.nextToDeadLetter() === undefined
+    return (
+      deadlineAtMs === Infinity && !this.isSaveDue() && this.state.nextToDeadLetter() === undefined
+    )
   }
 
   /** Logs that records were discarded without a dead-letter record. */

@@ -6,6 +6,7 @@
 import { StartWindow } from '../../../core/client/start-window.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type Notifier } from '../../runtime/notifier.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 import { type QueueRunOptions } from './queue-options.ts'
 
 /** Whether a queue is paused. All its runs share this. */
@@ -21,7 +22,7 @@ export class Admission {
 
   constructor(clock: Clock, pause: PauseState, rateLimit: QueueRunOptions['rateLimit']) {
     this.pause = pause
-    this.#clock = clock
+    this.#clock = longTermOf(clock)
     this.#window = rateLimit && new StartWindow(rateLimit)
   }
 

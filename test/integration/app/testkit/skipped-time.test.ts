@@ -54,27 +54,30 @@ function attach(client: Client, seconds: () => number) {
   return { seen, ended: Promise.all(runs) }
 }
 
-test.each([1, 3])('with %i brokers, reminders are handled when due, and no session notices', async (brokers) => {
-  await using started = await start(brokers)
-  const { cluster, client, seconds, startMs, warnings } = started
-  const { seen, ended } = attach(client, seconds)
-  const producer = client.producer()
-  await producer.send(jobs, { value: 'noon', deliverAtMs: startMs + dayMs / 2 })
-  await cluster.advance(startMs + 10_000 - cluster.nowMs())
-  await producer.send(jobs, { value: 'tomorrow', delayMs: dayMs })
-  const members = async () => (await client.admin.groups.describe('readers')).members
-  const before = await members()
-  const events = [await eventsOf(cluster, dayMs - minuteMs)]
-  expect(seen.worker).toEqual(['noon at 43200'])
-  events.push(await eventsOf(cluster, hourMs))
-  const expected = ['noon at 43200', 'tomorrow at 86410']
-  expect(seen).toEqual({ worker: expected, consumer: expected })
-  expect(await members()).toMatchObject(before.map(({ memberId }) => ({ memberId })))
-  expect(warnings).toEqual([])
-  expect(Math.max(...events)).toBeLessThan(5000 * brokers)
-  await client.close()
-  await ended
-})
+test.each([1, 3])(
+  'with %i brokers, reminders are handled when due, and no session notices',
+  async (brokers) => {
+    await using started = await start(brokers)
+    const { cluster, client, seconds, startMs, warnings } = started
+    const { seen, ended } = attach(client, seconds)
+    const producer = client.producer()
+    await producer.send(jobs, { value: 'noon', deliverAtMs: startMs + dayMs / 2 })
+    await cluster.advance(startMs + 10_000 - cluster.nowMs())
+    await producer.send(jobs, { value: 'tomorrow', delayMs: dayMs })
+    const members = async () => (await client.admin.groups.describe('readers')).members
+    const before = await members()
+    const events = [await eventsOf(cluster, dayMs - minuteMs)]
+    expect(seen.worker).toEqual(['noon at 43200'])
+    events.push(await eventsOf(cluster, hourMs))
+    const expected = ['noon at 43200', 'tomorrow at 86410']
+    expect(seen).toEqual({ worker: expected, consumer: expected })
+    expect(await members()).toMatchObject(before.map(({ memberId }) => ({ memberId })))
+    expect(warnings).toEqual([])
+    expect(Math.max(...events)).toBeLessThan(5000 * brokers)
+    await client.close()
+    await ended
+  },
+)
 
 test.each([
   ['worker', 20_000],
@@ -101,19 +104,37 @@ test.each([
   await running
 })
 
-test.each(['worker', 'consumer'] as const)('no time is skipped while the handler of a %s runs', async (reader) => {
+test.each(['worker', 'consumer'] as const)(
+  'no time is skipped while the handler of a %s runs',
+  async (reader) => {
+    await using started = await start(1)
+    const { cluster, client, seconds, startMs } = started
+    const ends: number[] = []
+    const running = readers[reader](client, async () => {
+      const endAtMs = cluster.nowMs() + 2000
+      while (cluster.nowMs() < endAtMs) await setImmediate()
+      ends.push(seconds())
+    })
+    await client.producer().send(jobs, { value: 'a', deliverAtMs: startMs + hourMs })
+    await cluster.advance(dayMs)
+    expect(ends).toHaveLength(1)
+    expect(ends[0]).toBeLessThan(3610)
+    await client.close()
+    await running
+  },
+)
+
+test('the rate limit of a worker counts skipped time, and delays jobs by its interval', async () => {
   await using started = await start(1)
   const { cluster, client, seconds, startMs } = started
-  const ends: number[] = []
-  const running = readers[reader](client, async () => {
-    const endAtMs = cluster.nowMs() + 2000
-    while (cluster.nowMs() < endAtMs) await setImmediate()
-    ends.push(seconds())
-  })
-  await client.producer().send(jobs, { value: 'a', deliverAtMs: startMs + hourMs })
-  await cluster.advance(dayMs)
-  expect(ends).toHaveLength(1)
-  expect(ends[0]).toBeLessThan(3610)
+  const starts: number[] = []
+  const rateLimit = { max: 2, intervalMs: 20_000 }
+  const running = readers.worker(client, () => starts.push(seconds()), { rateLimit })
+  const producer = client.producer()
+  for (const hours of [1, 2, 2, 2])
+    await producer.send(jobs, { value: 'a', deliverAtMs: startMs + hours * hourMs })
+  await cluster.advance(3 * hourMs)
+  expect(starts).toEqual([3600, 7200, 7200, 7220])
   await client.close()
   await running
 })
@@ -145,9 +166,19 @@ test('records, committed offsets, transactions and producers expire in skipped t
       .flatMap(({ producers }) => producers.describe()).length,
   })
   await cluster.advance(hourMs)
-  expect(await state()).toEqual({ start: 0, groups: 1, transactions: ['complete-abort'], producers: 1 })
+  expect(await state()).toEqual({
+    start: 0,
+    groups: 1,
+    transactions: ['complete-abort'],
+    producers: 1,
+  })
   await cluster.advance(7 * dayMs - 2 * hourMs)
-  expect(await state()).toEqual({ start: 0, groups: 1, transactions: ['complete-abort'], producers: 0 })
+  expect(await state()).toEqual({
+    start: 0,
+    groups: 1,
+    transactions: ['complete-abort'],
+    producers: 0,
+  })
   await cluster.advance(4 * hourMs)
   expect(await state()).toEqual({ start: 1, groups: 0, transactions: [], producers: 0 })
   finish.resolve(undefined)

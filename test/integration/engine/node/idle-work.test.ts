@@ -9,7 +9,13 @@ import { present } from '../../../../src/base/assert.ts'
 import { type TopicId } from '../../../../src/base/id.ts'
 import { PersistentMap } from '../../../../src/base/persistent-map.ts'
 import { SimScheduler } from '../../../../src/sim/runtime/sim-scheduler.ts'
-import { aclSettings, addGroup, addShareGroup, addTransactionalId, numberedAcl } from '../../../bench/stored-objects.ts'
+import {
+  aclSettings,
+  addGroup,
+  addShareGroup,
+  addTransactionalId,
+  numberedAcl,
+} from '../../../bench/stored-objects.ts'
 import { startCluster } from '../client/start-cluster.ts'
 
 const fewCount = 2
@@ -27,6 +33,8 @@ beforeAll(async () => {
     ...aclSettings,
     // As in Kafka, all committed offsets are checked at this interval.
     'offsets.retention.check.interval.ms': dayMs,
+    // A metadata snapshot writes all ACLs and quotas, but only if something has changed.
+    'metadata.log.max.snapshot.interval.ms': dayMs,
     // All IDs are checked a hundred times in these periods. The whole test takes less than a hundredth.
     'producer.id.expiration.ms': 24 * dayMs,
     'transactional.id.expiration.ms': 24 * dayMs,
@@ -51,13 +59,15 @@ const kinds: Record<string, (index: number) => Promise<unknown>> = {
     await client.admin.acls.add([numberedAcl(index), numberedAcl(-1 - index)])
     await client.admin.acls.remove(numberedAcl(-1 - index))
   },
-  quotas: async (index) => client.admin.quotas.set({ user: `user-${index}` }, { producer_byte_rate: 1e6 }),
+  quotas: async (index) =>
+    client.admin.quotas.set({ user: `user-${index}` }, { producer_byte_rate: 1e6 }),
   'scheduled records': async () => {
     await using producer = client.producer({ lingerMs: 0, idempotent: false })
     await producer.send('records', { value: 'a', deliverAtMs: cluster.nowMs() + dayMs })
   },
   // Last, because they are unloaded after five simulated minutes, which would count as work of a later case.
-  'share groups': async (index) => addShareGroup(client, `share-${index}`, { name: 'empty', id: topicId }),
+  'share groups': async (index) =>
+    addShareGroup(client, `share-${index}`, { name: 'empty', id: topicId }),
 }
 
 test.each(Object.entries(kinds))('work does not grow with the number of %s', async (_name, add) => {
@@ -85,7 +95,9 @@ async function workOf(run: () => Promise<unknown>): Promise<number> {
   let work = -scheduler.eventCount()
   const iterators = [Symbol.iterator, 'keys', 'values', 'entries', 'forEach']
   const originals = [
-    ...[Map.prototype, Set.prototype].flatMap((owner) => iterators.map((name) => ({ owner, name }))),
+    ...[Map.prototype, Set.prototype].flatMap((owner) =>
+      iterators.map((name) => ({ owner, name })),
+    ),
     { owner: PersistentMap.prototype, name: 'entries' },
   ].map(({ owner, name }) => ({ owner, name, method: Reflect.get(owner, name) as () => unknown }))
   for (const { owner, name, method } of originals)

@@ -118,7 +118,9 @@ test('the index agrees with the naive model on random ACLs, also after removals'
     for (const removed of acls.splice(0, random.below(3))) index.remove(removed)
     const verdict = index.decide(caller, operation, resource)
     expect(index.dependsOnHost()).toBe(acls.some(({ host }) => host !== '*'))
-    expect(index.allowsAny(caller, operation, resource.type)).toBe(new AclIndex(acls).allowsAny(caller, operation, resource.type))
+    expect(index.allowsAny(caller, operation, resource.type)).toBe(
+      new AclIndex(acls).allowsAny(caller, operation, resource.type),
+    )
     expect(verdict, JSON.stringify({ acls, caller, operation, asked: resource })).toBe(
       decideNaively(acls, caller, operation, resource),
     )
