@@ -193,9 +193,8 @@ export class SharePartitionManager {
     if (connection === undefined) return 0
     const known = this.#connections.get(connection)
     if (known !== undefined) {
-      // Groups that were unloaded hold no locks. Dropping them limits the set.
-      if (known.groupIds.size > 2 * this.#groups.size)
-        for (const id of known.groupIds) if (!this.#groups.has(id)) known.groupIds.delete(id)
+      // Unloaded groups hold no locks. Dropping them limits the size of the set.
+      if (known.groupIds.size > 2 * this.#groups.size) this.#dropUnloaded(known.groupIds)
       known.groupIds.add(groupId)
       return known.id
     }
@@ -212,6 +211,10 @@ export class SharePartitionManager {
     }
     connection.addEventListener('abort', expireLocks, { once: true })
     return connectionId
+  }
+
+  #dropUnloaded(groupIds: Set<string>): void {
+    for (const id of groupIds) if (!this.#groups.has(id)) groupIds.delete(id)
   }
 }
 

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { type Client, type QueuedRecord, serde, topic } from '../../../../src/app/sdk/index.ts'
 import { recordOf, TestCluster } from '../../../../src/app/testkit/index.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
+import { Notifier } from '../../../../src/engine/runtime/notifier.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { SimScheduler } from '../../../../src/sim/runtime/sim-scheduler.ts'
 
@@ -152,10 +153,10 @@ test('records, committed offsets, transactions and producers expire in skipped t
     break
   }
   await consumer.close()
-  const finish = Promise.withResolvers<undefined>()
+  const finish = new Notifier()
   const open = client.producer({ transactionalId: 'open' }).transaction(async (transaction) => {
     await transaction.send('other', { value: 'a' })
-    await finish.promise
+    await finish.wait()
   })
   const state = async () => ({
     start: (await admin.listOffsets('jobs', { type: 'earliest' }))[0]?.offset,
@@ -181,7 +182,7 @@ test('records, committed offsets, transactions and producers expire in skipped t
   })
   await cluster.advance(4 * hourMs)
   expect(await state()).toEqual({ start: 1, groups: 0, transactions: [], producers: 0 })
-  finish.resolve(undefined)
+  finish.notify()
   await expect(open).rejects.toThrow()
   await producer.send(jobs, { value: 'new' })
 })
