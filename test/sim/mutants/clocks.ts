@@ -78,9 +78,9 @@ export const clockMutants: readonly Mutant[] = [
   },
   {
     name: 'the expiry of an idle transactional ID is delayed by a clock that was ahead',
-    file: 'src/engine/coordinator/transaction-coordinator.ts',
-    find: 'ages.idle.at(time.now())',
-    replacement: '(_, storedAtMs) => ports.clock.wallMs() - storedAtMs',
+    file: 'src/engine/coordinator/transaction-ages.ts',
+    find: 'updatedAtMs > now.wallMs ?',
+    replacement: 'false ?',
     scenario: 'transactions',
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/client/cluster/clock-jumps.test.ts',
