@@ -117,6 +117,7 @@ const withoutRow = Object.values({
       'group delete-offsets',
       'queue retry',
       'queue delete',
+      'queue purge',
     ],
     ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],

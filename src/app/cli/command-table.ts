@@ -63,7 +63,7 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     load: async () => import('./commands/data/dlq.ts'),
   },
   queue: {
-    summary: 'Manage scheduled and dead-letter records (older command)',
+    summary: 'Purge a job queue, or manage scheduled and dead-letter records',
     load: async () => import('./commands/data/queue.ts'),
   },
   schema: {

@@ -135,6 +135,12 @@ export {
   type DeadLetterList,
   type RetriedLetters,
 } from '../../engine/client/admin/dead-letter-admin.ts'
+export {
+  type PurgedQueue,
+  type PurgeOptions,
+  type QueueAdmin,
+} from '../../engine/client/admin/queue-admin.ts'
+export { type ScheduledBacklog } from '../../engine/client/admin/scheduled-backlog.ts'
 export { type Transaction } from '../../engine/client/producer/transaction.ts'
 export { type TransactionAdmin } from '../../engine/client/admin/transaction-admin.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'

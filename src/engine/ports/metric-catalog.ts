@@ -152,7 +152,7 @@ export const metricCatalog = {
   ),
 
   sluice_scheduled_waiting_records: gauge(
-    'Scheduled records that are waiting for their delivery time on this broker.',
+    'Scheduled records that are waiting for their delivery time on this broker. For the retry topic of a queue, these are its jobs in a long backoff, which kafka_consumergroup_lag omits.',
     'topic',
   ),
   sluice_scheduled_dead_letters: gauge('Scheduled records that could not be delivered.', 'topic'),

@@ -46,6 +46,7 @@ import { requestOffsets } from '../cluster/list-offsets.ts'
 import { throwItemError, ignoreIfAlreadyApplied } from '../cluster/lost-response.ts'
 import { MirrorAdmin } from './mirror-admin.ts'
 import { checkSelector, rejectForeignOptions } from '../option-checks.ts'
+import { QueueAdmin } from './queue-admin.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { type CallOptions } from '../records.ts'
 import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
@@ -88,6 +89,8 @@ export class Admin {
   readonly schedules: ScheduleAdmin
   /** Dead-letter records: list, retry and delete. */
   readonly deadLetters: DeadLetterAdmin
+  /** Job queues: purge. */
+  readonly queues: QueueAdmin
   /** The schema registry. */
   readonly schemas: SchemaAdmin
   readonly #cluster: ClusterView
@@ -108,7 +111,9 @@ export class Admin {
     this.deadLetters = new DeadLetterAdmin(cluster, scheduled, timeoutMs)
     this.transactions = new TransactionAdmin(cluster, timeoutMs)
     const listOffsets: GroupAdminDeps['listOffsets'] = async (...call) => this.listOffsets(...call)
-    this.groups = new GroupAdmin({ cluster, timeoutMs, listOffsets })
+    const deps = { cluster, timeoutMs, listOffsets, scheduled: this.scheduled }
+    this.groups = new GroupAdmin(deps)
+    this.queues = new QueueAdmin({ ...deps, groups: this.groups, scheduledClient: scheduled })
   }
 
   /** Creates a topic. `TOPIC_ALREADY_EXISTS`, `INVALID_PARTITIONS`, `INVALID_REPLICATION_FACTOR`, `INVALID_CONFIG`, … */

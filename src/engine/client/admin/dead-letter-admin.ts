@@ -291,7 +291,11 @@ export class DeadLetterAdmin {
   ): AsyncGenerator<readonly FoundRecord[]> {
     const partitionCount = await this.#scheduled.partitionCount(options)
     for (let scheduledPartition = 0; scheduledPartition < partitionCount; scheduledPartition++) {
-      for await (const page of this.#scheduled.deadPages(name, scheduledPartition, options)) {
+      for await (const page of this.#scheduled.pages(
+        { topic: name, isDead: true },
+        scheduledPartition,
+        options,
+      )) {
         const letters = page.map((entry) => fromScheduled(entry, name, scheduledPartition))
         yield letters
           .filter((deadLetter) => isSelected(deadLetter, undefined))

@@ -24,6 +24,8 @@ import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
 import { alterShareOffsets } from './alter-share-offsets.ts'
 import { checkReset } from './check-reset.ts'
+import { type ScheduledAdmin } from './scheduled-admin.ts'
+import { readScheduledBacklogs, type ScheduledBacklog } from './scheduled-backlog.ts'
 import { type Topic, topicNamed, topicsById } from '../group/topics-by-id.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'
@@ -85,6 +87,11 @@ export interface GroupDetail {
   readonly members: readonly GroupMember[]
   /** Progress in each partition that is assigned or has a committed offset, sorted by topic and partition. */
   readonly partitions: readonly GroupProgress[]
+  /**
+   * For a share group: delayed jobs and jobs in a backoff of over a minute, by topic. They count toward no partition's
+   * lag until they are due. Absent for other groups, and if scheduled records cannot be counted.
+   */
+  readonly scheduled?: readonly ScheduledBacklog[]
 }
 
 /** The target of an offset reset. `shift` is relative to the committed offset and may be negative. */
@@ -127,11 +134,12 @@ interface TypedGroup {
 export interface GroupAdminDeps {
   readonly cluster: ClusterView
   readonly timeoutMs: number
+  readonly scheduled: ScheduledAdmin
   /** Looks up offsets in some partitions of a topic (`admin.listOffsets`). */
   readonly listOffsets: (
     topic: string,
     question: OffsetQuestion,
-    options: CallOptions & { readonly partitions: readonly number[] },
+    options: CallOptions & { readonly partitions?: readonly number[] },
   ) => Promise<readonly { readonly partition: number; readonly offset?: Offset | undefined }[]>
 }
 
@@ -183,7 +191,11 @@ export class GroupAdmin {
       return { ...committed.get(keyOf(entry)), ...(memberId !== undefined && { memberId }) }
     })
     const { type, state, assignor: protocol } = described
-    return { group, type, state, protocol, members, partitions }
+    const backlogOf = isShare
+      ? await readScheduledBacklogs(this.#deps.scheduled, options)
+      : undefined
+    const scheduled = backlogOf?.(partitions.map(({ topic }) => topic))
+    return { group, type, state, protocol, members, partitions, ...(scheduled && { scheduled }) }
   }
 
   /** Resets the committed offsets of an inactive group and returns the changes. `NON_EMPTY_GROUP` if it has members. */

@@ -232,20 +232,21 @@ export class ScheduledClient {
     }
   }
 
-  /** Pages through a topic's dead-lettered records in one partition of `__scheduled`, oldest first. */
-  async *deadPages(
-    topic: string,
+  /** Pages through a topic's pending or dead-lettered records in one partition of `__scheduled`, earliest first. */
+  async *pages(
+    selector: { readonly topic: string; readonly isDead: boolean },
     scheduledPartition: number,
     options: CallOptions,
   ): AsyncGenerator<readonly ScheduledEntry[]> {
     for (let after: ListScheduledRequest['after']; ;) {
-      const request = { topic, isDead: true, countMax: scheduledCountMax, ...(after && { after }) }
+      const request = { ...selector, countMax: scheduledCountMax, ...(after && { after }) }
       const deadline = this.deadline(options)
       const { entries } = (
         await this.request('list-scheduled', { scheduledPartition, request, deadline })
       ).response
       const last = entries.at(-1)
-      if (last === undefined) return
+      // After a clock jump, the listed due time of a delayed record may be a cursor that lists it again.
+      if (last === undefined || last.id === after?.id) return
       yield entries
       after = { atMs: last.atMs, id: last.id }
     }

@@ -174,6 +174,10 @@ function deleteAction(changeOthers: ChangeOthers | undefined): Action {
       return deletedCount + ((await changeOthers?.(admin, selection, deletedCount)) ?? 0)
     })
     shell.printResult({ topic, count }, `${counted(count, 'record')} deleted.`)
+    if (count === 0 && options.all === true && changeOthers !== undefined)
+      shell.note(
+        `--all selects only dead-letter records. To discard waiting and delayed jobs: sluice queue purge ${topic} --group GROUP --scheduled`,
+      )
     requireAllFound(selection, count)
   }
 }

@@ -9,7 +9,6 @@ import { UnresponsiveBrokers, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { Shell, type Table } from '../../shell.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
-import { scheduledBacklog } from '../../../operations/scheduled-backlog.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
@@ -110,7 +109,8 @@ async function lag(name: string, _: object, command: Command): Promise<void> {
   if (!shell.options.json) noteScheduled(shell, scheduled)
 }
 
-type Backlog = Awaited<ReturnType<typeof scheduledBacklog>>
+/** Undefined if a share group's scheduled records cannot be counted. */
+type Backlog = GroupDetail['scheduled']
 
 async function describeWithScheduled(
   shell: Shell,
@@ -118,7 +118,7 @@ async function describeWithScheduled(
 ): Promise<{ readonly group: GroupDetail; readonly scheduled: Backlog }> {
   return withClientWarnIfStale(shell, async ({ admin }) => {
     const group = await admin.groups.describe(name)
-    return { group, scheduled: await scheduledBacklog(admin, group) }
+    return { group, scheduled: group.type === 'share' ? group.scheduled : [] }
   })
 }
 

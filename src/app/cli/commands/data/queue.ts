@@ -1,4 +1,4 @@
-/** `sluice queue …`: the older command that combines `sluice scheduled` and `sluice dlq`. */
+/** `sluice queue …`: purges a job queue, and keeps the older commands that combine `sluice scheduled` and `sluice dlq`. */
 import { type Command } from 'commander'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
@@ -13,15 +13,18 @@ import {
 import { CommandError } from '../../../operations/failure.ts'
 import { recordJson } from '../../records/record-cells.ts'
 import { pendingRecords, printPending, printScheduledCounts } from './scheduled.ts'
+import { addPurgeCommand } from './queue-purge.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
 const help = `
-Prefer sluice scheduled and sluice dlq. Job queues are share groups: inspect them with sluice group,
-and read from them with sluice consume --share.
+Job queues are share groups: inspect them with sluice group, and read from them with sluice consume --share.
+list, retry and delete are older names: prefer sluice scheduled and sluice dlq. Their --all selects only
+dead-letter records.
 
 Examples:
+  sluice queue purge jobs --group resize
   sluice queue list reminders
   sluice queue retry jobs.dead --reason 'timed out'
   sluice queue delete reminders 2-1517`
@@ -29,8 +32,9 @@ Examples:
 export function addCommand(program: Command): void {
   const queue = program
     .command('queue')
-    .description('Manage scheduled and dead-letter records (older command).')
+    .description('Purge a job queue, or manage scheduled and dead-letter records.')
     .addHelpText('after', help)
+  addPurgeCommand(queue)
   queue
     .command('list [topic]')
     .description('Count the scheduled records of each topic, or list both kinds for one topic')

@@ -5,7 +5,6 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { scheduledBacklog } from '../../../../../src/app/operations/scheduled-backlog.ts'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { textOf } from '../../../../../src/base/bytes.ts'
@@ -239,9 +238,7 @@ test('a job in a long backoff is in the scheduled backlog of its group only', as
     await backOff(topic, topic)
   }
   const group = await client.admin.groups.describe('counted')
-  expect(await scheduledBacklog(client.admin, group)).toEqual([
-    { topic: 'counted.counted.retry', count: 1 },
-  ])
+  expect(group.scheduled).toEqual([{ topic: 'counted.counted.retry', count: 1 }])
 })
 
 test('the error for an invalid default retry topic name points to retry.topic', async () => {

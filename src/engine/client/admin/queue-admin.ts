@@ -1,0 +1,243 @@
+/**
+ * Implements `admin.queues`. A purge deletes nothing from a log: it moves one share group past the records of its topic
+ * and its retry topic, and cancels the retries that are still scheduled. Every step can be repeated, so a purge that
+ * fails midway is completed by the next.
+ */
+import { offset } from '../../../base/id.ts'
+import { scheduledTopic } from '../../../core/api/internal-topics.ts'
+import { scheduleIdOf } from '../../../core/api/scheduled.ts'
+import { sleep } from '../../runtime/sleep.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { checkDeadline, type Deadline, deadlineOf } from '../cluster/deadline.ts'
+import { existingTopic } from '../cluster/request-any-broker.ts'
+import { SluiceError } from '../errors.ts'
+import { rejectOption } from '../handler/options.ts'
+import { checkSelector } from '../option-checks.ts'
+import { defaultRetryTopic } from '../queue/retry-topic.ts'
+import { type CallOptions } from '../records.ts'
+import { type NamedTopic, nameOf } from '../topic-handle.ts'
+import { type GroupAdmin, type GroupAdminDeps, type GroupDetail } from './group-admin.ts'
+import { formatSnapshot, parseSnapshot, type PurgeSnapshot } from './purge-snapshot.ts'
+import { type ScheduledClient } from './scheduled-admin.ts'
+
+/** Options of `queues.purge`. */
+export interface PurgeOptions extends CallOptions {
+  /** The share group whose jobs are discarded. */
+  readonly group: string
+  /** The `retry.topic` of the group's workers. Default: `TOPIC.GROUP.retry`. */
+  readonly retryTopic?: NamedTopic | undefined
+  /** Also cancels the records scheduled for the topic, such as delayed jobs. No group then receives them. Default false. */
+  readonly scheduled?: boolean | undefined
+  /** Returns the counts without changing anything. Workers may be running. Default false. */
+  readonly dryRun?: boolean | undefined
+  /** The `snapshot` of a dry run. Jobs that were sent after that dry run are kept. */
+  readonly snapshot?: string | undefined
+}
+
+/** The result of `queues.purge`. */
+export interface PurgedQueue {
+  /** Unfinished jobs that were discarded in the queue's topic, including those in a backoff of up to a minute. */
+  readonly jobCount: number
+  /** Jobs that were discarded in a longer backoff, or in the retry topic. */
+  readonly retryCount: number
+  /** Records scheduled for the queue's topic. They were cancelled with `scheduled`, and are otherwise still pending. */
+  readonly scheduledCount: number
+  /** Other topics of the group, which were not purged. If one is this queue's retry topic, pass it as `retryTopic`. */
+  readonly otherTopics: readonly string[]
+  /** An opaque string. Pass it to the next call to purge only the jobs that a dry run counted. */
+  readonly snapshot: string
+}
+
+interface QueueAdminDeps extends GroupAdminDeps {
+  readonly groups: GroupAdmin
+  readonly scheduledClient: ScheduledClient
+}
+
+/** A validated purge. */
+interface PurgePlan {
+  readonly topic: string
+  readonly group: GroupDetail
+  /** Undefined if it does not exist. */
+  readonly retryTopic: string | undefined
+  readonly snapshot: PurgeSnapshot
+  readonly call: CallOptions
+}
+
+const optionNames = ['group', 'retryTopic', 'scheduled', 'dryRun', 'snapshot']
+/** Interval at which a purge checks whether a delivery in flight, which cannot be cancelled, has ended. */
+const deliveryPollMs = 100
+
+/**
+ * Manages job queues. Available as `client.admin.queues`. Every call accepts `signal` and a per-request `timeoutMs`.
+ *
+ * @example
+ * const { jobCount, retryCount } = await client.admin.queues.purge('jobs', { group: 'resize' })
+ */
+export class QueueAdmin {
+  readonly #deps: QueueAdminDeps
+
+  constructor(deps: QueueAdminDeps) {
+    this.#deps = deps
+  }
+
+  /**
+   * Discards the unfinished jobs of one share group, including those that wait for a retry. Other groups still receive
+   * the topic's records, and dead-letter records are kept. Rejects with `NON_EMPTY_GROUP` while the group has workers,
+   * and with `GROUP_ID_NOT_FOUND` unless it is a share group.
+   */
+  async purge(given: NamedTopic, options: PurgeOptions): Promise<PurgedQueue> {
+    checkPurge(options)
+    const plan = await this.#plan(nameOf(given), options)
+    const { topic, group, retryTopic, snapshot, call } = plan
+    const { dryRun = false, scheduled = false } = options
+    const pending = await this.#deps.scheduled.counts(call)
+    const pendingOf = (name: string): number =>
+      pending.find((each) => each.topic === name)?.waitingCount ?? 0
+    if (retryTopic !== undefined && pendingOf(retryTopic) > 0)
+      await this.#requireUnshared(retryTopic, plan)
+    const cancel = async (name: string): Promise<number> =>
+      dryRun ? pendingOf(name) : this.#cancelScheduled(name, plan)
+    // This comes first, because the coordinator rejects it while the group has workers.
+    const jobCount = await this.#skip(topic, snapshot.ends, { ...plan, dryRun })
+    let retryCount = 0
+    if (retryTopic !== undefined) {
+      retryCount = await cancel(retryTopic)
+      // A retry that became due before it could be cancelled is in the retry topic by now.
+      const ends = await this.#offsets(retryTopic, 'latest', call)
+      retryCount += await this.#skip(retryTopic, ends, { ...plan, dryRun })
+    }
+    const scheduledCount = scheduled ? await cancel(topic) : pendingOf(topic)
+    const otherTopics = topicsOf(group).filter((name) => name !== topic && name !== retryTopic)
+    return { jobCount, retryCount, scheduledCount, otherTopics, snapshot: formatSnapshot(snapshot) }
+  }
+
+  async #plan(topic: string, options: PurgeOptions): Promise<PurgePlan> {
+    const { cluster, groups, scheduledClient } = this.#deps
+    const { signal, timeoutMs } = options
+    const call = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
+    const topicId = (await existingTopic(cluster, topic, this.#deadline(call)))?.id
+    if (topicId === undefined)
+      throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`)
+    const group = await groups.describe(options.group, call)
+    const retryTopic = checkedRetryTopic(topic, group, options)
+    const hasRetryTopic =
+      (await existingTopic(cluster, retryTopic, this.#deadline(call))) !== undefined
+    const hasScheduled = (await scheduledClient.partitionCount(call)) > 0
+    const snapshot =
+      options.snapshot === undefined
+        ? {
+            topicId,
+            ends: await this.#offsets(topic, 'latest', call),
+            scheduledEnds: hasScheduled ? await this.#offsets(scheduledTopic, 'latest', call) : [],
+          }
+        : parseSnapshot(options.snapshot, topicId)
+    return { topic, group, retryTopic: hasRetryTopic ? retryTopic : undefined, snapshot, call }
+  }
+
+  /** A listing does not show which group wrote a scheduled retry, so the retries of another group would be lost. */
+  async #requireUnshared(retryTopic: string, { group, call }: PurgePlan): Promise<void> {
+    const { groups } = this.#deps
+    for (const { groupId, type } of await groups.list(call)) {
+      if (type !== 'share' || groupId === group.group) continue
+      const other = await groups.describe(groupId, call).catch((cause: unknown) => {
+        if (cause instanceof SluiceError && cause.code === 'GROUP_ID_NOT_FOUND') return undefined
+        throw cause
+      })
+      if (other !== undefined && topicsOf(other).includes(retryTopic))
+        rejectOption(
+          `group ${groupId} also reads the retry topic ${retryTopic}, so a purge could cancel its retries. Give each queue its own retry.topic, then run: sluice group delete-offsets ${groupId} ${retryTopic}`,
+        )
+    }
+  }
+
+  /** Moves the group to `ends` in a topic, but never backward. Returns the number of unfinished records before them. */
+  async #skip(
+    topic: string,
+    ends: readonly number[],
+    { group, call, dryRun }: PurgePlan & { readonly dryRun: boolean },
+  ): Promise<number> {
+    const starts = await this.#offsets(topic, 'earliest', call)
+    let count = 0
+    const resets = ends.map((end, partition) => {
+      const known = group.partitions.find(
+        (one) => one.topic === topic && one.partition === partition,
+      )
+      count += Math.max(0, end - (known ? known.end - known.lag : (starts[partition] ?? 0)))
+      return { topic, partition, to: offset(Math.max(end, known?.committed ?? 0)) }
+    })
+    if (!dryRun) await this.#deps.groups.applyReset(group.group, resets, call)
+    return count
+  }
+
+  /** Cancels the records that were scheduled for a topic before the snapshot, and returns their number. */
+  async #cancelScheduled(topic: string, { snapshot, call }: PurgePlan): Promise<number> {
+    const { cluster, scheduledClient } = this.#deps
+    const { clock } = cluster.ports
+    let count = 0
+    for (const [partition, end] of snapshot.scheduledEnds.entries()) {
+      for (let deadline = this.#deadline(call); ; await sleep(clock, deliveryPollMs, call.signal)) {
+        let isClear = true
+        for await (const page of scheduledClient.pages({ topic, isDead: false }, partition, call)) {
+          const ids = page.filter(({ id }) => id < end).map(({ id }) => scheduleIdOf(partition, id))
+          const change = { action: 'cancel' } as const
+          const { doneCount } = await scheduledClient.change(change, ids, { ...call, topic })
+          count += doneCount
+          isClear &&= ids.length === 0
+          if (doneCount > 0) deadline = this.#deadline(call)
+        }
+        if (isClear) break
+        checkDeadline(clock, deadline, { what: `cancelling the records scheduled for ${topic}` })
+      }
+    }
+    return count
+  }
+
+  /** By partition. */
+  async #offsets(topic: string, type: 'earliest' | 'latest', call: CallOptions): Promise<number[]> {
+    const found = await this.#deps.listOffsets(topic, { type }, call)
+    return found
+      .toSorted((left, right) => left.partition - right.partition)
+      .map((one) => one.offset ?? 0)
+  }
+
+  #deadline(call: CallOptions): Deadline {
+    const { cluster, timeoutMs } = this.#deps
+    return deadlineOf(cluster.ports.clock, call, timeoutMs)
+  }
+}
+
+function checkPurge(options: PurgeOptions): void {
+  checkSelector('queues.purge', options, optionNames)
+  const { group, scheduled, dryRun }: Partial<Record<keyof PurgeOptions, unknown>> = options
+  if (typeof group !== 'string' || group === '')
+    rejectOption("queues.purge requires a group name: purge(topic, { group: 'resize' })")
+  for (const [name, value] of Object.entries({ scheduled, dryRun }))
+    if (value !== undefined && typeof value !== 'boolean')
+      rejectOption(`${name} is ${JSON.stringify(value)}, it must be true or false`)
+}
+
+/** Returns the name of the retry topic. Throws unless the group works on this queue, so that a typo discards nothing. */
+function checkedRetryTopic(topic: string, detail: GroupDetail, options: PurgeOptions): string {
+  const { group, type } = detail
+  if (type !== 'share') {
+    const message = `group ${group} is not a share group. To skip its records, run: sluice group reset-offsets ${group} --topic ${topic} --to latest`
+    throw new SluiceError('GROUP_ID_NOT_FOUND', message)
+  }
+  const usual = defaultRetryTopic(topic, group)
+  const retryTopic = options.retryTopic === undefined ? usual : nameOf(options.retryTopic)
+  if (retryTopic === topic) rejectOption(`retryTopic is ${topic}, which is the queue's own topic`)
+  const topics = topicsOf(detail)
+  // A group has no state in a recreated topic until a worker has read it.
+  const unread = [topic, retryTopic].find(
+    (name) => !topics.includes(name) && (name === topic ? !topics.includes(usual) : name !== usual),
+  )
+  if (unread !== undefined)
+    rejectOption(
+      `group ${group} does not read ${unread}. Its topics: ${topics.join(', ') || 'none'}`,
+    )
+  return retryTopic
+}
+
+function topicsOf({ partitions }: GroupDetail): readonly string[] {
+  return [...new Set(partitions.map(({ topic }) => topic))]
+}

@@ -1,0 +1,142 @@
+/** Checks that a purge discards every unfinished job of one group, and nothing else. */
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { type Client } from '../../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
+import { textOf } from '../../../../../src/base/bytes.ts'
+import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
+import { type QueueRunOptions } from '../../../../../src/engine/client/queue/queue-options.ts'
+import { startCluster } from '../start-cluster.ts'
+import { numbers } from './jobs.ts'
+
+const hourMs = 3_600_000
+let cluster: TestCluster
+let client: Client
+let admin: Client['admin']
+
+beforeAll(async () => {
+  const settings = {
+    'scheduled.topic.num.partitions': 1,
+    'share.coordinator.state.topic.num.partitions': 1,
+  }
+  cluster = await startCluster(1, { settings })
+  client = cluster.client()
+  admin = client.admin
+})
+
+afterAll(async () => cluster.close())
+
+async function send(topic: string, values: readonly string[], delayMs?: number): Promise<void> {
+  await admin.createTopic(topic, { partitions: 2, ifNotExists: true })
+  await using producer = client.producer()
+  await Promise.all(
+    values.map(async (value, at) =>
+      producer.send(topic, { value, partition: at % 2, ...(delayMs !== undefined && { delayMs }) }),
+    ),
+  )
+}
+
+/** Runs a worker until it has seen `count` jobs. Jobs named `long` and `short` fail with such a backoff. */
+async function work(topic: string, group: string, count: number, options: QueueRunOptions = {}) {
+  const queue = client.queue(topic, { group })
+  const seen: string[] = []
+  const running = queue.run(({ value = new Uint8Array() }) => {
+    seen.push(textOf(value))
+    if (seen.at(-1) === 'long') throw new RetryAfterError(hourMs)
+    if (seen.at(-1) === 'short') throw new RetryAfterError(30_000)
+  }, options)
+  await cluster.waitUntil(() => seen.length >= count)
+  await cluster.advance(500)
+  await Promise.all([queue.close(), running])
+  return seen.toSorted()
+}
+
+async function unfinishedOf(group: string) {
+  const { partitions, scheduled } = await admin.groups.describe(group)
+  return { lag: partitions.reduce((sum, { lag }) => sum + lag, 0), scheduled }
+}
+
+test('a purge discards waiting, retrying and due jobs, and leaves other groups and delayed jobs alone', async () => {
+  await send('mail', ['done', 'short', 'long', 'long'])
+  for (const group of ['a', 'b']) await work('mail', group, 4)
+  const [due] = await admin.scheduled.list('mail.a.retry')
+  await admin.scheduled.deliverNow(due?.scheduleId ?? '')
+  await send('mail', ['waiting'])
+  await send('mail', ['delayed'], hourMs)
+  await cluster.waitUntil(async () => (await unfinishedOf('a')).lag === 3)
+  const before = [await unfinishedOf('a'), await unfinishedOf('b')]
+  const counts = { jobCount: 2, retryCount: 2, scheduledCount: 1, otherTopics: [] }
+  expect(await admin.queues.purge('mail', { group: 'a', dryRun: true })).toMatchObject(counts)
+  expect([await unfinishedOf('a'), await unfinishedOf('b')]).toEqual(before)
+
+  expect(await admin.queues.purge('mail', { group: 'a' })).toMatchObject(counts)
+  expect(await unfinishedOf('a')).toEqual({ lag: 0, scheduled: [{ topic: 'mail', count: 1 }] })
+  expect(await unfinishedOf('b')).toEqual(before[1])
+  await send('mail', ['new'])
+  expect(await work('mail', 'a', 1)).toEqual(['new'])
+  expect(await work('mail', 'b', 2)).toEqual(['new', 'waiting'])
+})
+
+test('with the snapshot of a dry run, later jobs are kept, across pages of scheduled records', async () => {
+  await send('paged', ['done'])
+  await work('paged', 'paged', 1)
+  await send('paged', ['old'])
+  await send('paged', numbers(1100), 2 * hourMs)
+  const selection = { group: 'paged', scheduled: true }
+  const { snapshot } = await admin.queues.purge('paged', { ...selection, dryRun: true })
+  await send('paged', ['new'])
+  await send('paged', numbers(1050), hourMs)
+  expect(await admin.queues.purge('paged', { ...selection, snapshot })).toMatchObject({
+    jobCount: 1,
+    scheduledCount: 1100,
+  })
+  expect(await unfinishedOf('paged')).toEqual({
+    lag: 1,
+    scheduled: [{ topic: 'paged', count: 1050 }],
+  })
+  expect(await work('paged', 'paged', 1)).toEqual(['new'])
+})
+
+test('a retry topic with another name is reported, and purged once it is named', async () => {
+  await send('named', ['long'])
+  await work('named', 'named', 1, { retry: { topic: 'again' } })
+  expect(await admin.queues.purge('named', { group: 'named' })).toMatchObject({
+    retryCount: 0,
+    otherTopics: ['again'],
+  })
+  expect(await admin.queues.purge('named', { group: 'named', retryTopic: 'again' })).toMatchObject({
+    retryCount: 1,
+    otherTopics: [],
+  })
+})
+
+test('a purge that could discard other jobs than those meant is rejected, and changes nothing', async () => {
+  for (const name of ['one', 'two']) {
+    await send(name, ['long'])
+    await work(name, name, 1, { retry: { topic: 'common' } })
+  }
+  await send('busy', ['long'])
+  await work('busy', 'busy', 1)
+  await admin.groups.resetOffsets('plain', 'earliest', { topic: 'one' })
+  await using paused = client.queue('busy', { group: 'busy' })
+  paused.pause()
+  const running = paused.run(() => undefined)
+  await cluster.waitUntil(async () => (await admin.groups.describe('busy')).members.length === 1)
+  for (const name of ['one', 'busy']) await send(name, ['waiting'])
+  const state = async () => Promise.all(['one', 'two', 'busy', 'plain'].map(unfinishedOf))
+  const before = await state()
+  const { snapshot } = await admin.queues.purge('busy', { group: 'busy', dryRun: true })
+  for (const [topic, options, message] of [
+    ['busy', { group: 'busy' }, 'has members: stop them first'],
+    ['one', { group: 'one', retryTopic: 'common' }, 'group two also reads the retry topic common'],
+    ['one', { group: 'one', retryTopic: 'busy.busy.retry' }, 'does not read busy.busy.retry'],
+    ['one', { group: 'one', retryTopic: 'one' }, "the queue's own topic"],
+    ['one', { group: 'one', snapshot }, 'on the same topic'],
+    ['one', { group: 'two' }, 'group two does not read one'],
+    ['one', { group: 'plain' }, 'not a share group'],
+    ['one', { group: 'typo' }, 'typo'],
+    ['typo', { group: 'one' }, 'no topic typo'],
+  ] as const)
+    await expect(admin.queues.purge(topic, options)).rejects.toThrow(message)
+  expect(await state()).toEqual(before)
+  await Promise.all([paused.close(), running])
+})
