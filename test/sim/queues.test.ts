@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runQueuesSeed } from '../../src/sim/queues/run-queues-seed.ts'
+import { runRetriesSeed } from '../../src/sim/queues/run-retries-seed.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('a share group loses no record and redelivers no finished one, despite worker churn and faults', async () => {
@@ -15,4 +16,11 @@ test('a share group loses no record and redelivers no finished one, despite work
 test('a fencing write that completes after its partition was reassigned leaves the share state unchanged', async () => {
   const { violations } = await runQueuesSeed({ seed: 179823146026302, host: openSimHost() })
   expect(violations).toEqual([])
+})
+
+test('jobs in a long backoff follow their queue through purges, resets and recreated topics', async () => {
+  const verdict = await runSeeds(runRetriesSeed, { firstSeed: 1, seedCount: 2 }, openSimHost())
+  expect(verdict.failed).toBeUndefined()
+  const inBackoff = Object.keys(verdict.counts).filter((name) => name.includes('long backoff'))
+  expect(inBackoff).not.toEqual([])
 })

@@ -26,7 +26,12 @@ export class RetryChecker {
   sending(key: string, value: Uint8Array, fitsDeadLetter: boolean): void {
     const state = { requiredBy: undefined, discardedBy: undefined }
     const progress = { isAcknowledged: false, isFinished: false }
-    this.#jobs.set(key, { checksum: contentChecksum({ value }), fitsDeadLetter, ...state, ...progress })
+    this.#jobs.set(key, {
+      checksum: contentChecksum({ value }),
+      fitsDeadLetter,
+      ...state,
+      ...progress,
+    })
   }
 
   acknowledged(key: string): void {
@@ -50,7 +55,8 @@ export class RetryChecker {
   /** A dead-letter record without content has no key, so `checksum` identifies its job. */
   deadLettered(checksum: string, hasContent: boolean): void {
     const found = [...this.#jobs].find(([, job]) => job.checksum === checksum)
-    if (found === undefined) return this.#report('R4', `a dead-letter record has the unknown content ${checksum}`)
+    if (found === undefined)
+      return this.#report('R4', `a dead-letter record has the unknown content ${checksum}`)
     const [key, job] = found
     job.isFinished = true
     if (!hasContent && job.fitsDeadLetter)

@@ -43,7 +43,9 @@ export async function sendJobs(context: RetryContext, round: number): Promise<vo
     const key = `${round}.${index} ${size} ${fates[random.below(fates.length)] ?? ''}`
     const length = { small: 16, compressible: 20_000, incompressible: messageBytesMax - 130 }[size]
     const randomLength = size === 'compressible' ? 16 : length
-    const value = Uint8Array.from({ length }, (_byte, at) => (at < randomLength ? random.below(256) : 0))
+    const value = Uint8Array.from({ length }, (_byte, at) =>
+      at < randomLength ? random.below(256) : 0,
+    )
     checker.sending(key, value, size !== 'incompressible')
     const producer = client.producer({ compression: size === 'compressible' ? 'gzip' : 'none' })
     try {

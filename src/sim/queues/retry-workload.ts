@@ -83,7 +83,8 @@ export class RetryWorkload implements ScenarioWorkload {
     const all = { from: 'earliest', until: 'end' } as const
     for await (const record of this.#client().consumer().subscribe(deadLetter, all)) {
       const { key, value } = record.raw()
-      const { hasContent = true, checksum = '' } = readDeadLetter({ key, value, headers: record.headers }) ?? {}
+      const { hasContent = true, checksum = '' } =
+        readDeadLetter({ key, value, headers: record.headers }) ?? {}
       // The stored checksum covers the key, then the value.
       const ofValue = hasContent ? contentChecksum({ value }) : checksum.replace(/^\S+/, 'null')
       this.#checker.deadLettered(ofValue, hasContent)
@@ -113,7 +114,10 @@ export class RetryWorkload implements ScenarioWorkload {
   async #rollBack(): Promise<void> {
     const old = this.#startWorker('short')
     old.queue.pause()
-    await this.#until('the old worker', async ({ groups }) => (await groups.describe(group)).members.length > 0)
+    await this.#until(
+      'the old worker',
+      async ({ groups }) => (await groups.describe(group)).members.length > 0,
+    )
     await this.#backOff(0)
     old.queue.resume()
     this.#clients.count('rollbacks')
@@ -125,7 +129,9 @@ export class RetryWorkload implements ScenarioWorkload {
     const { cluster, random } = this.#clients
     this.#step = 'the jobs to be sent'
     await sendJobs(this.#clients, round)
-    const workers = Array.from({ length: 1 + random.below(2) }, () => this.#startWorker(this.#plan.backoff))
+    const workers = Array.from({ length: 1 + random.below(2) }, () =>
+      this.#startWorker(this.#plan.backoff),
+    )
     await this.#until('a first attempt', () => workers.some(({ attemptCount }) => attemptCount > 0))
     await sleep(cluster.clock, random.next() * 1000)
     this.#step = 'the workers to stop'
@@ -133,7 +139,9 @@ export class RetryWorkload implements ScenarioWorkload {
   }
 
   async #operate(operation: (typeof operations)[number]): Promise<void> {
-    const inBackoff = await this.#retried('the scheduled retries', async ({ scheduled }) => scheduled.list(retryTopic))
+    const inBackoff = await this.#retried('the scheduled retries', async ({ scheduled }) =>
+      scheduled.list(retryTopic),
+    )
     for (const { scheduleId } of inBackoff) {
       this.#clients.count(`jobs in a long backoff at a ${operation}`)
       // Some retries become due during the operation.
@@ -144,7 +152,9 @@ export class RetryWorkload implements ScenarioWorkload {
       await this.#retried('the purge', async ({ queues }) => queues.purge(topic, { group }))
       this.#checker.purged()
     } else if (operation === 'reset') {
-      await this.#retried('the reset', async ({ groups }) => groups.resetOffsets(group, 'earliest', { topic }))
+      await this.#retried('the reset', async ({ groups }) =>
+        groups.resetOffsets(group, 'earliest', { topic }),
+      )
       this.#checker.reset()
     } else {
       await this.#until('the deletion', async (admin) => {
@@ -164,7 +174,9 @@ export class RetryWorkload implements ScenarioWorkload {
       for (const { scheduleId } of retries) await scheduled.deliverNow(scheduleId)
       const { partitions } = await groups.describe(group)
       const isRead = [topic, retryTopic].every(
-        (name) => partitions.filter((one) => one.topic === name && one.shared !== undefined).length === this.#partitionCount(name),
+        (name) =>
+          partitions.filter((one) => one.topic === name && one.shared !== undefined).length ===
+          this.#partitionCount(name),
       )
       const isDrained = isRead && retries.length === 0 && partitions.every(({ lag }) => lag === 0)
       drainedCount = isDrained ? drainedCount + 1 : 0
@@ -240,7 +252,10 @@ export class RetryWorkload implements ScenarioWorkload {
 }
 
 /** Resolves with undefined if an SDK call fails. */
-async function orUndefined<T>(call: Promise<T>, onError?: (error: SluiceError) => void): Promise<T | undefined> {
+async function orUndefined<T>(
+  call: Promise<T>,
+  onError?: (error: SluiceError) => void,
+): Promise<T | undefined> {
   try {
     return await call
   } catch (cause) {

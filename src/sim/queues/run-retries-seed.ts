@@ -37,7 +37,10 @@ function retriesShape(random: Random): RetriesShape {
     retries: {
       partitions: 1 + stream.below(2),
       backoff: stream.chance(0.5) ? 'option' : 'handler',
-      operations: Array.from({ length: roundCount }, () => operations[stream.below(operations.length)] ?? 'purge'),
+      operations: Array.from(
+        { length: roundCount },
+        () => operations[stream.below(operations.length)] ?? 'purge',
+      ),
     },
   }
 }

@@ -6,6 +6,7 @@ const states = 'src/core/coordinator/share/share-state-machine.ts'
 const leader = 'src/engine/broker/share'
 const worker = 'src/engine/client/queue'
 const defaults = { scenario: 'queues', seedCountMax: 20 } as const
+const retries = { scenario: 'retries', seedCountMax: 10 } as const
 
 /** Edits of the share partition leader, the share coordinator and the SDK's queue worker. */
 export const queueMutants: readonly Mutant[] = [
@@ -124,6 +125,20 @@ export const queueMutants: readonly Mutant[] = [
     stagedIn: 'test/integration/engine/broker/share/leader-share-group.test.ts',
     file: 'src/engine/broker/share/leader-share-group.ts',
     find: 'if (hosted.state.leader() !== leader || hosted.isDropped()) continue',
+    replacement: '',
+  },
+  {
+    ...retries,
+    name: 'retries: a job of a deleted topic is run by the topic that takes its name',
+    file: `${worker}/job-processor.ts`,
+    find: 'if (current?.id === topicIdOf(id)) return undefined',
+    replacement: 'if (current !== undefined) return undefined',
+  },
+  {
+    ...retries,
+    name: 'retries: a purge leaves the retries that are already due',
+    file: 'src/engine/client/admin/queue-admin.ts',
+    find: 'retryCount += await this.#skip(retryTopic, ends, { ...plan, dryRun })',
     replacement: '',
   },
 ]

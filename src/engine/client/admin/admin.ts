@@ -40,7 +40,7 @@ import { type ClusterView } from '../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import { DeadLetterAdmin } from './dead-letter-admin.ts'
-import { checkDeletions, deleteRecords } from './delete-records.ts'
+import { checkDeletions, checkEnds, deleteRecords } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminDeps } from './group-admin.ts'
 import { requestOffsets } from '../cluster/list-offsets.ts'
 import { throwItemError, ignoreIfAlreadyApplied } from '../cluster/lost-response.ts'
@@ -392,35 +392,11 @@ export class Admin {
         const message = `${name} has partitions 0 to ${partitions.length - 1}, not ${missing.partition}`
         throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
       }
-      await this.#checkEnds(name, deletions, options)
+      await checkEnds(name, deletions, async (checked) =>
+        this.listOffsets(name, { type: 'latest' }, { ...options, partitions: checked }),
+      )
       return deleteRecords(this.#cluster, name, deletions, deadline)
     })
-  }
-
-  /**
-   * Checks all end offsets first. Each leader checks only its own partitions, so one could delete records while another
-   * rejects the request.
-   */
-  async #checkEnds(
-    name: string,
-    deletions: readonly RecordDeletion[],
-    options: CallOptions,
-  ): Promise<void> {
-    const offsets = new Map(
-      deletions.flatMap(({ partition, before }) => (before === 'end' ? [] : [[partition, before]])),
-    )
-    if (offsets.size === 0 || deletions.length === 1) return
-    const partitions = [...offsets.keys()]
-    for (const end of await this.listOffsets(
-      name,
-      { type: 'latest' },
-      { ...options, partitions },
-    )) {
-      const before = offsets.get(end.partition) ?? 0
-      if (before <= (end.offset ?? 0)) continue
-      const message = `${name}-${end.partition} ends at ${end.offset}, before the requested offset ${before}: nothing was deleted`
-      throw new SluiceError('OFFSET_OUT_OF_RANGE', message)
-    }
   }
 
   /** Runs a preferred or `unclean` leader election for the given partitions (default: all). */

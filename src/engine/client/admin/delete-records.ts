@@ -2,7 +2,7 @@
 import { offset, type Offset, partitionIndex } from '../../../base/id.ts'
 import { type Outcome, outcomeOf } from '../../../core/api/error-code.ts'
 import { type DeletedRecords } from '../../../core/api/delete-records.ts'
-import { type DeletedPartition, type RecordDeletion } from './admin-types.ts'
+import { type DeletedPartition, type PartitionOffset, type RecordDeletion } from './admin-types.ts'
 import { requestLeaders, type PartitionQuery, retryUntilDone } from '../cluster/request-leaders.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
@@ -81,4 +81,25 @@ async function requestDeletions(
 
 function resultOf({ error, lowWatermark }: DeletedRecords): Outcome<Offset> {
   return error === undefined ? { ok: true, value: lowWatermark } : { ok: false, ...error }
+}
+
+/**
+ * Checks all end offsets first. Each leader checks only its own partitions, so one could delete records while another
+ * rejects the request.
+ */
+export async function checkEnds(
+  name: string,
+  deletions: readonly RecordDeletion[],
+  listEnds: (partitions: readonly number[]) => Promise<readonly PartitionOffset[]>,
+): Promise<void> {
+  const offsets = new Map(
+    deletions.flatMap(({ partition, before }) => (before === 'end' ? [] : [[partition, before]])),
+  )
+  if (offsets.size === 0 || deletions.length === 1) return
+  for (const end of await listEnds([...offsets.keys()])) {
+    const before = offsets.get(end.partition) ?? 0
+    if (before <= (end.offset ?? 0)) continue
+    const message = `${name}-${end.partition} ends at ${end.offset}, before the requested offset ${before}: nothing was deleted`
+    throw new SluiceError('OFFSET_OUT_OF_RANGE', message)
+  }
 }

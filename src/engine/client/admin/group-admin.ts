@@ -24,6 +24,7 @@ import { retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
 import { alterShareOffsets } from './alter-share-offsets.ts'
 import { checkReset } from './check-reset.ts'
+import { type GroupOffsetTarget, selectPartitions, targetOf } from './reset-plan.ts'
 import { type ScheduledAdmin } from './scheduled-admin.ts'
 import { readScheduledBacklogs, type ScheduledBacklog } from './scheduled-backlog.ts'
 import { type Topic, topicNamed, topicsById } from '../group/topics-by-id.ts'
@@ -94,15 +95,7 @@ export interface GroupDetail {
   readonly scheduled?: readonly ScheduledBacklog[]
 }
 
-/** The target of an offset reset. `shift` is relative to the committed offset and may be negative. */
-export type GroupOffsetTarget =
-  | 'earliest'
-  | 'latest'
-  | 'beginning'
-  | 'end'
-  | { readonly offset: number }
-  | { readonly timestampMs: number }
-  | { readonly shift: number }
+export { type GroupOffsetTarget } from './reset-plan.ts'
 
 /** Options of `resetOffsets`. */
 export interface ResetOffsetsOptions extends CallOptions {
@@ -210,11 +203,7 @@ export class GroupAdmin {
     const topics = await topicsById(this.#deps.cluster, deadline, required)
     const isShare = await this.#isShare(group, deadline)
     const committed = await this.#committed({ group, isShare }, topics, deadline)
-    const topicPartitions = this.#selectPartitions(
-      [...topics.values()],
-      [...committed.values()],
-      options,
-    )
+    const topicPartitions = selectPartitions([...topics.values()], [...committed.values()], options)
     const resets: ResetOffset[] = []
     for (const [topic, partitions] of byTopic(topicPartitions)) {
       const from = new Map(
@@ -248,7 +237,7 @@ export class GroupAdmin {
     const deadline = this.#deadline(options)
     const topics = await topicsById(this.#deps.cluster, deadline, [...byTopic(resets).keys()])
     for (const [topic, partitions] of byTopic(resets))
-      this.#selectPartitions([...topics.values()], [], { topic, partitions }) // throws for an unknown topic or partition
+      selectPartitions([...topics.values()], [], { topic, partitions }) // throws for an unknown topic or partition
     const invalid = resets.find(({ to }) => !Number.isSafeInteger(to) || to < 0)
     if (invalid !== undefined)
       throw new SluiceError('INVALID_ARGUMENT', `not an offset: ${invalid.to}`)
@@ -390,21 +379,6 @@ export class GroupAdmin {
     return new Map(found.map(({ partition, offset: at }) => [partition, at]))
   }
 
-  #selectPartitions(
-    topics: readonly Topic[],
-    committed: readonly TopicPartition[],
-    { topic: given, partitions }: ResetOffsetsOptions,
-  ): readonly TopicPartition[] {
-    if (given === undefined) return committed
-    const topic = nameOf(given)
-    const found = topicNamed(topics, topic)
-    const all = Array.from({ length: found.partitionCount }, (_, index) => index)
-    const invalid = partitions?.find((partition) => !all.includes(partition))
-    if (invalid === undefined) return (partitions ?? all).map((partition) => ({ topic, partition }))
-    const message = `topic ${topic} has partitions 0 to ${all.length - 1}, not ${invalid}`
-    throw new SluiceError('INVALID_ARGUMENT', message)
-  }
-
   /** Resolves `to` to an offset in each partition, clamped to the partition's log. */
   async #targets(
     topic: string,
@@ -472,15 +446,6 @@ function shareProgressOf(
   const { inFlightCount: inFlight, retryCount: retrying, deadCount: dead } = counts
   const shared = { inFlight, retrying, dead }
   return [{ topic, partition, committed, ...(lag !== undefined && { lag }), shared }]
-}
-
-function targetOf(
-  to: GroupOffsetTarget,
-  offsets: { readonly start: number; readonly end: number; readonly from: number },
-): number {
-  if (to === 'earliest' || to === 'beginning') return offsets.start
-  if (typeof to === 'string' || 'timestampMs' in to) return offsets.end
-  return 'offset' in to ? to.offset : offsets.from + to.shift
 }
 
 function byTopic(

@@ -7,7 +7,6 @@ import { offset } from '../../../base/id.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { scheduleIdOf } from '../../../core/api/scheduled.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type ClusterView } from '../cluster/cluster-view.ts'
 import { checkDeadline, type Deadline, deadlineOf } from '../cluster/deadline.ts'
 import { existingTopic } from '../cluster/request-any-broker.ts'
 import { SluiceError } from '../errors.ts'
@@ -170,26 +169,34 @@ export class QueueAdmin {
   }
 
   /** Cancels the records that were scheduled for a topic before the snapshot, and returns their number. */
-  async #cancelScheduled(topic: string, { snapshot, call }: PurgePlan): Promise<number> {
-    const { cluster, scheduledClient } = this.#deps
-    const { clock } = cluster.ports
+  async #cancelScheduled(topic: string, plan: PurgePlan): Promise<number> {
+    const { clock } = this.#deps.cluster.ports
     let count = 0
+    for (let deadline = this.#deadline(plan.call); ;) {
+      const { foundCount, doneCount } = await this.#cancelListed(topic, plan)
+      if (foundCount === 0) return count
+      count += doneCount
+      if (doneCount > 0) deadline = this.#deadline(plan.call)
+      else await sleep(clock, deliveryPollMs, plan.call.signal)
+      checkDeadline(clock, deadline, { what: `cancelling the records scheduled for ${topic}` })
+    }
+  }
+
+  async #cancelListed(
+    topic: string,
+    { snapshot, call }: PurgePlan,
+  ): Promise<{ readonly foundCount: number; readonly doneCount: number }> {
+    const { scheduledClient } = this.#deps
+    let [foundCount, doneCount] = [0, 0]
     for (const [partition, end] of snapshot.scheduledEnds.entries()) {
-      for (let deadline = this.#deadline(call); ; await sleep(clock, deliveryPollMs, call.signal)) {
-        let isClear = true
-        for await (const page of scheduledClient.pages({ topic, isDead: false }, partition, call)) {
-          const ids = page.filter(({ id }) => id < end).map(({ id }) => scheduleIdOf(partition, id))
-          const change = { action: 'cancel' } as const
-          const { doneCount } = await scheduledClient.change(change, ids, { ...call, topic })
-          count += doneCount
-          isClear &&= ids.length === 0
-          if (doneCount > 0) deadline = this.#deadline(call)
-        }
-        if (isClear) break
-        checkDeadline(clock, deadline, { what: `cancelling the records scheduled for ${topic}` })
+      for await (const page of scheduledClient.pages({ topic, isDead: false }, partition, call)) {
+        const ids = page.filter(({ id }) => id < end).map(({ id }) => scheduleIdOf(partition, id))
+        const result = await scheduledClient.change({ action: 'cancel' }, ids, { ...call, topic })
+        foundCount += ids.length
+        doneCount += result.doneCount
       }
     }
-    return count
+    return { foundCount, doneCount }
   }
 
   /** By partition. */
@@ -233,7 +240,7 @@ function checkedRetryTopic(topic: string, detail: GroupDetail, options: PurgeOpt
   )
   if (unread !== undefined)
     rejectOption(
-      `group ${group} does not read ${unread}. Its topics: ${topics.join(', ') || 'none'}`,
+      `group ${group} does not read ${unread}. Its topics: ${topics.length === 0 ? 'none' : topics.join(', ')}`,
     )
   return retryTopic
 }
