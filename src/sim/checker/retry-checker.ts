@@ -55,8 +55,10 @@ export class RetryChecker {
   /** A dead-letter record without content has no key, so `checksum` identifies its job. */
   deadLettered(checksum: string, hasContent: boolean): void {
     const found = [...this.#jobs].find(([, job]) => job.checksum === checksum)
-    if (found === undefined)
-      return this.#report('R4', `a dead-letter record has the unknown content ${checksum}`)
+    if (found === undefined) {
+      this.#report('R4', `a dead-letter record has the unknown content ${checksum}`)
+      return
+    }
     const [key, job] = found
     job.isFinished = true
     if (!hasContent && job.fitsDeadLetter)

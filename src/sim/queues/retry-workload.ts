@@ -76,7 +76,7 @@ export class RetryWorkload implements ScenarioWorkload {
 
   pendingWork(): string | undefined {
     if (this.#failure !== undefined) throw this.#failure.cause
-    return this.#step && `the operator waits for ${this.#step}`
+    return this.#step === undefined ? undefined : `the operator waits for ${this.#step}`
   }
 
   async close(): Promise<readonly Violation[]> {
