@@ -1,17 +1,21 @@
 /**
- * Scans records in a worker thread, so that searches never block the broker's event loop. It scans one chunk at a time,
- * so all searches of a node together use at most one core. The thread starts on demand and exits after a minute of
- * idleness.
+ * Scans and encodes records in a worker thread, so that searches and schemas never block the broker's event loop. It
+ * handles one request at a time, so all searches of a node together use at most one core. The thread starts on demand and
+ * exits after a minute of idleness.
  */
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
+import { SluiceError } from '../../engine/client/errors.ts'
 import { Semaphore } from '../../engine/runtime/semaphore.ts'
 import { type ScanResult, type ScanRequest } from './records/scan.ts'
+import { type EncodeRequest, type EncodeResult } from './records/thread-codecs.ts'
 
 /** The bundle is in a directory with the same name and depth, so the relative path works for both. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const program = new URL(`../web/search-thread.${extension}`, import.meta.url)
 const idleMsMax = 60_000
+/** A `pattern` in a JSON Schema can take arbitrarily long. */
+const encodeTimeoutMs = 10_000
 
 export class Scanner {
   /** Limits concurrent search steps, which buffer their matches. As many may queue as the web server admits. */
@@ -22,16 +26,21 @@ export class Scanner {
 
   /** Takes ownership of the request's bytes. */
   async scan(request: ScanRequest): Promise<ScanResult> {
+    return this.#queue.run(async () => this.#call<ScanResult>(request, [request.bytes.buffer]))
+  }
+
+  /** Rejects with `INVALID_RECORD` if the thread takes too long or runs out of memory. */
+  async encode(request: EncodeRequest): Promise<EncodeResult> {
     return this.#queue.run(async () => {
-      clearTimeout(this.#idle)
-      const worker = this.#worker ?? this.#start()
-      worker.postMessage(request, [request.bytes.buffer])
-      // `once` rejects if the thread fails.
-      const [scanned] = (await once(worker, 'message')) as [ScanResult]
-      this.#idle = setTimeout(() => {
-        this.close().catch(() => undefined)
-      }, idleMsMax).unref()
-      return scanned
+      const signal = AbortSignal.timeout(encodeTimeoutMs)
+      try {
+        return await this.#call<EncodeResult>(request, [], signal)
+      } catch (cause) {
+        await this.close()
+        const reason = signal.aborted ? `took more than ${encodeTimeoutMs / 1000} s` : 'failed'
+        const message = `Encoding the records with their schema ${reason}. Send fewer records, or use: sluice produce --format json`
+        throw new SluiceError('INVALID_RECORD', message, { cause })
+      }
     })
   }
 
@@ -39,6 +48,18 @@ export class Scanner {
     const worker = this.#worker
     this.#worker = undefined
     await worker?.terminate()
+  }
+
+  async #call<R>(request: object, transferred: ArrayBuffer[], signal?: AbortSignal): Promise<R> {
+    clearTimeout(this.#idle)
+    const worker = this.#worker ?? this.#start()
+    worker.postMessage(request, transferred)
+    // `once` rejects if the thread fails.
+    const [result] = (await once(worker, 'message', signal && { signal })) as [R]
+    this.#idle = setTimeout(() => {
+      this.close().catch(() => undefined)
+    }, idleMsMax).unref()
+    return result
   }
 
   #start(): Worker {

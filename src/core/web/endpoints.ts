@@ -19,6 +19,7 @@ import {
   integer,
   enumOf,
 } from './json-schema.ts'
+import * as schemaViews from './schema-views.ts'
 import * as views from './views.ts'
 
 export interface Endpoint {
@@ -65,7 +66,13 @@ interface Row<T, G, K> {
 
 const position = 'earliest, latest, an offset, -10 for ten before the end, or a time in ISO 8601'
 
+const logicalTypes = described(
+  'Represents Avro decimals, dates, times and timestamps as readable strings. Default: false.',
+  flag,
+)
+
 const readParameters = {
+  logicalTypes,
   from: described(`Start position: ${position}. Default: earliest; latest with follow.`, text),
   until: described('End position, in the same format as from. Default: latest.', text),
   partition: described('Default: all.', index),
@@ -104,6 +111,13 @@ const newRecord = object(
     headerOrder: list(text),
     partition: described('Default: chosen by key, as in Kafka.', index),
     timestampMs: described('Default: now.', integer),
+    keySchemaId: described('Like valueSchemaId.', index),
+    keyMessage: described('Like valueMessage.', text),
+    valueSchemaId: described(
+      'Encodes the value, a string that contains JSON, with this schema.',
+      index,
+    ),
+    valueMessage: described('The Protobuf message. Default: the first in the schema.', text),
     topic: described('Ignored, so that a record can be sent as it was read.', text),
     offset: described('Ignored, like topic.', integer),
     readableKey: described('Ignored, like topic.', anything),
@@ -212,13 +226,41 @@ export const endpoints = {
   ),
   'POST /topics/{topic}/records': changeEndpoint(
     'Writes records with acks=all',
-    object({ records: list(newRecord) }),
+    object({ records: list(newRecord) }, { logicalTypes }),
+  ),
+  'GET /topics/{topic}/schemas': plainEndpoint(
+    'The schema versions of the keys and values of a topic',
+    emptyObject,
+    schemaViews.topicSchemasView,
+  ),
+
+  'GET /subjects': plainEndpoint(
+    'The latest version of each subject, or the versions with one schema ID',
+    object({}, { id: index, deleted: described('Includes soft-deleted versions.', flag) }),
+    schemaViews.subjectsView,
+  ),
+  'PATCH /subjects': changeEndpoint(
+    'Sets the global compatibility level',
+    schemaViews.compatibilityChange,
+  ),
+  'GET /subjects/{subject}': plainEndpoint(
+    'A subject with its versions, and the schema and references of one version',
+    object({}, { version: described('Default: the latest.', between(1, 0x7fffffff)) }),
+    schemaViews.subjectView,
+  ),
+  'PATCH /subjects/{subject}': changeEndpoint(
+    'Sets the compatibility level of a subject',
+    schemaViews.compatibilityChange,
+  ),
+  'POST /subjects/{subject}/versions': changeEndpoint(
+    'Registers a schema; a dry run checks its compatibility',
+    schemaViews.newSchema,
   ),
 
   'GET /queues': plainEndpoint('Topics with scheduled records', emptyObject, list(views.queueRow)),
   'GET /topics/{topic}/queue': recordsEndpoint(
     'Scheduled records, and dead-letter records by reason; scans all dead-letter records',
-    object({}, { reason: text }),
+    object({}, { reason: text, logicalTypes }),
     views.queueView,
   ),
   'POST /topics/{topic}/queue/retry': changeEndpoint(

@@ -1,22 +1,25 @@
 /**
  * The record search language: a list of terms that must all match. It has no regular expressions or loops, so a term
- * costs at most one pass over the record.
+ * costs at most one pass over the record. A key or value with a registered schema is searched as its decoded JSON.
  *
  *     tea  "green tea"     substring of the key, the value or a header, ignoring case
  *     key:an   key=ann     a field contains or equals the operand; also !=, <, <=, >, >=
  *     value.order.total>9  a path in a JSON key or value; an array matches by any element, or by index
  *     header.trace=x1      a header by name; header:x1 searches all headers
- *     is:json              the type of the value; also is:text, is:binary and is:tombstone
+ *     is:json              the type of the value; also is:schema, is:text, is:binary and is:tombstone
  *     -key=ann             negates any term
  */
-import { MalformedBytesError, textOf } from '../../base/bytes.ts'
 import { type Outcome, reject } from '../api/error-code.ts'
 import { type RecordView } from '../record/batch-reader.ts'
+import { type FilterEvidence, observe } from './filter-hints.ts'
+import { folded, type SchemaDecode, SearchedField } from './searched-field.ts'
 
 type Operator = ':' | '=' | '<' | '<=' | '>' | '>='
 
 /** A parsed search term. It is plain data, so that it can be sent to a worker thread. */
 export interface Term {
+  /** The term as it was written. */
+  readonly source: string
   readonly isNegated: boolean
   readonly field: 'any' | 'key' | 'value' | 'header' | 'is'
   /** The part after the field name's first dot, or '' for the entire field. */
@@ -29,9 +32,9 @@ type SearchedRecord = Pick<RecordView, 'key' | 'value' | 'headers'>
 
 const termCountMax = 16
 const lengthMax = 2000
-const valueTypes = ['json', 'text', 'binary', 'tombstone']
+const valueTypes = ['json', 'text', 'binary', 'tombstone', 'schema']
 const termPattern =
-  /\s*(-(?=\S))?(?:(key|value|header|is)(?:\.([^\s:=!<>"]+))?(!=|<=|>=|[:=<>]))?(?:"((?:[^"\\]|\\.)*)"(?=\s|$)|(\S*))\s*/y
+  /\s*(-(?=\S))?(?:(key|value|header|is)(?:\.([^\s:=!<>"]+))?(==|!=|<=|>=|[:=<>]))?(?:"((?:[^"\\]|\\.)*)"(?=\s|$)|(\S*))\s*/y
 
 /** Parses a search string. An empty string has no terms. */
 export function parseFilter(text: string): Outcome<readonly Term[]> {
@@ -54,99 +57,61 @@ export function parseFilter(text: string): Outcome<readonly Term[]> {
     if (field === 'is' && !valueTypes.includes(operand))
       return invalid(`is: takes ${valueTypes.join(', ')}, not ${operand}.`)
     const isNegated = (minus !== undefined) !== (operator === '!=')
-    terms.push({ isNegated, field, path, operator: operator.replace('!', ''), operand } as Term)
+    terms.push({
+      source: source.trim(),
+      isNegated,
+      field,
+      path: field === 'header' ? path : path.replaceAll(/\[(\d+)\]/g, '.$1'),
+      operator: operator.replace(/^[!=]=/, '='),
+      operand,
+    } as Term)
   }
   if (terms.length > termCountMax)
     return invalid(`A search can have at most ${termCountMax} terms.`)
   return { ok: true, value: terms }
 }
 
-/** Returns true if the record matches all terms. */
-export function matches(terms: readonly Term[], record: SearchedRecord): boolean {
+/** Returns true if the record matches all terms. Adds what it sees of the record to `evidence`. */
+export function matches(
+  terms: readonly Term[],
+  record: SearchedRecord,
+  { decode, evidence }: { readonly decode?: SchemaDecode; readonly evidence?: FilterEvidence } = {},
+): boolean {
   if (terms.length === 0) return true
-  const key = new DecodedField(record.key())
-  const value = new DecodedField(record.value())
-  const headers = (name: string): readonly DecodedField[] =>
+  const key = new SearchedField(record.key(), decode)
+  const value = new SearchedField(record.value(), decode)
+  const headers = (name: string): readonly SearchedField[] =>
     record
       .headers()
       .flatMap((header) =>
-        name === '' || header.name === name ? new DecodedField(header.value) : [],
+        name === '' || header.name === name ? new SearchedField(header.value) : [],
       )
   const matchesTerm = (term: Term): boolean => {
-    const { field, path, operand } = term
-    const matchesField = (candidate: DecodedField): boolean => compares(term, candidate.text())
-    if (field === 'is')
-      return operand === 'text'
-        ? ['text', 'json'].includes(value.valueType())
-        : value.valueType() === operand
+    const { field, path, operator, operand } = term
+    const matchesField = (candidate: SearchedField): boolean =>
+      operator === ':' ? candidate.contains(operand) : compares(term, candidate.text())
+    if (field === 'is') return value.is(operand)
     if (field === 'any')
       return matchesField(key) || matchesField(value) || headers('').some(matchesField)
     if (field === 'header') return headers(path).some(matchesField)
     const target = field === 'key' ? key : value
     return path === '' ? matchesField(target) : matchesJsonPath(term, target)
   }
-  return terms.every((term) => matchesTerm(term) !== term.isNegated)
+  const isMatch = terms.every((term) => matchesTerm(term) !== term.isNegated)
+  if (evidence === undefined || evidence.hasMatch) return isMatch
+  evidence.hasMatch = isMatch
+  observe(evidence, terms, { key, value })
+  return isMatch
 }
 
-/** A key, value or header that is decoded lazily, and at most once for all terms. */
-class DecodedField {
-  readonly #bytes: Uint8Array | undefined
-  #text: string | undefined
-  #isBinary = false
-  #parsed: { readonly json: unknown } | undefined
-
-  constructor(bytes: Uint8Array | undefined) {
-    this.#bytes = bytes
-  }
-
-  /**
-   * If the bytes are not UTF-8, returns their ASCII characters, so that words in Avro or Protobuf data are found too.
-   */
-  text(): string | undefined {
-    const bytes = this.#bytes
-    if (bytes === undefined || this.#text !== undefined) return this.#text
-    try {
-      this.#text = textOf(bytes)
-    } catch (cause) {
-      if (!(cause instanceof MalformedBytesError)) throw cause
-      this.#isBinary = true
-      this.#text = textOf(bytes.map((byte) => (byte < 128 ? byte : 0)))
-    }
-    return this.#text
-  }
-
-  /** Returns undefined if the field is not JSON. */
-  json(): unknown {
-    try {
-      this.#parsed ??= { json: JSON.parse(this.text() ?? '') }
-    } catch {
-      this.#parsed = { json: undefined }
-    }
-    return this.#parsed.json
-  }
-
-  valueType(): string {
-    if (this.text() === undefined) return 'tombstone'
-    if (this.#isBinary) return 'binary'
-    return this.json() === undefined ? 'text' : 'json'
-  }
-}
-
-function matchesJsonPath(term: Term, field: DecodedField): boolean {
-  let found: readonly unknown[] = [field.json()]
-  for (const name of term.path.split('.'))
-    found = (/^\d+$/.test(name) ? found : found.flat()).flatMap((each): readonly unknown[] =>
-      typeof each === 'object' && each !== null && Object.hasOwn(each, name)
-        ? [Reflect.get(each, name)]
-        : [],
-    )
-  return found.flat().some((each) => {
+function matchesJsonPath(term: Term, field: SearchedField): boolean {
+  return field.valuesAt(term.path).some((each) => {
     if (typeof each === 'object' && each !== null) return false
     if (typeof each !== 'number' || term.operator !== '=') return compares(term, String(each))
     // IDs beyond 2^53 that differ only in their last digits parse to the same number, so the digits must also appear in
     // the source.
     const isExact =
-      Math.abs(each) <= Number.MAX_SAFE_INTEGER || field.text()?.includes(term.operand) === true
+      Math.abs(each) <= Number.MAX_SAFE_INTEGER || field.source()?.includes(term.operand) === true
     return each === numberOf(term.operand) && isExact
   })
 }
@@ -157,8 +122,8 @@ function matchesJsonPath(term: Term, field: DecodedField): boolean {
  */
 function compares({ operator, operand }: Term, text: string | undefined): boolean {
   if (text === undefined) return false
-  if (operator === ':') return text.toLowerCase().includes(operand.toLowerCase())
-  if (operator === '=') return text === operand
+  if (operator === ':') return folded(text).includes(folded(operand))
+  if (operator === '=') return text.normalize() === operand.normalize()
   const threshold = numberOf(operand)
   const order = Number.isNaN(threshold)
     ? Number(text > operand) - Number(text < operand)

@@ -141,8 +141,13 @@ export const headersView = described(
 
 const readableView = described(
   'The decoded JSON as a string, if a registered schema decodes the bytes.',
-  object({ schemaId: integer, json: text }, { message: text }),
+  object(
+    { schemaId: integer, json: text },
+    { message: text, rawDecimals: described('The bytes of a decimal look like a number.', flag) },
+  ),
 )
+
+const readableFields = { readableKey: readableView, readableValue: readableView }
 
 export const recordView = object(
   {
@@ -155,8 +160,7 @@ export const recordView = object(
     headers: headersView,
   },
   {
-    readableKey: readableView,
-    readableValue: readableView,
+    ...readableFields,
     headerOrder: described(
       'Present only if the headers object does not preserve their order.',
       list(text),
@@ -174,13 +178,21 @@ const problemsView = described(
   list(object({ partition: integer, message: text })),
 )
 
-export const stepView = object({
-  records: list(recordView),
-  cursor: described('Resumes after these records; null at the end.', nullable(text)),
-  passedCount: described('Number of offsets that this step scanned.', integer),
-  leftCount: described('Number of offsets that remain to be read.', integer),
-  problems: problemsView,
-})
+export const stepView = object(
+  {
+    records: list(recordView),
+    cursor: described('Resumes after these records; null at the end.', nullable(text)),
+    passedCount: described('Number of offsets that this step scanned.', integer),
+    leftCount: described('Number of offsets that remain to be read.', integer),
+    problems: problemsView,
+  },
+  {
+    hints: described(
+      'Present if nothing matched and a term probably cannot match, such as one with an unknown field.',
+      list(object({ term: text, message: text })),
+    ),
+  },
+)
 export type StepView = Json<typeof stepView>
 
 const standstillView = described(
@@ -278,23 +290,29 @@ export const queueView = object({
   waiting: object({
     count: integer,
     records: list(
-      object({ scheduleId: text, deliverAtMs: integer, partition: integer, ...previewFields }),
+      object(
+        { scheduleId: text, deliverAtMs: integer, partition: integer, ...previewFields },
+        readableFields,
+      ),
     ),
   }),
   dead: object({
     count: integer,
     reasons: list(object({ reason: text, count: integer })),
     letters: list(
-      object({
-        id: text,
-        reason: text,
-        code: nullable(text),
-        stack: nullable(text),
-        atMs: integer,
-        topic: text,
-        group: nullable(text),
-        ...previewFields,
-      }),
+      object(
+        {
+          id: text,
+          reason: text,
+          code: nullable(text),
+          stack: nullable(text),
+          atMs: integer,
+          topic: text,
+          group: nullable(text),
+          ...previewFields,
+        },
+        readableFields,
+      ),
     ),
   }),
 })
@@ -393,6 +411,10 @@ export const changeView = object(
     command: described('The equivalent CLI command.', text),
   },
   {
+    warnings: described(
+      'For a dry run: likely mistakes that do not prevent the change.',
+      list(text),
+    ),
     offsets: described(
       'For an offset reset: the old and new offsets.',
       list(object({ topic: text, partition: integer, from: nullable(integer), to: integer })),

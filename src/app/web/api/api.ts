@@ -2,6 +2,7 @@
  * The JSON API under `/api/v1`, with one route per entry in the endpoint table. Input validation, `http.records.enable`
  * and `http.changes.enable` are enforced here, so that no handler can forget them.
  */
+import { schemaBytesMax } from '../../../core/schema/limits.ts'
 import { type Endpoint, type EndpointName, endpoints } from '../../../core/web/endpoints.ts'
 import { flag, object, queryObject, type Schema, validate } from '../../../core/web/json-schema.ts'
 import {
@@ -19,6 +20,7 @@ import { clusterHandlers } from './cluster.ts'
 import { groupHandlers } from './groups.ts'
 import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 import { queueHandlers } from './queues.ts'
+import { schemaHandlers } from './schemas.ts'
 import { topicHandlers } from './topics.ts'
 
 const handlers: Handlers = {
@@ -26,11 +28,15 @@ const handlers: Handlers = {
   ...topicHandlers,
   ...groupHandlers,
   ...queueHandlers,
+  ...schemaHandlers,
   ...accessHandlers,
 }
 
-/** Records are larger in base64 and JSON than in a batch. */
-const recordsBodyBytesMax = 8 * 1024 * 1024
+/** Records and schemas grow when they are encoded as base64 or escaped in JSON. */
+const bodyBytesMax: Partial<Record<EndpointName, number>> = {
+  'POST /topics/{topic}/records': 8 * 1024 * 1024,
+  'POST /subjects/{subject}/versions': 3 * schemaBytesMax,
+}
 const changeQuery = object({}, { dryRun: flag })
 
 export const api: RouteFamily<ClusterAccess> = {
@@ -44,7 +50,7 @@ export const api: RouteFamily<ClusterAccess> = {
     return {
       method,
       path: `/api/v1${path}`,
-      ...(name === 'POST /topics/{topic}/records' && { bodyBytesMax: recordsBodyBytesMax }),
+      ...(bodyBytesMax[name] !== undefined && { bodyBytesMax: bodyBytesMax[name] }),
       handle: async (request, access) => handle(name, request, access),
     }
   }),

@@ -7,6 +7,7 @@ import {
 } from '../../../engine/client/admin/dead-letter-admin.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { jsonBytes } from '../../operations/json-record.ts'
+import { withReadableFields } from '../../operations/readable-previews.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 
@@ -18,15 +19,32 @@ export const queueHandlers = {
   // The guard of `list-scheduled` omits topics that the caller may not describe.
   'GET /queues': async ({ access }) => access.client().admin.scheduled.counts(),
 
-  'GET /topics/{topic}/queue': async ({ access, name, input: { reason } }) => {
+  'GET /topics/{topic}/queue': async ({
+    access,
+    name,
+    input: { reason, logicalTypes = false },
+  }) => {
     const { scheduled } = access.client().admin
     const [counts, waiting, dead] = await Promise.all([
       scheduled.counts(),
       scheduled.list(name, { countMax: listedCountMax }),
       listDeadLetters(access, name, { reason }),
     ])
-    const records = waiting.map(
-      ({ scheduleId, deliverAtMs, partition, key, value, valueBytes }) => {
+    const [waitingRecords, deadLetters] = await Promise.all([
+      withReadableFields(access.client(), waiting, { logicalTypes }),
+      withReadableFields(access.client(), dead.letters, { logicalTypes }),
+    ])
+    const records = waitingRecords.map(
+      ({
+        scheduleId,
+        deliverAtMs,
+        partition,
+        key,
+        value,
+        valueBytes,
+        readableKey,
+        readableValue,
+      }) => {
         return {
           scheduleId,
           deliverAtMs,
@@ -34,10 +52,12 @@ export const queueHandlers = {
           key: jsonBytes(key),
           value: jsonBytes(value),
           valueBytes,
+          ...(readableKey && { readableKey }),
+          ...(readableValue && { readableValue }),
         }
       },
     )
-    const letters = dead.letters.map(
+    const letters = deadLetters.map(
       ({ group = null, code = null, stack = null, key, value, ...deadLetter }) => {
         return { ...deadLetter, group, code, stack, key: jsonBytes(key), value: jsonBytes(value) }
       },

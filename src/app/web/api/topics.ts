@@ -1,25 +1,14 @@
 /** The endpoints for topics, their configuration and their records. */
 import { counted } from '../../../base/counted.ts'
-import { utf8 } from '../../../base/bytes.ts'
-import { commandLine, shellWord } from '../../../core/web/command-line.ts'
-import { type EndpointRequest } from '../../../core/web/endpoints.ts'
-import { publish } from '../../../edge/grpc/pubsub/publish.ts'
-import { type PlainRecord } from '../../../edge/grpc/messages.ts'
+import { commandLine } from '../../../core/web/command-line.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
-import { type RecordHeader } from '../../../core/record/batch-writer.ts'
-import { recordOfJson } from '../../operations/json-record.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { readRecords } from '../records/read-records.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { withoutResult, type Handlers } from './handlers.ts'
-
-type NewRecords = EndpointRequest<'POST /topics/{topic}/records'>['records']
-
-/** The equivalent CLI command includes the records up to this length. Longer input is referred to as a file. */
-const inlineLengthMax = 2000
-const recordsPerTurn = 2000
+import { planProduce } from './produce.ts'
 
 export const topicHandlers = {
   'GET /topics': async ({ access, input: requested }) => {
@@ -142,28 +131,7 @@ export const topicHandlers = {
   'POST /topics/{topic}/search': async ({ access, name, input: requested }) =>
     readRecords(access, name, requested),
 
-  'POST /topics/{topic}/records': async ({ access, name, input: { records } }) => {
-    const { partitions } = await topicOf(access, name)
-    await requirePermission(access, 'write', 'topic', [name])
-    const outOfRange = records.find(({ partition = 0 }) => partition >= partitions.length)
-    if (outOfRange !== undefined || records.length === 0) {
-      const message = `Topic ${name} has partitions 0 to ${partitions.length - 1}, not ${outOfRange?.partition ?? ''}.`
-      throw new SluiceError(
-        'INVALID_ARGUMENT',
-        outOfRange === undefined ? 'Specify at least one record.' : message,
-      )
-    }
-    const { plain, lines } = await parseRecords(access, records)
-    const isInline = lines.length === records.length
-    const produce = commandLine('produce', isInline ? [name] : [name, 'records.jsonl'], {
-      format: 'json',
-    })
-    return {
-      summary: `Writes ${counted(records.length, 'record')} to ${name}.`,
-      command: isInline ? `printf '%s\\n' ${lines.map(shellWord).join(' ')} | ${produce}` : produce,
-      run: async () => ({ records: await write(access, name, records, plain) }),
-    }
-  },
+  'POST /topics/{topic}/records': planProduce,
 } satisfies Partial<Handlers>
 
 /** The summary and CLI commands of a configuration or quota change. A null value unsets the key. */
@@ -191,81 +159,6 @@ export function settingChanges(
 
 function pairsOf(values: Readonly<Record<string, string | number | null>>): readonly string[] {
   return Object.entries(values).flatMap(([key, value]) => (value === null ? [] : `${key}=${value}`))
-}
-
-/**
- * Returns the records to publish, and the JSON lines of those that fit in a command. Yields to the event loop
- * periodically.
- */
-async function parseRecords(
-  { shared }: ClusterAccess,
-  records: NewRecords,
-): Promise<{ readonly plain: readonly PlainRecord[]; readonly lines: readonly string[] }> {
-  const plain: PlainRecord[] = []
-  const lines: string[] = []
-  let length = 0
-  for (const [index, record] of records.entries()) {
-    if (index % recordsPerTurn === recordsPerTurn - 1) await sleep(shared.started.ports.clock, 0)
-    const line = JSON.stringify({ ...record, readableKey: undefined, readableValue: undefined })
-    plain.push(plainRecordOf(line, index))
-    length += line.length
-    if (length <= inlineLengthMax) lines.push(line)
-  }
-  return { plain, lines }
-}
-
-function plainRecordOf(line: string, index: number): PlainRecord {
-  const bufferOf = (bytes: Uint8Array): Buffer =>
-    Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
-  try {
-    const { key, value, headers, timestampMs } = recordOfJson(utf8(line))
-    return {
-      ...(key && { keyBytes: bufferOf(key) }),
-      ...(value && { valueBytes: bufferOf(value) }),
-      headers: (headers as readonly RecordHeader[]).map(({ name, value: bytes }) => ({
-        name,
-        ...(bytes && { valueBytes: bufferOf(bytes) }),
-      })),
-      ...(timestampMs !== undefined && { timestampMs }),
-    }
-  } catch (cause) {
-    if (!(cause instanceof SluiceError)) throw cause
-    throw new SluiceError(cause.code, `records[${index}]: ${cause.message}`)
-  }
-}
-
-/**
- * Writes through the Publish/Subscribe API. Its requests name at most one partition, so records are grouped by
- * partition.
- */
-async function write(
-  access: ClusterAccess,
-  topic: string,
-  requested: NewRecords,
-  plain: readonly PlainRecord[],
-): Promise<readonly { readonly partition: number; readonly offset: number }[]> {
-  const results: { readonly partition: number; readonly offset: number }[] = []
-  const byPartition = new Map<number | undefined, number[]>()
-  for (const [index, { partition }] of requested.entries()) {
-    const indexes = byPartition.get(partition) ?? []
-    indexes.push(index)
-    byPartition.set(partition, indexes)
-  }
-  for (const [partition, indexes] of byPartition) {
-    const records = indexes.flatMap((index) => plain[index] ?? [])
-    const request = {
-      topic,
-      records,
-      acks: 'ACKS_ALL',
-      ...(partition !== undefined && { partition }),
-    } as const
-    const { records: written = [] } = unwrap(
-      await publish(access.shared.leaders, request, access.context()),
-    )
-    for (const [at, index] of indexes.entries())
-      results[index] = { partition: written[at]?.partition ?? 0, offset: written[at]?.offset ?? 0 }
-  }
-  return results
 }
 
 /**

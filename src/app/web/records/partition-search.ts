@@ -3,7 +3,6 @@
  * only be read forwards, so newest-first reads growing windows: for example the last 100 offsets, then the 400 before
  * them, up to about a megabyte each.
  */
-import { concatBytes } from '../../../base/bytes.ts'
 import { offset } from '../../../base/id.ts'
 import { isRetriable, outcomeOf, reject, type Rejection } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
@@ -11,7 +10,7 @@ import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { errorOfRejection } from '../../../engine/client/errors.ts'
 import { brokerTimeoutMs, type PartitionWithLeader, noLeader } from '../partition-offsets.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
-import { Scanner } from '../scanner.ts'
+import { type RecordMatcher } from './record-matcher.ts'
 import { type ScanResult, type ScanRequest } from './scan.ts'
 import { type FoundRecord } from './shown-record.ts'
 
@@ -19,6 +18,7 @@ import { type FoundRecord } from './shown-record.ts'
 export interface Search extends Pick<ScanRequest, 'topic' | 'terms' | 'countMax' | 'order'> {
   readonly access: ClusterAccess
   readonly isolation: Isolation
+  readonly matcher: RecordMatcher
 }
 
 /** Most reads need only a few records, so the first fetch is small. */
@@ -123,7 +123,7 @@ export class PartitionSearch {
 
   /** Returns undefined if the partition is temporarily unreadable. Throws `SluiceError` for a permanent error. */
   async #read(range: OffsetRange): Promise<ScanResult | undefined> {
-    const { access, isolation, ...order } = this.#search
+    const { access, isolation, matcher, topic, countMax, order } = this.#search
     const { topicId, partition, leader } = this.#target
     const bytesMax = this.readBytes === 0 ? firstFetchBytes : fetchBytes
     const partitions = [{ topicId, partition, fetchOffset: offset(range.from), bytesMax }]
@@ -135,13 +135,11 @@ export class PartitionSearch {
     const { error, records = [] } = outcome.ok
       ? (outcome.value.partitions[0] ?? {})
       : { error: outcome }
-    // Copy the bytes, because the buffer is transferred to the search thread.
-    const bytes = new Uint8Array(concatBytes(records))
-    const fetchedBytes = bytes.length
+    const fetchedBytes = records.reduce((sum, batches) => sum + batches.length, 0)
     const scanned =
       fetchedBytes === 0
         ? undefined
-        : await access.shared.service(Scanner).scan({ ...order, range, bytes })
+        : await matcher.scan({ topic, range, countMax, order }, records)
     this.readBytes += Math.max(fetchedBytes, scanned?.plainBytes ?? 0)
     this.problems.push(...(scanned?.batchErrors ?? []))
     if (scanned !== undefined && scanned.reached > range.from) return scanned

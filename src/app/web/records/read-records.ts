@@ -19,6 +19,7 @@ import { type ClusterAccess } from '../cluster-access.ts'
 import { requirePermission } from '../status/visible-status.ts'
 import { parsePosition, type StartPosition } from '../../operations/positions.ts'
 import { transientErrorMessage, type Search } from './partition-search.ts'
+import { RecordMatcher } from './record-matcher.ts'
 import { schemaDecoderFor } from './schema-decoder.ts'
 import { runStep } from './search-step.ts'
 
@@ -57,11 +58,12 @@ export async function readRecords(
   const problems = [...(given === undefined ? known.problems : []), ...step.problems]
   const cursor = left.length === 0 ? null : encodeCursor(left)
   return {
-    records: await (await schemaDecoderFor(access))(step.records),
+    records: await (await schemaDecoderFor(access, requested))(step.records),
     cursor,
     passedCount: offsetCountOf(given ?? ranges) - leftCount,
     leftCount,
     problems,
+    ...search.matcher.hints(),
   }
 }
 
@@ -74,7 +76,8 @@ export async function searchOf(
   const topic = await topicOf(access, name)
   await requirePermission(access, 'read', 'topic', [name])
   const { max: countMax = 100, order = 'oldest', isolation = 'committed' } = requested
-  return { search: { access, topic: name, terms, countMax, order, isolation }, topic }
+  const matcher = new RecordMatcher(access, terms, requested.logicalTypes ?? false)
+  return { search: { access, topic: name, terms, countMax, order, isolation, matcher }, topic }
 }
 
 export function selectPartitions(

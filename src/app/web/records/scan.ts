@@ -8,11 +8,13 @@ import {
   verifyBatch,
 } from '../../../core/record/batch-header.ts'
 import { type RecordCursor, type RecordView as Read } from '../../../core/record/batch-reader.ts'
+import { type FilterEvidence } from '../../../core/web/filter-hints.ts'
 import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { matches, type Term } from '../../../core/web/record-filter.ts'
 import { type Compressor, openBatch } from '../../../engine/ports/compressor.ts'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type FoundRecord, pageBytesMax, shownHeaderCountMax, shownRecord } from './shown-record.ts'
+import { ThreadCodecs, type ThreadSchemas } from './thread-codecs.ts'
 
 export interface ScanRequest {
   readonly topic: string
@@ -20,6 +22,9 @@ export interface ScanRequest {
   /** Complete record batches. */
   readonly bytes: Uint8Array<ArrayBuffer>
   readonly terms: readonly Term[]
+  readonly schemas: ThreadSchemas
+  /** What earlier scans of the search have seen. */
+  readonly evidence: FilterEvidence
   readonly countMax: number
   /** Which matches to keep if there are more than `countMax`. */
   readonly order: 'oldest' | 'newest'
@@ -36,26 +41,39 @@ export interface ScanResult {
   readonly plainBytes: number
   /** One message for each batch that was skipped as unreadable. */
   readonly batchErrors: readonly string[]
+  /** Schema IDs to look up. If there are any, the scan must be repeated with them. */
+  readonly missingIds: readonly number[]
+  readonly evidence: FilterEvidence
 }
 
 /**
  * No new batch is started after this many decompressed bytes, because a compressed megabyte may expand to gigabytes.
  */
 const plainBytesMax = 8 * 1024 * 1024
+/** A few bytes can decode to many values, so a scan that decodes records also ends after this time. */
+const decodingMsMax = 1000
 
 export async function scan(request: ScanRequest, compressor: Compressor): Promise<ScanResult> {
-  const { bytes, range, countMax } = request
+  const { bytes, range, countMax, evidence } = request
+  const codecs = new ThreadCodecs(request.schemas)
+  const context = { decode: codecs.decode, evidence }
+  const lateAtMs = performance.now() + decodingMsMax
+  let [lastOffset, isLate] = [0, false]
   const batchErrors: string[] = []
   let kept: Read[] = []
   let reached = range.from
   let plainBytes = 0
   const oldest: FoundRecord[] = []
   let oldestBytes = 0
-  const isEnough = (): boolean => oldest.length >= countMax || oldestBytes >= pageBytesMax
+  const isEnough = (): boolean => isLate || oldest.length >= countMax || oldestBytes >= pageBytesMax
   const keepFrom = (cursor: RecordCursor): void => {
     while (!isEnough() && cursor.next() && cursor.offset < range.to) {
-      const record = cursor.offset >= range.from ? cursor.view() : undefined
-      if (record === undefined || !matches(request.terms, searchFields(record))) continue
+      if (cursor.offset < range.from) continue
+      const record = cursor.view()
+      const isMatch = matches(request.terms, searchFields(record), context)
+      lastOffset = cursor.offset
+      isLate = codecs.decodedCount > 0 && performance.now() > lateAtMs
+      if (!isMatch) continue
       if (request.order === 'oldest') {
         const shown = shownRecord(request.topic, range.partition, record)
         oldest.push(shown)
@@ -80,11 +98,12 @@ export async function scan(request: ScanRequest, compressor: Compressor): Promis
       const offsets = `${baseOffset(bytes, at)} to ${nextOffset(bytes, at) - 1}`
       batchErrors.push(`The records at offsets ${offsets} cannot be read: ${cause.message}.`)
     }
-    const next = isEnough() ? (oldest.at(-1)?.record.offset ?? 0) + 1 : nextOffset(bytes, at)
+    const next = isEnough() ? lastOffset + 1 : nextOffset(bytes, at)
     reached = Math.min(range.to, Math.max(reached, next))
   }
   const found = request.order === 'oldest' ? oldest : newestOf(request, kept)
-  return { found, hasOlder: found.length < kept.length, reached, plainBytes, batchErrors }
+  const [hasOlder, missingIds] = [found.length < kept.length, [...codecs.missingIds]]
+  return { found, hasOlder, reached, plainBytes, batchErrors, missingIds, evidence }
 }
 
 /** The newest records that fit in a page. Only those are converted to JSON. */

@@ -16,12 +16,13 @@ const yieldAfterMs = 5
 /** Creates a decoder for one request, which fetches each schema once. It is a no-op in a cluster without a registry. */
 export async function schemaDecoderFor(
   access: ClusterAccess,
+  { logicalTypes = false }: { readonly logicalTypes?: boolean },
 ): Promise<(records: readonly RecordView[]) => Promise<readonly RecordView[]>> {
   const { listen, started } = access.shared
   if (listen.topics?.idOf(schemasTopic) === undefined)
     return async (records) => Promise.resolve(records)
   const { ReadableRecords } = await import('../../sdk/readable-records.ts')
-  const readable = new ReadableRecords(access.client())
+  const readable = new ReadableRecords(access.client(), { logicalTypes })
   const { clock } = started.ports
   const read = async (field: JsonBytes): Promise<ReadableValue | undefined> => {
     const effort = new StepBudget(decodedValueCountMax)

@@ -52,7 +52,7 @@ export async function followRecords(
     { search, topic, partitions, isSample, isFromLatest: from === 'latest' },
     [...ranges, ...(cursor === undefined ? [] : parseCursor(cursor, topic))],
   )
-  const readable = await schemaDecoderFor(access)
+  const readable = await schemaDecoderFor(access, requested)
   return {
     events: async (send) => {
       for (let lastProgress = ''; !signal.aborted;) {
@@ -93,6 +93,7 @@ class TopicTail {
     readonly records: readonly RecordView[]
     readonly leftOutCount: number
     readonly problems: StepView['problems']
+    readonly hints?: StepView['hints']
   }> {
     const { search, partitions, isSample } = this.#options
     const topic = await topicOf(search.access, search.topic)
@@ -102,6 +103,7 @@ class TopicTail {
         'UNKNOWN_TOPIC_ID',
         `The topic ${topic.name} was deleted and recreated.`,
       )
+    search.matcher.retryLookups()
     const known = await rangesOf(search, selectPartitions(topic, partitions), {})
     const ranges = known.ranges.map((range) => this.#unreadIn(range))
     const atMs = search.access.shared.started.ports.clock.nowMs()
@@ -128,6 +130,7 @@ class TopicTail {
       records,
       leftOutCount: this.#leftOutCount,
       problems: [...known.problems, ...step.problems],
+      ...search.matcher.hints(),
     }
   }
 

@@ -2,6 +2,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
+import { hintsOf, noEvidence } from '../../../../src/core/web/filter-hints.ts'
 import { matches, parseFilter } from '../../../../src/core/web/record-filter.ts'
 
 const order =
@@ -49,6 +50,8 @@ test.each([
   ['header.empty:x', false],
   ['header:x1', true],
   ['is:json is:text -is:binary', true],
+  ['value.total==120', true],
+  ['value.lines[1].sku=b', true],
   ['.*', false],
 ])('%s: %s', (text, isFound) => {
   expect(finds(text)).toBe(isFound)
@@ -59,6 +62,51 @@ test('non-JSON, binary, empty and null values can be searched', () => {
   expect([finds('tea is:binary', avro), finds('value.item=tea', avro)]).toEqual([true, false])
   expect([finds('-is:json', '{"a":'), finds('is:tombstone', null)]).toEqual([true, true])
   expect(finds('value=""', '')).toBe(true)
+})
+
+test.each([
+  ['müller', String.raw`{"name":"M\u00fcller"}`],
+  ['u00fc', String.raw`{"name":"M\u00fcller"}`],
+  ['value:😀', String.raw`["\ud83d\ude00"]`],
+  ['a/b', String.raw`"a\/b"`],
+  ['Müller', 'Mu\u0308ller'],
+  ['value.name=Müller', '{"name":"Mu\u0308ller"}'],
+  ['MÜLLER 東京', Uint8Array.of(0xc8, ...utf8('Müller'), 0xe3, ...utf8('東京'), 0xff)],
+  ['value.service.name=checkout', '{"service.name":"checkout"}'],
+  ['value.a.b.c.d=1', '{"a":{"b":2,"b.c":[{"d":1}]}}'],
+])('%s finds %s', (text, value) => {
+  expect(finds(text, value)).toBe(true)
+})
+
+test.each([
+  ['value.totl>1', 'Did you mean value.total\\?', order],
+  ['value.sku=a', 'Did you mean value.lines.sku\\?', order],
+  ['value.customer=ann', 'fields include value.id, value.item', order],
+  ['value.lines=a', 'value.lines is an object.*value.lines.sku', order],
+  ['value.item=tea', 'values have no fields', 'tea'],
+  ['key.id=1', 'keys have no fields', order],
+  ['customer=ann', 'write value.customer=ann', order],
+  ['$.total>1', 'write value.total>1', order],
+  ['headers.trace=x', 'write header.trace=x', order],
+  ['partition=3', 'Select a partition', order],
+  ['coffee OR milk', 'must match every term', order],
+  ['cof*', 'no wildcards', order],
+  ["value.item='Green", 'double quotes', order],
+  ['value.total=1', '^$', order],
+  ['coffee', '^$', order],
+  ['https://example.com', '^$', order],
+  ['"customer=ann"', '^$', order],
+  ['customer=ann', '^$', 'customer=ann'],
+])('the hint for %s matches /%s/', (text, hint, value) => {
+  const [terms, evidence] = [parseFilter(text), noEvidence()]
+  if (!terms.ok) throw new Error(terms.message)
+  const record = { key: () => utf8('ann'), value: () => utf8(value), headers: () => [] }
+  matches(terms.value, record, { evidence })
+  expect(
+    hintsOf(terms.value, evidence)
+      .map(({ message }) => message)
+      .join(' '),
+  ).toMatch(new RegExp(hint))
 })
 
 test.each([

@@ -4,12 +4,17 @@ import { counted } from '../../../../base/counted.ts'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
 import { commandLine } from '../../../../core/web/command-line.ts'
 import { type Admin } from '../../../../engine/client/admin/admin.ts'
-import { type DeadLetterList } from '../../../../engine/client/admin/dead-letter-admin.ts'
+import {
+  type DeadLetterChoice,
+  type DeadLetterList,
+} from '../../../../engine/client/admin/dead-letter-admin.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
 import { withMissingAcls, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
-import { bytesCell, recordJson, textCell } from '../../records/record-cells.ts'
+import { recordCells, recordJson, textCell } from '../../records/record-cells.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { withReadableFields } from '../../../operations/readable-previews.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
 import { parseInteger } from '../../../operations/integers.ts'
@@ -93,13 +98,26 @@ async function list(
   const countMax = parseInteger(max, { what: '--max', max: scheduledCountMax })
   const dead = await withClientWarnIfStale(shell, async (client) => {
     const found = await withMissingAcls(client, { topics: [topic] }, async () =>
-      client.admin.deadLetters.list(topic, { reason, exactReason, countMax }),
+      readableDeadLetters(client, topic, { reason, exactReason, countMax }),
     )
     if (found.count === 0) await requireTopic(client, topic)
     return found
   })
   if (shell.options.json) shell.printResult({ topic, ...deadLettersJson(dead) }, '')
   else await printDeadLetters(shell, { topic, reason, exactReason, countMax }, dead)
+}
+
+/** Lists dead-letter records, and decodes those that have a schema. */
+export async function readableDeadLetters(
+  client: Client,
+  topic: string,
+  choice: DeadLetterChoice,
+): Promise<DeadLetterList> {
+  const dead = await client.admin.deadLetters.list(topic, choice)
+  return {
+    ...dead,
+    letters: await withReadableFields(client, dead.letters, { logicalTypes: true }),
+  }
 }
 
 export function deadLettersJson(dead: DeadLetterList): object {
@@ -125,8 +143,7 @@ export async function printDeadLetters(
       new Date(Math.max(0, record.atMs)).toISOString(),
       record.topic,
       record.group ?? '-',
-      bytesCell(record.key),
-      bytesCell(record.value),
+      ...recordCells(record),
       textCell(record.reason),
     ]),
   })

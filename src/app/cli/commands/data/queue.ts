@@ -9,6 +9,7 @@ import {
   type ChangeOthers,
   deadLettersJson,
   printDeadLetters,
+  readableDeadLetters,
 } from './dlq.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { recordJson } from '../../records/record-cells.ts'
@@ -64,8 +65,8 @@ async function list(
   const { pending, dead } = await withClientWarnIfStale(shell, async (client) => {
     const [pending, dead] = await withMissingAcls(client, { topics: [topic] }, async () =>
       Promise.all([
-        pendingRecords(client.admin, topic, reason === undefined ? countMax : 0),
-        client.admin.deadLetters.list(topic, { reason, countMax }),
+        pendingRecords(client, topic, reason === undefined ? countMax : 0),
+        readableDeadLetters(client, topic, { reason, countMax }),
       ]),
     )
     if (pending.count + dead.count === 0) await requireTopic(client, topic)

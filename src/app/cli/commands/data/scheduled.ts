@@ -2,12 +2,13 @@
 import { type Command } from 'commander'
 import { counted } from '../../../../base/counted.ts'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
-import { type Admin } from '../../../../engine/client/admin/admin.ts'
 import { type ScheduledRecord } from '../../../../engine/client/admin/scheduled-admin.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withMissingAcls } from '../../connect.ts'
 import { checkedIds, requireAllFound, withTopicAdmin } from './dlq.ts'
-import { bytesCell, recordJson } from '../../records/record-cells.ts'
+import { recordCells, recordJson } from '../../records/record-cells.ts'
+import { type Client } from '../../../sdk/client.ts'
+import { withReadableFields } from '../../../operations/readable-previews.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
 import { parseInteger } from '../../../operations/integers.ts'
@@ -59,7 +60,7 @@ async function list(
   }
   const pending = await withClientWarnIfStale(shell, async (client) => {
     const found = await withMissingAcls(client, { topics: [topic] }, async () =>
-      pendingRecords(client.admin, topic, countMax),
+      pendingRecords(client, topic, countMax),
     )
     if (found.count === 0) await requireTopic(client, topic)
     return found
@@ -86,15 +87,19 @@ function changeAction(
 }
 
 export async function pendingRecords(
-  { scheduled }: Admin,
+  client: Client,
   topic: string,
   countMax: number,
 ): Promise<PendingRecords> {
+  const { scheduled } = client.admin
   const [counts, records] = await Promise.all([
     scheduled.counts(),
     scheduled.list(topic, { countMax }),
   ])
-  return { count: counts.find((each) => each.topic === topic)?.waitingCount ?? 0, records }
+  return {
+    count: counts.find((each) => each.topic === topic)?.waitingCount ?? 0,
+    records: await withReadableFields(client, records, { logicalTypes: true }),
+  }
 }
 
 export async function printScheduledCounts(shell: Shell): Promise<void> {
@@ -115,12 +120,11 @@ export async function printPending(
   if (records.length === 0) return
   await shell.printTable(records, {
     head: ['ID', 'DUE', 'PARTITION', 'KEY', 'VALUE'],
-    rows: records.map(({ scheduleId, deliverAtMs, partition, key, value }) => [
+    rows: records.map(({ scheduleId, deliverAtMs, partition, ...record }) => [
       scheduleId,
       new Date(deliverAtMs).toISOString(),
       String(partition),
-      bytesCell(key),
-      bytesCell(value),
+      ...recordCells(record),
     ]),
   })
 }

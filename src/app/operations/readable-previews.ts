@@ -1,0 +1,46 @@
+/** Decodes the keys and values of listed scheduled and dead-letter records with their schemas, for the CLI and the console. */
+import { StepBudget } from '../../core/schema/limits.ts'
+import { schemaIdAt } from '../../core/schema/wire-format.ts'
+import { type Client } from '../sdk/client.ts'
+import { type ReadableValue } from '../sdk/readable-records.ts'
+
+/** A listed record. The decoded fields are present if a registered schema decodes the complete key or value. */
+export interface RecordPreview {
+  readonly key: Uint8Array | undefined
+  readonly value: Uint8Array | undefined
+  readonly valueBytes: number
+  readonly readableKey?: ReadableValue
+  readonly readableValue?: ReadableValue
+}
+
+/** Listings truncate keys and values to this size. */
+const previewBytesMax = 1024
+/** A node decodes a listing on its event loop, so each preview gets a small budget. */
+const valueCountMax = 5000
+
+export async function withReadableFields<R extends RecordPreview>(
+  client: Client,
+  records: readonly R[],
+  { logicalTypes }: { readonly logicalTypes: boolean },
+): Promise<readonly (R & RecordPreview)[]> {
+  const hasId = (bytes: Uint8Array | undefined): boolean =>
+    bytes !== undefined && schemaIdAt(bytes) !== undefined
+  if (!records.some(({ key, value }) => hasId(key) || hasId(value))) return records
+  const { ReadableRecords } = await import('../sdk/readable-records.ts')
+  const readable = new ReadableRecords(client, { logicalTypes })
+  // A truncated Protobuf message may decode without an error, but without its last fields.
+  const read = async (bytes: Uint8Array | undefined, isComplete: boolean) =>
+    isComplete ? readable.read(bytes, new StepBudget(valueCountMax)) : undefined
+  const decoded: (R & RecordPreview)[] = []
+  for (const record of records) {
+    const { key, value, valueBytes } = record
+    const readableKey = await read(key, (key?.length ?? 0) < previewBytesMax)
+    const readableValue = await read(value, value?.length === valueBytes)
+    decoded.push({
+      ...record,
+      ...(readableKey && { readableKey }),
+      ...(readableValue && { readableValue }),
+    })
+  }
+  return decoded
+}
