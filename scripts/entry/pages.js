@@ -21,9 +21,14 @@ export async function buildPages() {
   const notices = ['preact', '@preact/signals', 'uplot'].map(
     (name) => `/*! ${name}\n${read(`node_modules/${name}/LICENSE`)}*/\n`,
   )
+  const sheets = readdirSync(`${root}src/console`)
+    .filter((name) => name.endsWith('.css'))
+    .sort()
   const texts = {
     js: output[0].code + notices.join(''),
-    css: read('node_modules/uplot/dist/uPlot.min.css') + read('src/console/console.css'),
+    css:
+      read('node_modules/uplot/dist/uPlot.min.css') +
+      sheets.map((name) => read(`src/console/${name}`)).join(''),
   }
   let page = read('src/console/index.html')
   const files = new Map()

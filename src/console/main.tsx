@@ -11,7 +11,9 @@ import { Groups } from './pages/groups.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Queues } from './pages/queues.tsx'
 import { Quorum } from './pages/quorum.tsx'
+import { Schemas } from './pages/schemas.tsx'
 import { Streams } from './pages/streams.tsx'
+import { Subject } from './pages/subject.tsx'
 import { Topic } from './pages/topic.tsx'
 import { Topics } from './pages/topics.tsx'
 import { Transactions } from './pages/transactions.tsx'
@@ -26,6 +28,8 @@ const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = 
   overview: () => <Overview />,
   topics: (name, tab) =>
     name === undefined ? <Topics /> : <Topic key={name} name={name} tab={tab} />,
+  schemas: (name, tab) =>
+    name === undefined ? <Schemas /> : <Subject key={name} name={name} tab={tab} />,
   groups: (name) => (name === undefined ? <Groups /> : <Group key={name} name={name} />),
   queues: (name) => <Queues name={name} />,
   streams: () => <Streams />,

@@ -19,7 +19,11 @@ export interface Field {
   readonly hint?: string
   readonly is?: 'number' | 'lines' | 'password'
   readonly options?: readonly string[]
-  readonly isNeeded?: true
+  /** The labels of options whose value is not readable. */
+  readonly names?: Readonly<Record<string, string>>
+  readonly isNeeded?: true | ((values: Values) => boolean)
+  /** A hidden field keeps its value. */
+  readonly isShown?: (values: Values) => boolean
 }
 
 type Values<N extends string = string> = Readonly<Record<N, string>>
@@ -119,8 +123,9 @@ function Dialog({ change }: { readonly change: Change }): VNode {
     <dialog ref={dialog} aria-labelledby="change-title" onClose={() => (open.value = undefined)}>
       <form onSubmit={submit}>
         <h2 id="change-title">{escapeControls(title)}</h2>
-        {Object.entries(fields).map(([name, field]) => (
+        {shownFields(fields, values.value).map(([name, field]) => (
           <Input
+            key={name}
             field={field}
             value={values.value[name] ?? ''}
             set={(text) => (values.value = { ...values.value, [name]: text })}
@@ -162,6 +167,13 @@ function confirmed(
   return snapshot === undefined ? request : { ...request, input: { ...request.input, snapshot } }
 }
 
+function shownFields(
+  fields: Readonly<Record<string, Field>>,
+  values: Values,
+): readonly (readonly [string, Field])[] {
+  return Object.entries(fields).filter(([, { isShown }]) => isShown?.(values) !== false)
+}
+
 function initialValues(fields: Readonly<Record<string, Field>>): Values {
   return Object.fromEntries(
     Object.entries(fields).map(([name, { value, options }]) => [name, value ?? options?.[0] ?? '']),
@@ -179,7 +191,8 @@ function usePreview(
     const look = async (): Promise<Preview | undefined> => {
       if (
         Object.entries(fields).some(
-          ([name, { isNeeded }]) => isNeeded === true && values[name] === '',
+          ([name, { isNeeded }]) =>
+            values[name] === '' && (isNeeded === true || isNeeded?.(values) === true),
         )
       )
         return undefined
@@ -211,6 +224,9 @@ function PreviewPanel({ preview: { change, error } }: { readonly preview: Previe
       {change !== undefined && (
         <div class="preview">
           <p>{escapeControls(change.summary)}</p>
+          {change.warnings?.map((warning) => (
+            <Note tone="warn">{escapeControls(warning)}</Note>
+          ))}
           {change.offsets !== undefined && (
             <Table
               label="Offsets"
@@ -243,7 +259,7 @@ export function Input(props: {
   readonly value: string
   readonly set: (text: string) => void
 }): VNode {
-  const { label, hint, is, options } = props.field
+  const { label, hint, is, options, names } = props.field
   const bound = {
     value: props.value,
     onInput: ({ currentTarget }: { readonly currentTarget: { readonly value: string } }) => {
@@ -257,7 +273,7 @@ export function Input(props: {
       {options !== undefined ? (
         <select {...bound}>
           {options.map((option) => (
-            <option>{option}</option>
+            <option value={option}>{names?.[option] ?? option}</option>
           ))}
         </select>
       ) : is === 'lines' ? (

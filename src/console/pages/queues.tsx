@@ -8,7 +8,7 @@ import { PageHeader, Loaded, Meter, ResourceLink, Section } from '../components/
 import { ChangeButton } from '../components/change.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
-import { link } from '../route.ts'
+import { link, recordLink } from '../route.ts'
 import { FieldPreview } from '../records/record-detail.tsx'
 import { useQuery } from '../use-query.ts'
 import { count, counted, duration, time, escapeControls } from '../format.ts'
@@ -144,7 +144,7 @@ function ShareGroups(): VNode {
 }
 
 export function Queue({ name }: { readonly name: string }): VNode {
-  const result = useQuery('GET /topics/{topic}/queue', { name }, 0)
+  const result = useQuery('GET /topics/{topic}/queue', { name, input: { logicalTypes: true } }, 0)
   return (
     <Loaded result={result}>
       {({ waiting, dead }) => (
@@ -168,18 +168,18 @@ export function Queue({ name }: { readonly name: string }): VNode {
                   {
                     head: 'Key',
                     is: 'extra',
-                    cell: ({ key }) => (
+                    cell: ({ key, readableKey }) => (
                       <span class="mono">
-                        <FieldPreview field={key} lengthMax={40} />
+                        <FieldPreview field={readableKey?.json ?? key} lengthMax={40} />
                       </span>
                     ),
                   },
                   {
                     head: 'Value',
                     is: 'wide',
-                    cell: ({ value }) => (
+                    cell: ({ value, readableValue }) => (
                       <span class="mono">
-                        <FieldPreview field={value} />
+                        <FieldPreview field={readableValue?.json ?? value} />
                       </span>
                     ),
                   },
@@ -250,12 +250,14 @@ function DeadLetters({
             {
               head: 'Value and reason',
               is: 'wide',
-              cell: ({ value, reason }) => (
+              cell: ({ id, value, readableValue, reason }) => (
                 <>
                   <span class="mono">
-                    <FieldPreview field={value} />
+                    <FieldPreview field={readableValue?.json ?? value} />
                   </span>
-                  <div class="dim small">{escapeControls(reason)}</div>
+                  <div class="dim small">
+                    {escapeControls(reason)} <RecordLink topic={name} id={id} />
+                  </div>
                 </>
               ),
             },
@@ -268,6 +270,14 @@ function DeadLetters({
         />
       </Section>
     </>
+  )
+}
+
+/** Links to the entire record, because the list has only its first kilobyte. A scheduled record has no offset. */
+function RecordLink({ topic, id }: { readonly topic: string; readonly id: string }): VNode | null {
+  const [partition = 0, offset] = id.split('@').map(Number)
+  return offset === undefined ? null : (
+    <a href={recordLink({ topic, partition, offset })}>View record</a>
   )
 }
 

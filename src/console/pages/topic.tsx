@@ -17,6 +17,7 @@ import { type Column, Table } from '../components/table.tsx'
 import { link } from '../route.ts'
 import { ProduceButton } from '../records/produce.tsx'
 import { RecordsTab } from '../records/records.tsx'
+import { TopicSchemasTab } from '../schemas/topic-schemas.tsx'
 import { useQuery } from '../use-query.ts'
 import { count, counted, duration, rate, size } from '../format.ts'
 import { Queue } from './queues.tsx'
@@ -26,6 +27,7 @@ import { Timeline } from './why.tsx'
 const tabs = {
   records: 'Records',
   partitions: 'Partitions',
+  schemas: 'Schemas',
   queue: 'Queue',
   settings: 'Settings',
   why: 'Timeline',
@@ -74,6 +76,7 @@ export function Topic({
             </nav>
             {tab === 'records' && <RecordsTab topic={known} />}
             {tab === 'partitions' && <Partitions topic={known} />}
+            {tab === 'schemas' && <TopicSchemasTab topic={name} />}
             {tab === 'queue' && <Queue name={name} />}
             {tab === 'settings' && <Settings name={name} />}
             {tab === 'why' && <Timeline of={{ type: 'topic', name }} />}

@@ -1,17 +1,20 @@
 /** The expanded view of a record: its key, value and headers as JSON, text or hex, with copy and resend actions. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
+import { useMemo } from 'preact/hooks'
 import type { JsonBytes, RecordView } from '../../core/web/views.ts'
 import { Choice, Copy, Note } from '../components/basics.tsx'
-import { ChangeButton } from '../components/change.tsx'
+import { Code } from '../components/code.tsx'
 import { recordLink } from '../route.ts'
 import { size, escapeControls } from '../format.ts'
+import { SchemaBadge } from '../schemas/version-table.tsx'
+import { ResendButton } from './produce.tsx'
 import {
   bytesOf,
   headersOf,
   hexDump,
   hexOf,
-  jsonPieces,
+  indentJson,
   lineOf,
   textOf,
   whyNotJson,
@@ -22,11 +25,8 @@ const shownLengthMax = 100_000
 const headerCountMax = 200
 
 export function RecordDetail({ record }: { readonly record: RecordView }): VNode {
-  const { topic, key, value, headers, headerOrder } = record
+  const { topic, key, value } = record
   const all = headersOf(record)
-  const source = all.findLast(
-    ([name]) => name === 'dead-letter-topic' || name === '__dlq.errors.topic',
-  )?.[1]
   return (
     <div class="detail">
       {record.truncated && (
@@ -36,11 +36,18 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
           consume to read the whole record.
         </Note>
       )}
-      {key !== null && <Bytes title="Key" field={key} readable={record.readableKey} />}
+      {key !== null && (
+        <Bytes title="Key" field={key} readable={record.readableKey} subject={`${topic}-key`} />
+      )}
       {value === null ? (
         <Note tone="plain">Tombstone (null value). In a compacted topic, it deletes its key.</Note>
       ) : (
-        <Bytes title="Value" field={value} readable={record.readableValue} />
+        <Bytes
+          title="Value"
+          field={value}
+          readable={record.readableValue}
+          subject={`${topic}-value`}
+        />
       )}
       {all.length > 0 && (
         <div>
@@ -67,21 +74,7 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
       <div class="actions">
         <Copy label="Copy record" text={lineOf(record)} />
         <Copy label="Copy link" text={new URL(recordLink(record), location.href).href} />
-        <ChangeButton
-          title="Resend"
-          endpoint="POST /topics/{topic}/records"
-          fields={{
-            to: {
-              label: 'Target topic',
-              value: typeof source === 'string' ? source : topic,
-              isNeeded: true,
-            },
-          }}
-          request={({ to }) => ({
-            name: to,
-            input: { records: [{ key, value, headers, ...(headerOrder && { headerOrder }) }] },
-          })}
-        />
+        <ResendButton record={record} />
       </div>
     </div>
   )
@@ -116,13 +109,21 @@ function Bytes(props: {
   readonly title: string
   readonly field: NonNullable<JsonBytes>
   readonly readable: RecordView['readableValue']
+  readonly subject: string
 }): VNode {
-  const { title, field, readable } = props
-  const bytes = bytesOf(field)
-  const text = readable?.json ?? textOf(field)
+  const { title, field, readable, subject } = props
   const isText = readable !== undefined || typeof field === 'string'
-  const jsonError = isText ? whyNotJson(text) : 'binary'
-  const isFormatted = jsonError === undefined && text.length <= shownLengthMax
+  const { bytes, text, jsonError, indented } = useMemo(() => {
+    const shown = readable?.json ?? textOf(field)
+    const error = isText ? whyNotJson(shown) : 'binary'
+    return {
+      bytes: bytesOf(field),
+      text: shown,
+      jsonError: error,
+      indented: error === undefined ? indentJson(shown) : '',
+    }
+  }, [field, readable])
+  const isFormatted = jsonError === undefined
   const form = useSignal<'json' | 'text' | 'hex'>(isFormatted ? 'json' : isText ? 'text' : 'hex')
   const options = { ...(isFormatted && { json: 'JSON' }), text: 'Text', hex: 'Hex' }
   const lengthMax = form.value === 'hex' ? shownLengthMax / 4 : shownLengthMax
@@ -133,8 +134,9 @@ function Bytes(props: {
           {title}{' '}
           <span class="dim">
             {size(bytes.length)}
-            {readable && `, schema ${readable.schemaId}`}
-          </span>
+            {readable?.message !== undefined && `, ${escapeControls(readable.message)}`}
+          </span>{' '}
+          {readable && <SchemaBadge id={readable.schemaId} subject={subject} />}
         </h3>
         <span class="actions">
           <Choice
@@ -152,19 +154,16 @@ function Bytes(props: {
       {isText && jsonError !== undefined && /^\s*[[{]/.test(text) && (
         <Note tone="warn">This is not valid JSON: {escapeControls(jsonError)}</Note>
       )}
-      <pre tabIndex={0} class={form.value}>
-        {form.value === 'json' &&
-          jsonPieces(text).map((piece) =>
-            piece.is !== undefined ? (
-              <span class={piece.is}>{escapeControls(piece.text)}</span>
-            ) : (
-              piece.text
-            ),
-          )}
-        {form.value === 'text' && escapeControls(text.slice(0, lengthMax))}
-        {form.value === 'hex' && hexDump(bytes.subarray(0, lengthMax))}
-      </pre>
-      {(form.value === 'hex' ? bytes : text).length > lengthMax && (
+      {form.value === 'json' ? (
+        <Code text={indented} language="json" />
+      ) : (
+        <pre tabIndex={0} class={form.value}>
+          {form.value === 'text'
+            ? escapeControls(text.slice(0, lengthMax))
+            : hexDump(bytes.subarray(0, lengthMax))}
+        </pre>
+      )}
+      {form.value !== 'json' && (form.value === 'hex' ? bytes : text).length > lengthMax && (
         <p class="dim">Truncated for display. Use Copy to get the full content.</p>
       )}
     </div>

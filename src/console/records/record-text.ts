@@ -1,5 +1,5 @@
 /**
- * Pure functions that format keys and values as indented JSON, hex dumps, JSON lines and CSV. None of them touches the
+ * Pure functions that format keys and values as indented JSON, fields, hex dumps, JSON lines and CSV. None of them touches the
  * DOM.
  */
 import type { JsonBytes, RecordView } from '../../core/web/views.ts'
@@ -24,30 +24,52 @@ export function whyNotJson(text: string): string | undefined {
   }
 }
 
-/** One token of formatted JSON, with its highlighting class. */
-export interface JsonPiece {
-  readonly text: string
-  readonly is?: 'name' | 'string' | 'literal'
+function tokensOf(json: string): readonly string[] {
+  return json.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g) ?? []
 }
 
 /**
  * Indents valid JSON token by token. `JSON.parse` would round integers above 2^53, reorder numeric keys and drop
  * duplicate keys.
  */
-export function jsonPieces(json: string): readonly JsonPiece[] {
-  const tokens =
-    json.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g) ?? []
+export function indentJson(json: string): string {
   let depth = 0
   const line = (): string => `\n${'  '.repeat(Math.min(depth, 40))}`
-  return tokens.map((token, index): JsonPiece => {
+  const pieces = tokensOf(json).map((token) => {
     if (token === '{' || token === '[') depth += 1
     if (token === '}' || token === ']') depth -= 1
-    if (token === '{' || token === '[' || token === ',') return { text: token + line() }
-    if (token === '}' || token === ']') return { text: line() + token }
-    if (token === ':') return { text: ': ' }
-    if (!token.startsWith('"')) return { text: token, is: 'literal' }
-    return { text: token, is: tokens[index + 1] === ':' ? 'name' : 'string' }
+    if (token === '{' || token === '[' || token === ',') return token + line()
+    if (token === '}' || token === ']') return line() + token
+    return token === ':' ? ': ' : token.replace(/^([{[])\s+/, '$1')
   })
+  return pieces.join('')
+}
+
+/** Objects below this depth, and all arrays, are one field. */
+const fieldDepthMax = 3
+
+/** The JSON of each field of an object, by its dotted path. Empty for any other text. */
+export function jsonFields(json: string): ReadonlyMap<string, string> {
+  const fields = new Map<string, string>()
+  if (!/^\s*\{/.test(json) || whyNotJson(json) !== undefined) return fields
+  const tokens = tokensOf(json)
+  const path: string[] = []
+  for (let at = 1; at < tokens.length;) {
+    const token = tokens[at++] ?? ''
+    if (token === '}') path.pop()
+    if (!token.startsWith('"')) continue
+    const name = String(JSON.parse(token))
+    const start = ++at
+    if (tokens[at] === '{' && path.length + 1 < fieldDepthMax) {
+      path.push(name)
+      at += 1
+      continue
+    }
+    for (let depth = 0; at === start || depth > 0; at++)
+      depth += Number(/^[{[]$/.test(tokens[at] ?? '')) - Number(/^[}\]]$/.test(tokens[at] ?? ''))
+    fields.set([...path, name].join('.'), tokens.slice(start, at).join(''))
+  }
+  return fields
 }
 
 export function hexOf(bytes: Uint8Array): string {
@@ -73,35 +95,59 @@ export function headersOf({ headers }: RecordView): readonly (readonly [string, 
   )
 }
 
-/** The record in the input format of `sluice produce --format json`. */
-export function lineOf(record: RecordView): string {
+/** A field as one string: its text, or its bytes in base64. */
+export function previewOf(field: JsonBytes): string {
+  return typeof field === 'string' ? field : field === null ? '' : `base64:${field.base64}`
+}
+
+/** The exact bytes of a record, in the input format of `sluice produce --format json`. */
+export function rawLineOf(record: RecordView): string {
   return JSON.stringify({ ...record, readableKey: undefined, readableValue: undefined })
 }
 
-/** Formats records as CSV. A cell that a spreadsheet would run as a formula is prefixed with an apostrophe. */
+/** The record as `sluice consume --format json` prints it: a key or value with a schema is JSON, followed by its schema ID. */
+export function lineOf({ readableKey, readableValue, ...record }: RecordView): string {
+  const fields = Object.entries(record).flatMap(([name, field]) => {
+    const readable = name === 'key' ? readableKey : name === 'value' ? readableValue : undefined
+    if (readable === undefined) return `"${name}":${JSON.stringify(field)}`
+    const { json, schemaId, message } = readable
+    const named = message === undefined ? [] : [`"${name}Message":${JSON.stringify(message)}`]
+    return [`"${name}":${json}`, `"${name}SchemaId":${schemaId}`, ...named]
+  })
+  return `{${fields.join(',')}}`
+}
+
+/**
+ * Quotes a cell, and prefixes an apostrophe where a spreadsheet would start a formula. Some spreadsheets split on
+ * semicolons or tabs and then ignore the quotes, so a cell may also start after those or after a line break. A number is
+ * no formula, and neither is a dash before plain words, as in a YAML list.
+ */
+function csvCell(text: string): string {
+  const safe = text.replaceAll(/(?<=^|[;\t\r\n])[ "]*[=+\-@＝＋－＠][^;\t\r\n]*/g, (cell) =>
+    /^ *(?:[+-]\d+(?:[.,]\d+)?(?:e[+-]?\d+)?|- [\p{L}\p{N} _.,:/-]*|-+)$/iu.test(cell)
+      ? cell
+      : `'${cell}`,
+  )
+  return `"${safe.replaceAll('"', '""')}"`
+}
+
 export function csvOf(records: readonly RecordView[]): string {
-  const cell = (field: JsonBytes): string => {
-    const text = typeof field === 'string' ? field : field === null ? '' : `base64:${field.base64}`
-    // Some spreadsheets split on semicolons or tabs, so a cell may also start after those.
-    const safe = text.replaceAll(/(^|[;\t\r\n])(?=[ "]*[=+\-@＝＋－＠])/g, "$1'")
-    return `"${safe.replaceAll('"', '""')}"`
-  }
   const rows = records.map((record) => {
     const { partition, offset, timestampMs, headers } = record
-    const [key, value] = [
+    const cells = [
+      timestampMs < 0 ? null : new Date(timestampMs).toJSON(),
       record.readableKey?.json ?? record.key,
       record.readableValue?.json ?? record.value,
+      JSON.stringify(headers),
     ]
-    const time = timestampMs < 0 ? null : new Date(timestampMs).toJSON()
-    return [
-      partition,
-      offset,
-      cell(time),
-      cell(key),
-      cell(value),
-      cell(JSON.stringify(headers)),
-    ].join(',')
+    return [partition, offset, ...cells.map((field) => csvCell(previewOf(field)))].join(',')
   })
   // Without a byte-order mark, Excel decodes the file with the system code page.
   return `\uFEFFpartition,offset,time,key,value,headers\r\n${rows.map((row) => `${row}\r\n`).join('')}`
+}
+
+/** Removes the digit separators with which tables and other locales print an offset: `1,031` is `1031`. */
+export function plainOffset(text: string): string {
+  const offset = text.trim()
+  return /^-?\d{1,3}(?:[,._'’\s]\d{3})+$/.test(offset) ? offset.replaceAll(/[^\d-]/g, '') : offset
 }

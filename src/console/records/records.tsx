@@ -1,12 +1,11 @@
 /** The Records tab of a topic: browsing, searching and live tailing. All query parameters are kept in the URL. */
-import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { RecordView, TopicView } from '../../core/web/views.ts'
-import { Badge, Meter, Note, Message, Toggle } from '../components/basics.tsx'
+import { Meter, Note, Message, Toggle } from '../components/basics.tsx'
 import { updateQuery, route, type Route } from '../route.ts'
-import { count, counted, time } from '../format.ts'
-import { FieldPreview, RecordDetail } from './record-detail.tsx'
-import { csvOf, lineOf, whyNotJson } from './record-text.ts'
+import { count, counted, escapeControls } from '../format.ts'
+import { RecordTable } from './record-table.tsx'
+import { csvOf, lineOf, plainOffset, rawLineOf } from './record-text.ts'
 import { type SearchInput, liveCountMax, type Records, useRecords } from './use-records.ts'
 
 const starts = {
@@ -42,29 +41,17 @@ export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
           <Message text={problem.message} />
         </Note>
       )}
+      {reading.records.length === 0 &&
+        (isLive || !reading.isRunning) &&
+        reading.hints?.map(({ message }) => <Note tone="warn">{escapeControls(message)}</Note>)}
       <Progress records={records} isLive={isLive} topic={topic.name} />
       {reading.records.length > 0 && (
-        <div class="table">
-          <table class="records" aria-label="Records">
-            <thead>
-              <tr>
-                <th class="at">Time</th>
-                <th class="place number">Partition</th>
-                <th class="offset number">Offset</th>
-                <th class="key">Key</th>
-                <th>Value</th>
-              </tr>
-            </thead>
-            <tbody>
-              {reading.records.map((record) => (
-                <Row
-                  key={`${record.partition} ${record.offset}`}
-                  record={record}
-                  isLinked={isLinked(record)}
-                />
-              ))}
-            </tbody>
-          </table>
+        <div class="table record-list">
+          <RecordTable
+            records={reading.records}
+            hasColumns={query['columns'] === 'on'}
+            isLinked={isLinked}
+          />
           {!isLive && !reading.isRunning && reading.cursor !== null && (
             <p class="more">
               <button type="button" onClick={records.more}>
@@ -92,8 +79,10 @@ function searchInputOf({
   uncommitted,
 }: Route['query']): SearchInput {
   const atMs = new Date(at).getTime()
-  const from = start === 'offset' ? at : start === 'time' && !Number.isNaN(atMs) ? `@${atMs}` : ''
+  const from =
+    start === 'offset' ? plainOffset(at) : start === 'time' && !Number.isNaN(atMs) ? `@${atMs}` : ''
   return {
+    logicalTypes: true,
     order: start === 'newest' ? 'newest' : 'oldest',
     ...(from !== '' && { from }),
     ...(partition !== '' && { partition: Number(partition) }),
@@ -177,6 +166,7 @@ function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode
           <option value={index}>Partition {index}</option>
         ))}
       </select>
+      <Toggle name="columns" label="Columns" />
       <Toggle name="uncommitted" label="Uncommitted" />
       <Toggle name="live" label="Live" />
     </form>
@@ -195,11 +185,6 @@ function Progress({
   const { records, passedCount, leftCount, leftOutCount, isRunning, cursor } = reading
   const total = passedCount + leftCount
   const isSearch = (route.value.query['where'] ?? '').trim() !== ''
-  const save = (extension: string, text: string): void => {
-    const href = URL.createObjectURL(new Blob([text]))
-    Object.assign(document.createElement('a'), { href, download: `${topic}.${extension}` }).click()
-    URL.revokeObjectURL(href)
-  }
   return (
     <div class="progress">
       <span role="status" aria-live={isLive ? 'off' : 'polite'}>
@@ -224,88 +209,43 @@ function Progress({
           Continue
         </button>
       )}
-      {records.length > 0 && (
-        <span class="actions">
-          Download
-          <button
-            type="button"
-            aria-label="Download as JSON"
-            onClick={() => {
-              save('jsonl', records.map((record) => `${lineOf(record)}\n`).join(''))
-            }}
-          >
-            JSON
-          </button>
-          <button
-            type="button"
-            aria-label="Download as CSV"
-            onClick={() => {
-              save('csv', csvOf(records))
-            }}
-          >
-            CSV
-          </button>
-        </span>
-      )}
+      {records.length > 0 && <Downloads topic={topic} records={records} />}
     </div>
   )
 }
 
-function Row({
-  record,
-  isLinked,
-}: {
-  readonly record: RecordView
-  readonly isLinked: boolean
+function Downloads(props: {
+  readonly topic: string
+  readonly records: readonly RecordView[]
 }): VNode {
-  const { timestampMs, partition, offset, headers, readableKey, readableValue } = record
-  const [key, value] = [readableKey?.json ?? record.key, readableValue?.json ?? record.value]
-  const isOpen = useSignal(isLinked)
-  const reason = headers['dead-letter-reason'] ?? headers['__dlq.errors.message']
-  const isBroken =
-    typeof value === 'string' &&
-    value.length < 100_000 &&
-    /^\s*[[{]/.test(value) &&
-    whyNotJson(value) !== undefined
+  const { topic, records } = props
+  const linesOf = (format: typeof lineOf): string =>
+    records.map((record) => `${format(record)}\n`).join('')
+  const button = (label: string, extension: string, textOf: () => string): VNode => (
+    <button
+      type="button"
+      aria-label={`Download as ${label}`}
+      onClick={() => {
+        const href = URL.createObjectURL(new Blob([textOf()]))
+        Object.assign(document.createElement('a'), {
+          href,
+          download: `${topic}.${extension}`,
+        }).click()
+        URL.revokeObjectURL(href)
+      }}
+    >
+      {label}
+    </button>
+  )
+  const hasSchemas = records.some(
+    ({ readableKey, readableValue }) => (readableKey ?? readableValue) !== undefined,
+  )
   return (
-    <>
-      <tr
-        class={isOpen.value ? 'record open' : 'record'}
-        onClick={() => (isOpen.value = !isOpen.value)}
-      >
-        <td class="at">
-          <button
-            type="button"
-            aria-expanded={isOpen.value}
-            aria-label={`Offset ${offset} of partition ${partition}`}
-          >
-            {time(timestampMs)}
-          </button>
-        </td>
-        <td class="place number">{partition}</td>
-        <td class="offset number">{offset}</td>
-        <td class="key mono">
-          <FieldPreview field={key} />
-        </td>
-        <td class="mono">
-          {typeof reason === 'string' && (
-            <Badge tone="bad">
-              <FieldPreview field={reason} lengthMax={40} />
-            </Badge>
-          )}
-          {readableValue && <Badge tone="plain">schema {readableValue.schemaId}</Badge>}
-          {isBroken && <Badge tone="warn">invalid JSON</Badge>}
-          {value !== null && typeof value !== 'string' && <Badge tone="plain">binary</Badge>}
-          <FieldPreview field={value} />
-        </td>
-      </tr>
-      {isOpen.value && (
-        <tr class="opened">
-          <td colSpan={5}>
-            <RecordDetail record={record} />
-          </td>
-        </tr>
-      )}
-    </>
+    <span class="actions">
+      Download
+      {button('JSON', 'jsonl', () => linesOf(lineOf))}
+      {button('CSV', 'csv', () => csvOf(records))}
+      {hasSchemas && button('Raw bytes', 'raw.jsonl', () => linesOf(rawLineOf))}
+    </span>
   )
 }

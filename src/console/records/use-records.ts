@@ -122,6 +122,11 @@ async function search(
       records,
       passedCount: before.passedCount + step.passedCount,
       problems: [...problems.values()],
+      // A hint holds only if it holds for every step.
+      hints: (step.hints ?? []).filter(
+        ({ term }) =>
+          before.cursor === null || before.hints?.some((hint) => hint.term === term) === true,
+      ),
     }
     const isFull =
       records.length >= targetCount || (input.where === undefined && step.records.length > 0)
@@ -163,18 +168,29 @@ async function followOnce(
     'GET /topics/{topic}/records',
     {
       name: topic,
-      input: { ...kept, ...(cursor !== null && { cursor }), follow: true, max: liveRate },
+      input: {
+        ...kept,
+        ...(cursor !== null && { cursor }),
+        follow: true,
+        max: liveRate,
+        logicalTypes: true,
+      },
       signal,
     },
     (event, json, id = '') => {
       if (event === 'record') fresh.unshift(json as RecordView)
       if (event !== 'progress' || signal.aborted) return
       const records = [...fresh, ...reading.value.records].slice(0, liveCountMax)
-      const { leftOutCount, problems } = json as Pick<ReadState, 'leftOutCount' | 'problems'>
+      const {
+        leftOutCount,
+        problems,
+        hints = [],
+      } = json as Pick<ReadState, 'leftOutCount' | 'problems' | 'hints'>
       reading.value = {
         ...reading.value,
         records,
         problems,
+        hints,
         leftOutCount: countBefore + leftOutCount,
         cursor: id === '' ? null : id,
         error: undefined,
