@@ -32,6 +32,8 @@ export interface ApiRequest<E extends EndpointName> {
 export const node = signal<NodeView | undefined>(undefined)
 /** Why the node denies access. While it is set, the login page is shown. */
 export const accessError = signal<ApiError | undefined>(undefined)
+/** Set while the node does not respond, with the time of its last response. */
+export const nodeError = signal<{ readonly lastSeenAtMs: number } | undefined>(undefined)
 
 const tokenKey = `session ${location.pathname}`
 const accessErrorCodes = ['KEY_REQUIRED', 'TLS_REQUIRED', 'CERTIFICATE_REQUIRED']
@@ -138,6 +140,8 @@ function errorOf(status: number, body: unknown): ApiError {
   const { error } = (body ?? {}) as {
     readonly error?: { readonly code: string; readonly message: string }
   }
+  // A proxy reports a node that is down with one of these statuses and its own page.
+  if (error === undefined && [502, 504].includes(status)) return apiErrorOf(undefined)
   return new ApiError(
     status,
     error?.code ?? 'NOT_READY',

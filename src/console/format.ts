@@ -1,4 +1,5 @@
 /** Formats numbers, sizes and times for display. An unknown value is shown as a dash. */
+import type { TopicRow } from '../core/web/views.ts'
 
 type MaybeNumber = number | null | undefined
 
@@ -41,16 +42,67 @@ export function duration(ms: number): string {
   return `${count(Math.round(ms / unitMs))} ${name}`
 }
 
-/** Local time, as `2026-11-23 08:00:00.123`. A timestamp beyond the range of `Date` is shown as a number. */
-export function time(ms: number): string {
-  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000)
-  if (ms < 0 || Number.isNaN(local.getTime())) return ms < 0 ? '–' : String(ms)
-  return local.toISOString().slice(0, -1).replace('T', ' ')
+/** The browser's time zone at that time, as `UTC` or `UTC+05:30`. */
+export function zone(ms: number): string {
+  const minutes = -new Date(ms).getTimezoneOffset()
+  if (minutes === 0) return 'UTC'
+  const hours = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16)
+  return `UTC${minutes < 0 ? '-' : '+'}${hours}`
 }
 
-/** The time of day, to the second. */
+/** Local time without its zone, as `2026-11-23 08:00:00.123`, for places that name the zone once for many times. */
+export function localTime(ms: number): string {
+  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000)
+  return Number.isNaN(local.getTime()) ? '' : local.toISOString().slice(0, -1).replace('T', ' ')
+}
+
+/** `2026-11-23 08:00:00.123 UTC+01:00`. A timestamp beyond the range of `Date` is shown as a number. */
+export function time(ms: number): string {
+  if (ms < 0) return '–'
+  return localTime(ms) === '' ? String(ms) : `${localTime(ms)} ${zone(ms)}`
+}
+
+/** Like `time`, to the second. */
+export function dateTime(ms: number): string {
+  return time(ms).replace(/\.\d+/, '')
+}
+
+/** The time of day, as `08:00:00 UTC+01:00`. */
 export function clock(ms: number): string {
-  return time(ms).slice(11, 19)
+  return dateTime(ms).slice(11)
+}
+
+/** An offset has no thousands separators, so that it can be pasted into a field or a command. */
+export function offset(value: MaybeNumber): string {
+  return String(value ?? '–')
+}
+
+/**
+ * Converts a typed offset or time to the API's form. It accepts what the pages show, and a time without a zone is local,
+ * like the times on the pages. Other text is left for the API to validate.
+ */
+export function positionOf(typed: string): string {
+  const text = typed.trim()
+  if (/^[+-]?\d{1,3}(,\d{3})+$/.test(text)) return text.replaceAll(',', '')
+  const [, date, ofDay = '00:00', named] =
+    /^(\d{4}-\d\d-\d\d)(?:[T ]([\d:.]+))?( UTC(?:[+-]\d\d:\d\d)?)?$/.exec(text) ?? []
+  const localMs = Date.parse(`${date ?? ''}T${ofDay}`)
+  if (date === undefined || Number.isNaN(localMs)) return text
+  return `${date}T${ofDay}${(named ?? zone(localMs)).replace(/ ?UTC/, '') || 'Z'}`
+}
+
+/** How long and how much a topic keeps, as `7 d`, `7 d or 1.0 GiB` or `unlimited`. */
+export function retention(of: NonNullable<TopicRow['retention']>): string {
+  // A topic that is only compacted ignores both limits.
+  if (!of.cleanupPolicy.includes('delete')) return 'latest per key'
+  const isLimit = (value: number): boolean => value >= 0 && value < Number.MAX_SAFE_INTEGER
+  const limits = [isLimit(of.ms) && duration(of.ms), isLimit(of.bytes) && `${size(of.bytes)} per partition`]
+  return limits.filter((limit) => limit !== false).join(' or ') || 'unlimited'
+}
+
+/** `5 s ago`, or a dash. */
+export function ago(atMs: MaybeNumber): string {
+  return typeof atMs === 'number' ? `${duration(Math.max(1000, Date.now() - atMs))} ago` : '–'
 }
 
 /** Escapes characters that are invisible or that reorder the surrounding text. Tabs and line feeds are kept. */

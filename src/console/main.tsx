@@ -5,23 +5,29 @@ import { useEffect, useRef } from 'preact/hooks'
 import type { NodeView } from '../core/web/views.ts'
 import { apiErrorOf, accessError, logIn, logOut, node } from './api.ts'
 import { Access } from './pages/access.tsx'
+import { Broker } from './pages/broker.tsx'
+import { Brokers } from './pages/brokers.tsx'
 import { Login } from './pages/login.tsx'
 import { Group } from './pages/group.tsx'
 import { Groups } from './pages/groups.tsx'
+import { Mirrors } from './pages/mirrors.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Queues } from './pages/queues.tsx'
 import { Quorum } from './pages/quorum.tsx'
 import { Schemas } from './pages/schemas.tsx'
 import { Streams } from './pages/streams.tsx'
 import { Subject } from './pages/subject.tsx'
+import { TieredStorage } from './pages/storage.tsx'
 import { Topic } from './pages/topic.tsx'
 import { Topics } from './pages/topics.tsx'
 import { Transactions } from './pages/transactions.tsx'
 import { Why } from './pages/why.tsx'
-import { Choice, PageHeader, Note } from './components/basics.tsx'
+import { Choice, PageHeader } from './components/basics.tsx'
 import { Changes } from './components/change.tsx'
-import { link, route } from './route.ts'
-import { useQuery } from './use-query.ts'
+import { Menu } from './components/menu.tsx'
+import { NodeWarning } from './components/node-warning.tsx'
+import { escapeControls } from './format.ts'
+import { route } from './route.ts'
 
 /** The pages in menu order, keyed by the first segment of their route. Each receives the remaining segments. */
 const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = {
@@ -34,7 +40,11 @@ const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = 
   queues: (name) => <Queues name={name} />,
   streams: () => <Streams />,
   transactions: () => <Transactions />,
+  brokers: (name, tab) =>
+    name === undefined ? <Brokers /> : <Broker key={name} name={name} tab={tab} />,
   quorum: () => <Quorum />,
+  mirrors: () => <Mirrors />,
+  storage: () => <TieredStorage />,
   why: () => <Why />,
   access: () => <Access />,
 }
@@ -67,20 +77,11 @@ function Frame({ info }: { readonly info: NodeView }): VNode {
   }, [current, name])
   return (
     <div class="frame">
-      <nav class="menu" aria-label="Pages">
+      <Menu names={names} current={current}>
         {logo}
-        <ul>
-          {names.map((each) => (
-            <li>
-              <a href={link([each])} aria-current={each === current ? 'page' : undefined}>
-                {each}
-              </a>
-            </li>
-          ))}
-        </ul>
-      </nav>
+      </Menu>
       <main ref={main} tabIndex={-1}>
-        <StaleWarning />
+        <NodeWarning isOverview={current === 'overview'} />
         {page?.(name, tab) ?? <PageHeader title="Page not found" />}
       </main>
       <footer>
@@ -90,7 +91,7 @@ function Frame({ info }: { readonly info: NodeView }): VNode {
         </span>
         {info.hasLogins && (
           <span>
-            {info.principal}{' '}
+            {escapeControls(info.principal)}{' '}
             <button
               type="button"
               onClick={() => {
@@ -110,16 +111,6 @@ function Frame({ info }: { readonly info: NodeView }): VNode {
       </footer>
       <Changes />
     </div>
-  )
-}
-
-/** Warns on every page that the metadata may be stale. */
-function StaleWarning(): VNode | null {
-  if (useQuery('GET /node').value?.hasController !== false) return null
-  return (
-    <Note tone="bad">
-      No controller is active. This page shows the last known state, which may be stale.
-    </Note>
   )
 }
 

@@ -47,6 +47,28 @@ export function checkCluster(info: ClusterInfo): readonly Finding[] {
     .concat(checkObjectStore(info.directories), checkSuperUsers(info), checkAudience(info))
 }
 
+/**
+ * The checks that fail, if they do, only because nodes are down or unresponsive. A check that also has another reason to
+ * fail is not included.
+ */
+export function checksFailedByOutage(info: ClusterInfo): readonly string[] {
+  const { metadata, unresponsive } = info
+  const fencedIds = metadata.brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id)
+  const isDown = (id: number): boolean => [...fencedIds, ...unresponsive].includes(id)
+  const partitions = metadata.topics.flatMap((topic) => topic.partitions)
+  const outOfSync = brokersOutOfSync(partitions)
+  const isStale = info.quorum === undefined
+  const explained = {
+    brokers: true,
+    controller: true,
+    leaders: partitions.every((one) => one.leader !== undefined || one.replicas.some(isDown)),
+    replicas: isStale || (outOfSync.length > 0 && outOfSync.every(isDown)),
+    disks: unresponsive.length > 0,
+    transactions: info.hanging === undefined,
+  }
+  return Object.entries(explained).flatMap(([check, isExplained]) => (isExplained ? check : []))
+}
+
 function checkAudience({ withoutAudience = [] }: ClusterInfo): readonly Finding[] {
   if (withoutAudience.length === 0) return []
   const where = `Security problem on broker ${withoutAudience.join(', ')}`
@@ -170,7 +192,7 @@ const transactions: Check = ({ hanging }) => {
   if (hanging === undefined)
     return bad('transactions', 'Could not list open transactions: see the findings above.')
   const [first] = hanging
-  if (first === undefined) return ok('transactions', 'No transaction is hanging.')
+  if (first === undefined) return ok('transactions', 'No transaction has been open for over a minute.')
   const why = `Transactions of ${abbreviatedList(hanging)} have been open for over a minute and block read_committed consumers`
   return bad('transactions', `${why}. To abort one: ${commandLine('transaction abort', [first])}`)
 }

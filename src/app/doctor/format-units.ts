@@ -19,3 +19,10 @@ export function formatBytes(bytes: number): string {
     ? `${bytes} bytes`
     : `${(bytes / 1000 ** power).toFixed(1)} ${'kMGT'.charAt(power - 1)}B`
 }
+
+/** `20 MB/s`, or `no limit`. */
+export function rateText(rate: number | null): string {
+  if (rate === null) return 'no limit'
+  const [size, unit] = rate >= 1e6 ? [1e6, 'MB'] : rate >= 1e3 ? [1e3, 'kB'] : [1, 'B']
+  return `${Number((rate / size).toFixed(1))} ${unit}/s`
+}

@@ -1,4 +1,5 @@
 /** The status of brokers and quorum replicas, as reported by both the CLI and the HTTP API. */
+import { type ScrubProgress } from '../../core/api/log-directories.ts'
 import { type BrokerDescription } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse, type QuorumReplica } from '../../core/api/quorum.ts'
 
@@ -8,6 +9,13 @@ export function brokerStateOf(broker: BrokerDescription): BrokerState {
   if (broker.isFenced) return 'fenced'
   if (broker.inControlledShutdown) return 'stopping'
   return broker.isDraining === true ? 'draining' : 'running'
+}
+
+/** The number of known corrupt ranges in a log directory, or undefined if the scrubber has barely started. */
+export function corruptRangeCount(scrub: ScrubProgress): number | undefined {
+  const knownCount = Math.max(scrub.damagedCount, scrub.lastDamagedCount)
+  const isUnknown = knownCount === 0 && scrub.share < 0.01 && scrub.lastEndedAtMs === undefined
+  return isUnknown ? undefined : knownCount
 }
 
 export interface ReplicaStatus {

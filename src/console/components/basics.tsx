@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
+import { nodeError } from '../api.ts'
 import { updateQuery, link, route } from '../route.ts'
 import type { QueryResult } from '../use-query.ts'
 import { clock, escapeControls } from '../format.ts'
@@ -22,7 +23,7 @@ export function PageHeader(
 ): VNode {
   const { title, above, details = [], children } = props
   useEffect(() => {
-    document.title = `${title} · Sluice`
+    document.title = `${escapeControls(title)} · Sluice`
   }, [title])
   return (
     <header class="head">
@@ -50,9 +51,9 @@ export function Section({
   children,
 }: Parent & { readonly title: string; readonly aside?: ComponentChildren }): VNode {
   return (
-    <section aria-label={title}>
+    <section aria-label={escapeControls(title)}>
       <div class="section-head">
-        <h2>{title}</h2>
+        <h2>{escapeControls(title)}</h2>
         {aside}
       </div>
       {children}
@@ -60,7 +61,28 @@ export function Section({
   )
 }
 
-/** Renders a query's value once it has loaded, with a note if the latest request failed. */
+/** The tabs of a page. Each is a pair of its route segment below `path` and its label. */
+export function Tabs(props: {
+  readonly label: string
+  readonly path: readonly string[]
+  readonly tabs: readonly (readonly [string, string])[]
+  readonly current: string | undefined
+}): VNode {
+  return (
+    <nav class="tabs" aria-label={props.label}>
+      {props.tabs.map(([key, label]) => (
+        <a href={link([...props.path, key])} aria-current={key === props.current ? 'page' : undefined}>
+          {label}
+        </a>
+      ))}
+    </nav>
+  )
+}
+
+/**
+ * Renders a query's value once it has loaded, with a note if the latest request failed. If the node itself is down, the
+ * layout says so once for the whole page.
+ */
 export function Loaded<T>({
   result,
   children,
@@ -71,7 +93,7 @@ export function Loaded<T>({
   const { value, error, atMs } = result
   return (
     <>
-      {error !== undefined && (
+      {error !== undefined && !(error.code === 'NO_ANSWER' && nodeError.value !== undefined) && (
         <Note tone={error.status === 403 || error.status === 409 ? 'plain' : 'bad'}>
           <Message text={error.message} />
           {atMs !== undefined && ` Showing data from ${clock(atMs)}.`}

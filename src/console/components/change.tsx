@@ -9,7 +9,7 @@ import type { ChangeName } from '../../core/web/endpoints.ts'
 import type { ChangeView } from '../../core/web/views.ts'
 import { apiErrorOf, callApi, node, type ApiRequest } from '../api.ts'
 import { changeCount } from '../use-query.ts'
-import { count, escapeControls } from '../format.ts'
+import { escapeControls, offset } from '../format.ts'
 import { Copy, Note, Message } from './basics.tsx'
 import { Table } from './table.tsx'
 
@@ -63,7 +63,7 @@ export function ChangeButton<E extends ChangeName, N extends string = never>(
     <button
       type="button"
       class={look}
-      aria-label={label === undefined ? undefined : `${label}: ${title}`}
+      aria-label={label === undefined ? undefined : `${label}: ${escapeControls(title)}`}
       onClick={() => (open.value = props)}
     >
       {label ?? title}
@@ -234,8 +234,8 @@ function PreviewPanel({ preview: { change, error } }: { readonly preview: Previe
               empty=""
               columns={[
                 { head: 'Partition', cell: ({ topic, partition }) => `${topic}-${partition}` },
-                { head: 'From', is: 'number', cell: ({ from }) => count(from) },
-                { head: 'To', is: 'number', cell: ({ to }) => count(to) },
+                { head: 'From', is: 'number', cell: ({ from }) => offset(from) },
+                { head: 'To', is: 'number', cell: ({ to }) => offset(to) },
               ]}
             />
           )}

@@ -5,7 +5,7 @@ import { useEffect, useRef } from 'preact/hooks'
 import UPlot from 'uplot'
 import type { HistoryView } from '../../core/web/views.ts'
 import { useQuery } from '../use-query.ts'
-import { clock, count, short } from '../format.ts'
+import { clock, count, localTime, short, zone } from '../format.ts'
 import { Choice, Loaded, Section } from './basics.tsx'
 
 /** The selected time range, shared by all pages. */
@@ -28,12 +28,14 @@ export function History({
   const result = useQuery('GET /history', { input: { ...of, range: range.value } }, 3000)
   const options = { recent: '15 minutes', day: 'Day' }
   const aside = (
+    <span class="actions">
+      <span class="dim small">{zone(Date.now())}</span>
     <Choice
       label="Time range"
       options={options}
       value={range.value}
       choose={(value) => (range.value = value)}
-    />
+    /></span>
   )
   return (
     <Section title="History" aside={aside}>
@@ -134,7 +136,7 @@ function optionsOf(colour: string, width: number, pointed: HTMLElement | null): 
         grid: { show: false },
         values: (_plot, splits) =>
           splits.map((at) =>
-            clock(at * 1000).slice(0, splits.every((each) => each % 60 === 0) ? 5 : 8),
+            localTime(at * 1000).slice(11, splits.every((each) => each % 60 === 0) ? 16 : 19),
           ),
       },
       {

@@ -10,7 +10,7 @@ export interface Column<R> {
   /** The sort key, which makes the column sortable. Numbers first sort descending, and strings ascending. */
   readonly by?: (row: R) => number | string
   /** The CSS class. `number` is right-aligned, and `extra` is hidden on narrow screens. */
-  readonly is?: 'number' | 'extra' | 'number extra' | 'wide' | 'buttons'
+  readonly is?: 'number' | 'extra' | 'number extra' | 'wide' | 'value' | 'buttons' | 'buttons extra'
 }
 
 const pageRowCount = 100

@@ -4,7 +4,7 @@
 import type { VNode } from 'preact'
 import type { GroupView } from '../../core/web/views.ts'
 import { link } from '../route.ts'
-import { counted, short, sum } from '../format.ts'
+import { counted, escapeControls, short, sum } from '../format.ts'
 
 interface Box {
   readonly title: string
@@ -55,7 +55,7 @@ export function Topology({ group }: { readonly group: GroupView }): VNode {
             transform={`translate(${cornerOf(id).join(' ')})`}
             class={topic === undefined ? 'part' : 'topic'}
           >
-            <title>{`${title}: ${detail}`}</title>
+            <title>{escapeControls(`${title}: ${detail}`)}</title>
             <rect width={width} height={height} rx={topic === undefined ? height / 2 : 6} />
             {topic === undefined ? (
               <text x={width / 2} y={19}>
@@ -110,6 +110,7 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
   return { boxes, edges }
 }
 
-function truncate(text: string): string {
+function truncate(raw: string): string {
+  const text = escapeControls(raw)
   return text.length > titleLengthMax ? `${text.slice(0, titleLengthMax - 1)}…` : text
 }

@@ -1,15 +1,15 @@
 /** Notes for pages that list groups, shown when the status poll lacks the groups of unresponsive brokers. */
 import type { ComponentChildren, VNode } from 'preact'
-import { useQuery } from '../use-query.ts'
+import { node } from '../api.ts'
 import { Note } from './basics.tsx'
 
-function useUnresponsiveBrokers(): readonly number[] {
-  return useQuery('GET /node').value?.unheardBrokers ?? []
+function unresponsiveBrokers(): readonly number[] {
+  return node.value?.unheardBrokers ?? []
 }
 
 /** Names the unresponsive brokers. Renders nothing if there are none. */
 export function UnresponsiveBrokers(): VNode | null {
-  const ids = useUnresponsiveBrokers()
+  const ids = unresponsiveBrokers()
   if (ids.length === 0) return null
   return (
     <Note tone="warn">
@@ -23,7 +23,7 @@ export function UnresponsiveBrokers(): VNode | null {
 export function EmptyText({ children }: { readonly children: ComponentChildren }): VNode {
   return (
     <>
-      {useUnresponsiveBrokers().length === 0 ? children : 'None found on the responding brokers.'}
+      {unresponsiveBrokers().length === 0 ? children : 'None found on the responding brokers.'}
     </>
   )
 }

@@ -165,7 +165,7 @@ const aclColumns: readonly Column<Acl>[] = [
       </>
     ),
   },
-  { head: 'Host', is: 'extra', cell: ({ host }) => (host === '*' ? 'any' : host) },
+  { head: 'Host', is: 'extra', cell: ({ host }) => (host === '*' ? 'any' : escapeControls(host)) },
   {
     head: '',
     is: 'buttons',

@@ -8,7 +8,7 @@ import { type Column, Table } from '../components/table.tsx'
 import { Topology } from '../components/topology.tsx'
 import { link, recordLink } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { count, counted, duration, escapeControls } from '../format.ts'
+import { count, counted, dateTime, duration, escapeControls, offset, positionOf } from '../format.ts'
 import { StuckNote, State } from './groups.tsx'
 import { sharedColumns } from './queues.tsx'
 import { Timeline } from './why.tsx'
@@ -35,7 +35,7 @@ export function Group({ name }: { readonly name: string }): VNode {
           <>
             {group.standstill && (
               <StuckNote group={name} standstill={group.standstill}>
-                This group is stuck.
+                This group is {group.members.length === 0 ? 'inactive' : 'stuck'}.
               </StuckNote>
             )}
             {group.topology.length > 0 && (
@@ -59,7 +59,7 @@ export function Group({ name }: { readonly name: string }): VNode {
             <Section title="Members">
               <Members group={group} />
             </Section>
-            <Section title="Timeline">
+            <Section title="Events">
               <Timeline of={{ type: 'group', name }} />
             </Section>
           </>
@@ -79,8 +79,7 @@ function Buttons({ group: { group: name, partitions } }: { readonly group: Group
         endpoint="POST /groups/{group}/reset"
         fields={{
           to: {
-            label:
-              'Reset to: earliest, latest, an offset, a time such as 2026-11-23T08:00Z, or +10 and -10 to shift',
+            label: `Reset to: earliest, latest, an offset, a time such as ${dateTime(Date.now())}, or +10 and -10 to shift`,
             value: 'earliest',
             isNeeded: true,
           },
@@ -90,7 +89,7 @@ function Buttons({ group: { group: name, partitions } }: { readonly group: Group
         request={({ to, topic, partition }) => ({
           name,
           input: {
-            ...(/^[+-]\d+$/.test(to) ? { shift: Number(to) } : { to }),
+            ...targetOf(positionOf(to)),
             ...(topic !== every && { topic }),
             ...numberField('partition', partition),
           },
@@ -105,6 +104,10 @@ function Buttons({ group: { group: name, partitions } }: { readonly group: Group
       />
     </>
   )
+}
+
+function targetOf(to: string): { readonly to: string } | { readonly shift: number } {
+  return /^[+-]\d+$/.test(to) ? { shift: Number(to) } : { to }
 }
 
 const partitionColumn: Column<GroupView['partitions'][number]> = {
@@ -133,9 +136,9 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
           by: ({ lag }) => lag ?? -1,
           cell: ({ lag, stillMs }) => (
             <div class="measure">
-              <Meter share={(lag ?? 0) / greatest} tone="warn" />
+              <Meter share={(lag ?? 0) / greatest} tone={members.length > 0 ? 'warn' : 'plain'} />
               {lag === null ? <Badge tone="bad">no leader</Badge> : count(lag)}
-              {stillMs >= stuckMsMin && <Badge tone="warn">stuck for {duration(stillMs)}</Badge>}
+              {stillMs >= stuckMsMin && members.length > 0 && <Badge tone="warn">stuck for {duration(stillMs)}</Badge>}
             </div>
           ),
         },
@@ -146,10 +149,10 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
             row.committed === null ? (
               '–'
             ) : (
-              <a href={recordLink({ ...row, offset: row.committed })}>{count(row.committed)}</a>
+              <a href={recordLink({ ...row, offset: row.committed })}>{offset(row.committed)}</a>
             ),
         },
-        { head: 'End offset', is: 'number extra', cell: ({ end }) => count(end) },
+        { head: 'End offset', is: 'number extra', cell: ({ end }) => offset(end) },
         {
           head: 'Consumer',
           is: 'extra',
@@ -185,7 +188,7 @@ export function Members({ group: { members, type } }: { readonly group: GroupVie
             </>
           ),
         },
-        { head: 'Host', is: 'extra', cell: ({ host }) => host },
+        { head: 'Host', is: 'extra', cell: ({ host }) => escapeControls(host) },
         {
           head: type === 'streams' ? 'Tasks' : 'Partitions',
           cell: (member) => {
@@ -193,7 +196,7 @@ export function Members({ group: { members, type } }: { readonly group: GroupVie
             return (
               <>
                 {work.slice(0, 24).map((name) => (
-                  <Badge tone="plain">{name}</Badge>
+                  <Badge tone="plain">{escapeControls(name)}</Badge>
                 ))}
                 {work.length > 24 && `and ${count(work.length - 24)} more`}
               </>

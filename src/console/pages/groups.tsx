@@ -39,7 +39,7 @@ export function Groups(): VNode {
             rows={rows
               .filter(({ group, topics }) => matchesFilter(group, ...topics))
               .toSorted(
-                (one, other) => Number(other.standstill !== null) - Number(one.standstill !== null),
+                (one, other) => Number(isStuck(other)) - Number(isStuck(one)),
               )}
             empty={
               rows.length > 0 ? (
@@ -56,6 +56,10 @@ export function Groups(): VNode {
       </Loaded>
     </>
   )
+}
+
+function isStuck({ standstill, memberCount }: GroupRow): boolean {
+  return standstill !== null && memberCount > 0
 }
 
 export function GroupTable(props: {
@@ -105,8 +109,8 @@ const columns: readonly Column<GroupRow>[] = [
 ]
 
 export function State({ state, standstill }: Pick<GroupRow, 'state' | 'standstill'>): VNode {
-  if (state === 'Empty')
-    return <Badge tone={standstill === null ? 'plain' : 'warn'}>no members</Badge>
+  if (state === 'Empty' || standstill?.cause === 'no-members')
+    return <Badge tone="plain">inactive</Badge>
   if (standstill !== null) return <Badge tone="bad">stuck</Badge>
   if (state === 'Unknown') return <Badge tone="warn">coordinator unavailable</Badge>
   return (
@@ -138,7 +142,7 @@ export function StuckNote(props: {
     rebalance: historyLink,
   }[cause]
   return (
-    <Note tone="warn">
+    <Note tone={cause === 'no-members' ? 'plain' : 'warn'}>
       <b>{props.children}</b> <Message text={message} /> <a href={next[0]}>{next[1]}</a>
       {cause === 'no-members' && showsRecords && (
         <>

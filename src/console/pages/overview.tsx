@@ -1,77 +1,61 @@
-/** The Overview page: current problems, the history of write rate and lag, and the brokers with their disks. */
+/** The Overview page: current problems, key figures, the history of write rate and lag, and the brokers. */
 import type { VNode } from 'preact'
-import type { BrokerView, GroupRow } from '../../core/web/views.ts'
-import {
-  Badge,
-  PageHeader,
-  Loaded,
-  Meter,
-  ResourceLink,
-  Note,
-  Section,
-  Message,
-} from '../components/basics.tsx'
+import type { BrokerView, GroupRow, TopicRow } from '../../core/web/views.ts'
+import { node } from '../api.ts'
+import { PageHeader, Loaded, Note, Section } from '../components/basics.tsx'
 import { History } from '../components/charts.tsx'
-import { type Column, Table } from '../components/table.tsx'
-import { UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
+import { Banners } from '../components/health.tsx'
+import { Tiles } from '../components/tiles.tsx'
 import { link } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { count, counted, size, sum } from '../format.ts'
-import { GroupTable, StuckNote } from './groups.tsx'
+import { count, counted, short, size, sum } from '../format.ts'
+import { BrokerTable } from './brokers.tsx'
+import { GroupTable } from './groups.tsx'
 
 const shownCountMax = 5
 
 export function Overview(): VNode {
   const doctor = useQuery('GET /doctor', {}, 4000)
   const brokers = useQuery('GET /brokers')
-  const groups = useQuery('GET /groups')
-  const behind =
-    groups.value
-      ?.filter(({ lag, standstill }) => lag > 0 || standstill !== null)
-      .toSorted((one, other) => other.lag - one.lag) ?? []
-  const serving = brokers.value?.filter(({ state }) => state !== 'fenced')
-  const details = brokers.value &&
-    serving && [
-      `${serving.length} of ${counted(brokers.value.length, 'broker')} up`,
-
-      ...(groups.value ? [counted(groups.value.length, 'group')] : []),
-    ]
+  const groups = useQuery('GET /groups').value
+  const topics = useQuery('GET /topics', {}, 5000).value
+  const { hasController = true, unheardBrokers = [], clusterId } = node.value ?? {}
+  const isDenied = doctor.error?.status === 403
+  const behind = (groups ?? [])
+    .filter(({ lag, standstill }) => lag > 0 || standstill !== null)
+    .toSorted(
+      (one, other) =>
+        Math.sign(other.memberCount) - Math.sign(one.memberCount) || other.lag - one.lag,
+    )
+  const cluster = (
+    <>
+      Cluster <span class="mono">{clusterId}</span>
+    </>
+  )
   return (
     <>
-      <PageHeader title="Overview" details={details} />
+      <PageHeader title="Overview" details={[cluster]} />
       <section aria-label="Health" class="notes">
-        <Loaded result={doctor}>
-          {({ findings }) =>
-            findings
-              .filter(({ ok }) => !ok)
-              .map(({ message }) => (
-                <Note tone="bad">
-                  <Message text={message} />
-                </Note>
-              ))
-          }
-        </Loaded>
-        <UnresponsiveBrokers />
-        <StuckGroups groups={behind} />
-        {doctor.value?.findings.some(({ ok }) => ok) === true && doctor.error === undefined && (
-          <Note tone="good">
-            {doctor.value.ok && <b>The cluster is healthy. </b>}
-            {doctor.value.findings.flatMap(({ ok, message }) => (ok ? message : [])).join(' ')}
+        {/* The last findings stay while a check fails, but a cluster is called healthy only on current evidence. */}
+        <Banners
+          findings={doctor.value?.findings.filter(({ ok }) => !ok || (groups && !doctor.error))}
+          brokers={brokers.value ?? []}
+          groups={behind}
+          node={{ hasController, unheardBrokers }}
+        />
+        {isDenied ? (
+          <Note tone="plain">
+            Health checks, history and disks require the describe permission on the cluster. The
+            figures count only the topics and groups that you may describe.
           </Note>
+        ) : (
+          doctor.value === undefined && <Loaded result={doctor}>{() => null}</Loaded>
         )}
       </section>
-      <History of={{}} />
+      <KeyFigures brokers={brokers.value} topics={topics} groups={groups} />
+      {!isDenied && <History of={{}} />}
       <Section title="Brokers">
-        <Loaded result={brokers}>
-          {(rows) => (
-            <Table
-              label="Brokers"
-              rows={rows}
-              columns={brokerColumns}
-              empty="No broker has registered yet."
-            />
-          )}
-        </Loaded>
+        <Loaded result={brokers}>{(rows) => <BrokerTable rows={rows} />}</Loaded>
       </Section>
       {behind.length > 0 && (
         <Section title="Highest lag" aside={<a href={link(['groups'])}>All groups</a>}>
@@ -82,77 +66,63 @@ export function Overview(): VNode {
   )
 }
 
-/**
- * Groups with members come first, because an empty group may simply have finished. Leaderless partitions are left to
- * the doctor's findings.
- */
-function StuckGroups({ groups }: { readonly groups: readonly GroupRow[] }): VNode {
-  const stuck = groups
-    .filter(({ standstill }) => standstill !== null && standstill.cause !== 'no-leader')
-    .toSorted((one, other) => Math.sign(other.memberCount) - Math.sign(one.memberCount))
+function KeyFigures(props: {
+  readonly brokers: readonly BrokerView[] | undefined
+  readonly topics: readonly TopicRow[] | undefined
+  readonly groups: readonly GroupRow[] | undefined
+}): VNode {
+  const { brokers, topics, groups } = props
+  const downCount = brokers?.filter(({ state }) => state === 'fenced').length ?? 0
+  const offlineCount = sum(topics?.map(({ leaderlessCount }) => leaderlessCount) ?? [])
+  const outOfSyncCount = sum(topics?.map(({ outOfSyncCount: each }) => each) ?? [])
+  const replication =
+    offlineCount > 0
+      ? ({ detail: `${count(offlineCount)} offline`, tone: 'bad' } as const)
+      : outOfSyncCount > 0
+        ? ({ detail: `${count(outOfSyncCount)} under-replicated`, tone: 'warn' } as const)
+        : { detail: topics && 'all in sync' }
+  const active = groups?.filter(({ memberCount }) => memberCount > 0)
+  const directories = brokers?.flatMap((broker) => broker.directories ?? []) ?? []
+  const fullest = Math.max(
+    ...directories.map(({ freeBytes, totalBytes }) => 1 - (freeBytes ?? 1) / (totalBytes ?? 1)),
+  )
   return (
-    <>
-      {stuck.slice(0, 3).map(
-        ({ group, standstill }) =>
-          standstill && (
-            <StuckNote group={group} standstill={standstill}>
-              <ResourceLink to="groups" name={group} /> is stuck.
-            </StuckNote>
-          ),
-      )}
-      {stuck.length > 3 && (
-        <Note tone="warn">
-          <a href={link(['groups'])}>More stuck groups: {count(stuck.length - 3)}</a>
-        </Note>
-      )}
-    </>
+    <Tiles
+      tiles={[
+        {
+          label: 'Brokers',
+          href: link(['brokers']),
+          value: brokers ? `${brokers.length - downCount} of ${brokers.length}` : '–',
+          ...(downCount > 0 ? { detail: `${downCount} down`, tone: 'bad' } : { detail: 'up' }),
+        },
+        {
+          label: 'Topics',
+          href: link(['topics']),
+          value: count(topics?.length),
+          detail: topics && `${short(sum(topics.map(({ recordCount }) => recordCount)))} records`,
+        },
+        {
+          label: 'Partitions',
+          value: count(topics && sum(topics.map(({ partitions }) => partitions))),
+          ...replication,
+        },
+        {
+          label: 'Groups',
+          href: link(['groups']),
+          value: count(groups?.length),
+          detail: active && `${count(active.length)} active`,
+        },
+        {
+          label: 'Lag',
+          value: short(active && sum(active.map(({ lag }) => lag))),
+          detail: active && `in ${counted(active.length, 'active group')}`,
+        },
+        {
+          label: 'Size on disk',
+          value: size(directories.length === 0 ? null : sum(directories.map(({ bytes }) => bytes))),
+          detail: directories.length === 0 ? '' : `fullest disk at ${Math.round(fullest * 100)}%`,
+        },
+      ]}
+    />
   )
 }
-
-const brokerColumns: readonly Column<BrokerView>[] = [
-  {
-    head: 'Broker',
-    cell: ({ id }) => (
-      <a class="name" href={link(['why'], { type: 'broker', name: id })}>
-        Broker {id}
-      </a>
-    ),
-  },
-  {
-    head: 'State',
-    cell: ({ state, isController }) => (
-      <>
-        <Badge tone={state === 'running' ? 'good' : state === 'fenced' ? 'bad' : 'warn'}>
-          {state === 'fenced' ? 'down' : state}
-        </Badge>
-        {isController && <Badge tone="plain">controller</Badge>}
-      </>
-    ),
-  },
-  {
-    head: 'Address',
-    is: 'extra',
-    cell: ({ endpoints: [first], rack }) =>
-      `${first?.host ?? ''}:${first?.port ?? ''}${rack === null ? '' : ` (${rack})`}`,
-  },
-  { head: 'Leaders', is: 'number', cell: ({ leaderCount }) => count(leaderCount) },
-  { head: 'Replicas', is: 'number extra', cell: ({ replicaCount }) => count(replicaCount) },
-  {
-    head: 'Size',
-    is: 'number extra',
-    cell: ({ directories }) => size(directories && sum(directories.map(({ bytes }) => bytes))),
-  },
-  {
-    head: 'Disks',
-    cell: ({ directories }) =>
-      directories?.map(({ path, state, freeBytes, totalBytes }) => (
-        <div class="measure" title={path}>
-          <Meter
-            share={1 - (freeBytes ?? 1) / (totalBytes ?? 1)}
-            tone={state === 'online' ? 'plain' : 'bad'}
-          />
-          {size(freeBytes)} free {state !== 'online' && <Badge tone="bad">{state}</Badge>}
-        </div>
-      )) ?? '–',
-  },
-]

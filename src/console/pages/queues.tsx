@@ -11,7 +11,7 @@ import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-broke
 import { link, recordLink } from '../route.ts'
 import { FieldPreview } from '../records/record-detail.tsx'
 import { useQuery } from '../use-query.ts'
-import { count, counted, duration, time, escapeControls } from '../format.ts'
+import { count, counted, dateTime, duration, time, escapeControls } from '../format.ts'
 
 /** The columns for a share group, or for one partition of it. */
 export const sharedColumns: readonly Column<{
@@ -236,7 +236,7 @@ function DeadLetters({
           rows={dead.letters}
           empty=""
           columns={[
-            { head: 'Time', is: 'extra', cell: ({ atMs }) => time(atMs).slice(0, 19) },
+            { head: 'Time', is: 'extra', cell: ({ atMs }) => dateTime(atMs) },
             {
               head: 'Source',
               is: 'extra',

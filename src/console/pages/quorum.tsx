@@ -6,7 +6,7 @@ import { node } from '../api.ts'
 import { Badge, PageHeader, Loaded, Note, Section } from '../components/basics.tsx'
 import { Table } from '../components/table.tsx'
 import { useQuery } from '../use-query.ts'
-import { count, counted, duration, escapeControls } from '../format.ts'
+import { count, counted, duration, escapeControls, offset } from '../format.ts'
 import { Timeline } from './why.tsx'
 
 /** A healthy replica fetches several times within this interval, so a larger lag is flagged. */
@@ -20,7 +20,7 @@ export function Quorum(): VNode {
   const details = loaded && [
     `epoch ${count(loaded.epoch)}`,
     `${counted(loaded.highWatermark, 'record')} committed`,
-    loaded.snapshot === null ? 'no snapshot' : `snapshot up to ${count(loaded.snapshot.endOffset)}`,
+    loaded.snapshot === null ? 'no snapshot' : `snapshot up to ${offset(loaded.snapshot.endOffset)}`,
     <>
       cluster <span class="mono">{loaded.clusterId}</span>
     </>,
@@ -100,7 +100,7 @@ function Replicas({
             {
               head: 'Log end offset',
               is: 'number',
-              cell: ({ logEndOffset }) => count(logEndOffset),
+              cell: ({ logEndOffset }) => offset(logEndOffset),
             },
             { head: 'Lag', is: 'number', cell: ({ lag }) => counted(lag, 'record') },
             {
@@ -135,7 +135,7 @@ function Branch({ path }: { readonly path: string }): VNode {
           <dl>
             {Object.entries(value ?? {}).map(([key, field]) => (
               <>
-                <dt>{key}</dt>
+                <dt>{escapeControls(key)}</dt>
                 <dd>{escapeControls(typeof field === 'string' ? field : JSON.stringify(field))}</dd>
               </>
             ))}

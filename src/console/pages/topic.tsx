@@ -1,25 +1,25 @@
-/** The page of one topic, with tabs for its records, partitions, queue, settings and timeline. */
+/** The page of one topic, with tabs for its records, partitions, queue, settings and events. */
 import type { VNode } from 'preact'
-import type { EndpointResponse } from '../../core/web/endpoints.ts'
 import type { TopicView } from '../../core/web/views.ts'
 import { node } from '../api.ts'
 import {
   Badge,
-  FilterInput,
   PageHeader,
-  matchesFilter,
   Loaded,
   Section,
+  Tabs,
 } from '../components/basics.tsx'
 import { ChangeButton, numberField } from '../components/change.tsx'
 import { History } from '../components/charts.tsx'
+import { SettingTables } from '../components/settings.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { link } from '../route.ts'
 import { ProduceButton } from '../records/produce.tsx'
 import { RecordsTab } from '../records/records.tsx'
 import { TopicSchemasTab } from '../schemas/topic-schemas.tsx'
 import { useQuery } from '../use-query.ts'
-import { count, counted, duration, rate, size } from '../format.ts'
+import { counted, offset, rate, retention, size } from '../format.ts'
+import { BrokerLink } from './brokers.tsx'
 import { Queue } from './queues.tsx'
 import { Readers } from './topics.tsx'
 import { Timeline } from './why.tsx'
@@ -30,7 +30,7 @@ const tabs = {
   schemas: 'Schemas',
   queue: 'Queue',
   settings: 'Settings',
-  why: 'Timeline',
+  why: 'Events',
 }
 
 export function Topic({
@@ -49,6 +49,12 @@ export function Topic({
   const details = topic && [
     counted(topic.partitions.length, 'partition'),
     `replication factor ${topic.replicationFactor}`,
+    ...(topic.retention === null
+      ? []
+      : [
+          `cleanup policy ${topic.retention.cleanupPolicy}`,
+          `retention ${retention(topic.retention)}${topic.retention.isTiered ? ', tiered' : ''}`,
+        ]),
     ...(topic.recordCount === null ? [] : [counted(topic.recordCount, 'record')]),
     ...(topic.bytes === null ? [] : [size(topic.bytes)]),
     ...(topic.rate === null ? [] : [`${rate(topic.rate)} written`]),
@@ -64,16 +70,7 @@ export function Topic({
       <Loaded result={result}>
         {(known) => (
           <>
-            <nav class="tabs" aria-label="Topic sections">
-              {shown.map(([key, label]) => (
-                <a
-                  href={link(['topics', name, key])}
-                  aria-current={key === tab ? 'page' : undefined}
-                >
-                  {label}
-                </a>
-              ))}
-            </nav>
+            <Tabs label="Topic sections" path={['topics', name]} tabs={shown} current={tab} />
             {tab === 'records' && <RecordsTab topic={known} />}
             {tab === 'partitions' && <Partitions topic={known} />}
             {tab === 'schemas' && <TopicSchemasTab topic={name} />}
@@ -159,7 +156,7 @@ function partitionColumns(name: string): readonly Column<PartitionRow>[] {
     {
       head: 'Leader',
       by: ({ leader }) => String(leader),
-      cell: ({ leader }) => (leader === null ? <Badge tone="bad">none</Badge> : `Broker ${leader}`),
+      cell: ({ leader }) => (leader === null ? <Badge tone="bad">none</Badge> : <BrokerLink id={leader} />),
     },
     {
       head: 'Replicas',
@@ -167,12 +164,12 @@ function partitionColumns(name: string): readonly Column<PartitionRow>[] {
         partition.replicas.map((id) => <Replica id={id} partition={partition} />),
     },
     { head: 'Leader epoch', is: 'number extra', cell: ({ leaderEpoch }) => leaderEpoch },
-    { head: 'Start offset', is: 'number extra', cell: ({ startOffset }) => count(startOffset) },
+    { head: 'Start offset', is: 'number extra', cell: ({ startOffset }) => offset(startOffset) },
     {
       head: 'End offset',
       is: 'number',
       by: ({ highWatermark }) => highWatermark ?? -1,
-      cell: ({ highWatermark }) => count(highWatermark),
+      cell: ({ highWatermark }) => offset(highWatermark),
     },
     {
       head: 'Size',
@@ -200,75 +197,12 @@ function Replica({
   )
 }
 
-const sources: Readonly<Record<string, string>> = {
-  topic: 'topic override',
-  static: 'static broker config',
-  cluster: 'cluster default',
-  broker: 'dynamic broker config',
-}
-
 function Settings({ name }: { readonly name: string }): VNode {
-  const result = useQuery('GET /topics/{topic}/config', { name })
-  return (
-    <>
-      <div class="toolbar">
-        <FilterInput label="Find a setting" />
-      </div>
-      <Loaded result={result}>
-        {(rows) => (
-          <Table
-            label="Settings"
-            empty="No matching settings."
-            rows={rows
-              .filter(({ key }) => matchesFilter(key))
-              .toSorted(
-                (one, other) =>
-                  Number(one.source === 'default') - Number(other.source === 'default'),
-              )}
-            columns={settingColumns(name)}
-          />
-        )}
-      </Loaded>
-    </>
-  )
-}
-
-function settingColumns(
-  name: string,
-): readonly Column<EndpointResponse<'GET /topics/{topic}/config'>[number]>[] {
   const endpoint = 'PATCH /topics/{topic}/config'
-  return [
-    {
-      head: 'Setting',
-      is: 'wide',
-      cell: ({ key, doc }) => (
-        <>
-          <span class="mono">{key}</span>
-          <div class="dim small">{doc}</div>
-        </>
-      ),
-    },
-    {
-      head: 'Value',
-      cell: ({ key, value }) => (
-        <>
-          <span class="mono">{value}</span> <span class="dim">{inUnits(key, Number(value))}</span>
-        </>
-      ),
-    },
-    {
-      head: 'Source',
-      cell: ({ source }) =>
-        source === 'default' ? (
-          <span class="dim">default</span>
-        ) : (
-          <Badge tone="good">{sources[source] ?? source}</Badge>
-        ),
-    },
-    {
-      head: '',
-      is: 'buttons',
-      cell: ({ key, value, source, isReadOnly }) =>
+  return (
+    <SettingTables
+      result={useQuery('GET /topics/{topic}/config', { name })}
+      actions={({ key, value, source, isReadOnly }) =>
         !isReadOnly && (
           <>
             {source === 'topic' && (
@@ -287,13 +221,8 @@ function settingColumns(
               request={({ next }) => ({ name, input: { [key]: next } })}
             />
           </>
-        ),
-    },
-  ]
-}
-
-/** A readable form of a duration or size setting: 604800000 for `retention.ms` is `7 d`. */
-function inUnits(key: string, value: number): string {
-  if (!(value >= 1000 && value < Number.MAX_SAFE_INTEGER)) return ''
-  return key.endsWith('.ms') ? duration(value) : key.endsWith('.bytes') ? size(value) : ''
+        )
+      }
+    />
+  )
 }

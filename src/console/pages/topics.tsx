@@ -15,7 +15,7 @@ import { Sparkline } from '../components/charts.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { link, route } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { count, counted, rate, short, size, sum } from '../format.ts'
+import { count, counted, rate, retention, short, size, sum } from '../format.ts'
 
 export function Topics(): VNode {
   const internal = route.value.query['internal'] === 'on'
@@ -97,9 +97,27 @@ const columns: readonly Column<TopicRow>[] = [
     cell: ({ partitions }) => count(partitions),
   },
   {
-    head: 'Replication factor',
+    head: 'Replicas',
     is: 'number extra',
     cell: ({ replicationFactor }) => replicationFactor,
+  },
+  {
+    head: 'Cleanup',
+    is: 'extra',
+    by: (row) => row.retention?.cleanupPolicy ?? '',
+    cell: (row) => row.retention?.cleanupPolicy ?? '–',
+  },
+  {
+    head: 'Retention',
+    is: 'extra',
+    by: ({ retention: kept }) =>
+      kept?.cleanupPolicy.includes('delete') === true && kept.ms >= 0 ? kept.ms : Number.MAX_VALUE,
+    cell: ({ retention: kept }) =>
+      kept === null ? '–' : (
+        <>
+          {retention(kept)} {kept.isTiered && <Badge tone="plain">tiered</Badge>}
+        </>
+      ),
   },
   {
     head: 'Records',

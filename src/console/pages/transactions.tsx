@@ -1,4 +1,4 @@
-/** The Transactions page: transactional IDs with their open and hanging transactions, and an abort action. */
+/** The Transactions page: transactional IDs with their open transactions, and an abort action. */
 import type { VNode } from 'preact'
 import type { TransactionView } from '../../core/web/views.ts'
 import {
@@ -18,7 +18,7 @@ import { count, counted, duration, escapeControls } from '../format.ts'
 export function Transactions(): VNode {
   const result = useQuery('GET /transactions')
   const { value: all, unheardBrokers = [] } = result
-  const hangingCount = all?.filter(({ isHanging }) => isHanging).length ?? 0
+  const longCount = all?.filter(({ isHanging }) => isHanging).length ?? 0
   const details = all && [
     `${count(all.filter(({ state }) => state === 'ongoing').length)} open`,
     counted(all.length, 'transactional ID'),
@@ -31,9 +31,9 @@ export function Transactions(): VNode {
           No response from broker {unheardBrokers.join(' and ')}, so transactions may be missing.
         </Note>
       )}
-      {hangingCount > 0 && (
+      {longCount > 0 && (
         <Note tone="warn">
-          <b>{counted(hangingCount, 'transaction')} open for over a minute.</b> An open transaction
+          <b>{counted(longCount, 'transaction')} open for over a minute.</b> An open transaction
           blocks read_committed consumers until it ends or times out.
         </Note>
       )}
@@ -77,8 +77,8 @@ const columns: readonly Column<TransactionView>[] = [
   {
     head: 'State',
     cell: ({ state, isHanging }) => (
-      <Badge tone={isHanging ? 'bad' : state === 'ongoing' ? 'warn' : 'plain'}>
-        {isHanging ? 'hanging' : state === 'ongoing' ? 'open' : state}
+      <Badge tone={isHanging ? 'warn' : state === 'ongoing' ? 'good' : 'plain'}>
+        {isHanging ? 'long-running' : state === 'ongoing' ? 'open' : state}
       </Badge>
     ),
   },

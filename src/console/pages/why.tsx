@@ -1,4 +1,4 @@
-/** The Why page: a timeline of recent events and their causes, for the cluster or for one resource. */
+/** The Events page: a timeline of recent events and their causes, for the cluster or for one resource. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../core/web/endpoints.ts'
@@ -13,7 +13,7 @@ import {
 } from '../components/basics.tsx'
 import { link, route } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { clock, time, escapeControls } from '../format.ts'
+import { escapeControls, localTime, zone } from '../format.ts'
 
 type Subject = EndpointRequest<'GET /why'>
 
@@ -28,12 +28,12 @@ export function Why(): VNode {
     type === undefined
       ? ['Cluster events, newest first']
       : [
-          `Events of ${type} ${escapeControls(name)}`,
+          escapeControls(`Events of ${type} ${name}`),
           <a href={link(['why'])}>All cluster events</a>,
         ]
   return (
     <>
-      <PageHeader title="Why" details={details} />
+      <PageHeader title="Events" details={details} />
       <div class="toolbar">
         <FilterInput label="Find an event" />
       </div>
@@ -121,7 +121,8 @@ function Run(props: {
 }): VNode {
   const [first, ...others] = props.run
   const { at } = first
-  const dayOf = (text: string): string => time(Date.parse(text)).slice(0, 10)
+  const dayOf = (text: string): string =>
+    `${localTime(Date.parse(text)).slice(0, 10)} ${zone(Date.parse(text))}`
   const isNewDay = props.later === undefined || dayOf(props.later.at) !== dayOf(at)
   const renderEvent = ({ what, why, type, name }: EventView): VNode => (
     <div>
@@ -141,7 +142,7 @@ function Run(props: {
   return (
     <li class={problemPattern.test(first.what) ? 'trouble' : undefined}>
       <time dateTime={at} title={at}>
-        {clock(Date.parse(at))}
+        {localTime(Date.parse(at)).slice(11, 19)}
         {isNewDay && <span class="dim small">{dayOf(at)}</span>}
       </time>
       <div>

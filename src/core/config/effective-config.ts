@@ -99,6 +99,16 @@ export function topicConfig(
   return Object.fromEntries(values) as TopicConfig
 }
 
+/** One effective setting of a topic on this node, without resolving the others. */
+export function topicSetting<K extends TopicSettingKey>(
+  layers: ConfigLayers,
+  node: NodeConfigContext,
+  setting: { readonly name: string; readonly key: K },
+): TopicConfig[K] {
+  // The settings table gives each key its type.
+  return topicValues(layers, node, setting)[0]?.value as TopicConfig[K]
+}
+
 /** The current value of a dynamic setting on this node. */
 export function dynamicSetting<K extends SettingKey>(
   layers: ConfigLayers,

@@ -20,6 +20,7 @@ import {
   enumOf,
 } from './json-schema.ts'
 import * as schemaViews from './schema-views.ts'
+import * as operatorViews from './operator-views.ts'
 import * as views from './views.ts'
 
 export interface Endpoint {
@@ -170,6 +171,31 @@ export const endpoints = {
     views.doctorView,
   ),
   'GET /brokers': plainEndpoint('Brokers with their disks', emptyObject, list(views.brokerView)),
+  'GET /brokers/{broker}': plainEndpoint(
+    'A broker with its log directories and replicas',
+    emptyObject,
+    operatorViews.brokerDetailView,
+  ),
+  'GET /brokers/{broker}/config': plainEndpoint(
+    'The broker configuration, with the source of each value; secrets are hidden',
+    emptyObject,
+    list(views.settingView),
+  ),
+  'GET /mirrors': plainEndpoint(
+    'Mirrors, with the state and lag of their topics',
+    emptyObject,
+    list(operatorViews.mirrorView),
+  ),
+  'GET /tiered-storage': plainEndpoint(
+    'The state of the object store on each broker',
+    emptyObject,
+    operatorViews.tieredStorageView,
+  ),
+  'GET /backups': plainEndpoint(
+    'The topic backups in the object store of this node; a listing is reused for 10 s or more',
+    emptyObject,
+    operatorViews.backupsView,
+  ),
   'GET /history': plainEndpoint(
     'Rate and lag over time, of the cluster, a topic or a group',
     object({}, history),

@@ -24,6 +24,27 @@ export interface PartitionProgress {
  */
 export const stuckAfterMs = 12_000
 
+/** What one status poll saw of a group in one partition. */
+export interface ProgressSample {
+  readonly committed: number | undefined
+  /** Whether records are waiting. Undefined if the leader or the coordinator did not respond. */
+  readonly hasBacklog: boolean | undefined
+}
+
+/**
+ * Returns `stillMs` after the next poll. The time is paused while the progress is unknown, so a failover neither clears
+ * the diagnosis of a stuck group nor makes a healthy group look stuck.
+ */
+export function nextStillMs(
+  before: ProgressSample & { readonly stillMs: number },
+  now: ProgressSample,
+  elapsedMs: number,
+): number {
+  const samples = [before.hasBacklog, now.hasBacklog]
+  if (before.committed !== now.committed || samples.includes(false)) return 0
+  return before.stillMs + (samples.includes(undefined) ? 0 : elapsedMs)
+}
+
 /**
  * Returns the most likely cause and the partition that shows it best. Returns undefined if the group is making progress
  * or has no lag.
@@ -54,7 +75,7 @@ export function diagnoseStuckGroup(
     return diagnosis(
       worst,
       'rebalance',
-      `The group is in state ${state}: its rebalance has not completed. The timeline shows which members joined or left.`,
+      `The group is in state ${state}: its rebalance has not completed. Its events show which members joined or left.`,
     )
   const { offset, lastStableOffset = Infinity, owner } = worst
   if (offset >= lastStableOffset)

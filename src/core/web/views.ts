@@ -39,13 +39,25 @@ export const nodeView = object({
     ids,
   ),
   brokerHosts: described('On a controller-only node: the hosts of the brokers.', list(text)),
+  consoles: described(
+    'The HTTP ports of the running nodes that are brokers, as of the last status poll.',
+    list(object({ nodeId: integer, address: text })),
+  ),
 })
 export type NodeView = Json<typeof nodeView>
 
 export const doctorView = object({
   ok: flag,
-  findings: list(object({ check: text, ok: flag, message: text })),
+  findings: list(
+    object({
+      check: text,
+      ok: flag,
+      message: text,
+      isOutage: described('The check fails only because nodes are down or unresponsive.', flag),
+    }),
+  ),
 })
+export type DoctorView = Json<typeof doctorView>
 
 export const brokerView = object({
   id: integer,
@@ -85,6 +97,10 @@ const topicFields = {
   bytes: described('Size on disk of one replica of each partition.', nullable(integer)),
   rate,
   readers: list(object({ group: text, lag: integer })),
+  retention: described(
+    'Null if the caller may not describe the configuration of the topic. -1 means no limit.',
+    nullable(object({ cleanupPolicy: text, ms: real, bytes: real, isTiered: flag })),
+  ),
 }
 
 export const topicRow = object({
@@ -127,6 +143,7 @@ export const settingView = object({
   isReadOnly: flag,
   doc: text,
 })
+export type SettingView = Json<typeof settingView>
 
 export const jsonBytes = described(
   'A string if the bytes are valid UTF-8, otherwise base64; null if absent.',
@@ -196,7 +213,7 @@ export const stepView = object(
 export type StepView = Json<typeof stepView>
 
 const standstillView = described(
-  'Why the group is stuck despite having lag; null if it is making progress.',
+  'Why the group is stuck despite having lag; null if it is making progress. In the state Unknown, the last diagnosis.',
   nullable(
     object({
       cause: enumOf(['no-leader', 'no-members', 'rebalance', 'no-owner', 'transaction', 'record']),

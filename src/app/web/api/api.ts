@@ -19,12 +19,14 @@ import { accessHandlers } from './access.ts'
 import { clusterHandlers } from './cluster.ts'
 import { groupHandlers } from './groups.ts'
 import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
+import { operatorHandlers } from './operator.ts'
 import { queueHandlers } from './queues.ts'
 import { schemaHandlers } from './schemas.ts'
 import { topicHandlers } from './topics.ts'
 
 const handlers: Handlers = {
   ...clusterHandlers,
+  ...operatorHandlers,
   ...topicHandlers,
   ...groupHandlers,
   ...queueHandlers,

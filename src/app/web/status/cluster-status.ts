@@ -4,11 +4,13 @@ import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { type SharedProgress } from '../../../engine/client/admin/group-admin.ts'
 
-/** Offsets are undefined if the leader did not respond. */
+/** Offsets are undefined if there is no leader, or if it has not responded for a while. */
 export interface PolledPartition {
   readonly start: number | undefined
   readonly end: number | undefined
   readonly stable: number | undefined
+  /** When the leader last reported the offsets. */
+  readonly seenAtMs: number
   /** The size of the largest replica. */
   bytes: number | undefined
 }
@@ -31,8 +33,8 @@ export interface GroupPosition {
   /** The lag contains no record to consume, so the group is not stuck. */
   readonly hasOnlyMarkers?: true
   readonly memberId: string | undefined
-  /** Since when the group has been at this offset with records waiting. */
-  readonly stuckSinceMs: number
+  /** How long the group has been at this offset with records waiting. */
+  readonly stillMs: number
   /** Set only for share groups, whose `committed` is the share-partition start offset. */
   readonly shared?: SharedProgress | undefined
 }
@@ -40,6 +42,8 @@ export interface GroupPosition {
 export interface PolledGroup {
   readonly described: DescribedGroup
   readonly positions: readonly GroupPosition[]
+  /** When its coordinator last reported the group, and the leader epoch of its `__consumer_offsets` partition then. */
+  readonly seen: { readonly atMs: number; readonly coordinatorEpoch: number | undefined }
   /** Set if the entry was carried over from an earlier poll, because its coordinator may be unavailable. */
   readonly isStale?: true
 }
@@ -53,6 +57,8 @@ export interface ClusterStatus {
   readonly unheardBrokers: readonly NodeId[]
   /** The cache of `findTrailingMarkers`: whether a group's lag in a partition contains no records. */
   readonly markers: ReadonlyMap<string, boolean>
+  /** The HTTP address of each node's first broker, if it has one. It is requested once per broker epoch. */
+  readonly consoles: ReadonlyMap<NodeId, { readonly epoch: number; readonly address?: string }>
   /** The log directories of the brokers that responded. */
   readonly directories: ReadonlyMap<
     NodeId,

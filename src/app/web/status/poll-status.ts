@@ -9,6 +9,7 @@ import { type Outcome } from '../../../core/api/error-code.ts'
 import { offsetsTopic } from '../../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
+import { nextStillMs } from '../../../core/web/stuck-group.ts'
 import { mapBounded } from '../../../engine/runtime/semaphore.ts'
 import { clusterOf, partitionLeadersOf, type VisibleTopic } from '../visible-topics.ts'
 import { brokerTimeoutMs, offsetsAt } from '../partition-offsets.ts'
@@ -21,6 +22,7 @@ import {
   type PolledPartition,
   type PolledTopic,
 } from './cluster-status.ts'
+import { findConsoles } from './find-consoles.ts'
 import { findTrailingMarkers, skipTrailingMarkers } from './trailing-markers.ts'
 
 type FetchedOffset = Pick<GroupPosition, 'topicId' | 'partition' | 'committed' | 'shared'> &
@@ -43,6 +45,8 @@ interface BrokerGroups {
 
 /** Maximum number of concurrent offset requests to one broker. */
 const concurrencyMax = 32
+/** While a partition or a group fails over, its last known state is kept for at most this long. */
+const failoverMsMax = 30_000
 
 export async function pollStatus(
   access: ClusterAccess,
@@ -53,8 +57,9 @@ export async function pollStatus(
   const live = cluster.brokers.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
   // Fetch group offsets first. An offset committed after the end offsets were listed could lie beyond them.
   const found = await Promise.all(live.map(async (id) => groupsAt(access, id)))
-  const [topics, disks] = await Promise.all([
+  const [topics, consoles, disks] = await Promise.all([
     pollTopics(access, cluster.topics, { atMs, before: previous }),
+    findConsoles(access, cluster.brokers, previous?.consoles),
     Promise.all(
       live.map(async (id) => {
         const outcome = await access.requestBroker(
@@ -75,24 +80,12 @@ export async function pollStatus(
     return { ...directory, bytes: logs.reduce((sum, { bytes }) => sum + bytes, 0) }
   }
   const directories = new Map(disks.flat().map(([id, own]) => [id, own.map(sized)]))
-  const groups = new Map<string, PolledGroup>()
   const unresponsive = new Set(live.flatMap((id, index) => found[index]?.awaitedBrokers ?? id))
-  const isAnyUnresponsive = found.includes(undefined)
-  // Keep only the old groups whose coordinator may be missing. A broker can be down for days, and deleted groups of
-  // other coordinators must still disappear.
   const offsets = cluster.topics.find(({ name }) => name === offsetsTopic)
-  for (const [name, group] of previous?.groups ?? [])
-    if (isAnyUnresponsive || lacksCoordinator(name, offsets))
-      groups.set(name, { ...group, isStale: true })
-  for (const group of found.flatMap((each) => each?.groups ?? [])) {
-    const { groupId } = group.described
-    const positions = positionsOf(group, topics, { atMs, before: previous?.groups.get(groupId) })
-    groups.set(groupId, { described: group.described, positions })
-  }
+  const groups = mergeGroups(found, { offsets, topics, atMs, previous })
   const markers = await findTrailingMarkers(access, {
     topics: cluster.topics,
     groups,
-    atMs,
     before: previous?.markers,
   })
   return {
@@ -100,16 +93,43 @@ export async function pollStatus(
     topics,
     groups: skipTrailingMarkers(groups, markers),
     unheardBrokers: [...unresponsive].toSorted((one, other) => one - other),
+    consoles,
     directories,
     markers,
   }
 }
 
-/** Whether the group's `__consumer_offsets` partition has no leader. */
-function lacksCoordinator(group: string, offsets: VisibleTopic | undefined): boolean {
-  const partitions = offsets?.partitions ?? []
-  if (partitions.length === 0) return false
-  return partitions[coordinatorPartition(group, partitions.length)]?.leader === undefined
+/**
+ * Adds to the reported groups only those old groups whose coordinator may be missing or has just moved. A broker can be
+ * down for days, and deleted groups of other coordinators must still disappear.
+ */
+function mergeGroups(
+  found: readonly (BrokerGroups | undefined)[],
+  poll: Pick<ClusterStatus, 'topics' | 'atMs'> & {
+    readonly offsets: VisibleTopic | undefined
+    readonly previous: ClusterStatus | undefined
+  },
+): ClusterStatus['groups'] {
+  const { topics, atMs, previous } = poll
+  const shards = poll.offsets?.partitions ?? []
+  const shardOf = (group: string): (typeof shards)[number] | undefined =>
+    shards.length === 0 ? undefined : shards[coordinatorPartition(group, shards.length)]
+  const groups = new Map<string, PolledGroup>()
+  for (const [name, group] of previous?.groups ?? []) {
+    const shard = shardOf(name)
+    const isLeaderless = shard !== undefined && shard.leader === undefined
+    const hasMoved =
+      shard?.leaderEpoch !== group.seen.coordinatorEpoch && atMs - group.seen.atMs < failoverMsMax
+    if (found.includes(undefined) || isLeaderless || hasMoved)
+      groups.set(name, { ...group, isStale: true })
+  }
+  for (const group of found.flatMap((each) => each?.groups ?? [])) {
+    const { groupId } = group.described
+    const positions = positionsOf(group, topics, { atMs, before: previous?.groups.get(groupId) })
+    const seen = { atMs, coordinatorEpoch: shardOf(groupId)?.leaderEpoch }
+    groups.set(groupId, { described: group.described, positions, seen })
+  }
+  return groups
 }
 
 async function pollTopics(
@@ -129,16 +149,16 @@ async function pollTopics(
     outcome?.ok === true ? outcome.value : undefined
   let index = -1
   const polled = topics.map(({ id, name, partitions: all }) => {
-    const partitions = all.map((): PolledPartition => {
-      index += 1
-      return {
-        start: known(starts[index]),
-        stable: known(stables[index]),
-        end: known(ends[index]),
-        bytes: undefined,
-      }
-    })
     const earlier = previous?.topics.get(id)?.partitions
+    const partitions = all.map(({ partition, leader }): PolledPartition => {
+      index += 1
+      const [start, stable, end] = [starts, stables, ends].map((each) => known(each[index]))
+      const was = earlier?.[partition]
+      const isFailingOver = leader !== undefined && (end === undefined || start === undefined)
+      return isFailingOver && was?.end !== undefined && atMs - was.seenAtMs < failoverMsMax
+        ? { ...was, bytes: undefined }
+        : { start, stable, end, seenAtMs: atMs, bytes: undefined }
+    })
     // A new partition counts from its start offset. One that was leaderless in the previous poll counts from now.
     const written = partitions.reduce((sum, { start, end = 0 }, at) => {
       const was = earlier?.[at] === undefined ? start : earlier[at].end
@@ -241,11 +261,14 @@ function positionsOf(
         ? undefined
         : (shareLag ?? consumerLag({ committed, logStart: start, highWatermark: end }))
     const was = earlier.get(key)
-    const hadBacklog = was !== undefined && (was.lag ?? 0) > 0 && was.hasOnlyMarkers !== true
-    const isUnchanged = hadBacklog && was.committed === committed && lag !== 0
+    const isCurrent = lag !== undefined && polled.seenAtMs === atMs
+    const now = { committed, hasBacklog: isCurrent ? lag > 0 : undefined }
     // A share group can make progress past an unacknowledged record, so a fixed start offset does not mean that it is
     // stuck.
-    const stuckSinceMs = isUnchanged && shared === undefined ? was.stuckSinceMs : atMs
+    const stillMs =
+      previous === undefined || was === undefined || shared !== undefined
+        ? 0
+        : nextStillMs(sampleOf(was, previous), now, atMs - previous.seen.atMs)
     return {
       topicId,
       partition,
@@ -253,8 +276,16 @@ function positionsOf(
       offset,
       lag,
       memberId: owners.get(key),
-      stuckSinceMs,
+      stillMs,
       shared,
     }
   })
+}
+
+function sampleOf(
+  { committed, lag, hasOnlyMarkers, stillMs }: GroupPosition,
+  { isStale }: PolledGroup,
+): Parameters<typeof nextStillMs>[0] {
+  const isKnown = lag !== undefined && isStale !== true
+  return { committed, stillMs, hasBacklog: isKnown ? lag > 0 && hasOnlyMarkers !== true : undefined }
 }

@@ -111,6 +111,13 @@ export class StatusPoller {
     return this.#last?.unheardBrokers ?? []
   }
 
+  /** The HTTP addresses of the brokers in the last poll. */
+  consoles(): readonly { readonly nodeId: number; readonly address: string }[] {
+    return [...(this.#last?.consoles ?? [])].flatMap(([nodeId, { address }]) =>
+      address === undefined ? [] : { nodeId, address },
+    )
+  }
+
   /** Makes the next caller wait for a new poll, after a change to the cluster. */
   invalidate(): void {
     this.#changedAtMs = this.#clock.nowMs()

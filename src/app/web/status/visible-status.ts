@@ -5,6 +5,8 @@
  */
 import { type TopicId } from '../../../base/id.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
+import { type BrokerDescription } from '../../../core/api/metadata.ts'
+import { topicSetting } from '../../../core/config/effective-config.ts'
 import {
   type RequestOperation,
   clusterName,
@@ -20,6 +22,7 @@ import {
   type TopicView,
 } from '../../../core/web/views.ts'
 import { tasksOf } from '../../../engine/client/admin/group-admin.ts'
+import { type StoreDirectory } from '../../doctor/check-object-store.ts'
 import { clusterOf, type VisibleTopic, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { brokerStateOf } from '../../operations/node-status.ts'
@@ -45,6 +48,7 @@ export class VisibleStatus {
   readonly cluster: Cluster
   /** The groups that the caller may describe, sorted by name. */
   readonly groups: readonly PolledGroup[]
+  readonly #access: ClusterAccess
   readonly #status: ClusterStatus
   readonly #canSeeDisks: boolean
   readonly #history: DayHistory
@@ -55,13 +59,14 @@ export class VisibleStatus {
     cluster: Cluster,
     status: ClusterStatus,
     groups: readonly PolledGroup[],
-    { seesDisks, history }: { readonly seesDisks: boolean; readonly history: DayHistory },
+    { access, history }: { readonly access: ClusterAccess; readonly history: DayHistory },
   ) {
     this.#history = history
     this.cluster = cluster
     this.groups = groups
     this.#status = status
-    this.#canSeeDisks = seesDisks
+    this.#access = access
+    this.#canSeeDisks = access.canDescribe('cluster', clusterName)
     this.#names = new Map(cluster.topics.map(({ id, name }) => [id, name]))
   }
 
@@ -74,38 +79,47 @@ export class VisibleStatus {
       .filter((name) => access.canDescribe('group', name))
       .toSorted()
       .flatMap((name) => status.groups.get(name) ?? [])
-    return new VisibleStatus(cluster, status, groups, {
-      seesDisks: access.canDescribe('cluster', clusterName),
-      history: poller.history,
-    })
+    return new VisibleStatus(cluster, status, groups, { access, history: poller.history })
   }
 
   brokers(): readonly BrokerView[] {
-    const { brokers, topics, controllerId } = this.cluster
-    const partitions = topics.flatMap((topic) => topic.partitions)
-    return brokers.map((broker) => {
-      const { id, epoch, rack = null, endpoints } = broker
-      const directories =
-        this.#canSeeDisks && !broker.isFenced ? this.#status.directories.get(id) : undefined
-      return {
-        id,
-        state: brokerStateOf(broker),
-        epoch,
-        rack,
-        endpoints,
-        isController: controllerId === id,
-        leaderCount: partitions.filter(({ leader }) => leader === id).length,
-        replicaCount: partitions.filter(({ replicas }) => replicas.includes(id)).length,
-        directories:
-          directories?.map(({ path, state, bytes, disk }) => ({
-            path,
-            state,
-            bytes,
-            freeBytes: disk?.freeBytes ?? null,
-            totalBytes: disk?.totalBytes ?? null,
-          })) ?? null,
-      }
-    })
+    return this.cluster.brokers.map((broker) => this.broker(broker))
+  }
+
+  broker(broker: BrokerDescription): BrokerView {
+    const { topics, controllerId } = this.cluster
+    const { id, epoch, rack = null, endpoints } = broker
+    const hosted = topics.flatMap(({ partitions }) =>
+      partitions.filter(({ replicas }) => replicas.includes(id)),
+    )
+    const directories =
+      this.#canSeeDisks && !broker.isFenced ? this.#status.directories.get(id) : undefined
+    return {
+      id,
+      state: brokerStateOf(broker),
+      epoch,
+      rack,
+      endpoints,
+      isController: controllerId === id,
+      leaderCount: hosted.filter(({ leader }) => leader === id).length,
+      replicaCount: hosted.length,
+      directories:
+        directories?.map(({ path, state, bytes, disk }) => ({
+          path,
+          state,
+          bytes,
+          freeBytes: disk?.freeBytes ?? null,
+          totalBytes: disk?.totalBytes ?? null,
+        })) ?? null,
+    }
+  }
+
+  /** The log directories of all responding brokers. */
+  directories(): readonly StoreDirectory[] {
+    if (!this.#canSeeDisks) return []
+    return [...this.#status.directories].flatMap(([broker, own]) =>
+      own.map((directory) => ({ ...directory, broker })),
+    )
   }
 
   topicRow(topic: VisibleTopic): TopicRow {
@@ -214,6 +228,20 @@ export class VisibleStatus {
       bytes: this.#canSeeDisks ? sumOf(polled?.partitions.map(({ bytes }) => bytes)) : null,
       rate: polled?.rate ?? null,
       readers: Array.from(this.#readersByTopic().get(id) ?? [], ([group, lag]) => ({ group, lag })),
+      retention: this.#retentionOf(name),
+    }
+  }
+
+  #retentionOf(name: string): TopicView['retention'] {
+    if (!this.#access.canDescribe('topic', name, 'describe-configs')) return null
+    const { started, listen } = this.#access.shared
+    const image = started.node.internals().metadata.current()
+    const node = { nodeId: listen.nodeId, settings: started.settings }
+    return {
+      cleanupPolicy: String(topicSetting(image, node, { name, key: 'cleanup.policy' })),
+      ms: topicSetting(image, node, { name, key: 'retention.ms' }),
+      bytes: topicSetting(image, node, { name, key: 'retention.bytes' }),
+      isTiered: topicSetting(image, node, { name, key: 'remote.storage.enable' }),
     }
   }
 
@@ -247,9 +275,8 @@ export class VisibleStatus {
           }
         : null
     const summary = { group: groupId, type, lag: sumOf((position) => position.lag), shared }
-    if (group.isStale === true) return { ...summary, state: 'Unknown', standstill: null }
     const standstill = diagnoseStuckGroup({ state, memberCount: members.length }, progress) ?? null
-    return { ...summary, state, standstill }
+    return { ...summary, state: group.isStale === true ? 'Unknown' : state, standstill }
   }
 
   #progressOf({
@@ -258,11 +285,11 @@ export class VisibleStatus {
   }: PolledGroup): readonly (PartitionProgress & { readonly position: GroupPosition })[] {
     const clients = new Map(described.members.map(({ memberId, clientId }) => [memberId, clientId]))
     return positions.flatMap((position) => {
-      const { topicId, partition, offset, memberId = '', stuckSinceMs } = position
+      const { topicId, partition, offset, memberId = '' } = position
       const topic = this.#names.get(topicId)
       const { end, stable: lastStableOffset } =
         this.#status.topics.get(topicId)?.partitions[partition] ?? {}
-      const stillMs = Math.round(this.#status.atMs - stuckSinceMs)
+      const stillMs = Math.round(position.stillMs)
       const owner = clients.get(memberId)
       return topic === undefined
         ? []

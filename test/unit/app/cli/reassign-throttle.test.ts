@@ -1,9 +1,9 @@
 /** Tests parsing and formatting of the throttle rate of a partition reassignment. */
 import { expect, test } from 'vitest'
 import {
-  rateText,
   throttleRate,
 } from '../../../../src/app/cli/commands/cluster/reassign-throttle.ts'
+import { rateText } from '../../../../src/app/doctor/format-units.ts'
 
 test('a rate is a number of bytes with or without a unit, or none', () => {
   const rates = {

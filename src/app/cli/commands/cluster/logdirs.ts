@@ -11,6 +11,7 @@ import {
   isUnreachable,
 } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
+import { corruptRangeCount } from '../../../operations/node-status.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
 interface ListOptions {
@@ -160,12 +161,10 @@ async function move(name: string, options: MoveOptions, command: Command): Promi
  */
 function scrubCells(scrub: ScrubProgress | undefined): readonly string[] {
   if (scrub === undefined) return ['-', '-', '-']
-  const { share, lastEndedAtMs, damagedCount, lastDamagedCount } = scrub
+  const { share, lastEndedAtMs } = scrub
   const ended = lastEndedAtMs === undefined ? '-' : new Date(lastEndedAtMs).toISOString()
   const percent = Math.floor(share * 100)
-  const knownCount = Math.max(damagedCount, lastDamagedCount)
-  const isUnknown = knownCount === 0 && percent === 0 && lastEndedAtMs === undefined
-  return [`${percent} %`, ended.slice(0, 16), isUnknown ? '-' : String(knownCount)]
+  return [`${percent} %`, ended.slice(0, 16), String(corruptRangeCount(scrub) ?? '-')]
 }
 
 function megabytes(bytes: number | undefined): string {

@@ -89,9 +89,3 @@ export async function throttlesOf(
   return (await Promise.all(requests)).flat()
 }
 
-/** `20 MB/s`, or `no limit`. */
-export function rateText(rate: number | null): string {
-  if (rate === null) return 'no limit'
-  const [size, unit] = rate >= 1e6 ? [1e6, 'MB'] : rate >= 1e3 ? [1e3, 'kB'] : [1, 'B']
-  return `${Number((rate / size).toFixed(1))} ${unit}/s`
-}

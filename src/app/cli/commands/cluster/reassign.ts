@@ -17,12 +17,12 @@ import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import {
   type BrokerThrottle,
-  rateText,
   setThrottle,
   throttleOption,
   throttleRate,
   throttlesOf,
 } from './reassign-throttle.ts'
+import { rateText } from '../../../doctor/format-units.ts'
 import { reassignmentProgress, type ReassignmentProgress } from './reassign-progress.ts'
 import { planBalance, readPlan, type Plan, type PlanOptions } from './reassign-plan.ts'
 import { Shell } from '../../shell.ts'

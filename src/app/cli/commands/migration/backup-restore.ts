@@ -29,12 +29,10 @@ import { formatBytes } from '../../../doctor/format-units.ts'
 import { type Client } from '../../../sdk/client.ts'
 import {
   defaultTimeoutMs,
-  expiredBytes,
   findBackups,
-  hasSetAside,
-  describeLoss,
   type StoreOptions,
 } from './backup-store.ts'
+import { describeLoss, expiredBytes, hasSetAside } from '../../../operations/backup-summary.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'

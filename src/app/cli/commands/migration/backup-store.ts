@@ -1,17 +1,13 @@
 /**
- * Shared by `sluice backup list` and `sluice backup restore`: opens the object store from this host and describes its
+ * Shared by `sluice backup list` and `sluice backup restore`: opens the object store from this host and lists its
  * backups.
  */
-import { bytesOf } from '../../../../core/tiered/manifest.ts'
 import { openObjectStore, storeAddressOf } from '../../../../edge/object-store/open-store.ts'
 import { systemClock } from '../../../../edge/system/system-clock.ts'
 import {
   BackupReader,
-  type BackupLoss,
   type BackupListing,
-  type TopicBackup,
 } from '../../../../engine/backup/backup-reader.ts'
-import { describeBackupLoss } from '../../../../engine/backup/restore.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { Bucket } from '../../../../engine/tiered/bucket.ts'
 import { readConfig } from '../../../config/read-config.ts'
@@ -55,27 +51,3 @@ export async function findBackups(
   return { backups, topics: topics.filter(isChosen), unreadable: unreadable.filter(isChosen) }
 }
 
-export function describeLoss(name: string, corruption: BackupLoss): string {
-  return `The backup of ${name} has lost ${describeBackupLoss(corruption)}.`
-}
-
-/**
- * The bytes of a backup that a topic with this configuration would delete immediately, because restored records keep
- * their timestamps.
- */
-export function expiredBytes(
-  { manifests }: TopicBackup,
-  config: Readonly<Record<string, string>>,
-): number {
-  const { 'retention.ms': retention = '-1', 'cleanup.policy': policy = 'delete' } = config
-  if (Number(retention) < 0 || !policy.includes('delete')) return 0
-  const beforeMs = Date.now() - Number(retention)
-  const objects = [...manifests.values()].flatMap((manifest) => manifest.objects)
-  return bytesOf(
-    objects.filter(({ maxTimestampMs }) => maxTimestampMs >= 0 && maxTimestampMs < beforeMs),
-  )
-}
-
-export function hasSetAside({ manifests }: TopicBackup): boolean {
-  return [...manifests.values()].some(({ setAside }) => setAside.length > 0)
-}

@@ -3,24 +3,19 @@
  * store directly, not through a broker.
  */
 import { type Command } from 'commander'
-import { restoreKey } from '../../../../core/config/settings/remote-settings.ts'
-import { bytesOf, endOf } from '../../../../core/tiered/manifest.ts'
-import { type TopicBackup } from '../../../../engine/backup/backup-reader.ts'
 import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
 import { formatBytes, formatDuration } from '../../../doctor/format-units.ts'
 import { restore } from './backup-restore.ts'
+import { findBackups, type StoreOptions } from './backup-store.ts'
 import {
-  expiredBytes,
-  findBackups,
-  hasSetAside,
+  agoText,
+  type BackupSummary,
   describeLoss,
-  type StoreOptions,
-} from './backup-store.ts'
+  remarksOf,
+  summarizeBackups,
+} from '../../../operations/backup-summary.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
-
-/** Timestamps up to this far in the future are treated as ordinary clock skew. */
-const skewMsMax = 60_000
 
 const help = `
 The object store holds the topics that have remote.storage.enable=true. Credentials come from the AWS SDK's default chain,
@@ -73,13 +68,7 @@ function withStore(command: Command): Command {
 async function list(options: StoreOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { backups, topics, unreadable } = await findBackups(shell, options)
-  const rows: BackupSummary[] = []
-  for (const backup of topics) {
-    const { topicDefaults = {} } = (await backups.inventory(backup.clusterId)) ?? {}
-    rows.push(summaryOf(backup, topicDefaults))
-  }
-  const ago = (atMs: number | null): string =>
-    atMs === null ? 'none' : `${formatDuration(Math.max(0, Date.now() - atMs))} ago`
+  const rows = await summarizeBackups(backups, topics)
   await shell.printTable(rows, {
     head: [
       'TOPIC',
@@ -96,22 +85,9 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
       ...[row.name, row.id, row.clusterId, String(row.partitions.length)],
       String(row.partitions.reduce((sum, { start, end }) => sum + end - start, 0)),
       formatBytes(row.bytes),
-      ago(row.copiedAtMs),
+      agoText(row.copiedAtMs),
       newestRecordsText(row),
-      [
-        ...(row.deletedAtMs === null ? [] : [`deleted ${ago(row.deletedAtMs)}`]),
-        ...(missingPartitionsText(row) === ''
-          ? []
-          : [`no backup of ${missingPartitionsText(row)}`]),
-        ...(row.hasSetAside ? ['more with --set-aside'] : []),
-        ...((row.newestRecordAtMs ?? 0) > (row.copiedAtMs ?? 0) + skewMsMax
-          ? ['has timestamps in the future']
-          : []),
-        ...(row.expiredBytes === 0
-          ? []
-          : [`${formatBytes(row.expiredBytes)} expired: restore with --config retention.ms=-1`]),
-        ...(restoreKey in row.config ? ['being restored'] : []),
-      ].join(', '),
+      remarksOf(row).join(', '),
     ]),
   })
   const problems = [
@@ -123,68 +99,6 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
     shell.note(
       'No backups found. Check that the URL and prefix match those of the nodes, and that a topic has remote.storage.enable=true.',
     )
-}
-
-interface BackupSummary {
-  readonly name: string
-  readonly id: string
-  readonly clusterId: string
-  readonly config: Readonly<Record<string, string>>
-  readonly bytes: number
-  /** The time of the latest upload of any partition. It can be recent even if uploads lag by hours. */
-  readonly copiedAtMs: number | null
-  /** The largest record timestamp in the store. */
-  readonly newestRecordAtMs: number | null
-  readonly deletedAtMs: number | null
-  readonly hasSetAside: boolean
-  /** The bytes that are older than the topic's `retention.ms`. */
-  readonly expiredBytes: number
-  /** Partitions without a manifest: their leaders never reached the store, or the manifest is lost or corrupt. */
-  readonly partitionsWithoutCopy: readonly number[]
-  readonly partitions: readonly {
-    readonly start: number
-    readonly end: number
-    readonly copiedAtMs: number | null
-    readonly newestRecordAtMs: number | null
-  }[]
-}
-
-function summaryOf(
-  backup: TopicBackup,
-  topicDefaults: Readonly<Record<string, string>>,
-): BackupSummary {
-  const { spec, topicId, clusterId, manifests, deletedAtMs } = backup
-  const all = [...manifests.values()]
-  const indexes = Array.from({ length: spec.partitionCount }, (_, partition) => partition)
-  const timesOf = (some: typeof all): Pick<BackupSummary, 'copiedAtMs' | 'newestRecordAtMs'> => ({
-    copiedAtMs: latestOf(some.map(({ copiedAtMs }) => copiedAtMs)),
-    newestRecordAtMs: latestOf(
-      some.flatMap(({ objects }) => objects.map(({ maxTimestampMs }) => maxTimestampMs)),
-    ),
-  })
-  return {
-    name: spec.name,
-    id: topicId,
-    clusterId,
-    config: spec.configs,
-    bytes: bytesOf(all.flatMap(({ objects }) => objects)),
-    ...timesOf(all),
-    deletedAtMs: deletedAtMs ?? null,
-    hasSetAside: hasSetAside(backup),
-    expiredBytes: expiredBytes(backup, { ...topicDefaults, ...spec.configs }),
-    partitionsWithoutCopy: indexes.filter((partition) => !manifests.has(partition)),
-    partitions: indexes.map((partition) => {
-      const manifest = manifests.get(partition)
-      if (manifest === undefined) return { start: 0, end: 0, ...timesOf([]) }
-      return { start: manifest.start, end: endOf(manifest), ...timesOf([manifest]) }
-    }),
-  }
-}
-
-/** The latest of the times, or null if there is none. A time of -1 means "no timestamp". */
-function latestOf(timesMs: readonly number[]): number | null {
-  const atMs = timesMs.reduce((latest, one) => Math.max(latest, one), -1)
-  return atMs < 0 ? null : atMs
 }
 
 /** Returns a range such as `5 s to 3 hours ago`, so that an up-to-date partition does not hide one that lags. */
@@ -200,9 +114,3 @@ function newestRecordsText({ partitions }: BackupSummary): string {
   return ages.length === 0 ? 'none' : `${[...new Set([ages[0], ages.at(-1)])].join(' to ')} ago`
 }
 
-/** Returns a phrase such as `partitions 1, 4`, or an empty string if every partition has a backup. */
-function missingPartitionsText({ partitionsWithoutCopy: missing }: BackupSummary): string {
-  return missing.length === 0
-    ? ''
-    : `partition${missing.length === 1 ? '' : 's'} ${missing.join(', ')}`
-}

@@ -1,0 +1,141 @@
+/** Summarizes the topic backups in an object store, for `sluice backup` and the HTTP API. */
+import { restoreKey } from '../../core/config/settings/remote-settings.ts'
+import { bytesOf, endOf } from '../../core/tiered/manifest.ts'
+import {
+  type BackupLoss,
+  type BackupReader,
+  type TopicBackup,
+} from '../../engine/backup/backup-reader.ts'
+import { describeBackupLoss } from '../../engine/backup/restore.ts'
+import { formatBytes, formatDuration } from '../doctor/format-units.ts'
+
+/** Timestamps up to this far in the future are treated as ordinary clock skew. */
+const skewMsMax = 60_000
+
+export interface BackupSummary {
+  readonly name: string
+  readonly id: string
+  readonly clusterId: string
+  readonly config: Readonly<Record<string, string>>
+  readonly bytes: number
+  /** The time of the latest upload of any partition. It can be recent even if uploads lag by hours. */
+  readonly copiedAtMs: number | null
+  /** The largest record timestamp in the store. */
+  readonly newestRecordAtMs: number | null
+  readonly deletedAtMs: number | null
+  readonly hasSetAside: boolean
+  /** The bytes that are older than the topic's `retention.ms`. */
+  readonly expiredBytes: number
+  /** Partitions without a manifest: their leaders never reached the store, or the manifest is lost or corrupt. */
+  readonly partitionsWithoutCopy: readonly number[]
+  readonly partitions: readonly {
+    readonly start: number
+    readonly end: number
+    readonly copiedAtMs: number | null
+    readonly newestRecordAtMs: number | null
+  }[]
+}
+
+/** Returns one summary for each backup, in the same order. */
+export async function summarizeBackups(
+  reader: BackupReader,
+  backups: readonly TopicBackup[],
+): Promise<readonly BackupSummary[]> {
+  const summaries: BackupSummary[] = []
+  for (const backup of backups) {
+    const { topicDefaults = {} } = (await reader.inventory(backup.clusterId)) ?? {}
+    summaries.push(summaryOf(backup, topicDefaults))
+  }
+  return summaries
+}
+
+function summaryOf(
+  backup: TopicBackup,
+  topicDefaults: Readonly<Record<string, string>>,
+): BackupSummary {
+  const { spec, topicId, clusterId, manifests, deletedAtMs } = backup
+  const all = [...manifests.values()]
+  const indexes = Array.from({ length: spec.partitionCount }, (_, partition) => partition)
+  const timesOf = (some: typeof all): Pick<BackupSummary, 'copiedAtMs' | 'newestRecordAtMs'> => ({
+    copiedAtMs: latestOf(some.map(({ copiedAtMs }) => copiedAtMs)),
+    newestRecordAtMs: latestOf(
+      some.flatMap(({ objects }) => objects.map(({ maxTimestampMs }) => maxTimestampMs)),
+    ),
+  })
+  return {
+    name: spec.name,
+    id: topicId,
+    clusterId,
+    config: spec.configs,
+    bytes: bytesOf(all.flatMap(({ objects }) => objects)),
+    ...timesOf(all),
+    deletedAtMs: deletedAtMs ?? null,
+    hasSetAside: hasSetAside(backup),
+    expiredBytes: expiredBytes(backup, { ...topicDefaults, ...spec.configs }),
+    partitionsWithoutCopy: indexes.filter((partition) => !manifests.has(partition)),
+    partitions: indexes.map((partition) => {
+      const manifest = manifests.get(partition)
+      if (manifest === undefined) return { start: 0, end: 0, ...timesOf([]) }
+      return { start: manifest.start, end: endOf(manifest), ...timesOf([manifest]) }
+    }),
+  }
+}
+
+/** The latest of the times, or null if there is none. A time of -1 means "no timestamp". */
+function latestOf(timesMs: readonly number[]): number | null {
+  const atMs = timesMs.reduce((latest, one) => Math.max(latest, one), -1)
+  return atMs < 0 ? null : atMs
+}
+
+/** Short phrases for everything that an operator should know before a restore. */
+export function remarksOf(row: BackupSummary): readonly string[] {
+  const missing = missingPartitionsText(row)
+  return [
+    ...(row.deletedAtMs === null ? [] : [`deleted ${agoText(row.deletedAtMs)}`]),
+    ...(missing === '' ? [] : [`no backup of ${missing}`]),
+    ...(row.hasSetAside ? ['more with --set-aside'] : []),
+    ...((row.newestRecordAtMs ?? 0) > (row.copiedAtMs ?? 0) + skewMsMax
+      ? ['has timestamps in the future']
+      : []),
+    ...(row.expiredBytes === 0
+      ? []
+      : [`${formatBytes(row.expiredBytes)} expired: restore with --config retention.ms=-1`]),
+    ...(restoreKey in row.config ? ['being restored'] : []),
+  ]
+}
+
+export function agoText(atMs: number | null): string {
+  return atMs === null ? 'none' : `${formatDuration(Math.max(0, Date.now() - atMs))} ago`
+}
+
+/** Returns a phrase such as `partitions 1, 4`, or an empty string if every partition has a backup. */
+function missingPartitionsText({ partitionsWithoutCopy: missing }: BackupSummary): string {
+  return missing.length === 0
+    ? ''
+    : `partition${missing.length === 1 ? '' : 's'} ${missing.join(', ')}`
+}
+
+export function describeLoss(name: string, corruption: BackupLoss): string {
+  return `The backup of ${name} has lost ${describeBackupLoss(corruption)}.`
+}
+
+/**
+ * The bytes of a backup that a topic with this configuration would delete immediately, because restored records keep
+ * their timestamps.
+ */
+export function expiredBytes(
+  { manifests }: TopicBackup,
+  config: Readonly<Record<string, string>>,
+): number {
+  const { 'retention.ms': retention = '-1', 'cleanup.policy': policy = 'delete' } = config
+  if (Number(retention) < 0 || !policy.includes('delete')) return 0
+  const beforeMs = Date.now() - Number(retention)
+  const objects = [...manifests.values()].flatMap((manifest) => manifest.objects)
+  return bytesOf(
+    objects.filter(({ maxTimestampMs }) => maxTimestampMs >= 0 && maxTimestampMs < beforeMs),
+  )
+}
+
+export function hasSetAside({ manifests }: TopicBackup): boolean {
+  return [...manifests.values()].some(({ setAside }) => setAside.length > 0)
+}

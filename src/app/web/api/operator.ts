@@ -1,0 +1,160 @@
+/** The endpoints for one broker, mirrors, tiered storage and backups. They need permissions on the cluster. */
+import { isInternalTopic } from '../../../core/api/internal-topics.ts'
+import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
+import { type BrokerDescription } from '../../../core/api/metadata.ts'
+import { type BrokerDetailView } from '../../../core/web/operator-views.ts'
+import { SluiceError } from '../../../engine/client/errors.ts'
+import { checkObjectStore } from '../../doctor/check-object-store.ts'
+import { parseInteger } from '../../operations/integers.ts'
+import { mirrorNotes, mirrorProgress } from '../../operations/mirror-status.ts'
+import { corruptRangeCount } from '../../operations/node-status.ts'
+import { BackupLister } from '../backup-lister.ts'
+import { brokerTimeoutMs } from '../partition-offsets.ts'
+import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
+import { clusterOf, type VisibleTopic } from '../visible-topics.ts'
+import { type Handlers } from './handlers.ts'
+
+export const operatorHandlers = {
+  'GET /brokers/{broker}': async ({ access, name }) => {
+    await requirePermission(access, 'describe', 'cluster')
+    const status = await VisibleStatus.of(access)
+    const broker = findBroker(status.cluster.brokers, name)
+    const call = { api: 'describe-log-dirs', request: {} } as const
+    const outcome = broker.isFenced
+      ? undefined
+      : await access.requestBroker(broker.id, call, brokerTimeoutMs)
+    const directories = outcome?.ok === true ? outcome.value.directories : undefined
+    return {
+      broker: status.broker(broker),
+      directories: directories?.map(directoryOf) ?? null,
+      partitions: replicasOf(broker, status.cluster.topics, directories ?? []),
+    }
+  },
+
+  'GET /brokers/{broker}/config': async ({ access, name }) => {
+    await requirePermission(access, 'describe-configs', 'cluster')
+    const { id, isFenced } = findBroker((await clusterOf(access)).brokers, name)
+    if (isFenced)
+      throw new SluiceError(
+        'BROKER_NOT_AVAILABLE',
+        `Broker ${id} is down, and only a running broker can report its configuration.`,
+      )
+    const entries = await access
+      .client()
+      .admin.describeConfig({ type: 'broker', name: String(id) }, { timeoutMs: 2 * brokerTimeoutMs })
+    return entries.map(({ key, value, source, isReadOnly, doc }) => ({
+      key,
+      value,
+      source,
+      isReadOnly,
+      doc,
+    }))
+  },
+
+  'GET /mirrors': async ({ access }) =>
+    (await access.client().admin.mirrors.list()).map((mirror) => ({
+      sourceId: mirror.sourceId,
+      from: mirror.from,
+      pattern: mirror.pattern,
+      phase: mirror.phase,
+      notes: mirrorNotes(mirror),
+      topics: mirror.topics
+        .filter(({ name }) => access.canDescribe('topic', name))
+        .map(({ name, partitions }) => ({
+          name,
+          partitionCount: partitions.length,
+          ...mirrorProgress(partitions),
+        })),
+    })),
+
+  'GET /tiered-storage': async ({ access }) => {
+    await requirePermission(access, 'describe', 'cluster')
+    const directories = (await VisibleStatus.of(access)).directories()
+    const brokers = [...new Set(directories.map(({ broker }) => broker))].flatMap((id) => {
+      const states = directories.flatMap((one) => (one.broker === id && one.objectStore) || [])
+      const [first] = states
+      if (first === undefined) return []
+      return {
+        id,
+        url: first.url,
+        storedBytes: states.reduce((sum, { storedBytes }) => sum + storedBytes, 0),
+        waitingBytes: states.reduce((sum, { waitingBytes }) => sum + waitingBytes, 0),
+        problem: states.find(({ problem }) => problem !== undefined)?.problem ?? null,
+      }
+    })
+    const findings = checkObjectStore(directories).map(({ isOk: ok, message }) => ({ ok, message }))
+    return { findings, brokers }
+  },
+
+  'GET /backups': async ({ access }) => {
+    await requirePermission(access, 'describe', 'cluster')
+    const { backups, problems, ...listing } = await access.shared.service(BackupLister).recent()
+    const ownId = access.shared.started.node.status().clusterId
+    // The store is read with the node's credentials, and this cluster's ACLs say nothing about the topics of other clusters.
+    const isVisible = (one: { readonly clusterId: string; readonly name?: string }): boolean =>
+      access.isUnrestricted() ||
+      (one.clusterId === ownId && one.name !== undefined && access.canDescribe('topic', one.name))
+    return {
+      ...listing,
+      backups: backups.filter(isVisible),
+      problems: problems.filter(isVisible).map(({ message }) => message),
+    }
+  },
+} satisfies Partial<Handlers>
+
+function findBroker(brokers: readonly BrokerDescription[], name: string): BrokerDescription {
+  const id = parseInteger(name, { what: 'The broker ID', max: 0x7fffffff })
+  const broker = brokers.find((each) => each.id === id)
+  if (broker !== undefined) return broker
+  throw new SluiceError('BROKER_ID_NOT_REGISTERED', `Broker ${id} does not exist.`)
+}
+
+function directoryOf(
+  directory: DescribedLogDir,
+): NonNullable<BrokerDetailView['directories']>[number] {
+  const { path, state, logs, disk, scrub } = directory
+  return {
+    path,
+    state,
+    bytes: logs.reduce((sum, { bytes }) => sum + bytes, 0),
+    logCount: logs.length,
+    freeBytes: disk?.freeBytes ?? null,
+    totalBytes: disk?.totalBytes ?? null,
+    scrubbedShare: scrub?.share ?? null,
+    lastScrubAtMs: scrub?.lastEndedAtMs ?? null,
+    corruptRangeCount: (scrub && corruptRangeCount(scrub)) ?? null,
+  }
+}
+
+/** The rows come from the metadata, so a broker that is down still has them, without sizes. */
+function replicasOf(
+  { id }: BrokerDescription,
+  topics: readonly VisibleTopic[],
+  directories: readonly DescribedLogDir[],
+): BrokerDetailView['partitions'] {
+  const logs = new Map(
+    directories.flatMap(({ path, logs: own }) =>
+      own.map((log) => [`${log.topic} ${log.partition} ${log.isFuture}`, { ...log, path }] as const),
+    ),
+  )
+  const sorted = topics.toSorted((one, other) => (one.name < other.name ? -1 : 1))
+  return sorted.flatMap(({ name: topic, partitions }) =>
+    partitions
+      .filter(({ replicas }) => replicas.includes(id))
+      .map(({ partition, leader, isr }) => {
+        const log = logs.get(`${topic} ${partition} false`)
+        return {
+          topic,
+          partition,
+          isInternal: isInternalTopic(topic),
+          isLeader: leader === id,
+          isInSync: isr.includes(id),
+          path: log?.path ?? null,
+          movingTo: logs.get(`${topic} ${partition} true`)?.path ?? null,
+          bytes: log?.bytes ?? null,
+          endOffset: log?.endOffset ?? null,
+          offsetLag: log?.offsetLag ?? null,
+        }
+      }),
+  )
+}

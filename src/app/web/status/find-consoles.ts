@@ -1,0 +1,33 @@
+/**
+ * Finds the HTTP address of each broker, so that a console whose node is down can link to another. The address is not in
+ * the metadata, so each broker is asked for its configuration.
+ */
+import { type BrokerDescription } from '../../../core/api/metadata.ts'
+import { addressText } from '../../../core/client/address.ts'
+import { hostIdOf } from '../../../core/metadata/hosts.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
+import { brokerTimeoutMs } from '../partition-offsets.ts'
+import { type ClusterStatus } from './cluster-status.ts'
+
+export async function findConsoles(
+  access: ClusterAccess,
+  brokers: readonly BrokerDescription[],
+  before: ClusterStatus['consoles'] | undefined,
+): Promise<ClusterStatus['consoles']> {
+  const serving = brokers.filter((broker) => !broker.isFenced && hostIdOf(broker) === broker.id)
+  const found = serving.map(async ({ id, epoch, endpoints: [advertised] }) => {
+    const known = before?.get(id)
+    if (known?.epoch === epoch) return [[id, known] as const]
+    const request = { resources: [{ type: 'broker', name: String(id) }] } as const
+    const call = { api: 'describe-configs', request } as const
+    const outcome = await access.requestBroker(id, call, brokerTimeoutMs)
+    if (!outcome.ok) return []
+    const setting = outcome.value.resources[0]?.entries.find(({ key }) => key === 'http.listener')
+    const [, bound = '', port] = /^\[?(.*?)\]?:([1-9]\d*)$/.exec(setting?.value ?? '') ?? []
+    const host = ['', '0.0.0.0', '::'].includes(bound) ? advertised?.host : bound
+    const isKnown = host !== undefined && port !== undefined
+    const address = isKnown && { address: addressText({ host, port: Number(port) }) }
+    return [[id, { epoch, ...address }] as const]
+  })
+  return new Map((await Promise.all(found)).flat())
+}

@@ -1,0 +1,99 @@
+/** Renders the overview's banners. `banners.ts` decides which there are. */
+import type { VNode } from 'preact'
+import type { GroupRow } from '../../core/web/views.ts'
+import { type Banner, bannersOf, type Health } from '../banners.ts'
+import { counted } from '../format.ts'
+import { StuckNote } from '../pages/groups.tsx'
+import { link } from '../route.ts'
+import { Message, Note, ResourceLink } from './basics.tsx'
+
+const shownCountMax = 3
+
+export function Banners(health: Health): VNode {
+  const all = bannersOf(health)
+  const hidden = all.filter(({ kind }) => kind === 'stuck').slice(shownCountMax)
+  const standstillOf = ({ kind, groups: [first] }: Banner): GroupRow['standstill'] | undefined =>
+    kind === 'stuck' ? health.groups.find(({ group }) => group === first)?.standstill : undefined
+  return (
+    <>
+      {all.slice(0, all.length - hidden.length).map((banner) => {
+        const standstill = standstillOf(banner)
+        return standstill ? (
+          <StuckNote group={banner.groups[0] ?? ''} standstill={standstill}>
+            <StuckGroups names={banner.groups} />
+          </StuckNote>
+        ) : (
+          <ClusterNote key={banner.kind} banner={banner} />
+        )
+      })}
+      {hidden.length > 0 && (
+        <p>
+          <a href={link(['groups'])}>
+            {counted(hidden.flatMap(({ groups }) => groups).length, 'more stuck group')}
+          </a>
+        </p>
+      )}
+    </>
+  )
+}
+
+/** Only an outage shows its most urgent detail without a click, so that a phone's first screen has more than banners. */
+function ClusterNote({ banner }: { readonly banner: Banner }): VNode {
+  const { kind, message, details, groups, brokerIds } = banner
+  const [first] = kind === 'outage' ? details : []
+  const folded = first === undefined ? details : details.slice(1)
+  return (
+    <Note tone={kind === 'healthy' ? 'good' : 'bad'}>
+      <span class={kind === 'finding' ? undefined : 'headline'}>
+        <Message text={message} />
+      </span>
+      {brokerIds.slice(0, shownCountMax).map((id) => (
+        <>
+          {' '}
+          <a href={link(['brokers', String(id), 'why'])}>View the events of broker {id}</a>
+        </>
+      ))}
+      {first !== undefined && (
+        <div>
+          <Message text={first} />
+        </div>
+      )}
+      {groups.length > 0 && (
+        <div>
+          <StuckGroups names={groups} />
+        </div>
+      )}
+      {folded.length > 0 && (
+        <details>
+          <summary>
+            {kind === 'healthy'
+              ? `${counted(folded.length, 'check')} passed`
+              : counted(folded.length, 'related finding')}
+          </summary>
+          <ul>
+            {folded.map((text) => (
+              <li>
+                <Message text={text} />
+              </li>
+            ))}
+          </ul>
+        </details>
+      )}
+    </Note>
+  )
+}
+
+function StuckGroups({ names }: { readonly names: readonly string[] }): VNode {
+  return (
+    <>
+      {names.slice(0, shownCountMax).map((name, index) => (
+        <>
+          {index > 0 && ', '}
+          <ResourceLink to="groups" name={name} />
+        </>
+      ))}
+      {names.length > shownCountMax && ` and ${names.length - shownCountMax} more`}
+      {names.length === 1 ? ' is stuck.' : ' are stuck.'}
+    </>
+  )
+}

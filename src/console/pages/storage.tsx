@@ -1,0 +1,180 @@
+/** The Tiered storage page: the object store, each broker's uploads, and the topic backups in the store. */
+import type { VNode } from 'preact'
+import type { BackupsView, TieredStorageView } from '../../core/web/operator-views.ts'
+import { node } from '../api.ts'
+import {
+  Badge,
+  Copy,
+  FilterInput,
+  Loaded,
+  matchesFilter,
+  Message,
+  Note,
+  PageHeader,
+  ResourceLink,
+  Section,
+} from '../components/basics.tsx'
+import { type Column, Table } from '../components/table.tsx'
+import { Tiles } from '../components/tiles.tsx'
+import { useQuery } from '../use-query.ts'
+import { ago, clock, count, dateTime, escapeControls, size, sum } from '../format.ts'
+import { BrokerLink } from './brokers.tsx'
+
+export function TieredStorage(): VNode {
+  const result = useQuery('GET /tiered-storage', {}, 4000)
+  const urls = [...new Set(result.value?.brokers.map(({ url }) => url))]
+  return (
+    <>
+      <PageHeader
+        title="Tiered storage"
+        details={urls.map((url) => (
+          <span class="mono">{escapeControls(url)}</span>
+        ))}
+      />
+      <Loaded result={result}>
+        {(storage) =>
+          storage.brokers.length === 0 ? (
+            <p class="empty">
+              No object store is configured. Set <code>remote.log.storage.url</code> on every node,
+              and <code>remote.storage.enable=true</code> on each topic to tier and back up.
+            </p>
+          ) : (
+            <Store {...storage} />
+          )
+        }
+      </Loaded>
+    </>
+  )
+}
+
+function Store({ findings, brokers }: TieredStorageView): VNode {
+  const backups = useQuery('GET /backups', {}, 15_000)
+  const problem = findings.find(({ ok }) => !ok)
+  const tiles = [
+    {
+      label: 'Remote data',
+      value: size(sum(brokers.map(({ storedBytes }) => storedBytes))),
+      detail: 'in the object store',
+    },
+    {
+      label: 'Upload backlog',
+      value: size(sum(brokers.map(({ waitingBytes }) => waitingBytes))),
+      detail: 'only on the brokers',
+    },
+    { label: 'Backups', value: count(backups.value?.backups.length), detail: 'topics' },
+  ]
+  const listed = backups.value && <span class="dim">Listed at {clock(backups.value.listedAtMs)}</span>
+  return (
+    <>
+      {problem !== undefined && (
+        <Note tone="bad">
+          <Message text={problem.message} />
+        </Note>
+      )}
+      <Tiles tiles={tiles} />
+      <Section title="Backups" aside={listed}>
+        {problem !== undefined && backups.value === undefined && backups.error !== undefined ? (
+          <p class="empty">Backups cannot be listed while the object store is failing.</p>
+        ) : (
+          <Loaded result={backups}>{(listing) => <Backups {...listing} />}</Loaded>
+        )}
+      </Section>
+      <Section title="Uploads by broker">
+        <Table label="Uploads by broker" rows={brokers} columns={brokerColumns} empty="" />
+      </Section>
+    </>
+  )
+}
+
+function Backups({ backups, problems }: BackupsView): VNode {
+  return (
+    <>
+      {problems.length > 0 && (
+        <Note tone="bad">
+          {problems.slice(0, 10).map((text) => (
+            <div>{escapeControls(text)}</div>
+          ))}
+          {problems.length > 10 && <Message text="For the other problems: sluice backup list" />}
+        </Note>
+      )}
+      <div class="toolbar">
+        <FilterInput label="Find a backup" />
+      </div>
+      <Table
+        label="Backups"
+        rows={backups.filter(({ name, id }) => matchesFilter(name, id))}
+        columns={backupColumns}
+        empty={
+          backups.length > 0 ? (
+            'No matching backups.'
+          ) : (
+            <>
+              No backups yet. To back up a topic:{' '}
+              <code>sluice config set topic orders remote.storage.enable=true</code>
+            </>
+          )
+        }
+      />
+    </>
+  )
+}
+
+function Age({ atMs }: { readonly atMs: number | null }): VNode {
+  return <span title={atMs === null ? undefined : dateTime(atMs)}>{ago(atMs)}</span>
+}
+
+const backupColumns: readonly Column<BackupsView['backups'][number]>[] = [
+  {
+    head: 'Topic',
+    by: ({ name }) => name,
+    cell: ({ name, clusterId, deletedAtMs, remarks }) => {
+      const isOwn = clusterId === node.value?.clusterId
+      return (
+        <>
+          {isOwn && deletedAtMs === null ? (
+            <ResourceLink to="topics" name={name} />
+          ) : (
+            <span class="name">{escapeControls(name)}</span>
+          )}
+          <div class="dim small">
+            {[...(isOwn ? [] : [`cluster ${clusterId}`]), ...remarks].join(', ')}
+          </div>
+        </>
+      )
+    },
+  },
+  { head: 'Partitions', is: 'number extra', cell: ({ partitionCount }) => count(partitionCount) },
+  { head: 'Offsets', is: 'number extra', cell: ({ offsetCount }) => count(offsetCount) },
+  { head: 'Size', is: 'number', by: ({ bytes }) => bytes, cell: ({ bytes }) => size(bytes) },
+  {
+    head: 'Last upload',
+    is: 'number',
+    by: ({ copiedAtMs }) => copiedAtMs ?? -1,
+    cell: ({ copiedAtMs }) => <Age atMs={copiedAtMs} />,
+  },
+  {
+    head: 'Newest record',
+    is: 'number extra',
+    cell: ({ newestRecordAtMs }) => <Age atMs={newestRecordAtMs} />,
+  },
+  {
+    head: '',
+    is: 'buttons extra',
+    cell: ({ command }) => <Copy text={command} label="Copy restore command" />,
+  },
+]
+
+const brokerColumns: readonly Column<TieredStorageView['brokers'][number]>[] = [
+  { head: 'Broker', cell: ({ id }) => <BrokerLink id={id} /> },
+  {
+    head: 'State',
+    cell: ({ problem }) => (
+      <>
+        <Badge tone={problem === null ? 'good' : 'bad'}>{problem === null ? 'ok' : 'failing'}</Badge>
+        <div class="dim small">{escapeControls(problem ?? '')}</div>
+      </>
+    ),
+  },
+  { head: 'Remote data', is: 'number', cell: ({ storedBytes }) => size(storedBytes) },
+  { head: 'Backlog', is: 'number', cell: ({ waitingBytes }) => size(waitingBytes) },
+]
