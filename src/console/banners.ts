@@ -46,7 +46,9 @@ export function bannersOf(health: Health): readonly Banner[] {
   }
   // Brokers that share an object store report its failure separately.
   const checks = [...new Set(failed.map(({ check }) => check))].map((name): Banner => {
-    const [message = '', ...details] = failed.flatMap((one) => (one.check === name ? one.message : []))
+    const [message = '', ...details] = failed.flatMap((one) =>
+      one.check === name ? one.message : [],
+    )
     return { ...none, kind: 'finding', message, details, groups: take(name) }
   })
   const problems = [
@@ -78,7 +80,9 @@ function outageOf({ findings = [], brokers, node }: Health): Banner | undefined 
   const silent = node.unheardBrokers.filter((id) => !down.includes(id))
   const caused = findings.filter(({ isOutage }) => isOutage)
   const causes = [
-    ...(node.hasController ? [] : ['No controller is active, so this page shows the last known state.']),
+    ...(node.hasController
+      ? []
+      : ['No controller is active, so this page shows the last known state.']),
     ...(down.length === 0 ? [] : [`${subjectOf(down)} down.`]),
     ...(silent.length === 0 ? [] : [`${subjectOf(silent)} not responding.`]),
   ]
@@ -88,7 +92,11 @@ function outageOf({ findings = [], brokers, node }: Health): Banner | undefined 
     .toSorted((one, other) => urgency(other.check) - urgency(one.check))
     .map(({ message }) => message)
   const stale = node.unheardBrokers.length === 0 ? [] : ['Groups may be missing or stale.']
-  const [message, ...details] = [...(causes.length === 0 ? [] : [causes.join(' ')]), ...effects, ...stale]
+  const [message, ...details] = [
+    ...(causes.length === 0 ? [] : [causes.join(' ')]),
+    ...effects,
+    ...stale,
+  ]
   if (message === undefined) return undefined
   return { kind: 'outage', message, details, groups: [], brokerIds: [...down, ...silent] }
 }

@@ -96,7 +96,10 @@ export function retention(of: NonNullable<TopicRow['retention']>): string {
   // A topic that is only compacted ignores both limits.
   if (!of.cleanupPolicy.includes('delete')) return 'latest per key'
   const isLimit = (value: number): boolean => value >= 0 && value < Number.MAX_SAFE_INTEGER
-  const limits = [isLimit(of.ms) && duration(of.ms), isLimit(of.bytes) && `${size(of.bytes)} per partition`]
+  const limits = [
+    isLimit(of.ms) && duration(of.ms),
+    isLimit(of.bytes) && `${size(of.bytes)} per partition`,
+  ]
   return limits.filter((limit) => limit !== false).join(' or ') || 'unlimited'
 }
 

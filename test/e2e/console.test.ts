@@ -47,7 +47,15 @@ beforeAll(async () => {
     clientId: markup,
     logger: { debug() {}, info() {}, warn() {}, error() {} },
   })
-  await api.call('POST /topics', { input: { name: 'orders', partitions: 3 } })
+  // Broker 3, which a test kills, leads the partition in which the group is stuck.
+  await client.admin.createTopic('orders', {
+    assignments: [
+      [1, 2, 3],
+      [3, 1, 2],
+      [2, 3, 1],
+    ],
+  })
+  await waitForTopic(client, 'orders')
   const values = ['{"id":9007199254740993}', broken, markup, '=1+1']
   const records = values.map((value) => ({
     key: markup,
@@ -346,53 +354,6 @@ test.runIf(hasBrowser)(
   },
 )
 
-test.runIf(hasBrowser)(
-  'every page fits a phone screen, labels its controls, and escapes markup in data',
-  async () => {
-    await page.setViewportSize({ width: 360, height: 740 })
-    await page.emulateMedia({ colorScheme: 'dark' })
-    const topic = ['', '/partitions', '/queue', '/settings', '/why'].map(
-      (tab) => `topics/orders${tab}`,
-    )
-    const others = [
-      'overview',
-      'topics',
-      'groups',
-      `groups/${encodeURIComponent(group)}`,
-      'queues',
-      'queues/pay.dead',
-      'streams',
-      'transactions',
-      'quorum',
-      'why',
-      'access',
-    ]
-    for (const route of [...others, ...topic]) {
-      await page.goto(`${base}#/${route}`)
-      await page.locator(`.menu [aria-current][href="#/${route.split('/')[0] ?? ''}"]`).waitFor()
-      await expect.poll(async () => page.locator('.loading').count(), { timeout: 60_000 }).toBe(0)
-      const unnamed = (await page.locator('body').ariaSnapshot()).match(
-        /- (button|link|textbox|searchbox|combobox|table|img)(:.*)?$/gm,
-      )
-      const overflow: unknown = await page.evaluate(
-        'document.documentElement.scrollWidth - innerWidth',
-      )
-      const [imageCount, errors] = [
-        await page.locator('img').count(),
-        await page.getByRole('alert').allInnerTexts(),
-      ]
-      expect({ place: route, unnamed, overflow, imageCount, errors }).toEqual({
-        place: route,
-        unnamed: null,
-        overflow: 0,
-        imageCount: 0,
-        errors: [],
-      })
-    }
-    expect(problems).toEqual([])
-  },
-)
-
 test('with a broker down, the API returns the available data and names what it cannot read', async () => {
   await client.admin.createTopic('alone', { assignments: [[1], [3]] })
   await write(
@@ -400,10 +361,22 @@ test('with a broker down, the API returns the available data and names what it c
     [0, 1].map((partition) => ({ value: 'x', partition })),
   )
   await client.admin.groups.resetOffsets('lonely', 'earliest', { topic: 'alone' })
+  const standstillOf = async (): Promise<unknown> =>
+    (await api.call('GET /groups')).find((row) => row.group === group)?.standstill ?? null
+  await expect.poll(standstillOf, polling).toMatchObject({ cause: 'record' })
+  const third = await browser?.newPage()
+  await third?.goto(`http://${running.status.nodes[2]?.http ?? ''}/#/groups`)
+  await third?.waitForResponse(
+    async (reply) => reply.url().includes('v1/node') && (await reply.text()).includes('"address"'),
+  )
   await running.cluster.kill(3)
-  await expect
-    .poll(async () => (await api.call('GET /brokers')).map(({ state }) => state), polling)
-    .toEqual(['running', 'running', 'fenced'])
+  // The group stays stuck throughout the failover.
+  const standstills: unknown[] = []
+  const statesOf = async (): Promise<readonly string[]> => {
+    standstills.push(await standstillOf())
+    return (await api.call('GET /brokers')).map(({ state }) => state)
+  }
+  await expect.poll(statesOf, polling).toEqual(['running', 'running', 'fenced'])
   await expect
     .poll(
       async () => (await api.call('GET /groups/{group}', { name: 'lonely' })).standstill,
@@ -414,10 +387,22 @@ test('with a broker down, the API returns the available data and names what it c
     records: [{ partition: 0 }],
     problems: [{ partition: 1 }],
   })
-  if (!hasBrowser) return
+  expect([...standstills, await standstillOf()]).not.toContain(null)
+  expect(await api.call('GET /brokers/{broker}', { name: '3' })).toMatchObject({
+    directories: null,
+  })
+  if (third === undefined) return
+  await third.getByRole('link', { name: 'Node 1' }).click()
+  await third.waitForURL(`${base}#/groups`)
+  await third.close()
   await page.goto(base)
   await page.getByRole('row', { name: /Broker 3 down/ }).waitFor()
-  await page.getByRole('link', { name: 'sluice why broker 3' }).click()
+  await page.getByText('No leader for alone-1').waitFor()
+  await expect
+    .poll(async () => page.getByRole('alert').allInnerTexts(), polling)
+    .toEqual([expect.stringContaining('Broker 3 is down.')])
+  await page.getByText(/billing.* is stuck/).waitFor()
+  await page.getByRole('link', { name: 'View the events of broker 3' }).click()
   await page
     .getByText(/fenced/)
     .first()
@@ -430,6 +415,7 @@ test('with a broker down, the API returns the available data and names what it c
     .filter({ visible: true })
     .first()
     .waitFor()
+  expect(problems).toEqual([])
 })
 
 test('settings can hide records and forbid changes; behind a proxy, the printed key opens the console once', async () => {

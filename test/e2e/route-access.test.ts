@@ -123,6 +123,7 @@ async function call(
   const isApi = path.startsWith('/api')
   const filled = path
     .replace('{subject}', 'hidden-value')
+    .replace('{broker}', '1')
     .replaceAll(/\{\w+\}/g, isApi ? 'hidden' : '1')
   const name = `${method} ${path.replace('/api/v1', '')}` as EndpointName
   const response = await fetch(`http://${cluster.status.nodes[0]?.http}${filled}${query}`, {

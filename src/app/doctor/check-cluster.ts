@@ -192,7 +192,8 @@ const transactions: Check = ({ hanging }) => {
   if (hanging === undefined)
     return bad('transactions', 'Could not list open transactions: see the findings above.')
   const [first] = hanging
-  if (first === undefined) return ok('transactions', 'No transaction has been open for over a minute.')
+  if (first === undefined)
+    return ok('transactions', 'No transaction has been open for over a minute.')
   const why = `Transactions of ${abbreviatedList(hanging)} have been open for over a minute and block read_committed consumers`
   return bad('transactions', `${why}. To abort one: ${commandLine('transaction abort', [first])}`)
 }

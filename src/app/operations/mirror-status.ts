@@ -74,4 +74,3 @@ export function missingPasswordsNote(users: readonly string[]): readonly string[
     `Source users without a password on this cluster: ${summarizeNames(users, 20)}. To set one: sluice user set ${name}`,
   ]
 }
-

@@ -170,7 +170,11 @@ export class ClusterAccess {
    * the caller did not request the omitted items. Call it only after this node has served a request: a starting node
    * has not loaded its ACLs yet.
    */
-  canDescribe(type: ResourceType, name: string, operation: 'describe' | 'describe-configs' = 'describe'): boolean {
+  canDescribe(
+    type: ResourceType,
+    name: string,
+    operation: 'describe' | 'describe-configs' = 'describe',
+  ): boolean {
     this.requireBroker()
     const permissions = this.shared.listen.topicsSeenBy?.(this.#caller)
     return permissions?.rejectionTo?.(operation, { type, name }) === undefined

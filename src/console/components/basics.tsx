@@ -71,7 +71,10 @@ export function Tabs(props: {
   return (
     <nav class="tabs" aria-label={props.label}>
       {props.tabs.map(([key, label]) => (
-        <a href={link([...props.path, key])} aria-current={key === props.current ? 'page' : undefined}>
+        <a
+          href={link([...props.path, key])}
+          aria-current={key === props.current ? 'page' : undefined}
+        >
           {label}
         </a>
       ))}

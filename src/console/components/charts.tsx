@@ -30,12 +30,13 @@ export function History({
   const aside = (
     <span class="actions">
       <span class="dim small">{zone(Date.now())}</span>
-    <Choice
-      label="Time range"
-      options={options}
-      value={range.value}
-      choose={(value) => (range.value = value)}
-    /></span>
+      <Choice
+        label="Time range"
+        options={options}
+        value={range.value}
+        choose={(value) => (range.value = value)}
+      />
+    </span>
   )
   return (
     <Section title="History" aside={aside}>

@@ -1,5 +1,6 @@
 /**
- * Draws the topology of a Streams application from top to bottom: source topics, subtopologies and repartition topics.
+ * Draws the topology of a Streams application from top to bottom: source topics, subtopologies, repartition topics and
+ * output topics.
  */
 import type { VNode } from 'preact'
 import type { GroupView } from '../../core/web/views.ts'
@@ -85,7 +86,7 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
   const boxes = new Map<string, Box>()
   const shortName = (topic: string): string =>
     topic.startsWith(`${group}-`) ? topic.slice(group.length + 1) : topic
-  const edges = topology.flatMap(({ id, reads, writes, changelogs }) => {
+  const edges = topology.flatMap(({ id, reads, writes, outputs, changelogs }) => {
     const tasks = members.flatMap((member) =>
       member.tasks.filter(({ task, role }) => role === 'active' && task.startsWith(`${id}_`)),
     )
@@ -94,6 +95,8 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
       title: `Subtopology ${id}: ${counted(tasks.length, 'task')}`,
       detail: stores.length === 0 ? 'no stores' : `stores: ${stores.join(', ')}`,
     })
+    for (const topic of outputs)
+      if (!boxes.has(topic)) boxes.set(topic, { title: topic, topic, detail: 'output' })
     for (const topic of [...reads, ...writes]) {
       const lag = sum(partitions.filter((each) => each.topic === topic).map((each) => each.lag))
       boxes.set(topic, {
@@ -104,7 +107,7 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
     }
     return [
       ...reads.map((topic) => [topic, `part ${id}`] as const),
-      ...writes.map((topic) => [`part ${id}`, topic] as const),
+      ...[...writes, ...outputs].map((topic) => [`part ${id}`, topic] as const),
     ]
   })
   return { boxes, edges }

@@ -22,8 +22,6 @@ export function UnresponsiveBrokers(): VNode | null {
 /** The text of an empty list. It is replaced if an unresponsive broker may have items for the list. */
 export function EmptyText({ children }: { readonly children: ComponentChildren }): VNode {
   return (
-    <>
-      {unresponsiveBrokers().length === 0 ? children : 'None found on the responding brokers.'}
-    </>
+    <>{unresponsiveBrokers().length === 0 ? children : 'None found on the responding brokers.'}</>
   )
 }

@@ -24,7 +24,12 @@ export function Brokers(): VNode {
 
 export function BrokerTable({ rows }: { readonly rows: readonly BrokerView[] }): VNode {
   return (
-    <Table label="Brokers" rows={rows} columns={brokerColumns} empty="No broker has registered yet." />
+    <Table
+      label="Brokers"
+      rows={rows}
+      columns={brokerColumns}
+      empty="No broker has registered yet."
+    />
   )
 }
 
@@ -60,7 +65,9 @@ const brokerColumns: readonly Column<BrokerView>[] = [
     head: 'Address',
     is: 'extra',
     cell: ({ endpoints: [first], rack }) =>
-      escapeControls(`${first?.host ?? ''}:${first?.port ?? ''}${rack === null ? '' : ` (${rack})`}`),
+      escapeControls(
+        `${first?.host ?? ''}:${first?.port ?? ''}${rack === null ? '' : ` (${rack})`}`,
+      ),
   },
   { head: 'Leaders', is: 'number extra', cell: ({ leaderCount }) => count(leaderCount) },
   { head: 'Replicas', is: 'number extra', cell: ({ replicaCount }) => count(replicaCount) },

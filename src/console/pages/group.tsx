@@ -8,7 +8,15 @@ import { type Column, Table } from '../components/table.tsx'
 import { Topology } from '../components/topology.tsx'
 import { link, recordLink } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { count, counted, dateTime, duration, escapeControls, offset, positionOf } from '../format.ts'
+import {
+  count,
+  counted,
+  dateTime,
+  duration,
+  escapeControls,
+  offset,
+  positionOf,
+} from '../format.ts'
 import { StuckNote, State } from './groups.tsx'
 import { sharedColumns } from './queues.tsx'
 import { Timeline } from './why.tsx'
@@ -138,7 +146,9 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
             <div class="measure">
               <Meter share={(lag ?? 0) / greatest} tone={members.length > 0 ? 'warn' : 'plain'} />
               {lag === null ? <Badge tone="bad">no leader</Badge> : count(lag)}
-              {stillMs >= stuckMsMin && members.length > 0 && <Badge tone="warn">stuck for {duration(stillMs)}</Badge>}
+              {stillMs >= stuckMsMin && members.length > 0 && (
+                <Badge tone="warn">stuck for {duration(stillMs)}</Badge>
+              )}
             </div>
           ),
         },

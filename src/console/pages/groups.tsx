@@ -38,9 +38,7 @@ export function Groups(): VNode {
           <GroupTable
             rows={rows
               .filter(({ group, topics }) => matchesFilter(group, ...topics))
-              .toSorted(
-                (one, other) => Number(isStuck(other)) - Number(isStuck(one)),
-              )}
+              .toSorted((one, other) => Number(isStuck(other)) - Number(isStuck(one)))}
             empty={
               rows.length > 0 ? (
                 'No matching groups.'

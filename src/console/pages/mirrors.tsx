@@ -78,7 +78,11 @@ function Mirror({ sourceId, from, pattern, phase, notes, topics }: MirrorView): 
   )
 }
 
-const tones: Readonly<Record<string, Tone>> = { stopped: 'bad', waiting: 'warn', 'caught-up': 'good' }
+const tones: Readonly<Record<string, Tone>> = {
+  stopped: 'bad',
+  waiting: 'warn',
+  'caught-up': 'good',
+}
 
 const columns: readonly Column<MirrorView['topics'][number]>[] = [
   {

@@ -20,7 +20,9 @@ export function Quorum(): VNode {
   const details = loaded && [
     `epoch ${count(loaded.epoch)}`,
     `${counted(loaded.highWatermark, 'record')} committed`,
-    loaded.snapshot === null ? 'no snapshot' : `snapshot up to ${offset(loaded.snapshot.endOffset)}`,
+    loaded.snapshot === null
+      ? 'no snapshot'
+      : `snapshot up to ${offset(loaded.snapshot.endOffset)}`,
     <>
       cluster <span class="mono">{loaded.clusterId}</span>
     </>,

@@ -63,7 +63,9 @@ function Store({ findings, brokers }: TieredStorageView): VNode {
     },
     { label: 'Backups', value: count(backups.value?.backups.length), detail: 'topics' },
   ]
-  const listed = backups.value && <span class="dim">Listed at {clock(backups.value.listedAtMs)}</span>
+  const listed = backups.value && (
+    <span class="dim">Listed at {clock(backups.value.listedAtMs)}</span>
+  )
   return (
     <>
       {problem !== undefined && (
@@ -170,7 +172,9 @@ const brokerColumns: readonly Column<TieredStorageView['brokers'][number]>[] = [
     head: 'State',
     cell: ({ problem }) => (
       <>
-        <Badge tone={problem === null ? 'good' : 'bad'}>{problem === null ? 'ok' : 'failing'}</Badge>
+        <Badge tone={problem === null ? 'good' : 'bad'}>
+          {problem === null ? 'ok' : 'failing'}
+        </Badge>
         <div class="dim small">{escapeControls(problem ?? '')}</div>
       </>
     ),

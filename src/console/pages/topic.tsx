@@ -2,13 +2,7 @@
 import type { VNode } from 'preact'
 import type { TopicView } from '../../core/web/views.ts'
 import { node } from '../api.ts'
-import {
-  Badge,
-  PageHeader,
-  Loaded,
-  Section,
-  Tabs,
-} from '../components/basics.tsx'
+import { Badge, PageHeader, Loaded, Section, Tabs } from '../components/basics.tsx'
 import { ChangeButton, numberField } from '../components/change.tsx'
 import { History } from '../components/charts.tsx'
 import { SettingTables } from '../components/settings.tsx'
@@ -156,7 +150,8 @@ function partitionColumns(name: string): readonly Column<PartitionRow>[] {
     {
       head: 'Leader',
       by: ({ leader }) => String(leader),
-      cell: ({ leader }) => (leader === null ? <Badge tone="bad">none</Badge> : <BrokerLink id={leader} />),
+      cell: ({ leader }) =>
+        leader === null ? <Badge tone="bad">none</Badge> : <BrokerLink id={leader} />,
     },
     {
       head: 'Replicas',

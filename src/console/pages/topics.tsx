@@ -113,7 +113,9 @@ const columns: readonly Column<TopicRow>[] = [
     by: ({ retention: kept }) =>
       kept?.cleanupPolicy.includes('delete') === true && kept.ms >= 0 ? kept.ms : Number.MAX_VALUE,
     cell: ({ retention: kept }) =>
-      kept === null ? '–' : (
+      kept === null ? (
+        '–'
+      ) : (
         <>
           {retention(kept)} {kept.isTiered && <Badge tone="plain">tiered</Badge>}
         </>

@@ -283,6 +283,10 @@ export const groupView = object({
         id: text,
         reads: list(text),
         writes: described('Repartition topics that feed other subtopologies.', list(text)),
+        outputs: described(
+          'Output topics. Only running Sluice Streams instances report them.',
+          list(text),
+        ),
         changelogs: list(text),
       }),
     ),

@@ -76,7 +76,11 @@ export const clusterHandlers = {
     return {
       ok: findings.every(({ isOk }) => isOk),
       findings: findings.map(({ check, isOk: ok, message }) => ({
- check, ok, message, isOutage: !ok && outage.includes(check) })),
+        check,
+        ok,
+        message,
+        isOutage: !ok && outage.includes(check),
+      })),
     }
   },
 

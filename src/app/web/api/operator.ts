@@ -41,7 +41,10 @@ export const operatorHandlers = {
       )
     const entries = await access
       .client()
-      .admin.describeConfig({ type: 'broker', name: String(id) }, { timeoutMs: 2 * brokerTimeoutMs })
+      .admin.describeConfig(
+        { type: 'broker', name: String(id) },
+        { timeoutMs: 2 * brokerTimeoutMs },
+      )
     return entries.map(({ key, value, source, isReadOnly, doc }) => ({
       key,
       value,
@@ -134,7 +137,9 @@ function replicasOf(
 ): BrokerDetailView['partitions'] {
   const logs = new Map(
     directories.flatMap(({ path, logs: own }) =>
-      own.map((log) => [`${log.topic} ${log.partition} ${log.isFuture}`, { ...log, path }] as const),
+      own.map(
+        (log) => [`${log.topic} ${log.partition} ${log.isFuture}`, { ...log, path }] as const,
+      ),
     ),
   )
   const sorted = topics.toSorted((one, other) => (one.name < other.name ? -1 : 1))

@@ -287,5 +287,9 @@ function sampleOf(
   { isStale }: PolledGroup,
 ): Parameters<typeof nextStillMs>[0] {
   const isKnown = lag !== undefined && isStale !== true
-  return { committed, stillMs, hasBacklog: isKnown ? lag > 0 && hasOnlyMarkers !== true : undefined }
+  return {
+    committed,
+    stillMs,
+    hasBacklog: isKnown ? lag > 0 && hasOnlyMarkers !== true : undefined,
+  }
 }

@@ -6,12 +6,14 @@
 import { type TopicId } from '../../../base/id.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { type BrokerDescription } from '../../../core/api/metadata.ts'
+import { outputTopicsOf } from '../../../core/api/output-topics-tag.ts'
 import { topicSetting } from '../../../core/config/effective-config.ts'
 import {
   type RequestOperation,
   clusterName,
   type ResourceType,
 } from '../../../core/security/acl.ts'
+import { isRemoteStorageEnabled } from '../../../core/tiered/policy.ts'
 import { type DayHistory } from '../../../core/web/day-history.ts'
 import { type PartitionProgress, diagnoseStuckGroup } from '../../../core/web/stuck-group.ts'
 import {
@@ -208,6 +210,7 @@ export class VisibleStatus {
           ...part.sourcePatterns,
         ],
         writes: named(part.repartitionSinkTopics),
+        outputs: named(outputTopicsOf(members[0]?.streams?.clientTags ?? {}, part.id)),
         changelogs: named(part.changelogTopics),
       })),
     }
@@ -241,7 +244,7 @@ export class VisibleStatus {
       cleanupPolicy: String(topicSetting(image, node, { name, key: 'cleanup.policy' })),
       ms: topicSetting(image, node, { name, key: 'retention.ms' }),
       bytes: topicSetting(image, node, { name, key: 'retention.bytes' }),
-      isTiered: topicSetting(image, node, { name, key: 'remote.storage.enable' }),
+      isTiered: isRemoteStorageEnabled(image, name),
     }
   }
 

@@ -4,6 +4,7 @@
  */
 import { partitionIndex, type PartitionIndex } from '../../../base/id.ts'
 import { type Outcome, type Rejection } from '../../../core/api/error-code.ts'
+import { outputTopicsTag } from '../../../core/api/output-topics-tag.ts'
 import {
   type StreamsStatus,
   type TaskList,
@@ -46,6 +47,7 @@ export interface AssignmentListener {
 /** The member's metadata for its heartbeats. */
 export interface ProcessOptions {
   readonly topology: TopologySpec
+  readonly clientTags?: Readonly<Record<string, string>>
   readonly tasks: readonly PlannedTask[]
   readonly processId: string
   readonly standbyCount: number
@@ -79,12 +81,12 @@ export class StreamsProtocol implements MemberProtocol {
     { isFull, isOwnedNew }: { readonly isFull: boolean; readonly isOwnedNew: boolean },
     until: CoordinatorCallOptions,
   ): Promise<Outcome<HeartbeatResult>> {
-    const { topology, processId, standbyCount, rebalanceTimeoutMs } = this.#options
+    const { topology, processId, standbyCount, rebalanceTimeoutMs, clientTags = {} } = this.#options
     const offsets = this.#options.offsets()
     const offsetsText = JSON.stringify(offsets)
     const request = {
       ...report,
-      ...(isFull && { topology, processId, standbyCount, rebalanceTimeoutMs }),
+      ...(isFull && { topology, processId, standbyCount, rebalanceTimeoutMs, clientTags }),
       ...(isOwnedNew && { owned: this.#owned() }),
       ...((isFull || offsetsText !== this.#reportedOffsets) && offsets),
     }
@@ -171,4 +173,17 @@ export function topologySpec(topology: Topology, applicationId: string): Topolog
       .map(({ topics }) => ({ topics: topics.map(fullNameOf), patterns: [] })),
   }))
   return { epoch: 0, subtopologies }
+}
+
+/** The member's tags, which name the user topics that each subtopology writes. */
+export function clientTagsOf({
+  subtopologies,
+  internalTopics,
+}: Topology): Readonly<Record<string, string>> {
+  const outputs = subtopologies.flatMap(({ id, sinkTopics }) =>
+    sinkTopics
+      .filter((topic) => !internalTopics.some(({ name }) => name === topic))
+      .map((topic) => [String(id), topic] as const),
+  )
+  return outputTopicsTag(outputs)
 }

@@ -32,7 +32,7 @@ import { serveQuery, type QueryableTask } from '../queries/store-query.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from '../streams-options.ts'
 import { TaskOffsetTracker } from '../group/task-offset-tracker.ts'
 import { TaskGroup, type TaskMove } from '../group/task-group.ts'
-import { topologySpec } from '../group/streams-protocol.ts'
+import { clientTagsOf, topologySpec } from '../group/streams-protocol.ts'
 import { type TaskContext, createTaskContext, type TaskMetrics } from '../tasks/task-context.ts'
 import { QueryChannel } from '../queries/query-channel.ts'
 import { type TaskPlan } from '../plan/task-plan.ts'
@@ -122,6 +122,7 @@ export class StreamThread {
       tasksTopic: plan.tasksTopic,
       tasks: plan.tasks,
       topology: topologySpec(deps.topology, applicationId),
+      clientTags: clientTagsOf(deps.topology),
       processId: options.processId === '' ? cluster.ports.entropy.uuid() : options.processId,
       standbyCount: standbyReplicas,
       offsets: () => this.#taskOffsets.report(this.#standbys.progress()),

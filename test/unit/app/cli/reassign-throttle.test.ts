@@ -1,8 +1,6 @@
 /** Tests parsing and formatting of the throttle rate of a partition reassignment. */
 import { expect, test } from 'vitest'
-import {
-  throttleRate,
-} from '../../../../src/app/cli/commands/cluster/reassign-throttle.ts'
+import { throttleRate } from '../../../../src/app/cli/commands/cluster/reassign-throttle.ts'
 import { rateText } from '../../../../src/app/doctor/format-units.ts'
 
 test('a rate is a number of bytes with or without a unit, or none', () => {

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import {
   type PartitionProgress,
   diagnoseStuckGroup,
+  nextStillMs,
   stuckAfterMs,
 } from '../../../../src/core/web/stuck-group.ts'
 
@@ -42,4 +43,16 @@ test('the stuck partition with the largest lag is reported', () => {
     partition: 1,
     offset: 2,
   })
+})
+
+test.each([
+  ['runs while records wait', true, true, 5, 21_000],
+  ['pauses when a failover begins', true, undefined, 5, 20_000],
+  ['pauses until a failover has ended', undefined, true, 5, 20_000],
+  ['restarts after a commit', undefined, true, 6, 0],
+  ['restarts without lag', true, false, 5, 0],
+  ['starts when records arrive', false, true, 5, 0],
+])('the time without progress %s', (_, hadBacklog, hasBacklog, committed, stillMs) => {
+  const before = { committed: 5, hasBacklog: hadBacklog, stillMs: 20_000 }
+  expect(nextStillMs(before, { committed, hasBacklog }, 1000)).toBe(stillMs)
 })

@@ -88,4 +88,3 @@ export async function throttlesOf(
   })
   return (await Promise.all(requests)).flat()
 }
-

@@ -27,11 +27,7 @@ import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
 import { type Client } from '../../../sdk/client.ts'
-import {
-  defaultTimeoutMs,
-  findBackups,
-  type StoreOptions,
-} from './backup-store.ts'
+import { defaultTimeoutMs, findBackups, type StoreOptions } from './backup-store.ts'
 import { describeLoss, expiredBytes, hasSetAside } from '../../../operations/backup-summary.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'

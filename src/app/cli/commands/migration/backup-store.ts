@@ -4,10 +4,7 @@
  */
 import { openObjectStore, storeAddressOf } from '../../../../edge/object-store/open-store.ts'
 import { systemClock } from '../../../../edge/system/system-clock.ts'
-import {
-  BackupReader,
-  type BackupListing,
-} from '../../../../engine/backup/backup-reader.ts'
+import { BackupReader, type BackupListing } from '../../../../engine/backup/backup-reader.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { Bucket } from '../../../../engine/tiered/bucket.ts'
 import { readConfig } from '../../../config/read-config.ts'
@@ -50,4 +47,3 @@ export async function findBackups(
     cluster === undefined || clusterId === cluster
   return { backups, topics: topics.filter(isChosen), unreadable: unreadable.filter(isChosen) }
 }
-

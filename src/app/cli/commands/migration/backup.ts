@@ -113,4 +113,3 @@ function newestRecordsText({ partitions }: BackupSummary): string {
     .map((atMs) => formatDuration(Math.max(0, nowMs - atMs)))
   return ages.length === 0 ? 'none' : `${[...new Set([ages[0], ages.at(-1)])].join(' to ')} ago`
 }
-

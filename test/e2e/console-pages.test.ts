@@ -1,0 +1,300 @@
+/**
+ * Every page of the console in Chromium, behind a reverse proxy under a path prefix, on a secured node with hostile text
+ * in every name that allows it. The tests run in order, and the last one stops the node.
+ */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { type Browser, type Locator, type Page } from 'playwright-core'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { Client, serde } from '../../src/app/sdk/index.ts'
+import { StreamsApp, StreamsBuilder } from '../../src/app/streams/index.ts'
+import { TestCluster } from '../../src/app/testkit/index.ts'
+import { hasBrowser, launchBrowser } from '../processes/browser.ts'
+import { openPage, walkPages } from '../processes/page-audit.ts'
+import { type ReverseProxy, startReverseProxy } from '../processes/reverse-proxy.ts'
+import {
+  longFetchTimeout,
+  startTemporaryCluster,
+  type TemporaryCluster,
+} from '../processes/temporary-cluster.ts'
+import { waitForMetadata } from '../processes/wait-for-metadata.ts'
+import { WebApi } from '../processes/web-api.ts'
+
+const polling = { timeout: 60_000, interval: 200 }
+const password = 'sEcReTmArK'
+const hostile = `a/../<img src=x onerror=alert(1)>\u202e%2F?#&"ü${'W'.repeat(60)}`
+const longTopic = `long-${'w'.repeat(120)}`
+const reasons = ['no such order: 1', 'no such order: 12', 'no such order: 13', hostile]
+const logger = { debug() {}, info() {}, warn() {}, error() {} }
+const cleanups: (() => Promise<unknown>)[] = []
+
+let running: TemporaryCluster
+let client: Client
+let api: WebApi
+let viewer: WebApi
+let proxy: ReverseProxy
+
+function own<T extends AsyncDisposable>(resource: T): T {
+  cleanups.unshift(async () => resource[Symbol.asyncDispose]())
+  return resource
+}
+
+beforeAll(async () => {
+  const dir = await mkdtemp(join(tmpdir(), 'sluice-console-'))
+  cleanups.unshift(async () => rm(dir, { recursive: true, force: true }))
+  const set = [
+    longFetchTimeout,
+    'listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
+    `sasl.jaas.config=ScramLoginModule required username="admin" password="${password}";`,
+    'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users=User:admin',
+    'http.plaintext.login.enable=true',
+    'offsets.topic.num.partitions=1',
+    'transaction.state.log.num.partitions=1',
+    `broker.rack=${hostile}`,
+    `remote.log.storage.url=${pathToFileURL(dir).href}`,
+    'remote.log.manager.task.interval.ms=200',
+    'remote.log.upload.interval.ms=200',
+  ]
+  running = own(await startTemporaryCluster({ nodeCount: 1, set }))
+  const http = running.status.nodes[0]?.http ?? ''
+  ;[api, viewer] = [new WebApi(http, `admin:${password}`), new WebApi(http, `viewer:${password}`)]
+  proxy = own(await startReverseProxy(http, dir))
+  const sasl = { username: 'admin', password }
+  client = new Client({
+    bootstrap: running.bootstrap,
+    sasl,
+    clientId: hostile,
+    logger,
+    requestTimeoutMs: 60_000,
+  })
+  cleanups.unshift(async () => client.close({ timeoutMs: 1 }).catch(() => undefined))
+  await addData()
+  await addUsers()
+})
+
+afterAll(async () => {
+  for (const cleanup of cleanups) await cleanup()
+})
+
+async function addData(): Promise<void> {
+  const { admin } = client
+  const tiered = { 'remote.storage.enable': 'true' }
+  await admin.createTopic('orders', {
+    partitions: 2,
+    config: { ...tiered, 'retention.ms': '259200000' },
+  })
+  await admin.createTopic('hidden', { partitions: 1, config: tiered })
+  await admin.createTopic(longTopic, { partitions: 1, config: { 'cleanup.policy': 'compact' } })
+  await admin.createTopic('orders.dead', { partitions: 1 })
+  const producer = client.producer()
+  const record = { key: hostile, value: hostile, headers: { [hostile]: hostile } }
+  await producer.sendMany('orders', [record, record])
+  await producer.send('hidden', record)
+  for (const reason of reasons) {
+    const headers = {
+      'dead-letter-reason': reason,
+      'dead-letter-topic': 'orders',
+      'dead-letter-group': hostile,
+    }
+    await producer.send('orders.dead', { value: hostile, headers })
+  }
+  await client
+    .producer({ transactionalId: hostile })
+    .transaction(async (tx) => tx.send('hidden', record))
+  for (const group of [hostile, '..'])
+    await admin.groups.resetOffsets(group, 'earliest', { topic: 'orders' })
+  await admin.groups.resetOffsets('hidden', 'earliest', { topic: 'hidden' })
+
+  const source = own(await TestCluster.start({ brokers: 1, ports: 'auto', logger }))
+  await using sourceClient = new Client({ bootstrap: source.bootstrap, logger })
+  await sourceClient.admin.createTopic('mirrored', { partitions: 1 })
+  await sourceClient.producer().send('mirrored', record)
+  await admin.mirrors.start({
+    from: source.bootstrap,
+    topics: 'mirrored|<img>',
+    groups: '',
+    copiesAcls: false,
+  })
+}
+
+/** `viewer` may describe the cluster and `orders`, and `ann` may only read `orders` in two groups. */
+async function addUsers(): Promise<void> {
+  const { admin } = client
+  for (const user of ['viewer', 'ann', hostile]) await admin.users.set(user, password)
+  await admin.acls.add([
+    { principal: 'User:viewer', operation: 'describe', resourceType: 'cluster', name: '*' },
+    { principal: 'User:viewer', operation: 'describe', resourceType: 'topic', name: 'orders' },
+    { principal: 'User:ann', operation: 'read', resourceType: 'topic', name: 'orders' },
+    { principal: 'User:ann', operation: 'read', resourceType: 'group', name: hostile },
+    { principal: 'User:ann', operation: 'read', resourceType: 'group', name: '..' },
+    { principal: `User:${hostile}`, operation: 'read', resourceType: 'group', name: hostile },
+  ])
+  await admin.quotas.set({ user: hostile }, { producer_byte_rate: 1_000_000 })
+  await waitForMetadata(client)
+}
+
+test('the broker, mirror, tiered storage and backup routes report the cluster, filtered by ACLs and without secrets', async () => {
+  const storedBytes = async (): Promise<number | undefined> =>
+    (await api.call('GET /tiered-storage')).brokers[0]?.storedBytes
+  await expect.poll(storedBytes, polling).toBeGreaterThan(0)
+  await expect
+    .poll(async () => (await api.call('GET /mirrors'))[0]?.topics, polling)
+    .toMatchObject([{ name: 'mirrored', state: 'caught-up', endOffset: 1, lag: 0 }])
+  await expect
+    .poll(async () => (await api.call('GET /backups')).backups, polling)
+    .toMatchObject([{ name: 'hidden' }, { name: 'orders', partitionCount: 2, offsetCount: 2 }])
+  const { directories, partitions } = await viewer.call('GET /brokers/{broker}', { name: '1' })
+  expect(directories).toMatchObject([{ state: 'online' }])
+  expect(partitions).toMatchObject(
+    [0, 1].map((partition) => ({
+      topic: 'orders',
+      partition,
+      isLeader: true,
+      path: directories?.[0]?.path,
+    })),
+  )
+  expect((await viewer.call('GET /backups')).backups).toMatchObject([{ name: 'orders' }])
+  expect(await viewer.call('GET /mirrors')).toMatchObject([{ topics: [] }])
+  expect(await viewer.call('GET /topics')).toMatchObject([{ name: 'orders', retention: null }])
+  await expect(viewer.call('GET /brokers/{broker}/config', { name: '1' })).rejects.toThrow('403')
+  await expect(api.call('GET /brokers/{broker}', { name: '7' })).rejects.toThrow('404')
+  const config = await api.call('GET /brokers/{broker}/config', { name: '1' })
+  expect(config.find(({ key }) => key === 'sasl.jaas.config')?.value).toBe('[hidden]')
+})
+
+describe.runIf(hasBrowser)('in the browser', () => {
+  let browser: Browser
+  let page: Page
+  const scriptErrors: string[] = []
+
+  beforeAll(async () => {
+    browser = own(await launchBrowser())
+    page = await browser.newPage({ timezoneId: 'Asia/Kolkata' })
+    page.setDefaultTimeout(60_000)
+    page.on('pageerror', (error) => scriptErrors.push(error.message))
+    await page.goto(proxy.base)
+  })
+
+  async function logIn(user: string): Promise<void> {
+    await tabTo(page.getByLabel('User'))
+    await page.keyboard.insertText(user)
+    await page.keyboard.press('Tab')
+    await page.keyboard.insertText(password)
+    await page.keyboard.press('Enter')
+    await page.getByText(`User:${user}`, { exact: false }).last().waitFor()
+  }
+
+  /** Presses Tab until the element has the focus. */
+  async function tabTo(target: Locator, key = 'Tab'): Promise<void> {
+    await target.waitFor()
+    const focused = target.and(page.locator(':focus'))
+    for (let count = 0; count < 60 && (await focused.count()) === 0; count++)
+      await page.keyboard.press(key)
+    expect(await focused.count()).toBe(1)
+  }
+
+  test('every page is readable in light and dark, fits 390 px, works without a mouse and escapes data', async () => {
+    const builder = new StreamsBuilder()
+    const text = { key: serde.string, value: serde.string }
+    builder.stream(client.topic('orders', text)).to(client.topic(longTopic, text))
+    await using app = new StreamsApp(client, builder.build(), { applicationId: 'copier' })
+    await app.start()
+    await expect
+      .poll(async () => (await api.call('GET /streams'))[0]?.topology, polling)
+      .toMatchObject([{ reads: ['orders'], outputs: [longTopic] }])
+    await logIn('admin')
+    const first = [
+      '#/overview',
+      '#/topics/orders/records',
+      `#/groups/${encodeURIComponent(hostile)}`,
+      '#/queues/orders.dead',
+    ]
+    const visits = await walkPages(page, 'admin', first)
+    expect(
+      visits.flatMap(({ kind, problems, alerts }) =>
+        [...problems, ...alerts].map((one) => `${kind}: ${one}`),
+      ),
+    ).toEqual([])
+    expect(scriptErrors).toEqual([])
+    const expected = {
+      overview: /The cluster is healthy.*Cluster|Cluster.*The cluster is healthy/,
+      topics: /delete3 d tiered/,
+      'topics/*/records': /cleanup policy deleteretention 3 d, tiered.*:\d\d\.\d+ UTC\+05:30/,
+      'topics/*/settings':
+        /Cleanup and retention.*retention\.ms.*Overrides.*remote\.storage\.enable.*Defaults/,
+      'groups/*': /This group is inactive/,
+      streams: /output/,
+      'brokers/*': /Log directories.*online.*orders-0leader/,
+      'brokers/*/settings': /sasl\.jaas\.config.*\[hidden\]/,
+      mirrors: /mirroredcaught up/,
+      storage: /Backups.*orders/,
+      why: /UTC\+05:30/,
+    }
+    for (const [kind, pattern] of Object.entries(expected))
+      expect(visits.find((visit) => visit.kind === kind)?.text, kind).toMatch(pattern)
+    expect(
+      visits.filter(
+        ({ text: shown }) => shown.includes(password) || shown.includes('Page not found'),
+      ),
+    ).toEqual([])
+  })
+
+  test('by keyboard, the Delete button of one reason deletes only the dead-letter records with exactly that reason', async () => {
+    await tabTo(page.getByRole('link', { name: 'Queues', exact: true }).first(), 'Shift+Tab')
+    await page.keyboard.press('Enter')
+    await tabTo(page.getByRole('link', { name: 'orders.dead' }))
+    await page.keyboard.press('Enter')
+    const rows = page.getByRole('table', { name: 'Reasons' }).getByRole('row')
+    await tabTo(
+      rows
+        .filter({ has: page.getByText('no such order: 1', { exact: true }) })
+        .getByRole('button', { name: 'Delete' }),
+    )
+    await page.keyboard.press('Enter')
+    const dialog = page.getByRole('dialog')
+    await dialog.getByText(/\b1 dead-letter record\b/).waitFor()
+    await tabTo(dialog.getByRole('button', { name: 'Delete' }))
+    await page.keyboard.press('Enter')
+    await page.getByRole('heading', { name: '3 dead-letter records, by reason' }).waitFor()
+    const { dead } = await api.call('GET /topics/{topic}/queue', { name: 'orders.dead' })
+    expect(dead.reasons.map(({ reason }) => reason).toSorted()).toEqual(reasons.slice(1).toSorted())
+  })
+
+  test('a group named .. or with a slash can be opened and changed through the proxy', async () => {
+    for (const group of ['..', hostile]) {
+      await openPage(page, `#/groups/${encodeURIComponent(group)}`)
+      await page.getByRole('button', { name: 'Reset offsets' }).press('Enter')
+      await page.getByLabel('Reset to').fill('latest')
+      await page.getByText('and skip 2').waitFor()
+      await page.keyboard.press('Enter')
+      await page.getByText('0 records behind').waitFor()
+    }
+  })
+
+  test('a user with few ACLs gets no error banner and no hidden name on any page', async () => {
+    await page.getByRole('button', { name: 'Log out' }).click()
+    await logIn('ann')
+    const visits = await walkPages(page, 'limited', ['#/overview'])
+    expect(
+      visits.flatMap(({ kind, problems, alerts }) =>
+        [...problems, ...alerts].map((one) => `${kind}: ${one}`),
+      ),
+    ).toEqual([])
+    expect(visits.filter(({ text }) => /hidden|mirrored|copier/.test(text))).toEqual([])
+    expect(visits.map(({ kind }) => kind)).toEqual(
+      expect.arrayContaining(['topics/*/settings', 'groups/*', 'storage']),
+    )
+    expect(scriptErrors).toEqual([])
+  })
+
+  test('when its own node is down, the console says so once and keeps the last data', async () => {
+    await openPage(page, '#/overview')
+    await running.cluster.kill(1)
+    await page.getByText('Node 1 is not responding').waitFor()
+    await expect.poll(async () => page.getByRole('alert').count(), polling).toBe(1)
+    expect(await page.getByRole('link', { name: 'Broker 1' }).count()).toBe(1)
+  })
+})

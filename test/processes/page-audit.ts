@@ -1,0 +1,111 @@
+/** Walks all pages of the console in a browser, and checks the rules that every page must obey. */
+import { type Page } from 'playwright-core'
+
+/** Runs in the page. It returns one message for each broken rule. */
+const auditScript = String.raw`(() => {
+  const problems = []
+  const nameOf = (element) => element.outerHTML.slice(0, 120)
+  const overflow = document.documentElement.scrollWidth - innerWidth
+  if (overflow > 0) problems.push('scrolls sideways by ' + overflow)
+  if (document.querySelector('img')) problems.push('renders markup from data')
+  if (/\u202e/.test(document.title + document.body.innerText)) problems.push('has a raw bidi control')
+  const rgba = (text) => {
+    const [r, g, b, a = 1] = text.match(/[\d.]+(e-\d+)?/g).map(Number)
+    return text.startsWith('color(') ? [r, g, b, a] : [r / 255, g / 255, b / 255, a]
+  }
+  const over = (top, below) => below.map((part, at) => top[at] * top[3] + part * (1 - top[3]))
+  const grounds = new Map([[null, [1, 1, 1]]])
+  const groundOf = (element) => {
+    if (!grounds.has(element))
+      grounds.set(element, over(rgba(getComputedStyle(element).backgroundColor), groundOf(element.parentElement)))
+    return grounds.get(element)
+  }
+  const luminance = (colour) => colour.reduce((sum, part, at) =>
+    sum + [0.2126, 0.7152, 0.0722][at] * (part <= 0.04045 ? part / 12.92 : ((part + 0.055) / 1.055) ** 2.4), 0.05)
+  const control = 'a[href], button, summary, input, select, textarea'
+  for (const element of document.body.querySelectorAll(':not(option, .uplot *)')) {
+    if (!element.checkVisibility() || element.closest(':disabled')) continue
+    const style = getComputedStyle(element)
+    if (element.matches(control) && element.tabIndex < 0) problems.push('not focusable: ' + nameOf(element))
+    if (style.cursor === 'pointer' && !element.closest(control) && !(element.closest('tr') ?? element).querySelector(control))
+      problems.push('needs a mouse: ' + nameOf(element))
+    if (![...element.childNodes].some((child) => child.nodeType === 3 && child.data.trim())) continue
+    const ground = groundOf(element)
+    const ratio = luminance(over(rgba(style.color), ground)) / luminance(ground)
+    if (ratio < 4.5 && 1 / ratio < 4.5) problems.push('contrast below 4.5: ' + nameOf(element))
+  }
+  return [...new Set(problems)].slice(0, 5)
+})()`
+
+const looks = [
+  { name: 'light', colorScheme: 'light', width: 1280 },
+  { name: 'dark', colorScheme: 'dark', width: 390 },
+] as const
+
+export interface PageVisit {
+  /** The route, with an asterisk in place of the name. */
+  readonly kind: string
+  readonly problems: readonly string[]
+  readonly alerts: readonly string[]
+  readonly text: string
+}
+
+/**
+ * Visits every page of the menu, which is the console's page table, and one page of each kind that those link to. With
+ * `SCREENSHOTS=DIRECTORY`, it saves a picture of each.
+ */
+export async function walkPages(
+  page: Page,
+  label: string,
+  firstHashes: readonly string[],
+): Promise<readonly PageVisit[]> {
+  const hashes = new Map(firstHashes.map((hash) => [kindOf(hash), hash]))
+  const visits: PageVisit[] = []
+  for (const [kind, hash] of hashes) {
+    await openPage(page, hash)
+    const problems: string[] = []
+    // Alternating the order halves the number of resizes.
+    for (const { name, colorScheme, width } of visits.length % 2 === 0
+      ? looks
+      : looks.toReversed()) {
+      await page.emulateMedia({ colorScheme })
+      await page.setViewportSize({ width, height: 860 })
+      problems.push(
+        ...(await page.evaluate<string[]>(auditScript)).map((text) => `${name}: ${text}`),
+      )
+      const directory = process.env['SCREENSHOTS']
+      if (directory !== undefined)
+        await page.screenshot({
+          path: `${directory}/${label}-${kind.replaceAll(/\W+/g, '-')}-${name}.png`,
+        })
+    }
+    const tree = await page.locator('main').ariaSnapshot()
+    problems.push(
+      ...(tree.match(/- (button|link|textbox|searchbox|combobox|table|img)(:.*)?$/gm) ?? []),
+    )
+    const { links, ...shown } = await page.evaluate<
+      Pick<PageVisit, 'alerts' | 'text'> & { links: string[] }
+    >(`({
+      links: Array.from(document.querySelectorAll('a[href^="#/"]'), (link) => link.getAttribute('href')),
+      alerts: Array.from(document.querySelectorAll('[role=alert]'), (alert) => alert.innerText),
+      text: document.querySelector('main').textContent,
+    })`)
+    for (const link of links) if (!hashes.has(kindOf(link))) hashes.set(kindOf(link), link)
+    visits.push({ kind, problems, ...shown })
+  }
+  return visits
+}
+
+/** Navigates within the console, and waits until the page has loaded its data. */
+export async function openPage(page: Page, hash: string): Promise<void> {
+  await page.evaluate(`new Promise((resolve) => {
+    location.hash = ${JSON.stringify(hash)}
+    const check = () => setTimeout(document.querySelector('.loading') ? check : resolve, 25)
+    setTimeout(() => requestAnimationFrame(check), 25)
+  })`)
+}
+
+function kindOf(hash: string): string {
+  const [section = '', name, ...rest] = hash.replace(/^#\/|\?.*/g, '').split('/')
+  return [section, ...(name === undefined ? [] : ['*']), ...rest].join('/')
+}
