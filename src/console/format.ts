@@ -88,19 +88,21 @@ export function positionOf(typed: string): string {
     /^(\d{4}-\d\d-\d\d)(?:[T ]([\d:.]+))?( UTC(?:[+-]\d\d:\d\d)?)?$/.exec(text) ?? []
   const localMs = Date.parse(`${date ?? ''}T${ofDay}`)
   if (date === undefined || Number.isNaN(localMs)) return text
-  return `${date}T${ofDay}${(named ?? zone(localMs)).replace(/ ?UTC/, '') || 'Z'}`
+  const shift = (named ?? zone(localMs)).replace(/ ?UTC/, '')
+  return `${date}T${ofDay}${shift === '' ? 'Z' : shift}`
 }
 
 /** How long and how much a topic keeps, as `7 d`, `7 d or 1.0 GiB` or `unlimited`. */
 export function retention(of: NonNullable<TopicRow['retention']>): string {
-  // A topic that is only compacted ignores both limits.
-  if (!of.cleanupPolicy.includes('delete')) return 'latest per key'
-  const isLimit = (value: number): boolean => value >= 0 && value < Number.MAX_SAFE_INTEGER
+  // Both limits apply only with the delete policy.
+  if (of.cleanupPolicy === 'compact') return 'latest per key'
+  const isLimit = (value: number): boolean =>
+    of.cleanupPolicy.includes('delete') && value >= 0 && value < Number.MAX_SAFE_INTEGER
   const limits = [
-    isLimit(of.ms) && duration(of.ms),
-    isLimit(of.bytes) && `${size(of.bytes)} per partition`,
+    ...(isLimit(of.ms) ? [duration(of.ms)] : []),
+    ...(isLimit(of.bytes) ? [`${size(of.bytes)} per partition`] : []),
   ]
-  return limits.filter((limit) => limit !== false).join(' or ') || 'unlimited'
+  return limits.length === 0 ? 'unlimited' : limits.join(' or ')
 }
 
 /** `5 s ago`, or a dash. */

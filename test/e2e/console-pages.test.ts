@@ -212,16 +212,9 @@ describe.runIf(hasBrowser)('in the browser', () => {
       `#/groups/${encodeURIComponent(hostile)}`,
       '#/queues/orders.dead',
     ]
-    const visits = await walkPages(page, 'admin', first)
-    expect(
-      visits.flatMap(({ kind, problems, alerts }) =>
-        [...problems, ...alerts].map((one) => `${kind}: ${one}`),
-      ),
-    ).toEqual([])
-    expect(scriptErrors).toEqual([])
     const expected = {
-      overview: /The cluster is healthy.*Cluster|Cluster.*The cluster is healthy/,
-      topics: /delete3 d tiered/,
+      overview: /The cluster is healthy/,
+      topics: /delete3 d, tiered/,
       'topics/*/records': /cleanup policy deleteretention 3 d, tiered.*:\d\d\.\d+ UTC\+05:30/,
       'topics/*/settings':
         /Cleanup and retention.*retention\.ms.*Overrides.*remote\.storage\.enable.*Defaults/,
@@ -233,8 +226,14 @@ describe.runIf(hasBrowser)('in the browser', () => {
       storage: /Backups.*orders/,
       why: /UTC\+05:30/,
     }
-    for (const [kind, pattern] of Object.entries(expected))
-      expect(visits.find((visit) => visit.kind === kind)?.text, kind).toMatch(pattern)
+    const visits = await walkPages(page, { first, expected, checksLooks: true })
+    expect(
+      visits.flatMap(({ kind, problems, alerts }) =>
+        [...problems, ...alerts].map((one) => `${kind}: ${one}`),
+      ),
+    ).toEqual([])
+    expect(scriptErrors).toEqual([])
+    expect(visits.map(({ kind }) => kind)).toEqual(expect.arrayContaining(Object.keys(expected)))
     expect(
       visits.filter(
         ({ text: shown }) => shown.includes(password) || shown.includes('Page not found'),
@@ -277,7 +276,10 @@ describe.runIf(hasBrowser)('in the browser', () => {
   test('a user with few ACLs gets no error banner and no hidden name on any page', async () => {
     await page.getByRole('button', { name: 'Log out' }).click()
     await logIn('ann')
-    const visits = await walkPages(page, 'limited', ['#/overview'])
+    const visits = await walkPages(page, {
+      first: ['#/overview'],
+      expected: { overview: /require the describe permission.*Broker 1/, groups: /inactive/ },
+    })
     expect(
       visits.flatMap(({ kind, problems, alerts }) =>
         [...problems, ...alerts].map((one) => `${kind}: ${one}`),

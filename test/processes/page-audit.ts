@@ -1,5 +1,6 @@
 /** Walks all pages of the console in a browser, and checks the rules that every page must obey. */
 import { type Page } from 'playwright-core'
+import { expect } from 'vitest'
 
 /** Runs in the page. It returns one message for each broken rule. */
 const auditScript = String.raw`(() => {
@@ -50,39 +51,27 @@ export interface PageVisit {
   readonly text: string
 }
 
-/**
- * Visits every page of the menu, which is the console's page table, and one page of each kind that those link to. With
- * `SCREENSHOTS=DIRECTORY`, it saves a picture of each.
- */
-export async function walkPages(
-  page: Page,
-  label: string,
-  firstHashes: readonly string[],
-): Promise<readonly PageVisit[]> {
-  const hashes = new Map(firstHashes.map((hash) => [kindOf(hash), hash]))
+interface Walk {
+  /** Pages to start from. Each stands for its kind. */
+  readonly first: readonly string[]
+  /** Text to wait for, by kind of page. */
+  readonly expected?: Readonly<Record<string, RegExp>>
+  /** Also checks each page in light and dark, wide and narrow. */
+  readonly checksLooks?: true
+}
+
+/** Visits every page of the menu, which is the console's page table, and one page of each kind that those link to. */
+export async function walkPages(page: Page, walk: Walk): Promise<readonly PageVisit[]> {
+  const hashes = new Map(walk.first.map((hash) => [kindOf(hash), hash]))
   const visits: PageVisit[] = []
   for (const [kind, hash] of hashes) {
     await openPage(page, hash)
-    const problems: string[] = []
-    // Alternating the order halves the number of resizes.
-    for (const { name, colorScheme, width } of visits.length % 2 === 0
-      ? looks
-      : looks.toReversed()) {
-      await page.emulateMedia({ colorScheme })
-      await page.setViewportSize({ width, height: 860 })
-      problems.push(
-        ...(await page.evaluate<string[]>(auditScript)).map((text) => `${name}: ${text}`),
-      )
-      const directory = process.env['SCREENSHOTS']
-      if (directory !== undefined)
-        await page.screenshot({
-          path: `${directory}/${label}-${kind.replaceAll(/\W+/g, '-')}-${name}.png`,
-        })
-    }
-    const tree = await page.locator('main').ariaSnapshot()
-    problems.push(
-      ...(tree.match(/- (button|link|textbox|searchbox|combobox|table|img)(:.*)?$/gm) ?? []),
-    )
+    const pattern = walk.expected?.[kind]
+    if (pattern !== undefined)
+      await expect
+        .poll(async () => page.locator('main').textContent(), { timeout: 60_000, message: kind })
+        .toMatch(pattern)
+    const problems = walk.checksLooks === true ? await auditLooks(page, kind) : []
     const { links, ...shown } = await page.evaluate<
       Pick<PageVisit, 'alerts' | 'text'> & { links: string[] }
     >(`({
@@ -94,6 +83,24 @@ export async function walkPages(
     visits.push({ kind, problems, ...shown })
   }
   return visits
+}
+
+/** With `SCREENSHOTS=DIRECTORY`, it also saves a picture of each look. */
+async function auditLooks(page: Page, kind: string): Promise<readonly string[]> {
+  const problems: string[] = []
+  // Starting with the current look halves the number of resizes.
+  const ordered = page.viewportSize()?.width === looks[0].width ? looks : looks.toReversed()
+  for (const { name, colorScheme, width } of ordered) {
+    await page.emulateMedia({ colorScheme })
+    await page.setViewportSize({ width, height: 860 })
+    problems.push(...(await page.evaluate<string[]>(auditScript)).map((text) => `${name}: ${text}`))
+    const directory = process.env['SCREENSHOTS']
+    if (directory !== undefined)
+      await page.screenshot({ path: `${directory}/${kind.replaceAll(/\W+/g, '-')}-${name}.png` })
+  }
+  const tree = await page.locator('body').ariaSnapshot()
+  const unnamed = tree.match(/- (button|link|textbox|searchbox|combobox|table|img)(:.*)?$/gm) ?? []
+  return [...problems, ...unnamed]
 }
 
 /** Navigates within the console, and waits until the page has loaded its data. */

@@ -64,10 +64,12 @@ const brokerColumns: readonly Column<BrokerView>[] = [
   {
     head: 'Address',
     is: 'extra',
-    cell: ({ endpoints: [first], rack }) =>
-      escapeControls(
-        `${first?.host ?? ''}:${first?.port ?? ''}${rack === null ? '' : ` (${rack})`}`,
-      ),
+    cell: ({ endpoints: [first], rack }) => (
+      <>
+        {escapeControls(`${first?.host ?? ''}:${first?.port ?? ''}`)}
+        {rack !== null && <div class="dim small name">rack {escapeControls(rack)}</div>}
+      </>
+    ),
   },
   { head: 'Leaders', is: 'number extra', cell: ({ leaderCount }) => count(leaderCount) },
   { head: 'Replicas', is: 'number extra', cell: ({ replicaCount }) => count(replicaCount) },

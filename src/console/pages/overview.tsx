@@ -8,7 +8,7 @@ import { Banners } from '../components/health.tsx'
 import { Tiles } from '../components/tiles.tsx'
 import { link } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { count, counted, short, size, sum } from '../format.ts'
+import { count, short, size, sum } from '../format.ts'
 import { BrokerTable } from './brokers.tsx'
 import { GroupTable } from './groups.tsx'
 
@@ -23,10 +23,10 @@ export function Overview(): VNode {
   const isDenied = doctor.error?.status === 403
   const behind = (groups ?? [])
     .filter(({ lag, standstill }) => lag > 0 || standstill !== null)
-    .toSorted(
-      (one, other) =>
-        Math.sign(other.memberCount) - Math.sign(one.memberCount) || other.lag - one.lag,
-    )
+    .toSorted((one, other) => other.lag - one.lag)
+    .toSorted((one, other) => Math.sign(other.memberCount) - Math.sign(one.memberCount))
+  // The last findings stay while a request fails, but a cluster is called healthy only on current evidence.
+  const isCurrent = groups !== undefined && doctor.error === undefined
   const cluster = (
     <>
       Cluster <span class="mono">{clusterId}</span>
@@ -36,9 +36,8 @@ export function Overview(): VNode {
     <>
       <PageHeader title="Overview" details={[cluster]} />
       <section aria-label="Health" class="notes">
-        {/* The last findings stay while a check fails, but a cluster is called healthy only on current evidence. */}
         <Banners
-          findings={doctor.value?.findings.filter(({ ok }) => !ok || (groups && !doctor.error))}
+          findings={doctor.value?.findings.filter(({ ok }) => !ok || isCurrent)}
           brokers={brokers.value ?? []}
           groups={behind}
           node={{ hasController, unheardBrokers }}
@@ -113,9 +112,11 @@ function KeyFigures(props: {
           detail: active && `${count(active.length)} active`,
         },
         {
-          label: 'Lag',
+          label: 'Active lag',
           value: short(active && sum(active.map(({ lag }) => lag))),
-          detail: active && `in ${counted(active.length, 'active group')}`,
+          detail:
+            groups &&
+            `${short(sum(groups.map((one) => (one.memberCount > 0 ? 0 : one.lag))))} inactive`,
         },
         {
           label: 'Size on disk',

@@ -57,9 +57,9 @@ function Store({ findings, brokers }: TieredStorageView): VNode {
       detail: 'in the object store',
     },
     {
-      label: 'Upload backlog',
+      label: 'Backlog',
       value: size(sum(brokers.map(({ waitingBytes }) => waitingBytes))),
-      detail: 'only on the brokers',
+      detail: 'not yet uploaded',
     },
     { label: 'Backups', value: count(backups.value?.backups.length), detail: 'topics' },
   ]

@@ -46,7 +46,7 @@ export function Topic({
     ...(topic.retention === null
       ? []
       : [
-          `cleanup policy ${topic.retention.cleanupPolicy}`,
+          `cleanup policy ${topic.retention.cleanupPolicy === '' ? 'none' : topic.retention.cleanupPolicy}`,
           `retention ${retention(topic.retention)}${topic.retention.isTiered ? ', tiered' : ''}`,
         ]),
     ...(topic.recordCount === null ? [] : [counted(topic.recordCount, 'record')]),

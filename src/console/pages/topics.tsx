@@ -102,13 +102,7 @@ const columns: readonly Column<TopicRow>[] = [
     cell: ({ replicationFactor }) => replicationFactor,
   },
   {
-    head: 'Cleanup',
-    is: 'extra',
-    by: (row) => row.retention?.cleanupPolicy ?? '',
-    cell: (row) => row.retention?.cleanupPolicy ?? '–',
-  },
-  {
-    head: 'Retention',
+    head: 'Cleanup and retention',
     is: 'extra',
     by: ({ retention: kept }) =>
       kept?.cleanupPolicy.includes('delete') === true && kept.ms >= 0 ? kept.ms : Number.MAX_VALUE,
@@ -117,7 +111,9 @@ const columns: readonly Column<TopicRow>[] = [
         '–'
       ) : (
         <>
-          {retention(kept)} {kept.isTiered && <Badge tone="plain">tiered</Badge>}
+          {kept.cleanupPolicy !== '' && <Badge tone="plain">{kept.cleanupPolicy}</Badge>}
+          {retention(kept)}
+          {kept.isTiered && ', tiered'}
         </>
       ),
   },

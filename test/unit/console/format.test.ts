@@ -43,6 +43,7 @@ test.each([
   ['delete', -1, -1, 'unlimited'],
   ['delete', Number.MAX_SAFE_INTEGER, 0, '0 B per partition'],
   ['compact,delete', 3_600_000, 2 ** 30, '60 min or 1.0 GiB per partition'],
+  ['', 604_800_000, -1, 'unlimited'],
   ['compact', 604_800_000, -1, 'latest per key'],
 ])('retention of %s with %d ms and %d bytes: %s', (cleanupPolicy, ms, bytes, shown) => {
   expect(retention({ cleanupPolicy, ms, bytes, isTiered: false })).toBe(shown)

@@ -241,7 +241,7 @@ export class VisibleStatus {
     const image = started.node.internals().metadata.current()
     const node = { nodeId: listen.nodeId, settings: started.settings }
     return {
-      cleanupPolicy: String(topicSetting(image, node, { name, key: 'cleanup.policy' })),
+      cleanupPolicy: topicSetting(image, node, { name, key: 'cleanup.policy' }),
       ms: topicSetting(image, node, { name, key: 'retention.ms' }),
       bytes: topicSetting(image, node, { name, key: 'retention.bytes' }),
       isTiered: isRemoteStorageEnabled(image, name),

@@ -46,13 +46,13 @@ test('the stuck partition with the largest lag is reported', () => {
 })
 
 test.each([
-  ['runs while records wait', true, true, 5, 21_000],
-  ['pauses when a failover begins', true, undefined, 5, 20_000],
-  ['pauses until a failover has ended', undefined, true, 5, 20_000],
-  ['restarts after a commit', undefined, true, 6, 0],
-  ['restarts without lag', true, false, 5, 0],
-  ['starts when records arrive', false, true, 5, 0],
-])('the time without progress %s', (_, hadBacklog, hasBacklog, committed, stillMs) => {
+  ['runs while records wait', [true, true], 5, 21_000],
+  ['pauses when a failover begins', [true, undefined], 5, 20_000],
+  ['pauses until a failover has ended', [undefined, true], 5, 20_000],
+  ['restarts after a commit', [undefined, true], 6, 0],
+  ['restarts without lag', [true, false], 5, 0],
+  ['starts when records arrive', [false, true], 5, 0],
+])('the time without progress %s', (_, [hadBacklog, hasBacklog], committed, stillMs) => {
   const before = { committed: 5, hasBacklog: hadBacklog, stillMs: 20_000 }
   expect(nextStillMs(before, { committed, hasBacklog }, 1000)).toBe(stillMs)
 })
