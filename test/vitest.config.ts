@@ -31,7 +31,7 @@ const checks = ['test/static-checks/**/*.test.ts', 'test/sim/mutants.test.ts']
  * Chromium aborts all requests when a network interface appears or disappears, so these tests never run alongside
  * containers.
  */
-const withBrowser = 'test/e2e/{access,console-pages,console}.test.ts'
+const withBrowser = 'test/e2e/{access,console*}.test.ts'
 
 /** This test saturates the host, so it runs alone. */
 const alone = 'test/e2e/failover-demo.test.ts'

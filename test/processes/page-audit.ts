@@ -28,6 +28,8 @@ const auditScript = String.raw`(() => {
     if (!element.checkVisibility() || element.closest(':disabled')) continue
     const style = getComputedStyle(element)
     if (element.matches(control) && element.tabIndex < 0) problems.push('not focusable: ' + nameOf(element))
+    const isNamed = element.ariaLabel || element.labels?.length || (!element.matches('table, select') && element.textContent.trim())
+    if (element.matches(control + ', table, [role=img]') && !isNamed) problems.push('has no name: ' + nameOf(element))
     if (style.cursor === 'pointer' && !element.closest(control) && !(element.closest('tr') ?? element).querySelector(control))
       problems.push('needs a mouse: ' + nameOf(element))
     if (![...element.childNodes].some((child) => child.nodeType === 3 && child.data.trim())) continue
@@ -98,9 +100,7 @@ async function auditLooks(page: Page, kind: string): Promise<readonly string[]> 
     if (directory !== undefined)
       await page.screenshot({ path: `${directory}/${kind.replaceAll(/\W+/g, '-')}-${name}.png` })
   }
-  const tree = await page.locator('body').ariaSnapshot()
-  const unnamed = tree.match(/- (button|link|textbox|searchbox|combobox|table|img)(:.*)?$/gm) ?? []
-  return [...problems, ...unnamed]
+  return problems
 }
 
 /** Navigates within the console, and waits until the page has loaded its data. */

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import type { RecordView, TopicView } from '../../core/web/views.ts'
 import { Meter, Note, Message, Toggle } from '../components/basics.tsx'
 import { updateQuery, route, type Route } from '../route.ts'
-import { count, counted, escapeControls } from '../format.ts'
+import { count, counted, escapeControls, zone } from '../format.ts'
 import { RecordTable } from './record-table.tsx'
 import { csvOf, lineOf, plainOffset, rawLineOf } from './record-text.ts'
 import { type SearchInput, liveCountMax, type Records, useRecords } from './use-records.ts'
@@ -105,6 +105,17 @@ function emptyText(
     : 'No records match the search.'
 }
 
+function TimeInput({ at }: { readonly at: string }): VNode {
+  return (
+    <>
+      <input name="at" type="datetime-local" step={1} defaultValue={at} aria-label="Time" />
+      <span class="dim small">
+        {zone(Number.isNaN(Date.parse(at)) ? Date.now() : Date.parse(at))}
+      </span>
+    </>
+  )
+}
+
 function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode {
   const { start = 'newest', at = '', partition = '', where = '', live } = route.value.query
   const submit = (event: Event & { readonly currentTarget: HTMLFormElement }): void => {
@@ -151,9 +162,7 @@ function Toolbar({ partitionCount }: { readonly partitionCount: number }): VNode
           placeholder="0"
         />
       )}
-      {start === 'time' && (
-        <input name="at" type="datetime-local" step={1} defaultValue={at} aria-label="Time" />
-      )}
+      {start === 'time' && <TimeInput at={at} />}
       <select
         aria-label="Partition"
         value={partition}

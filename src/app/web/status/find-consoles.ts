@@ -1,6 +1,6 @@
 /**
  * Finds the HTTP address of each broker, so that a console whose node is down can link to another. The address is not in
- * the metadata, so each broker is asked for its configuration.
+ * the metadata, so it is read from the configuration of each broker.
  */
 import { type BrokerDescription } from '../../../core/api/metadata.ts'
 import { addressText } from '../../../core/client/address.ts'
