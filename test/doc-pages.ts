@@ -11,6 +11,7 @@ export const programPages = [
   'docs/guides/dead-letter-queues.md',
   'docs/guides/error-handling.md',
   'docs/guides/producing.md',
+  'docs/guides/repeating-jobs.md',
   'docs/guides/tracing.md',
   'docs/guides/transactions.md',
 ]

@@ -14,6 +14,7 @@ import { Mirrors } from './pages/mirrors.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Queues } from './pages/queues.tsx'
 import { Quorum } from './pages/quorum.tsx'
+import { Schedules } from './pages/schedules.tsx'
 import { Schemas } from './pages/schemas.tsx'
 import { Streams } from './pages/streams.tsx'
 import { Subject } from './pages/subject.tsx'
@@ -38,6 +39,7 @@ const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = 
     name === undefined ? <Schemas /> : <Subject key={name} name={name} tab={tab} />,
   groups: (name) => (name === undefined ? <Groups /> : <Group key={name} name={name} />),
   queues: (name) => <Queues name={name} />,
+  schedules: () => <Schedules />,
   streams: () => <Streams />,
   transactions: () => <Transactions />,
   brokers: (name, tab) =>

@@ -70,7 +70,7 @@ const coordinatorCommands = Object.entries({
     'transaction describe tx',
     'why transaction tx',
   ],
-  __scheduled: ['queue list', 'queue list all', 'scheduled list', 'dlq list all'],
+  __scheduled: ['queue list', 'queue list all', 'scheduled list', 'schedule list', 'dlq list all'],
   _schemas: [
     'schema list',
     'schema show s',
@@ -120,6 +120,7 @@ const withoutRow = Object.values({
       'queue purge',
     ],
     ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],
+    ...['schedule set', 'schedule pause', 'schedule resume', 'schedule remove'],
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
   ],

@@ -54,6 +54,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'Manage consumer groups and share groups',
     load: async () => import('./commands/data/group.ts'),
   },
+  schedule: {
+    summary: 'Manage schedules (repeating jobs)',
+    load: async () => import('./commands/data/schedule.ts'),
+  },
   scheduled: {
     summary: 'List, cancel or deliver scheduled (delayed) records',
     load: async () => import('./commands/data/scheduled.ts'),

@@ -262,7 +262,11 @@ export class ClusterAccess {
             if (rejection !== undefined) return rejection
             // Forward controller requests through this node, whose audit log and quotas know the caller.
             const target = operationOf(api).viaBrokers === true ? own : channel
-            return target.request(api, request, {
+            // A schedule belongs to the caller, also if this node forwards the request with its own credentials.
+            const { principal, peer } = this.#caller
+            const sent =
+              api === 'change-schedule' ? { ...request, onBehalfOf: { principal, peer } } : request
+            return target.request(api, sent, {
               signal: this.#signal,
               ...requestOptions,
               caller: this.#caller,

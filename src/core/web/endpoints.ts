@@ -19,6 +19,7 @@ import {
   integer,
   enumOf,
 } from './json-schema.ts'
+import { newSchedule, scheduleSelector, scheduleView } from './schedule-views.ts'
 import * as schemaViews from './schema-views.ts'
 import * as operatorViews from './operator-views.ts'
 import * as views from './views.ts'
@@ -297,6 +298,24 @@ export const endpoints = {
     'Deletes dead-letter records, or cancels a scheduled record',
     deadLetterSelector,
   ),
+
+  'GET /schedules': plainEndpoint(
+    'All schedules (repeating jobs)',
+    emptyObject,
+    list(scheduleView),
+  ),
+  'GET /topics/{topic}/schedules': recordsEndpoint(
+    'The schedules of a topic, with their keys and values',
+    emptyObject,
+    list(scheduleView),
+  ),
+  'PUT /topics/{topic}/schedules': changeEndpoint(
+    'Creates a schedule, or replaces its definition',
+    newSchedule,
+  ),
+  'POST /topics/{topic}/schedules/pause': changeEndpoint('Pauses a schedule', scheduleSelector),
+  'POST /topics/{topic}/schedules/resume': changeEndpoint('Resumes a schedule', scheduleSelector),
+  'POST /topics/{topic}/schedules/remove': changeEndpoint('Removes a schedule', scheduleSelector),
 
   'GET /groups': plainEndpoint('All groups with their lag', emptyObject, list(views.groupRow)),
   'GET /groups/{group}': plainEndpoint(

@@ -139,6 +139,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a request by deduplication ID overtakes the deduplication of acknowledged records',
+    stagedIn: 'test/integration/engine/schedule/deduplication.test.ts',
     file: 'src/engine/schedule/schedule-replica.ts',
     find: 'found.value.index.resolvedEnd() >= end',
     replacement: 'found.value.index.position().end >= end',

@@ -160,3 +160,16 @@ test('invalid deduplication options are rejected at the call, by name', async ()
     ).rejects.toThrow('no option id')
   })
 })
+
+test('a listing includes every acknowledged record, also behind a backlog of several rounds', async () => {
+  await onSchedule(1, async ({ client, producer }) => {
+    const records = Array.from({ length: 8000 }, (_, at) => ({
+      value: '',
+      delayMs: dayMs,
+      deduplicationId: String(at),
+    }))
+    await producer.sendMany('jobs', records)
+    await producer.flush()
+    expect(await client.admin.scheduled.counts()).toMatchObject([{ waitingCount: records.length }])
+  })
+})

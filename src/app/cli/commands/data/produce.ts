@@ -36,6 +36,8 @@ interface ProduceOptions extends RecordOptions {
   readonly transactionalId?: string
   readonly delay?: string
   readonly at?: string
+  readonly deduplicationId?: string
+  readonly ifPending?: 'keep' | 'replace'
 }
 
 /** The state of one `sluice produce` run. */
@@ -54,7 +56,10 @@ interface ProduceRun {
   readonly stop: AbortSignal
 }
 
-type DeliveryTime = Pick<ProducerRecord<unknown, unknown>, 'delayMs' | 'deliverAtMs'>
+type DeliveryTime = Pick<
+  ProducerRecord<unknown, unknown>,
+  'delayMs' | 'deliverAtMs' | 'deduplicationId' | 'ifPending'
+>
 
 /** A run whose input has ended. */
 interface FinishedRun extends Pick<ProduceRun, 'shell' | 'report' | 'ackedLog'> {
@@ -121,6 +126,16 @@ export function addCommand(program: Command): void {
       '--at <time>',
       'deliver them at this time, such as 2030-01-31T08:00+01:00 (default: UTC)',
     )
+    .option(
+      '--deduplication-id <id>',
+      'with --delay or --at: keep at most one pending record with this ID',
+    )
+    .addOption(
+      new Option(
+        '--if-pending <action>',
+        'keep the pending record with that ID (default), or replace it',
+      ).choices(['keep', 'replace']),
+    )
     .option('--rate <records-per-second>', 'maximum send rate')
     .option('--acked-log <file>', 'append a line for every acknowledged record')
     .option('--transactional-id <id>', 'write all records in one transaction')
@@ -154,7 +169,7 @@ async function produce(
   if (options.acks !== 'all' && transactionalId !== undefined)
     throw new CommandError('USAGE', '--transactional-id needs --acks all.')
   const input = new RecordInput(options)
-  const due = deliveryTimeOf(options)
+  const due = { ...deliveryTimeOf(options), ...deduplicationOf(options) }
   await checkInputs(files)
   shell.catchInterrupt()
   const report = new ProduceReport(shell.options.timeoutMs, { isMixed: options.format === 'json' })
@@ -359,6 +374,14 @@ function deliveryTimeOf({ delay, at, acks }: ProduceOptions): DeliveryTime {
     'USAGE',
     `--at takes a time such as 2030-01-31T08:00+01:00, not '${at ?? ''}'.`,
   )
+}
+
+function deduplicationOf({ deduplicationId, ifPending, delay, at }: ProduceOptions): DeliveryTime {
+  if (deduplicationId === undefined && ifPending !== undefined)
+    throw new CommandError('USAGE', '--if-pending needs --deduplication-id.')
+  if (deduplicationId !== undefined && delay === undefined && at === undefined)
+    throw new CommandError('USAGE', '--deduplication-id needs --delay or --at.')
+  return { deduplicationId, ifPending }
 }
 
 function isScheduled({ due }: Pick<ProduceRun, 'due'>): boolean {

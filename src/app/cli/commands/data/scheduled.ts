@@ -25,7 +25,13 @@ Examples:
   sluice scheduled list
   sluice scheduled list reminders
   sluice scheduled cancel reminders 2-1517
+  sluice scheduled cancel reminders --deduplication-id cart-17
   sluice scheduled deliver reminders 2-1517`
+
+const byDeduplicationId = [
+  '--deduplication-id',
+  'the IDs are deduplication IDs, which the senders chose',
+] as const
 
 export function addCommand(program: Command): void {
   const scheduled = program
@@ -40,10 +46,12 @@ export function addCommand(program: Command): void {
   scheduled
     .command('cancel <topic> <ids...>')
     .description('Cancel scheduled records, so that they are never delivered')
+    .option(...byDeduplicationId)
     .action(changeAction('cancel', 'cancelled'))
   scheduled
     .command('deliver <topic> <ids...>')
     .description('Deliver scheduled records now')
+    .option(...byDeduplicationId)
     .action(changeAction('deliverNow', 'due now'))
 }
 
@@ -73,13 +81,21 @@ async function list(
 function changeAction(
   method: 'cancel' | 'deliverNow',
   result: string,
-): (topic: string, ids: readonly string[], options: object, command: Command) => Promise<void> {
-  return async (topic, given, _options, command) => {
+): (
+  topic: string,
+  ids: readonly string[],
+  options: { readonly deduplicationId?: true },
+  command: Command,
+) => Promise<void> {
+  return async (topic, given, options, command) => {
     const shell = Shell.of(command)
-    const ids = checkedIds(topic, given)
+    const isChosen = options.deduplicationId === true
+    const ids = isChosen ? [...new Set(given)] : checkedIds(topic, given)
     let count = 0
     await withTopicAdmin(shell, topic, async ({ scheduled }) => {
-      for (const id of ids) if (await scheduled[method](id, { topic })) count += 1
+      for (const id of ids)
+        if (await scheduled[method](isChosen ? { topic, deduplicationId: id } : id, { topic }))
+          count += 1
     })
     shell.printResult({ topic, count }, `${counted(count, 'record')} ${result}.`)
     requireAllFound({ topic, ids }, count)
@@ -118,13 +134,15 @@ export async function printPending(
 ): Promise<void> {
   shell.printResult({}, `${topic} has ${counted(count, 'scheduled record')}.`)
   if (records.length === 0) return
+  const hasChosenIds = records.some(({ deduplicationId }) => deduplicationId !== undefined)
   await shell.printTable(records, {
-    head: ['ID', 'DUE', 'PARTITION', 'KEY', 'VALUE'],
+    head: ['ID', 'DUE', 'PARTITION', 'KEY', 'VALUE', ...(hasChosenIds ? ['DEDUPLICATION ID'] : [])],
     rows: records.map(({ scheduleId, deliverAtMs, partition, ...record }) => [
       scheduleId,
       new Date(deliverAtMs).toISOString(),
       String(partition),
       ...recordCells(record),
+      ...(hasChosenIds ? [record.deduplicationId ?? '-'] : []),
     ]),
   })
 }

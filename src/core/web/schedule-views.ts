@@ -1,0 +1,47 @@
+/** The request and response schemas of the JSON API for schedules (repeating jobs). */
+import { described, flag, integer, type Json, nullable, object, text } from './json-schema.ts'
+import { headersView, jsonBytes } from './views.ts'
+
+const name = described('The name of the schedule, unique within its topic.', text)
+
+export const scheduleSelector = object({ name })
+
+export const newSchedule = object(
+  { name, value: jsonBytes },
+  {
+    cron: described('A cron expression with five fields, or six with seconds first.', text),
+    timeZone: described('The IANA time zone of cron. Default: UTC.', text),
+    everyMs: described('Instead of cron: an interval of at least 1000.', integer),
+    catchUpMs: described(
+      'How late a missed occurrence may be and still get a record. Default: 600000.',
+      integer,
+    ),
+    key: jsonBytes,
+    headers: headersView,
+  },
+)
+
+export const scheduleView = object(
+  {
+    topic: text,
+    name,
+    cron: nullable(text),
+    timeZone: nullable(text),
+    everyMs: nullable(integer),
+    catchUpMs: integer,
+    isPaused: flag,
+    nextAtMs: described('Null while the schedule is paused.', nullable(integer)),
+    lastAtMs: described('The latest occurrence that produced a record.', nullable(integer)),
+    principal: described('The owner, with whose ACLs the records are written.', text),
+    problem: described('Why the schedule is blocked.', nullable(text)),
+    valueBytes: integer,
+  },
+  {
+    key: described(
+      'Key and value are listed only for one topic, truncated to 1024 bytes.',
+      jsonBytes,
+    ),
+    value: jsonBytes,
+  },
+)
+export type ScheduleView = Json<typeof scheduleView>

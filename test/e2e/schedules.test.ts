@@ -1,0 +1,96 @@
+/** Schedules and deduplication IDs on a real node: the CLI, the JSON API and the console page. */
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { hasBrowser, launchBrowser } from '../processes/browser.ts'
+import { sluice } from '../processes/command.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { WebApi } from '../processes/web-api.ts'
+
+let running: TemporaryCluster
+let api: WebApi
+
+const cli = async (...args: string[]) =>
+  sluice([...args, '--bootstrap', running.bootstrap], { input: 'one\ntwo\n' })
+const json = async (...args: string[]): Promise<unknown> =>
+  JSON.parse((await cli(...args, '--json')).stdout)
+
+beforeAll(async () => {
+  running = await startTemporaryCluster({ nodeCount: 1 })
+  api = new WebApi(running.status.nodes[0]?.http ?? '')
+  await api.call('POST /topics', { input: { name: 'jobs' } })
+})
+
+afterAll(async () => running[Symbol.asyncDispose]())
+
+test('the CLI and the JSON API show and change the same schedule', async () => {
+  const set = ['schedule', 'set', 'jobs', 'yearly', '--value', 'x', '--cron']
+  const invalid = await cli(...set, '0 25 * * *')
+  expect(invalid.stderr).toContain('"0 25 * * *" is invalid')
+  expect(
+    await json(
+      ...set,
+      '0 9 1 1 *',
+      '--time-zone',
+      'Asia/Tokyo',
+      '--catch-up',
+      '0',
+      '--header',
+      'a=b',
+    ),
+  ).toMatchObject({ outcome: 'created', catchUpMs: 0 })
+  const input = {
+    name: 'yearly',
+    cron: '0 9 1 1 *',
+    timeZone: 'Asia/Tokyo',
+    catchUpMs: 0,
+    value: 'x',
+    headers: { a: 'b' },
+  }
+  const same = await api.call('PUT /topics/{topic}/schedules', { name: 'jobs', input })
+  expect(same.summary).toMatch(/is unchanged. Next occurrence: \d+-01-01T00:00:00.000Z/)
+  expect((await cli('schedule', 'pause', 'jobs', 'yearly')).stdout).toContain('is paused')
+  const listed = await api.call('GET /topics/{topic}/schedules', { name: 'jobs' })
+  expect(listed).toMatchObject([{ isPaused: true, value: 'x' }])
+  expect(await json('schedule', 'list', 'jobs')).toEqual(listed)
+  expect(await cli('schedule', 'remove', 'jobs', 'yearly')).toMatchObject({ status: 0 })
+  await expect(
+    api.call('POST /topics/{topic}/schedules/resume', { name: 'jobs', input: { name: 'yearly' } }),
+  ).rejects.toThrow('404')
+})
+
+test('the CLI replaces and cancels a record by its deduplication ID', async () => {
+  await cli(
+    'produce',
+    'jobs',
+    '--delay',
+    '1d',
+    '--deduplication-id',
+    'a',
+    '--if-pending',
+    'replace',
+  )
+  expect(await json('scheduled', 'list', 'jobs')).toMatchObject({
+    count: 1,
+    records: [{ value: 'two', deduplicationId: 'a' }],
+  })
+  expect(await json('scheduled', 'cancel', 'jobs', '--deduplication-id', 'a')).toMatchObject({
+    count: 1,
+  })
+})
+
+test.runIf(hasBrowser)('the console creates, pauses, resumes and removes a schedule', async () => {
+  await using browser = await launchBrowser()
+  const page = await browser.newPage()
+  await page.goto(`http://${running.status.nodes[0]?.http}/#/schedules`)
+  const dialog = page.getByRole('dialog')
+  await page.getByRole('button', { name: 'Set schedule' }).click()
+  const fields = { Topic: 'jobs', Name: 'ping', Interval: '7200', Value: 'x' }
+  for (const [label, value] of Object.entries(fields))
+    await dialog.getByLabel(new RegExp(`^${label}`)).fill(value)
+  await dialog.getByRole('button', { name: 'Set schedule' }).click()
+  await page.getByRole('row', { name: /ping.*every 2 h.*active/ }).waitFor()
+  for (const verb of ['Pause', 'Resume', 'Remove']) {
+    await page.getByRole('button', { name: `${verb}: ${verb} ping` }).click()
+    await dialog.getByRole('button', { name: `${verb} ping` }).click()
+  }
+  await page.getByText('No schedules.').waitFor()
+})
