@@ -80,6 +80,27 @@ test.each([1, 3])(
   },
 )
 
+test.each([1, 3])(
+  'with %i brokers, every occurrence in a week of an hourly schedule is handled when due',
+  async (brokers) => {
+    await using started = await start(brokers)
+    const { cluster, client, seconds, warnings } = started
+    const { seen, ended } = attach(client, seconds)
+    await client.admin.schedules.upsert(jobs, 'hourly', { cron: '0 * * * *', value: 'tick' })
+    const firstInSeconds = (hourMs - (started.startMs % hourMs)) / 1000
+    const events = await eventsOf(cluster, 7 * dayMs)
+    const expected = Array.from(
+      { length: 7 * 24 },
+      (_, hour) => `tick at ${Math.floor(firstInSeconds) + hour * 3600}`,
+    )
+    expect(seen).toEqual({ worker: expected, consumer: expected })
+    expect(warnings).toEqual([])
+    expect(events).toBeLessThan(20_000 * brokers)
+    await client.close()
+    await ended
+  },
+)
+
 test.each([
   ['worker', 20_000],
   ['worker', hourMs],
