@@ -6,7 +6,7 @@ import { MalformedBytesError } from '../../../base/bytes.ts'
 import { SchemaError } from '../limits.ts'
 import { AvroInput } from './binary.ts'
 import { defaultBytes } from './json-encoder.ts'
-import { matchingBranch, matchingFields, namesMatch } from './resolution.ts'
+import { matchingBranch, matchingFields, namesResolve } from './resolution.ts'
 import {
   AvroReadError,
   datumDecoder,
@@ -101,7 +101,7 @@ class DecoderBuilder {
       const decodeItem = this.decoderOf(reader.of, writer.of)
       return reader.type === 'array' ? arrayDecoder(decodeItem) : mapDecoder(decodeItem, model)
     }
-    if (reader.type !== 'record' || writer.type !== 'record' || !namesMatch(reader, writer))
+    if (reader.type !== 'record' || writer.type !== 'record' || !namesResolve(reader, writer))
       return typeMismatch(reader, writer)
     // Built on first use, because a record can contain itself.
     let decode: Decoder | undefined
@@ -113,7 +113,8 @@ class DecoderBuilder {
     const readersOf = new Map(writer.fields.map((field): [AvroField, AvroField[]] => [field, []]))
     const unwritten: FieldStep[] = []
     for (const field of reader.fields) {
-      const [match, second] = reader === writer ? [field] : new Set(matchingFields(field, written))
+      const namesake = written.get(field.name)
+      const [match, second] = namesake === undefined ? matchingFields(field, written) : [namesake]
       if (match !== undefined && second === undefined) readersOf.get(match)?.push(field)
       else {
         const decode =

@@ -23,6 +23,12 @@ export function namesMatch(reader: AvroType, writer: AvroType): boolean {
   return shortName(reader.name) === shortName(writer.name) || reader.aliases.includes(writer.name)
 }
 
+/** The decoder also ignores the namespace of an alias, as other libraries do. The compatibility check does not. */
+export function namesResolve(reader: AvroType, writer: AvroType): boolean {
+  if (!('name' in reader && 'name' in writer)) return true
+  return [reader.name, ...reader.aliases].map(shortName).includes(shortName(writer.name))
+}
+
 /** The writer's fields that a reader's field matches by its name or an alias. More than one is an error. */
 export function matchingFields(
   field: AvroField,
@@ -45,6 +51,7 @@ export function matchingBranch(
     sameType.find((branch) => branchName(branch) === name) ??
     sameType.find((branch) => 'aliases' in branch && branch.aliases.includes(name)) ??
     sameType.find((branch) => namesMatch(branch, writer)) ??
+    sameType.find((branch) => namesResolve(branch, writer)) ??
     branches.find((branch) => isPromotable(branch, writer))
   )
 }

@@ -6,7 +6,7 @@ import { MalformedBytesError } from '../../../base/bytes.ts'
 import { type AvroInput } from './binary.ts'
 import { unscaledAt } from './decimal.ts'
 import { integerDatum, isDecimal, logicalDatum, logicalText } from './logical-types.ts'
-import { isPromotable, namesMatch } from './resolution.ts'
+import { isPromotable, namesResolve } from './resolution.ts'
 import { type AvroEnum, type AvroType, type Datum, formatType, type LogicalType } from './types.ts'
 
 export type DatumDecoder = (input: AvroInput) => Datum
@@ -31,7 +31,7 @@ export function typeMismatch(reader: AvroType, writer: AvroType): () => never {
 }
 
 export function datumDecoder(reader: AvroType, writer: AvroType): DatumDecoder {
-  const isSame = reader.type === writer.type && namesMatch(reader, writer)
+  const isSame = reader.type === writer.type && namesResolve(reader, writer)
   if (!isSame && !isPromotable(reader, writer)) return typeMismatch(reader, writer)
   // The bytes of a decimal are not text, and text is not the bytes of a decimal.
   if (!isSame && (isDecimal(reader) || isDecimal(writer))) return typeMismatch(reader, writer)
