@@ -13,7 +13,7 @@ const source = fileURLToPath(new URL('../../src/', import.meta.url))
  * These packages are bundled, with their dependencies. They `require` Node's modules, which fails in an ES module
  * bundle, and the gRPC packages depend on protobufjs, which has an install script. All others stay dependencies.
  */
-const bundledPackages = new Set(['@grpc/grpc-js', '@grpc/proto-loader', 'avsc'])
+const bundledPackages = new Set(['@grpc/grpc-js', '@grpc/proto-loader'])
 
 /** The modules that differ in the client, by their path under src/. */
 const replacements = {
@@ -24,8 +24,8 @@ const replacements = {
   }`,
 }
 
-/** Each is a separate file that is loaded on first use, because merely parsing them would double the cost of the import. */
-const lazyInputs = { transport: join(source, 'edge/grpc/client/transport.ts'), avsc: 'avsc' }
+/** The transport is a separate file that is loaded on first use, because merely parsing it would double the cost of the import. */
+const lazyInputs = { transport: join(source, 'edge/grpc/client/transport.ts') }
 
 /** Stands for `lazyInputs.transport` in the modules that import it. */
 const lazyTransport = `export function GrpcTransport(options) {
@@ -36,7 +36,6 @@ const clientPlugin = {
   name: 'client',
   resolveId(id, importer) {
     if (importer === undefined) return null
-    if (id === 'avsc') return { id: './avsc.js', external: true }
     if (importer === '\0transport') return { id, external: true }
     return join(dirname(importer), id) === lazyInputs.transport ? '\0transport' : null
   },

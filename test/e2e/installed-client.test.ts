@@ -98,14 +98,16 @@ test('every bundled package has its license notice', () => {
   const notices = readFileSync(join(installed, 'THIRD-PARTY-NOTICES'), 'utf8')
   expect(bundled).toContain('protobufjs')
   expect(new Set(notices.match(/(?<=^===== )\S+/gm))).toEqual(bundled)
-  expect(notices).toContain(readFileSync(join(root, 'node_modules/avsc/LICENSE'), 'utf8').trim())
+  expect(notices).toContain(
+    readFileSync(join(root, 'node_modules/protobufjs/LICENSE'), 'utf8').trim(),
+  )
 })
 
 test('import and require give one library with the exports of sluice, and load neither gRPC nor a schema library', async () => {
   const script = `import * as imported from 'sluice-client'; import { createRequire } from 'node:module'
     const require = createRequire(import.meta.url)
     const same = Object.keys(require('sluice-client')).filter((name) => imported[name] === require('sluice-client')[name])
-    const loaded = Object.keys(require.cache).filter((path) => /ajv|@bufbuild|avsc|transport/.test(path))
+    const loaded = Object.keys(require.cache).filter((path) => /ajv|@bufbuild|transport/.test(path))
     console.log(JSON.stringify([Object.keys(imported), same.sort(), loaded]))`
   const printed = await runIn(project, node, ['--input-type=module', '--eval', script])
   expect(JSON.parse(printed)).toEqual([Object.keys(sdk), Object.keys(sdk), []])

@@ -9,7 +9,6 @@ import { present } from '../../base/assert.ts'
 const require = createRequire(import.meta.url)
 
 const libraries: Readonly<Record<string, () => unknown>> = {
-  avsc: (): unknown => require('avsc'),
   ajv: (): unknown => require('ajv'),
   'ajv/dist/2019.js': (): unknown => require('ajv/dist/2019.js'),
   'ajv/dist/2020.js': (): unknown => require('ajv/dist/2020.js'),

@@ -1,6 +1,6 @@
 /**
- * Describes values that a schema library would silently write as something else. `avsc` and `@bufbuild/protobuf` accept
- * any object as a map or record, so a `Map` would be written as an empty map and a `Date` as the year 1970.
+ * Describes values that a schema library would silently write as something else. `@bufbuild/protobuf` accepts
+ * any object as a map or message, so a `Map` would be written as an empty map and a `Date` as the year 1970.
  */
 import { loneSurrogateMessage, isWellFormed } from '../../base/well-formed.ts'
 
