@@ -24,7 +24,6 @@ export const typeCheckedPages = [
   'docs/guides/queues.md',
   'docs/guides/scheduled-records.md',
   'docs/guides/schema-registry.md',
-  'docs/guides/avro.md',
   'docs/migration/from-job-queues.md',
   'docs/migration/from-kafkajs.md',
 ]

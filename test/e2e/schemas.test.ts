@@ -98,6 +98,22 @@ test('schemas are added, checked and shown, and their records are produced and c
   expect((await run('consume orders --format json --max 1')).stdout).toBe(line)
   expect((await run('schema add other-value new.json')).stdout).toMatch(/with ID \d{7,}\./)
 
+  await run('topic create prices --partitions 1')
+  await writeFile(
+    join(cluster.dir, 'price.avsc'),
+    '/* licence */ {"type":"record","name":"Price","fields":[{"name":"amount","type":{"type":"bytes","logicalType":"decimal","precision":6,"scale":2}}]}',
+  )
+  expect((await run('schema add prices-value price.avsc')).status).toBe(0)
+  const price = '{"value":{"amount":"0.48"}}'
+  expect((await run('produce prices --format json', price)).stderr).toContain('use --logical-types')
+  expect((await run('produce prices --format json --logical-types', price)).status).toBe(0)
+  // The byte of 0.48 is the character "0".
+  const dump = (await run('consume prices --format json')).stdout
+  expect(dump).toMatch(/"value":\{"amount":"0"\},"valueSchemaId":\d+,"valueRawDecimals":true/)
+  expect((await run('produce prices --format json', dump)).status).toBe(0)
+  const prices = (await run('consume prices --format json --logical-types')).stdout
+  expect(prices.match(/"amount":0\.48\}/g)).toHaveLength(2)
+
   expect((await run('schema delete orders-value')).stdout).toContain('can still be read')
   expect((await run('schema delete orders-value --permanent')).status).toBe(2)
   expect((await run('schema delete orders-value --permanent --yes')).status).toBe(0)

@@ -8,6 +8,7 @@ import { expect, test } from 'vitest'
 import { Client, type Serde, serde, topic } from '../../src/app/sdk/index.ts'
 import { descriptorOf } from '../../src/core/schema/protobuf/write-descriptor.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { runWithConfluentKafka } from './confluent-python.ts'
 import { cachedDownload } from './download-cache.ts'
 import { outputOf } from './external-programs.ts'
 
@@ -49,16 +50,7 @@ async function runNode(name: string, url: string, input: string): Promise<string
 }
 
 async function runPython(_: string, url: string, input: string): Promise<string> {
-  const cwd = await cachedDownload('confluent-kafka-2.16.2', async (dir) => {
-    const requirement = 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2'
-    await outputOf(
-      'python3',
-      ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', dir, requirement],
-      { limitMs },
-    )
-  })
-  const args = [`PYTHONPATH=${cwd}`, 'python3', programOf('python_client.py'), url]
-  return outputOf('env', args, { input, limitMs })
+  return runWithConfluentKafka('python_client.py', url, input)
 }
 
 test.skipIf(process.env['INTEROP'] !== 'all').for([

@@ -239,6 +239,32 @@ test('a long beyond 2^53 is read as a bigint or rejected, never rounded', async 
   ])
 })
 
+test('Avro registers its imports in any order, and its logical types are readable as JSON', async () => {
+  await using cluster = await startWithTopics()
+  await using client = cluster.client()
+  const recordType = (name: string, type: unknown) => ({
+    type: 'record',
+    name,
+    fields: [{ name: 'f', type }],
+  })
+  const imports = {
+    'shop.Line': recordType('shop.Line', 'Price'),
+    'shop.Price': `// in euros\n${JSON.stringify(recordType('shop.Price', { type: 'bytes', logicalType: 'decimal', precision: 6, scale: 2 }))}`,
+  }
+  const value = { f: { f: { f: '40.58' } } }
+  const schema = recordType('Order', ['null', 'shop.Line'])
+  const priced = topic('orders', {
+    value: serde.avro<unknown>(schema, { imports, logicalTypes: true }),
+  })
+  await client.producer().send(priced, { value })
+  expect(await valuesOf(client, priced, 1)).toEqual([value])
+  const [bytes] = await valuesOf(client, topic('orders', { value: serde.bytes }), 1)
+  const readable = new ReadableRecords(client, { logicalTypes: true })
+  const shown = { schemaId: 3, json: '{"f":{"f":{"f":40.58}}}' }
+  expect(await readable.read(bytes as Uint8Array)).toEqual(shown)
+  expect(await readable.write(shown)).toEqual(bytes)
+})
+
 test('Protobuf encodes the message index, registers imports, and is readable as JSON', async () => {
   await using cluster = await startWithTopics('times')
   await using client = cluster.client()
