@@ -145,7 +145,13 @@ export { type Transaction } from '../../engine/client/producer/transaction.ts'
 export { type TransactionAdmin } from '../../engine/client/admin/transaction-admin.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'
 export { type StandardSchema } from '../../engine/client/serde.ts'
-export { type AvroOptions, type ProtobufOptions, type SchemaOptions, serde } from './serde.ts'
+export {
+  type AvroOptions,
+  type JsonSchemaOptions,
+  type ProtobufOptions,
+  type SchemaOptions,
+  serde,
+} from './serde.ts'
 export { type AvroValue, type JsonSchemaValue } from './schema-types.ts'
 export { type RegistryOptions } from '../../engine/client/schemas/schema-serde.ts'
 export {

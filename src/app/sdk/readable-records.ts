@@ -36,6 +36,7 @@ export class ReadableRecords {
   readonly #converters = new RecentMap<number, RecordJson | string>(1000)
   #missCount = 0
   #failure: SluiceError | undefined
+  #firstProblem: string | undefined
 
   constructor(client: { readonly connection: () => ClusterView }, options: RecordJsonOptions = {}) {
     this.#options = options
@@ -45,6 +46,11 @@ export class ReadableRecords {
   /** The error of a failed registry lookup. Once it is set, no further lookups are made. */
   get failure(): SluiceError | undefined {
     return this.#failure
+  }
+
+  /** Why the first key or value with the ID of a registered schema could not be decoded. */
+  get firstProblem(): string | undefined {
+    return this.#firstProblem
   }
 
   /** Returns undefined if no registered schema can decode the bytes, or if decoding exceeds `effort`. Never rejects. */
@@ -75,8 +81,9 @@ export class ReadableRecords {
       return typeof converter === 'object'
         ? { schemaId, ...converter.read(bytes, effort) }
         : undefined
-    } catch {
-      return undefined // the bytes only happen to start with a schema ID
+    } catch (cause) {
+      this.#firstProblem ??= `schema ${schemaId}: ${messageOf(cause)}`
+      return undefined // the bytes may only happen to start with a schema ID
     }
   }
 
@@ -112,6 +119,7 @@ export class ReadableRecords {
       converter = typeof writer === 'string' ? writer : recordJson(id, writer, this.#options)
     } catch (cause) {
       converter = `the schema ${id} cannot be used here: ${messageOf(cause)}`
+      this.#firstProblem ??= converter
     }
     if (typeof writer === 'string') this.#missCount += 1
     this.#converters.set(id, converter)

@@ -21,7 +21,11 @@ export interface EarlierVersion {
 
 export type CheckRequest =
   /** Returns the text to store and its canonical forms. */
-  | { readonly type: 'identify'; readonly schema: Omit<TypedSource, 'imports'> }
+  | {
+      readonly type: 'identify'
+      readonly schema: Omit<TypedSource, 'imports'>
+      readonly normalize?: boolean
+    }
   /** Returns the canonical forms of each stored schema. */
   | { readonly type: 'forms'; readonly stored: readonly Omit<TypedSource, 'imports'>[] }
   /** Validates the schema and returns its incompatibilities with earlier versions. */

@@ -12,6 +12,7 @@ import { avroForms } from './avro/forms.ts'
 import { parseAvro, parseAvroJson } from './avro/parse.ts'
 import { StepBudget, SchemaError } from './limits.ts'
 import { type Incompatibility, type Format } from './format.ts'
+import { bundleOf } from './json/bundle.ts'
 import { jsonIncompatibilities } from './json/compatibility.ts'
 import { jsonForms, parseJsonSchema } from './json/parse.ts'
 import { parseJson, printJson } from './json-value.ts'
@@ -19,7 +20,7 @@ import { protoIncompatibilities } from './protobuf/compatibility.ts'
 import { linkProto } from './protobuf/link.ts'
 import { protoForms } from './protobuf/print.ts'
 import { protoText } from './protobuf/read-descriptor.ts'
-import { descriptorOf } from './protobuf/write-descriptor.ts'
+import { descriptorsOf } from './protobuf/write-descriptor.ts'
 import {
   type EarlierVersion,
   type CheckRequest,
@@ -45,7 +46,7 @@ function execute(request: CheckRequest): Partial<CheckResult> {
   switch (request.type) {
     case 'identify': {
       const { schema } = request
-      const text = formats[schema.type].stored(schema.text)
+      const text = formats[schema.type].stored(schema.text, request.normalize)
       return { texts: [text], forms: [formats[schema.type].forms(text)] }
     }
     case 'forms':
@@ -54,12 +55,9 @@ function execute(request: CheckRequest): Partial<CheckResult> {
       return { problems: formats[request.schema.type].problems(request.schema, request.earlier) }
     case 'descriptors': {
       const { schema } = request
-      const files = [...schema.imports, { name: request.name, text: schema.text }]
       const imports = schema.imports.map(({ name, text }) => ({ name, text: protoText(text) }))
-      const texts = files.map(({ name, text }, index) =>
-        toBase64(descriptorOf({ text: protoText(text), imports: imports.slice(0, index) }, name)),
-      )
-      return { texts }
+      const files = descriptorsOf({ text: protoText(schema.text), imports }, request.name)
+      return { texts: files.map((bytes) => toBase64(bytes)) }
     }
     default:
       return unreachable(request)
@@ -92,7 +90,12 @@ const formats: Readonly<Record<SchemaType, FormatChecker>> = {
   JSON: checkerFor({
     stored: compact,
     forms: jsonForms,
-    parse: parseJsonSchema,
+    parse: (source, options) => {
+      const document = parseJsonSchema(source, options)
+      // Bundling rejects what no validator could run.
+      if (options.isNew) bundleOf(document)
+      return document
+    },
     incompatibilities: jsonIncompatibilities,
   }),
   PROTOBUF: checkerFor({

@@ -18,6 +18,11 @@ export interface SchemaSource {
 export interface SchemaForms {
   readonly plain: string
   readonly normal: string
+  /**
+   * The forms that a lookup also accepts, but a registration does not. Set for a Protobuf file whose declared map
+   * entries change its message indexes: these are the forms of the same file with `map<K, V>`.
+   */
+  readonly forLookup?: SchemaForms
 }
 
 /** One reason why a reader schema cannot read data written with a writer schema. */
@@ -31,8 +36,8 @@ export interface Incompatibility {
 
 /** All functions throw `SchemaError` for invalid input. */
 export interface Format<S> {
-  /** Returns the text to store in `_schemas`. */
-  readonly stored: (text: string) => string
+  /** Returns the text to store in `_schemas`. `normalize` is the flag of the request. */
+  readonly stored: (text: string, normalize?: boolean) => string
   readonly forms: (text: string) => SchemaForms
   /**
    * `isNew` is false for a stored schema, which is parsed leniently: another registry may have accepted a schema that

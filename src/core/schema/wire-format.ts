@@ -4,6 +4,7 @@
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { int32At } from '../../base/big-endian.ts'
+import { depthMax } from './limits.ts'
 
 export const schemaHeaderBytes = 5
 
@@ -22,41 +23,37 @@ export function subjectOf(topic: string, side: 'key' | 'value'): string {
 /**
  * Encodes Protobuf message indexes: `[1, 0]` is the first message nested in the second. `[0]` is shortened to a single
  * 0 byte.
+ *
+ * `isExact` pads the count with a zero byte. Every varint decoder reads the same count, and Sluice learns from the
+ * padding that the indexes are those of the registered text (see `README.md`).
  */
-export function messageIndexBytes(indexes: readonly number[]): Uint8Array {
+export function messageIndexBytes(indexes: readonly number[], isExact = false): Uint8Array {
   if (indexes.length === 1 && indexes[0] === 0) return Uint8Array.of(0)
-  const writer = new ByteWriter(16).varint(indexes.length)
+  const writer = new ByteWriter(16)
+  if (isExact && indexes.length < 64) writer.uint8(0x80 | (indexes.length * 2)).uint8(0)
+  else writer.varint(indexes.length)
   for (const index of indexes) writer.varint(index)
   return writer.finish()
 }
 
-/** The top-level messages of a file, and a function that returns the nested messages of one. */
-interface MessageTree<M> {
-  readonly nested: (message: M) => readonly M[]
-  readonly top: readonly M[]
+export interface MessageIndexes {
+  readonly indexes: readonly number[]
+  readonly isExact: boolean
+  /** The position of the message's fields in the record. */
+  readonly at: number
 }
 
-/**
- * Resolves the message indexes after the header, and returns the message type and the position of its fields. The
- * KafkaJS registry client writes no indexes, so bytes that do not resolve to a message are treated as the fields of the
- * first message.
- */
-export function messageAt<M>(
-  bytes: Uint8Array,
-  { top, nested }: MessageTree<M>,
-): { readonly message: M | undefined; readonly at: number } {
-  if (bytes[schemaHeaderBytes] === 0) return { message: top[0], at: schemaHeaderBytes + 1 }
-  const fallback = { message: top[0], at: schemaHeaderBytes }
+/** Reads the message indexes after the header. Returns undefined if the bytes there cannot be indexes. */
+export function messageIndexesAt(bytes: Uint8Array): MessageIndexes | undefined {
   try {
     const reader = new ByteReader(bytes, schemaHeaderBytes)
-    let message: M | undefined
-    for (let left = reader.varint(); left > 0; left--) {
-      message = (message === undefined ? top : nested(message))[reader.varint()]
-      if (message === undefined) return fallback
-    }
-    return message === undefined ? fallback : { message, at: reader.at }
+    const count = reader.varint()
+    if (count < 0 || count > depthMax) return undefined
+    const isExact = count < 64 && reader.at > schemaHeaderBytes + 1
+    const indexes = count === 0 ? [0] : Array.from({ length: count }, () => reader.varint())
+    return { indexes, isExact, at: reader.at }
   } catch (cause) {
-    if (cause instanceof MalformedBytesError) return fallback
+    if (cause instanceof MalformedBytesError) return undefined
     throw cause
   }
 }

@@ -1,8 +1,12 @@
 /** The JSON Schema codec, which writes JSON after the schema ID, and value validation with `ajv`. */
 import type { Ajv, ErrorObject } from 'ajv'
 import { type SchemaImport } from '../../core/api/schemas.ts'
+import { parseDecimal, unscaledAt } from '../../core/schema/avro/decimal.ts'
+import { bundleOf } from '../../core/schema/json/bundle.ts'
+import { parseJsonSchema } from '../../core/schema/json/parse.ts'
+import { regExpOf } from '../../core/schema/json/pattern.ts'
 import { schemaHeaderBytes } from '../../core/schema/wire-format.ts'
-import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'
+import { type SchemaCodec, type SchemaFile } from '../../engine/ports/schema-codec.ts'
 import { loadLibrary } from './library.ts'
 import { RecordMemory } from './record-memory.ts'
 
@@ -14,13 +18,13 @@ interface Utf8Writer {
  * `json` converts values to validated text and bytes back to values. Reading JSON does not need the writer's schema.
  */
 export function jsonCodec<T>(
-  text: string,
+  file: SchemaFile,
   json: { readonly write: (value: T) => string; readonly read: (bytes: Uint8Array) => T },
 ): SchemaCodec<T> {
   const memory = new RecordMemory()
   return {
     type: 'JSON',
-    file: { text, imports: [] },
+    file,
     write: (value, id) => {
       const written = json.write(value)
       const bytesMax = written.length < 4096 ? written.length * 3 : Buffer.byteLength(written)
@@ -36,7 +40,7 @@ export function jsonCodec<T>(
 /**
  * Compiles a validator, which returns an error message for a value that does not match the schema. With
  * `fillsDefaults`, it also fills in the defaults of missing properties. Throws if the schema is invalid. A `$ref` is
- * never fetched.
+ * never fetched, and `format` is only an annotation, as specified since draft 2019-09.
  */
 export function jsonValidator(
   text: string,
@@ -45,24 +49,46 @@ export function jsonValidator(
     fillsDefaults = false,
   }: { readonly imports?: readonly SchemaImport[]; readonly fillsDefaults?: boolean },
 ): (value: unknown) => string | undefined {
-  const draft = /"\$schema"\s*:\s*"[^"]*\/(2019|2020)-/.exec(text)?.[1]
-  const loaded = loadLibrary(draft === undefined ? 'ajv' : `ajv/dist/${draft}.js`) as {
-    readonly default: typeof Ajv
-  }
-  // The registry validates the schema itself. `format` is only an annotation, as specified since draft 2019-09.
+  const bundle = bundleOf(parseJsonSchema({ text, imports }, { isNew: false }))
+  const loaded = loadLibrary('ajv/dist/2020.js') as { readonly default: typeof Ajv }
   const ajv = new loaded.default({
     strict: false,
+    meta: false,
     validateSchema: false,
-    validateFormats: false,
     useDefaults: fillsDefaults,
+    // Every object inherits properties such as `constructor`. Telling them from its own is slower.
+    ownProperties: Object.getOwnPropertyNames(Object.prototype).some((name) =>
+      bundle.includes(`"${name}"`),
+    ),
+    code: { regExp: Object.assign((pattern: string) => regExpOf(pattern), { code: 'regExpOf' }) },
   })
-  for (const one of imports) ajv.addSchema(JSON.parse(one.text) as object, one.name)
-  const validate = ajv.compile(JSON.parse(text) as object)
+  ajv.removeKeyword('multipleOf').addKeyword({
+    keyword: 'multipleOf',
+    type: 'number',
+    errors: false,
+    validate: (divisor: number, value: number) => isMultiple(value, divisor),
+    error: { message: ({ schema }) => `must be multiple of ${String(schema)}` },
+  })
+  const validate = ajv.compile(JSON.parse(bundle) as object)
   return (value) => (validate(value) ? undefined : formatError(validate.errors?.[0]))
 }
 
+/** Compares the numbers as they are written in JSON. In binary, 19.99 / 0.01 is 1998.9999999999998. */
+function isMultiple(value: number, divisor: number): boolean {
+  const quotient = value / divisor
+  if (Number.isSafeInteger(quotient) && (quotient !== 0 || value === 0)) return true
+  const [top, bottom] = [parseDecimal(String(value)), parseDecimal(String(divisor))]
+  if (top === undefined || bottom === undefined || bottom.unscaled === 0n) return false
+  const unscaled = unscaledAt(top, bottom.scale)
+  return unscaled !== undefined && unscaled % bottom.unscaled === 0n
+}
+
 function formatError(error: ErrorObject | undefined): string {
-  const path = error?.instancePath.slice(1).replaceAll('/', '.') ?? ''
-  const unknownProperty: unknown = error?.params['additionalProperty']
-  return `${path === '' ? 'the value' : path} ${error?.message ?? 'does not match the schema'}${typeof unknownProperty === 'string' ? `: ${unknownProperty}` : ''}`
+  const steps = error?.instancePath.split('/').slice(1) ?? []
+  const path = steps.map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~')).join('.')
+  const property: unknown =
+    error?.params['additionalProperty'] ??
+    error?.params['unevaluatedProperty'] ??
+    error?.propertyName
+  return `${path === '' ? 'the value' : path} ${error?.message ?? 'does not match the schema'}${typeof property === 'string' ? `: ${property}` : ''}`
 }

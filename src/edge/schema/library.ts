@@ -9,10 +9,7 @@ import { present } from '../../base/assert.ts'
 const require = createRequire(import.meta.url)
 
 const libraries: Readonly<Record<string, () => unknown>> = {
-  ajv: (): unknown => require('ajv'),
-  'ajv/dist/2019.js': (): unknown => require('ajv/dist/2019.js'),
   'ajv/dist/2020.js': (): unknown => require('ajv/dist/2020.js'),
-  'ajv-draft-04': (): unknown => require('ajv-draft-04'),
   '@bufbuild/protobuf': (): unknown => require('@bufbuild/protobuf'),
   '@bufbuild/protobuf/wkt': (): unknown => require('@bufbuild/protobuf/wkt'),
 }

@@ -2,82 +2,88 @@
 import type { DescFile, DescMessage } from '@bufbuild/protobuf'
 import { setInt32 } from '../../base/big-endian.ts'
 import { type SchemaImport } from '../../core/api/schemas.ts'
-import { schemaHeaderBytes, messageAt, messageIndexBytes } from '../../core/schema/wire-format.ts'
-import { isBuiltIn } from '../../core/schema/protobuf/file.ts'
+import { schemaHeaderBytes } from '../../core/schema/wire-format.ts'
+import { isBuiltIn, isKnownBuiltIn } from '../../core/schema/protobuf/built-in.ts'
 import { linkProto } from '../../core/schema/protobuf/link.ts'
 import { ownEntry } from '../../base/own-entry.ts'
 import { parseProto } from '../../core/schema/protobuf/parse.ts'
-import { descriptorOf } from '../../core/schema/protobuf/write-descriptor.ts'
-import {
-  type SchemaCodec,
-  type SchemaFile,
-  type WriterSchema,
-} from '../../engine/ports/schema-codec.ts'
+import { descriptorsOf } from '../../core/schema/protobuf/write-descriptor.ts'
+import { type SchemaCodec, type SchemaFile } from '../../engine/ports/schema-codec.ts'
 import { formatMismatch } from './mismatch.ts'
+import { indexWriter, type MapEntries, messageOfRecord, pathOf } from './protobuf-indexes.ts'
 import {
-  fileDescriptor,
-  indexesOf,
   linkedFile,
   messageIn,
   protobufLibrary,
   wellKnown,
+  writerFile,
 } from './protobuf-library.ts'
+import { withLogicalTexts, withoutLogicalTexts } from './protobuf-logical-types.ts'
 import { messageMismatch } from './protobuf-mismatch.ts'
+import { hasChangedFields, wireMismatch } from './protobuf-wire-check.ts'
+
+export interface ProtobufCodecOptions {
+  readonly message?: string
+  /** The texts of imported files, by path. */
+  readonly imports?: Readonly<Record<string, string>>
+  readonly logicalTypes?: boolean
+  readonly mapEntries?: MapEntries
+}
 
 /** The codec for a generated type. Its file is registered as a descriptor. */
-export function generatedCodec<T>(message: DescMessage): SchemaCodec<T> {
+export function generatedCodec<T>(
+  message: DescMessage,
+  options: ProtobufCodecOptions,
+): SchemaCodec<T> {
   const fileOf = ({ proto, dependencies }: DescFile): SchemaFile => ({
     text: Buffer.from(
       protobufLibrary().toBinary(wellKnown().FileDescriptorProtoSchema, proto),
     ).toString('base64'),
     imports: dependencies.flatMap((one) =>
-      isBuiltIn(one.proto.name) ? [] : [{ name: one.proto.name, ...fileOf(one) }],
+      isKnownBuiltIn(one.proto.name) ? [] : [{ name: one.proto.name, ...fileOf(one) }],
     ),
   })
-  return codecOf(message, fileOf(message.file))
+  return codecOf(message, fileOf(message.file), options)
 }
 
-/** The codec for a message in .proto text. `texts` has the imported files by path. Throws if the schema is invalid. */
-export function textCodec<T>(
-  text: string,
-  name: string | undefined,
-  texts: Readonly<Record<string, string>>,
-): SchemaCodec<T> {
+/** The codec for a message in .proto text. Throws if the schema is invalid. */
+export function textCodec<T>(text: string, options: ProtobufCodecOptions): SchemaCodec<T> {
   const imports: SchemaImport[] = []
+  const files = new Map<string, SchemaFile>()
   const fileOf = (source: string, path: readonly string[]): SchemaFile => ({
     text: source,
-    imports: parseProto(source).imports.flatMap(({ path: next }) => {
-      if (isBuiltIn(next)) return []
-      const imported = ownEntry(texts, next)
+    imports: [...new Set(parseProto(source).imports.map((one) => one.path))].flatMap((name) => {
+      const imported = ownEntry(options.imports ?? {}, name)
+      if (imported === undefined ? isBuiltIn(name) : isKnownBuiltIn(name)) return []
       if (imported === undefined)
         throw new Error(
-          `the schema imports ${next}: pass its text with { imports: { '${next}': text } }`,
+          `the schema imports ${name}: pass its text with { imports: { '${name}': text } }`,
         )
-      if (path.includes(next)) throw new Error(`${next} has a circular import`)
-      const file = fileOf(imported, [...path, next])
-      if (!imports.some((one) => one.name === next)) imports.push({ name: next, text: imported })
-      return [{ name: next, ...file }]
+      if (path.includes(name)) throw new Error(`${name} has a circular import`)
+      const file = files.get(name) ?? fileOf(imported, [...path, name])
+      if (!files.has(name)) imports.push({ name, text: imported })
+      files.set(name, file)
+      return [{ name, ...file }]
     }),
   })
   const file = fileOf(text, [])
   linkProto({ text, imports }, { isNew: true })
-  const others = imports.map((one, index) =>
-    descriptorOf({ text: one.text, imports: imports.slice(0, index) }, one.name),
-  )
-  return codecOf(
-    messageIn(linkedFile(descriptorOf({ text, imports }, 'schema.proto'), others), name),
-    file,
-  )
+  const linked = linkedFile(descriptorsOf({ text, imports }, 'schema.proto'))
+  return codecOf(messageIn(linked, options.message), file, options)
 }
 
-function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
-  const { create, toBinary, fromBinary } = protobufLibrary()
-  const indexBytes = messageIndexBytes(indexesOf(message))
-  const bodyAt = schemaHeaderBytes + indexBytes.length
+function codecOf<T>(
+  message: DescMessage,
+  file: SchemaFile,
+  { logicalTypes = false, mapEntries }: ProtobufCodecOptions,
+): SchemaCodec<T> {
+  const { create, toBinary } = protobufLibrary()
+  const indexBytesOf = indexWriter(message, mapEntries)
   return {
     type: 'PROTOBUF',
     file,
-    write: (value, id) => {
+    write: (given, id) => {
+      const value = logicalTypes ? withoutLogicalTexts(message, given) : given
       if (typeof value !== 'object' || value === null)
         throw new Error(
           `a value of type ${message.typeName} must be an object, not ${String(value)}`,
@@ -85,6 +91,8 @@ function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
       const mismatch = messageMismatch(message, value)
       if (mismatch !== undefined) throw new Error(formatMismatch(mismatch))
       const body = toBinary(message, create(message, value as Record<string, unknown>))
+      const indexBytes = indexBytesOf(body)
+      const bodyAt = schemaHeaderBytes + indexBytes.length
       // Not allocated from a `RecordMemory`: in combination with this library's own arrays, that measured 15% slower.
       const record = new Uint8Array(bodyAt + body.length)
       setInt32(record, 1, id)
@@ -94,31 +102,46 @@ function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
       return record
     },
     readerFor: (writer) => {
-      const names = writer === undefined ? ownNames(message.file.messages) : writerNames(writer)
-      const nested = { top: names, nested: (one: MessageName) => one.nested }
+      const written = writer === undefined ? message.file : writerFile(writer).file
+      const decoders = new Map<DescMessage, (body: Uint8Array) => unknown>()
       return (bytes) => {
-        const { message: written, at } = messageAt(bytes, nested)
-        if (written?.name === message.name) return fromBinary(message, bytes.subarray(at)) as T
-        throw new Error(
-          `the record’s message type is ${written?.name ?? 'not in its schema'}, but this serde reads ${message.name}`,
-        )
+        const { message: type, at } = messageOfRecord(written, bytes, mapEntries)
+        let decode = decoders.get(type)
+        if (decode === undefined) decoders.set(type, (decode = decoderOf(message, type)))
+        const value = decode(bytes.subarray(at))
+        return (logicalTypes ? withLogicalTexts(message, value) : value) as T
       }
     },
   }
 }
 
-/** Fields are identified by number, so the writer's file is needed only to determine a record's message type. */
-interface MessageName {
-  readonly name: string
-  readonly nested: readonly MessageName[]
+/** Throws if the writer's type is another message than the reader's. */
+function decoderOf(reader: DescMessage, writer: DescMessage): (body: Uint8Array) => unknown {
+  const [read, written] = [nameInFile(reader), nameInFile(writer)]
+  // A message may have moved within its file, but `Refund.Created` is not `Order.Created` if either file has both.
+  const isMoved =
+    reader.name === writer.name &&
+    !namesIn(writer.file.messages).includes(read) &&
+    !namesIn(reader.file.messages).includes(written)
+  if (read !== written && !isMoved) {
+    const [own, other] = reader.name === writer.name ? [read, written] : [reader.name, writer.name]
+    throw new Error(`the record’s message type is ${other}, but this serde reads ${own}`)
+  }
+  const { fromBinary } = protobufLibrary()
+  if (!hasChangedFields({ reader, writer })) return (body) => fromBinary(reader, body)
+  return (body) => {
+    const mismatch = wireMismatch({ reader, writer }, body)
+    if (mismatch !== undefined) throw new Error(formatMismatch(mismatch))
+    return fromBinary(reader, body)
+  }
 }
 
-function ownNames(messages: readonly DescMessage[]): readonly MessageName[] {
-  return messages.map(({ name, nestedMessages }) => ({ name, nested: ownNames(nestedMessages) }))
+function nameInFile(message: DescMessage): string {
+  return pathOf(message)
+    .map(({ name }) => name)
+    .join('.')
 }
 
-function writerNames({ schema }: WriterSchema): readonly MessageName[] {
-  const namesOf = (messages: readonly DescMessage['proto'][]): readonly MessageName[] =>
-    messages.map(({ name, nestedType }) => ({ name, nested: namesOf(nestedType) }))
-  return namesOf(fileDescriptor(Buffer.from(schema.text, 'base64')).messageType)
+function namesIn(messages: readonly DescMessage[]): readonly string[] {
+  return messages.flatMap((one) => [nameInFile(one), ...namesIn(one.nestedMessages)])
 }

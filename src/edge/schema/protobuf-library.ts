@@ -4,6 +4,8 @@
  */
 import type * as Protobuf from '@bufbuild/protobuf'
 import type * as WellKnown from '@bufbuild/protobuf/wkt'
+import { builtInTexts, isBuiltIn } from '../../core/schema/protobuf/built-in.ts'
+import { descriptorOf } from '../../core/schema/protobuf/write-descriptor.ts'
 import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
 import { loadLibrary } from './library.ts'
 
@@ -15,41 +17,62 @@ export function wellKnown(): typeof WellKnown {
   return loadLibrary('@bufbuild/protobuf/wkt') as typeof WellKnown
 }
 
-export function fileDescriptor(bytes: Uint8Array): WellKnown.FileDescriptorProto {
+function fileDescriptor(bytes: Uint8Array): WellKnown.FileDescriptorProto {
   return protobufLibrary().fromBinary(wellKnown().FileDescriptorProtoSchema, bytes)
 }
 
+export interface LinkedFile {
+  readonly file: Protobuf.DescFile
+  readonly types: Protobuf.Registry
+}
+
 /**
- * Links a file descriptor with its imports, which must be in `others` or among Google's well-known types. Throws if one
- * is missing.
+ * Links the last of the descriptors. Each must follow its imports, except for built-in files. Throws if an import is
+ * missing.
  */
-export function linkedFile(
-  main: Uint8Array,
-  others: readonly Uint8Array[],
-): { file: Protobuf.DescFile; types: Protobuf.Registry } {
-  const builtIn = Object.entries(wellKnown()).flatMap(([name, value]) =>
+export function linkedFile(descriptors: readonly Uint8Array[]): LinkedFile {
+  const { create, createFileRegistry, createRegistry } = protobufLibrary()
+  const libraryFiles = Object.entries(wellKnown()).flatMap(([name, value]) =>
     name.startsWith('file_') ? [value as Protobuf.DescFile] : [],
   )
-  const [proto, imported] = [fileDescriptor(main), others.map(fileDescriptor)]
-  const types = protobufLibrary().createFileRegistry(
-    proto,
-    (path) =>
-      builtIn.find((one) => one.proto.name === path) ?? imported.find(({ name }) => name === path),
-  )
-  const file = types.getFile(proto.name)
-  if (file === undefined) throw new Error(`${proto.name} is missing`)
-  return { file, types }
+  const libraryFileAt = (path: string): WellKnown.FileDescriptorProto | undefined =>
+    libraryFiles.find((one) => one.proto.name === path)?.proto
+  const protos: WellKnown.FileDescriptorProto[] = []
+  const paths = new Set<string>()
+  const add = (proto: WellKnown.FileDescriptorProto): void => {
+    for (const path of proto.dependency) {
+      const builtIn = paths.has(path) ? undefined : (libraryFileAt(path) ?? builtInFileAt(path))
+      if (builtIn !== undefined) add(builtIn)
+    }
+    // An unknown built-in file can only have been imported for its options.
+    const isKept = (path: string): boolean => paths.has(path) || !isBuiltIn(path)
+    if (!proto.dependency.every(isKept)) proto.dependency = proto.dependency.filter(isKept)
+    protos.push(proto)
+    paths.add(proto.name)
+  }
+  const given = descriptors.map(fileDescriptor)
+  for (const proto of given)
+    add(proto === given.at(-1) ? proto : (libraryFileAt(proto.name) ?? proto))
+  const own = createFileRegistry(create(wellKnown().FileDescriptorSetSchema, { file: protos }))
+  const file = own.getFile(given.at(-1)?.name ?? '')
+  if (file === undefined) throw new Error('the schema has no descriptor')
+  // An Any can hold a well-known type that the schema does not import.
+  return { file, types: createRegistry(...libraryFiles, own) }
+}
+
+function builtInFileAt(path: string): WellKnown.FileDescriptorProto | undefined {
+  const text = builtInTexts.get(path)
+  return text === undefined ? undefined : fileDescriptor(descriptorOf({ text, imports: [] }, path))
 }
 
 /** Links the descriptors of a schema that was fetched from the registry. */
-export function writerFile({ schema, imports }: WriterSchema): ReturnType<typeof linkedFile> {
-  const bytesOf = ({ text }: { readonly text: string }): Uint8Array => Buffer.from(text, 'base64')
-  return linkedFile(bytesOf(schema), imports.map(bytesOf))
+export function writerFile({ schema, imports }: WriterSchema): LinkedFile {
+  return linkedFile([...imports, schema].map(({ text }) => Buffer.from(text, 'base64')))
 }
 
 /** Finds a message by name, with or without the file's package. Without a name, returns the file's first message. */
 export function messageIn(
-  { file, types }: ReturnType<typeof linkedFile>,
+  { file, types }: LinkedFile,
   name: string | undefined,
 ): Protobuf.DescMessage {
   const found =
@@ -59,11 +82,4 @@ export function messageIn(
   if (found?.file === file) return found
   const names = file.messages.map((one) => one.name).join(', ')
   throw new Error(`the schema has no message${name === undefined ? '' : ` ${name}, only ${names}`}`)
-}
-
-/** The message indexes of a type, as written in records. Map entry types are not counted, as in the .proto text. */
-export function indexesOf(message: Protobuf.DescMessage): readonly number[] {
-  const { parent, file } = message
-  if (parent === undefined) return [file.messages.indexOf(message)]
-  return [...indexesOf(parent), parent.nestedMessages.indexOf(message)]
 }

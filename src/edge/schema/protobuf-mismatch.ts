@@ -3,6 +3,7 @@
  * types, which a serde created from .proto text does not have.
  */
 import type { DescField, DescMessage, DescOneof } from '@bufbuild/protobuf'
+import { scalarNames } from '../../core/schema/protobuf/file.ts'
 import {
   prefixPath,
   isRecordLike,
@@ -11,25 +12,6 @@ import {
   mismatchOf,
   stringMismatch,
 } from './mismatch.ts'
-
-/** The names of the scalar types, by type number in `descriptor.proto`. */
-const scalarNames: Readonly<Record<number, string>> = {
-  1: 'double',
-  2: 'float',
-  3: 'int64',
-  4: 'uint64',
-  5: 'int32',
-  6: 'fixed64',
-  7: 'fixed32',
-  8: 'bool',
-  9: 'string',
-  12: 'bytes',
-  13: 'uint32',
-  15: 'sfixed32',
-  16: 'sfixed64',
-  17: 'sint32',
-  18: 'sint64',
-}
 
 /**
  * Returns undefined if the value would survive a round trip. An unknown property is allowed, unless it is another
@@ -96,7 +78,7 @@ function itemMismatch(
   value: unknown,
 ): Mismatch | undefined {
   if (message === undefined) {
-    const name = scalar === undefined ? 'an enum number' : (scalarNames[scalar] ?? '')
+    const name = scalar === undefined ? 'an enum number' : (scalarNames.get(scalar) ?? '')
     return fitsScalar(name, value) ? stringMismatch(value) : mismatchOf(value, name)
   }
   const isJson =

@@ -8,12 +8,16 @@ import { setInt32 } from '../../base/big-endian.ts'
 import { parseAvro } from '../../core/schema/avro/parse.ts'
 import { avroJson } from '../../core/schema/avro/values.ts'
 import { StepBudget } from '../../core/schema/limits.ts'
-import { schemaHeaderBytes, messageAt, messageIndexBytes } from '../../core/schema/wire-format.ts'
+import { schemaHeaderBytes } from '../../core/schema/wire-format.ts'
 import { parseJson, printJson } from '../../core/schema/json-value.ts'
 import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
 import { jsonValidator } from './json-codec.ts'
+import { formatMismatch } from './mismatch.ts'
 import { chargeProtobufCost } from './protobuf-cost.ts'
-import { indexesOf, messageIn, protobufLibrary, writerFile } from './protobuf-library.ts'
+import { indexWriter, messageOfRecord } from './protobuf-indexes.ts'
+import { checkPropertyNames, protobufFromJson, protobufToJson } from './protobuf-json.ts'
+import { messageIn, writerFile } from './protobuf-library.ts'
+import { wireMismatch } from './protobuf-wire-check.ts'
 
 /** Both functions throw an error that describes the mismatch. */
 export interface RecordJson {
@@ -30,7 +34,7 @@ export interface RecordJson {
 }
 
 export interface RecordJsonOptions {
-  /** Avro decimals are numbers, and dates, times, timestamps and UUIDs are strings. Default false. */
+  /** Decimals are numbers, and dates, times, timestamps and UUIDs are strings. Default false. */
   readonly logicalTypes?: boolean | undefined
 }
 
@@ -75,27 +79,27 @@ function plainJson({ schema, imports }: WriterSchema): RecordJson {
   }
 }
 
-function protobufJson(writer: WriterSchema): RecordJson {
-  const { fromBinary, toBinary, fromJsonString, toJsonString } = protobufLibrary()
+function protobufJson(writer: WriterSchema, options: RecordJsonOptions): RecordJson {
   const linked = writerFile(writer)
   const { file, types: registry } = linked
+  checkPropertyNames(registry)
   return {
     read: (bytes, budget) => {
-      const { message, at } = messageAt(bytes, {
-        top: file.messages,
-        nested: (one) => one.nestedMessages,
+      const { message, at } = messageOfRecord(file, bytes)
+      const body = bytes.subarray(at)
+      if (budget !== undefined) chargeProtobufCost(message, body, { registry, budget })
+      const mismatch = wireMismatch({ reader: message, writer: message }, body)
+      if (mismatch !== undefined) throw new Error(formatMismatch(mismatch))
+      const json = protobufToJson(message, body, {
+        registry,
+        showsLogicalTypes: options.logicalTypes === true,
       })
-      if (message === undefined) throw new Error('the schema has no message')
-      if (budget !== undefined)
-        chargeProtobufCost(message, bytes.subarray(at), { registry, budget })
-      const options = { registry, useProtoFieldName: true, alwaysEmitImplicit: true }
-      const json = toJsonString(message, fromBinary(message, bytes.subarray(at)), options)
       return message === file.messages[0] ? { json } : { json, message: message.typeName }
     },
     write: (json, name) => {
       const message = messageIn(linked, name)
-      const body = toBinary(message, fromJsonString(message, json, { registry }))
-      return concatBytes([messageIndexBytes(indexesOf(message)), body])
+      const body = protobufFromJson(message, json, registry)
+      return concatBytes([indexWriter(message)(body), body])
     },
   }
 }

@@ -148,7 +148,7 @@ export class RegistryShardService {
     caller: RequestDeadline,
   ): RegistryResult<'look-up-schema'> {
     const versions = await this.#read((registry) => versionsIn(registry, request), caller)
-    const lookup = versions.ok ? await this.#find(request, caller) : versions
+    const lookup = versions.ok ? await this.#find(request, caller, { isLookup: true }) : versions
     if (!lookup.ok) return lookup
     const { found } = lookup.value
     if (found !== undefined) return ok({ found: toSubjectVersion(found) })
@@ -187,15 +187,19 @@ export class RegistryShardService {
   async #find(
     request: SchemaRequest,
     caller: RequestDeadline,
+    { isLookup = false } = {},
   ): Promise<
     Outcome<{ readonly candidate: Candidate; readonly found: StoredVersion | undefined }>
   > {
     const { subject } = request
     const find = (registry: Registry, schema: SchemaText) => {
       const isNormalized = request.normalize || registry.settingsOf(subject).normalize
-      const isSame = schemaMatcher(schema, { formsOf: (one) => this.#forms.get(one), isNormalized })
-      const candidate = { subject, schema, isSame }
-      return ok({ candidate, found: findVersion(registry, candidate, request) })
+      const by = { formsOf: (one: SchemaText) => this.#forms.get(one), isNormalized }
+      const candidate = { subject, schema, isSame: schemaMatcher(schema, by) }
+      const found = findVersion(registry, candidate, request)
+      if (found !== undefined || !isLookup) return ok({ candidate, found })
+      const isSame = schemaMatcher(schema, { ...by, isFallback: true })
+      return ok({ candidate, found: findVersion(registry, { ...candidate, isSame }, request) })
     }
     const exact = await this.#read((registry) => {
       const schema = pinReferences(registry, request.schema)
@@ -203,7 +207,11 @@ export class RegistryShardService {
     }, caller)
     if (!exact.ok || exact.value.found?.isDeleted === false) return exact
     const given = exact.value.candidate.schema
-    const identified = await this.#deps.checker({ type: 'identify', schema: given })
+    const identified = await this.#deps.checker({
+      type: 'identify',
+      schema: given,
+      normalize: request.normalize,
+    })
     if (!identified.ok) return identified
     const schema = { ...given, text: identified.value.texts[0] ?? given.text }
     for (const forms of identified.value.forms) this.#forms.set(schema, forms)

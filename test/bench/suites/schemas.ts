@@ -59,7 +59,7 @@ export const schemas: Suite = async ({ isQuick }) => {
   const type = avsc.Type.forSchema(avro as avsc.Schema)
   const { create, toBinary } = protobufLibrary()
   const message = messageIn(
-    linkedFile(descriptorOf({ text: proto, imports: [] }, 'order.proto'), []),
+    linkedFile([descriptorOf({ text: proto, imports: [] }, 'order.proto')]),
     'Order',
   )
   const validate = new Ajv().compile(json)

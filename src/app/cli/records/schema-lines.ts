@@ -38,6 +38,7 @@ export class SchemaLines {
   readonly #deps: SchemaLinesDeps
   readonly #records: ReadableRecords
   readonly #latest = new Map<Side, Promise<number | undefined>>()
+  #hasNotedProblem = false
 
   constructor(deps: SchemaLinesDeps) {
     this.#deps = deps
@@ -61,6 +62,13 @@ export class SchemaLines {
     const readable = {
       key: this.#records.readCached(record.key),
       value: this.#records.readCached(record.value),
+    }
+    const { firstProblem } = this.#records
+    if (firstProblem !== undefined && !this.#hasNotedProblem) {
+      this.#hasNotedProblem = true
+      this.#deps.shell.note(
+        `Records that their schema cannot decode are printed as bytes. The first: ${firstProblem}`,
+      )
     }
     if (readable.key === undefined && readable.value === undefined) return undefined
     const fields = Object.entries(jsonOf(record)).flatMap(([name, plain]) => {

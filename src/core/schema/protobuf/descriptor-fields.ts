@@ -112,7 +112,10 @@ const optionRows = {
     [41, 'php_namespace'],
     [45, 'ruby_package'],
   ],
-  message: [[3, 'deprecated', flag]],
+  message: [
+    [3, 'deprecated', flag],
+    [7, 'map_entry', flag],
+  ],
   field: [
     [2, 'packed', flag],
     [3, 'deprecated', flag],

@@ -35,6 +35,10 @@ export interface ProtoScope {
 export interface ProtoMessage extends ProtoScope {
   readonly name: string
   readonly fields: readonly ProtoField[]
+  /** The number of `map<K, V>` fields that precede this message in its parent. */
+  readonly mapsBefore: number
+  /** The number of declared map entries that precede it. Each adds one to its message index. */
+  readonly entriesBefore: number
 }
 
 export interface ProtoFile extends ProtoScope {
@@ -62,12 +66,11 @@ export const scalarNumbers: ReadonlyMap<string, number> = new Map([
   ['sint64', 18],
 ])
 
+export const scalarNames: ReadonlyMap<number, string> = new Map(
+  [...scalarNumbers].map(([name, number]) => [number, name]),
+)
+
 /** Qualifies a name: `Order` in the scope `shop` is `shop.Order`. */
 export function nameWithin(scope: string, name: string): string {
   return scope === '' ? name : `${scope}.${name}`
-}
-
-/** Whether a file is built into every registry. Clients import such files without registering them. */
-export function isBuiltIn(path: string): boolean {
-  return /^(google\/(protobuf|type)|confluent)\//.test(path)
 }

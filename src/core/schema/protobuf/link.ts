@@ -4,8 +4,9 @@
  */
 import { quoted, SchemaError } from '../limits.ts'
 import { type SchemaSource } from '../format.ts'
+import { builtInTexts, isBuiltIn, wellKnownFiles } from './built-in.ts'
+import { camelCase, optionIn } from './descriptor-fields.ts'
 import {
-  isBuiltIn,
   nameWithin,
   type ProtoEnum,
   type ProtoField,
@@ -29,11 +30,10 @@ export interface LinkedFile {
 export interface FieldType {
   readonly kind: 'scalar' | 'enum' | 'message'
   readonly name: string
+  /** The path of the built-in file that declares the type, unless a referenced schema declares it too. */
+  readonly builtInPath?: string
 }
 
-/** The enums in the built-in files. All other types in those files are messages. */
-const builtInEnums =
-  /^google\.(protobuf\.(NullValue|Syntax)|type\.(DayOfWeek|Month|CalendarPeriod))$/
 const numberMax = 2 ** 29 - 1
 
 /** Throws `SchemaError`. */
@@ -55,7 +55,7 @@ export function linkProto(
     if (seen.has(name)) throw new SchemaError(`${name} is defined twice`)
     seen.add(name)
     if ('fields' in type) checkFields(linked, name, type)
-    else if (type.values.length === 0) throw new SchemaError(`${name} is an enum without values`)
+    else checkEnum(file, name, type)
   }
   return linked
 }
@@ -87,10 +87,76 @@ export function resolveType(
   for (let count = parts.length; count >= 0; count--) {
     const name = nameWithin(parts.slice(0, count).join('.'), bare)
     const type = types.get(name)
-    if (type !== undefined) return { kind: 'fields' in type ? 'message' : 'enum', name }
+    const found = type === undefined ? builtInType(name) : { kind: kindOf(type), name }
+    if (found !== undefined) return found
   }
-  if (!/^(google\.(protobuf|type)|confluent)\./.test(bare)) return undefined
-  return { kind: builtInEnums.test(bare) ? 'enum' : 'message', name: bare }
+  return undefined
+}
+
+function kindOf(type: ProtoMessage | ProtoEnum): FieldType['kind'] {
+  return 'fields' in type ? 'message' : 'enum'
+}
+
+let builtInTypes: ReadonlyMap<string, FieldType> | undefined
+
+function builtInType(name: string): FieldType | undefined {
+  if (!/^(google|confluent)\./.test(name)) return undefined
+  builtInTypes ??= new Map(listBuiltInTypes().map((type) => [type.name, type]))
+  return builtInTypes.get(name)
+}
+
+function listBuiltInTypes(): readonly FieldType[] {
+  const wellKnown = [...wellKnownFiles].flatMap(([builtInPath, { messages, enums }]) =>
+    [...messages, ...enums].map((name): FieldType => ({
+      kind: enums.includes(name) ? 'enum' : 'message',
+      name: `google.protobuf.${name}`,
+      builtInPath,
+    })),
+  )
+  const declared = [...builtInTexts].flatMap(([builtInPath, text]) =>
+    [...typesIn([parseProto(text)])].map(([name, type]) => ({
+      kind: kindOf(type),
+      name,
+      builtInPath,
+    })),
+  )
+  return [...wellKnown, ...declared]
+}
+
+function checkEnum({ syntax }: ProtoFile, name: string, { values }: ProtoEnum): void {
+  if (values.length === 0) throw new SchemaError(`${name} is an enum without values`)
+  if (syntax === 'proto3' && values[0]?.number !== 0)
+    throw new SchemaError(`${name} does not start with the value 0, which proto3 requires`)
+  const seen = new Set<string>()
+  for (const value of values) {
+    if (seen.has(value.name)) throw new SchemaError(`${name}.${value.name} is defined twice`)
+    if (value.number < -(2 ** 31) || value.number >= 2 ** 31)
+      throw new SchemaError(`${name}.${value.name} has a number that does not fit in 32 bits`)
+    seen.add(value.name)
+  }
+}
+
+/** Rejects two fields that would share a JSON key, or a property of a decoded value. */
+function checkNames(scope: string, { fields }: ProtoMessage): void {
+  const owners = new Map<string, string>()
+  const claim = (key: string, owner: string): void => {
+    const other = owners.get(key) ?? owner
+    if (other !== owner)
+      throw new SchemaError(
+        `${scope}: ${other} and ${owner} have the same ${key}: rename one of them`,
+      )
+    owners.set(key, owner)
+  }
+  for (const { name, options } of fields) {
+    for (const key of [name, optionIn(options, 'json_name') ?? camelCase(name)])
+      claim(`JSON name ${key}`, name)
+    claim(`camelCase name ${camelCase(name)}`, name)
+  }
+  const plain = fields.filter(({ oneof }) => oneof === undefined)
+  const properties = new Set(plain.map(({ name }) => camelCase(name)))
+  for (const { oneof } of fields)
+    if (oneof !== undefined && properties.has(camelCase(oneof)))
+      claim(`camelCase name ${camelCase(oneof)}`, `the oneof ${oneof}`)
 }
 
 function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoMessage): void {
@@ -103,6 +169,7 @@ function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoM
     label,
     keyType,
     oneof,
+    options,
   }: ProtoField): string | undefined => {
     const other = taken.get(number)
     if (taken.has(name)) return 'is defined twice'
@@ -110,8 +177,19 @@ function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoM
     if (number < 1 || number > numberMax)
       return `has the number ${number}, but field numbers must be from 1 to ${numberMax}`
     if (reserved(name) || reserved(number)) return 'has a name or number that is reserved'
-    if (resolveType(types, scope, type) === undefined) return `has the unknown type ${type}`
-    if (keyType !== undefined && !/^(bool|string|\w*(32|64))$/.test(keyType))
+    const resolved = resolveType(types, scope, type)
+    if (resolved === undefined) return `has the unknown type ${type}`
+    const [target, fallback] = [types.get(resolved.name), optionIn(options, 'default')]
+    if (
+      fallback !== undefined &&
+      target !== undefined &&
+      'values' in target &&
+      !target.values.some((one) => one.name === fallback)
+    )
+      return `has the default ${fallback}, which is not a value of ${type}`
+    if (oneof !== undefined && (label === 'repeated' || keyType !== undefined))
+      return 'is repeated or a map, which a oneof cannot contain'
+    if (keyType !== undefined && !/^(bool|string|([su]?int|s?fixed)(32|64))$/.test(keyType))
       return `has the invalid map key type ${keyType}`
     if (label === 'required' && file.syntax === 'proto3')
       return 'is required, which proto3 does not support'
@@ -125,6 +203,7 @@ function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoM
     if (problem !== undefined) throw new SchemaError(`${scope}.${field.name} ${problem}`)
     taken.set(field.name, field.name).set(field.number, field.name)
   }
+  checkNames(scope, message)
 }
 
 /** Returns a predicate for the field names and numbers that a message reserves. */

@@ -7,6 +7,7 @@ import {
   type ProtoMessage,
   type ProtoOptions,
 } from './file.ts'
+import { withMapFields } from './map-entries.ts'
 import { Tokens } from './tokens.ts'
 
 interface OpenScope {
@@ -14,10 +15,11 @@ interface OpenScope {
   readonly enums: ProtoEnum[]
   readonly options: ProtoOptions[number][]
   readonly others: string[]
+  mapCount: number
 }
 
 const labels = ['optional', 'required', 'repeated'] as const
-const otherKeywords = ['reserved', 'extensions', 'extend', 'service']
+const otherKeywords = ['reserved', 'extensions', 'extend']
 
 /** Throws `SchemaError` with a line and column. */
 export function parseProto(text: string): ProtoFile {
@@ -28,6 +30,11 @@ export function parseProto(text: string): ProtoFile {
   let name = ''
   while (tokens.peek() !== undefined) {
     if (acceptCommonStatement(tokens, scope, 0)) continue
+    // Inside a message, `service` can start a type name.
+    if (tokens.peek() === 'service') {
+      scope.others.push(tokens.statement())
+      continue
+    }
     if (tokens.accept('syntax')) syntax = syntaxOf(tokens)
     else if (tokens.accept('package')) name = tokens.path()
     else if (tokens.accept('import')) {
@@ -42,7 +49,7 @@ export function parseProto(text: string): ProtoFile {
 }
 
 function newScope(): OpenScope {
-  return { messages: [], enums: [], options: [], others: [] }
+  return { messages: [], enums: [], options: [], others: [], mapCount: 0 }
 }
 
 function syntaxOf(tokens: Tokens): ProtoFile['syntax'] {
@@ -57,7 +64,8 @@ function syntaxOf(tokens: Tokens): ProtoFile['syntax'] {
  * kind.
  */
 function acceptCommonStatement(tokens: Tokens, scope: OpenScope, depth: number): boolean {
-  if (tokens.accept('message')) scope.messages.push(message(tokens, depth + 1))
+  if (tokens.accept('message'))
+    scope.messages.push({ ...message(tokens, depth + 1), mapsBefore: scope.mapCount })
   else if (tokens.accept('enum')) scope.enums.push(enumeration(tokens))
   else return acceptOptionOrOther(tokens, scope)
   return true
@@ -85,6 +93,7 @@ function message(tokens: Tokens, depth: number): ProtoMessage {
     if (acceptCommonStatement(tokens, scope, depth)) continue
     if (!tokens.accept('oneof')) {
       fields.push(field(tokens, undefined))
+      if (fields.at(-1)?.keyType !== undefined) scope.mapCount += 1
       continue
     }
     const oneof = tokens.name()
@@ -92,7 +101,7 @@ function message(tokens: Tokens, depth: number): ProtoMessage {
     while (!tokens.accept('}'))
       if (!acceptOptionOrOther(tokens, newScope())) fields.push(field(tokens, oneof))
   }
-  return { ...scope, name, fields }
+  return withMapFields({ ...scope, name, fields, mapsBefore: 0, entriesBefore: 0 })
 }
 
 function field(tokens: Tokens, oneof: string | undefined): ProtoField {

@@ -20,6 +20,9 @@ interface Style {
   /** Prints the type name of a field in the message `scope`. */
   readonly spell: (scope: string, written: string) => string
   readonly isSorted: boolean
+  /** Whether a nested message stays in front of the maps that it precedes. The forms ignore that order. */
+  readonly keepsMapOrder?: boolean
+  readonly ignoresEntries?: boolean
 }
 
 export function protoForms(text: string): SchemaForms {
@@ -30,15 +33,17 @@ export function protoForms(text: string): SchemaForms {
     const name = resolveType(types, scope, written)?.name ?? written.replace(/^\./, '')
     return name.startsWith(`${file.package}.`) ? name.slice(file.package.length + 1) : name
   }
-  return {
-    plain: printProto(file, { spell, isSorted: false }),
-    normal: printProto(file, { spell, isSorted: true }),
-  }
+  const formsOf = (ignoresEntries: boolean): SchemaForms => ({
+    plain: printProto(file, { spell, isSorted: false, ignoresEntries }),
+    normal: printProto(file, { spell, isSorted: true, ignoresEntries }),
+  })
+  const hasShift = [...types.values()].some((one) => 'fields' in one && one.entriesBefore > 0)
+  return { ...formsOf(false), ...(hasShift && { forLookup: formsOf(true) }) }
 }
 
 export function printProto(
   file: ProtoFile,
-  style: Style = { spell: (_, written) => written, isSorted: false },
+  style: Style = { spell: (_, written) => written, isSorted: false, keepsMapOrder: true },
 ): string {
   const imports = file.imports.map(
     ({ path, isPublic }) => `import ${isPublic ? 'public ' : ''}"${path}";`,
@@ -75,12 +80,17 @@ function messageLines(message: ProtoMessage, scope: string, style: Style): reado
     groups.set(field.oneof ?? field, group)
     group.push(line(field))
   }
+  const hasMaps = style.keepsMapOrder === true && fields.some((one) => one.keyType !== undefined)
+  const early = message.messages.filter(({ mapsBefore }) => hasMaps && mapsBefore === 0)
+  const isShifted = message.entriesBefore > 0 && style.ignoresEntries !== true
   return block(`message ${message.name}`, [
+    ...(isShifted ? [`// after ${message.entriesBefore} map entries`] : []),
     ...optionLines(message.options, style),
+    ...early.flatMap((one) => messageLines(one, nameWithin(scope, one.name), style)),
     ...[...groups].flatMap(([key, lines]) =>
       typeof key === 'string' ? block(`oneof ${key}`, lines) : lines,
     ),
-    ...scopeLines(message, scope, style),
+    ...scopeLines({ ...message, messages: message.messages.slice(early.length) }, scope, style),
   ])
 }
 

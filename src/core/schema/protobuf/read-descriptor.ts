@@ -12,28 +12,30 @@ import {
   type ProtoField,
   type ProtoFile,
   type ProtoMessage,
-  scalarNumbers,
+  scalarNames,
 } from './file.ts'
+import { withMapFields } from './map-entries.ts'
 import { printProto } from './print.ts'
-
-const scalarNames = new Map([...scalarNumbers].map(([name, number]) => [number, name]))
 
 /**
  * Returns the .proto text of a schema that was sent as text or as a descriptor. Valid .proto text always has a
  * character outside base64.
+ *
+ * Most serializers that send a descriptor count its map entries in message indexes, so the text declares the entries
+ * that precede a nested message. Those that set `normalize`, such as the SDK, do not count them.
  */
-export function protoText(given: string): string {
+export function protoText(given: string, normalize = false): string {
   const bytes = /^[\w+/]+=*$/.test(given) ? fromBase64(given) : undefined
   if (bytes === undefined) return given
   try {
-    return printProto(fileOf(new WireFields(bytes)))
+    return printProto(fileOf(new WireFields(bytes), normalize))
   } catch (cause) {
     if (!(cause instanceof MalformedBytesError)) throw cause
     throw new SchemaError('it is neither .proto text nor a base64-encoded file descriptor')
   }
 }
 
-function fileOf(fields: WireFields): ProtoFile {
+function fileOf(fields: WireFields, normalize: boolean): ProtoFile {
   if (fields.text(12) === 'editions')
     throw new SchemaError('editions are not supported: use proto2 or proto3')
   const syntax = fields.text(12) === 'proto3' ? 'proto3' : 'proto2'
@@ -42,47 +44,55 @@ function fileOf(fields: WireFields): ProtoFile {
     syntax,
     package: fields.text(2) ?? '',
     imports: fields.texts(3).map((path, index) => ({ path, isPublic: publicImports.has(index) })),
-    messages: fields.messages(4).map((one) => messageOf(one, syntax, 0)),
+    messages: fields.messages(4).map((one) => messageOf(one, { syntax, normalize }, 0)),
     enums: fields.messages(5).map(enumOf),
     options: readOptions('file', fields.message(8)),
     others: [],
   }
 }
 
-function messageOf(fields: WireFields, syntax: ProtoFile['syntax'], depth: number): ProtoMessage {
+function messageOf(
+  fields: WireFields,
+  file: { readonly syntax: ProtoFile['syntax']; readonly normalize: boolean },
+  depth: number,
+): ProtoMessage {
   if (depth > depthMax)
     throw new SchemaError(`messages are nested more than ${depthMax} levels deep`)
-  const name = fields.text(1) ?? ''
-  const isEntry = (nested: WireFields): boolean => nested.message(7).number(7) === 1
-  const nested = fields.messages(3)
-  const entries = new Map(nested.filter(isEntry).map((one) => [`${name}.${one.text(1)}`, one]))
   const oneofs = fields.messages(8).map((one) => one.text(1))
   const fieldOf = (field: WireFields): ProtoField => {
-    const entry = entries.get((field.text(6) ?? '').split('.').slice(-2).join('.'))
-    const [key, value] = entry?.messages(2) ?? []
     const isOptional = field.number(17) === 1
     const oneof = isOptional ? undefined : oneofs[field.number(9) ?? -1]
     const single =
-      isOptional || (syntax === 'proto2' && oneof === undefined) ? 'optional' : undefined
+      isOptional || (file.syntax === 'proto2' && oneof === undefined) ? 'optional' : undefined
     const label = ({ 2: 'required', 3: 'repeated' } as const)[field.number(4) ?? 1] ?? single
     return {
       name: field.text(1) ?? '',
       number: field.number(3) ?? 0,
-      label: key === undefined ? label : undefined,
-      type: typeName(value ?? field),
-      keyType: key && typeName(key),
+      label,
+      type: typeName(field),
+      keyType: undefined,
       oneof,
       options: [...ownOptions(field), ...readOptions('field', field.message(8))],
     }
   }
-  return {
-    name,
+  const declared: ProtoMessage = {
+    name: fields.text(1) ?? '',
     fields: fields.messages(2).map(fieldOf),
-    messages: nested.filter((one) => !isEntry(one)).map((one) => messageOf(one, syntax, depth + 1)),
+    messages: fields.messages(3).map((one) => messageOf(one, file, depth + 1)),
     enums: fields.messages(4).map(enumOf),
     options: readOptions('message', fields.message(7)),
     others: reservedOf(fields.messages(9), fields.texts(10), 1),
+    mapsBefore: 0,
+    entriesBefore: 0,
   }
+  const folded = withMapFields(declared)
+  if (!file.normalize && folded.messages.some((one) => one.entriesBefore > 0)) return declared
+  const messages = folded.messages.map((one) => ({
+    ...one,
+    mapsBefore: one.entriesBefore,
+    entriesBefore: 0,
+  }))
+  return { ...folded, messages }
 }
 
 function typeName(field: WireFields): string {

@@ -149,6 +149,13 @@ function unknownId(registry: Registry, id: number): Rejection {
 export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedSource> {
   const imports: SchemaImport[] = []
   const visited = new Set<string>()
+  // Two files can import different versions of a third. An import means the last file of that name before it.
+  const repeatReplaced = (references: readonly SchemaReference[]): void => {
+    for (const { name, subject, version } of references) {
+      const text = registry.version(subject, version)?.schema.text ?? ''
+      if (imports.findLast((one) => one.name === name)?.text !== text) imports.push({ name, text })
+    }
+  }
   const visit = (
     references: readonly SchemaReference[],
     path: readonly StoredVersion[],
@@ -168,6 +175,7 @@ export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedS
       if (problem !== undefined) return problem
       imports.push({ name, text: target.schema.text })
     }
+    if (schema.type === 'PROTOBUF') repeatReplaced(references)
     return undefined
   }
   const problem = visit(schema.references, [])

@@ -10,6 +10,7 @@ import { type Apis } from '../../api/apis.ts'
 import { type Outcome, reject, type Rejection } from '../../api/error-code.ts'
 import {
   type CompatibilityLevel,
+  latestVersion,
   schemaNumberMax,
   type SchemaReference,
   type SchemaText,
@@ -80,10 +81,13 @@ export function schemaMatcher(
   by: {
     readonly formsOf: (schema: SchemaText) => SchemaForms | undefined
     readonly isNormalized: boolean
+    /** Compares by the schema's `forLookup` forms. */
+    readonly isFallback?: boolean
   },
 ): Candidate['isSame'] {
   const kind = by.isNormalized ? 'normal' : 'plain'
-  const form = by.formsOf(schema)?.[kind]
+  const forms = by.formsOf(schema)
+  const form = (by.isFallback === true ? forms?.forLookup : forms)?.[kind]
   return (stored) =>
     stored.type === schema.type &&
     (stored.text === schema.text || (form !== undefined && by.formsOf(stored)?.[kind] === form)) &&
@@ -122,9 +126,12 @@ export function planCheck(
   const { compatibility, mode } = registry.settingsOf(subject)
   const source = sourceOf(registry, schema)
   if (!source.ok) return source
-  const named = version === undefined ? undefined : versionIn(registry, { subject, version })
-  if (named?.ok === false) return named
   const live = registry.versionsOf(subject).filter(({ isDeleted }) => !isDeleted)
+  // As in Confluent's registry, any valid schema is compatible with "latest" of a subject without versions.
+  const isFirst = version === latestVersion && live.length === 0
+  const named =
+    version === undefined || isFirst ? undefined : versionIn(registry, { subject, version })
+  if (named?.ok === false) return named
   const byLevel = mode === 'IMPORT' ? [] : live.slice(compatibility.endsWith('TRANSITIVE') ? 0 : -1)
   const earlier: EarlierVersion[] = []
   for (const one of compatibility === 'NONE' ? [] : named ? [named.value] : byLevel.reverse()) {

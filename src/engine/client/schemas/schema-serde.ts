@@ -118,7 +118,7 @@ export class SchemaBinding<T> {
         const id = schemaIdAt(bytes)
         if (id === undefined)
           throw unreadable(
-            'the record does not begin with a schema ID: it was written without the registry',
+            'the record does not begin with a schema ID: it was written without the registry, or with the ID in a record header, which is not supported',
           )
         const reader = readers.get(id)
         if (reader !== undefined) return reader(bytes)

@@ -205,6 +205,8 @@ test.each([
     expect.objectContaining({ is_compatible: isCompatible })
   await runSteps([
     ['PUT /config', { compatibility }, { compatibility }],
+    ['POST /compatibility/subjects/n/versions/latest', of('long'), verdict(true)],
+    ['POST /compatibility/subjects/n/versions/1', of('long'), /^404 40401/],
     ['POST /subjects/n/versions', of('long'), { id: 1 }],
     ['POST /compatibility/subjects/n/versions/latest', of('double'), verdict(acceptsWider)],
     ['POST /compatibility/subjects/n/versions/1', of('int'), verdict(acceptsNarrower)],

@@ -1,0 +1,115 @@
+/** The codec for a JSON Schema that the application passes itself. It validates values in both directions. */
+import { textOf } from '../../base/bytes.ts'
+import { isList, isObject, type Json, JsonNumber, parseJson } from '../../core/schema/json-value.ts'
+import { parseJsonSchema } from '../../core/schema/json/parse.ts'
+import { checkedJsonText, serde } from '../../engine/client/serde.ts'
+import { type SchemaCodec, type SchemaFile } from '../../engine/ports/schema-codec.ts'
+import { jsonCodec, jsonValidator } from './json-codec.ts'
+import { formatMismatch, type Mismatch, prefixPath } from './mismatch.ts'
+
+/** Throws if the schema is invalid. */
+export function jsonSchemaCodec<T>(
+  text: string,
+  options: {
+    readonly imports?: Readonly<Record<string, object>>
+    readonly largeIntegers?: 'reject' | 'round'
+  },
+): SchemaCodec<T> {
+  const imports = Object.entries(options.imports ?? {}).map(([name, one]) => ({
+    name,
+    text: JSON.stringify(one),
+  }))
+  const check = jsonValidator(text, { imports })
+  const hasDefaults = [{ text }, ...imports].some((one) => one.text.includes('"default"'))
+  const fill = hasDefaults ? jsonValidator(text, { imports, fillsDefaults: true }) : undefined
+  const { deserialize } = serde.json<T>()
+  const checked = (value: T): T => {
+    const violation = check(value)
+    if (violation === undefined) return value
+    throw new Error(violation)
+  }
+  const read = (bytes: Uint8Array): T => {
+    const value = deserialize(bytes)
+    if (options.largeIntegers !== 'round' && hasLargeNumber(value)) rejectRounded(bytes)
+    if (fill === undefined) return checked(value)
+    // Many schemas have a default that they do not allow. That must not make a valid record unreadable.
+    return isValid(value, fill) ? value : checked(deserialize(bytes))
+  }
+  return jsonCodec(fileOf(text, imports), { write: (value) => quickJsonText(checked(value)), read })
+}
+
+function isValid(value: unknown, check: (value: unknown) => string | undefined): boolean {
+  try {
+    return check(value) === undefined
+  } catch (cause) {
+    if (cause instanceof RangeError) return false // the defaults of a recursive schema never end
+    throw cause
+  }
+}
+
+/** The schema with the imports that it uses, each with those that it uses in turn. */
+function fileOf(
+  text: string,
+  imports: readonly { readonly name: string; readonly text: string }[],
+): SchemaFile {
+  const { importNames } = parseJsonSchema({ text, imports }, { isNew: false })
+  const known = new Map<string, SchemaFile['imports']>()
+  const importsOf = (from: string, path: readonly string[]): SchemaFile['imports'] => {
+    const names = importNames.get(from) ?? new Set()
+    if ([from, ...path].some((name) => names.has(name)))
+      throw new Error(`${from} has a circular reference to another schema: merge the two schemas`)
+    const files =
+      known.get(from) ??
+      imports
+        .filter(({ name }) => names.has(name))
+        .map((one) => ({ ...one, imports: importsOf(one.name, [...path, from]) }))
+    known.set(from, files)
+    return files
+  }
+  return { text, imports: importsOf('', []) }
+}
+
+function hasLargeNumber(value: unknown): boolean {
+  if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER
+  if (typeof value !== 'object' || value === null) return false
+  if (Array.isArray(value)) return value.some(hasLargeNumber)
+  for (const key in value) if (hasLargeNumber((value as Record<string, unknown>)[key])) return true
+  return false
+}
+
+function rejectRounded(bytes: Uint8Array): void {
+  const mismatch = roundedIn(parseJson(textOf(bytes)))
+  if (mismatch !== undefined) throw new Error(formatMismatch(mismatch))
+}
+
+/** A number survives if it has the same value as a double, or if it is how JavaScript prints that double. */
+function roundedIn(json: Json): Mismatch | undefined {
+  if (json instanceof JsonNumber) {
+    const number = Number(json.text)
+    const isKept =
+      Number.isFinite(number) &&
+      (!json.isInteger() || String(number) === json.text || BigInt(number) === BigInt(json.text))
+    const problem = `is ${json.text.slice(0, 40)}, which a number cannot hold exactly: to round it, set largeIntegers: 'round'`
+    return isKept ? undefined : { path: '', problem }
+  }
+  for (const [key, item] of isList(json) || isObject(json) ? json.entries() : []) {
+    const mismatch = prefixPath(key, roundedIn(item))
+    if (mismatch !== undefined) return mismatch
+  }
+  return undefined
+}
+
+/**
+ * Stringifies a value that matches its schema. Checking every nested value for what JSON cannot represent adds a third
+ * to the cost of a record, so the check runs only if the output hints at a loss: `NaN` becomes `null`, a `Set` becomes
+ * `{}`, and bytes become `{"0":…}`.
+ */
+function quickJsonText(value: unknown): string {
+  try {
+    const text = JSON.stringify(value)
+    if (!text.includes('null') && !text.includes('{}') && !text.includes('0":')) return text
+  } catch {
+    // The full check below reports the reason.
+  }
+  return checkedJsonText(value, undefined)
+}
