@@ -1,6 +1,6 @@
 /** Runs a Python program of `registry/` with `confluent-kafka`, which pip downloads once. */
-import { cachedDownload } from './download-cache.ts'
 import { outputOf } from './external-programs.ts'
+import { confluentPython } from './registry/python-packages.ts'
 
 const limitMs = 280_000
 
@@ -10,11 +10,7 @@ export async function runWithConfluentKafka(
   url: string,
   input: string,
 ): Promise<string> {
-  const dir = await cachedDownload('confluent-kafka-2.16.2', async (to) => {
-    const requirement = 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2'
-    const args = ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', to, requirement]
-    await outputOf('python3', args, { limitMs })
-  })
+  const dir = await confluentPython()
   const program = new URL(`registry/${name}`, import.meta.url).pathname
   return outputOf('env', [`PYTHONPATH=${dir}`, 'python3', program, url], { input, limitMs })
 }

@@ -1,0 +1,22 @@
+/** Installs the Python packages of the registry tests. Each function returns a directory for `PYTHONPATH`. */
+import { cachedDownload } from '../download-cache.ts'
+import { outputOf } from '../external-programs.ts'
+
+async function installed(name: string, ...args: readonly string[]): Promise<string> {
+  return cachedDownload(name, async (dir) => {
+    const pip = ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', dir]
+    await outputOf('python3', [...pip, ...args], { limitMs: 280_000 })
+  })
+}
+
+export async function confluentPython(): Promise<string> {
+  return installed(
+    'confluent-kafka-2.16.2',
+    'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2',
+  )
+}
+
+/** Google's `protoc`, as a Python module. */
+export async function pythonProtoc(): Promise<string> {
+  return installed('grpcio-tools-1.86.0', '--no-deps', 'grpcio-tools==1.86.0')
+}
