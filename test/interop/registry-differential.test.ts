@@ -44,7 +44,7 @@ async function writeBoth(
   const byCli = await new ReadableRecords(client).write({
     schemaId,
     json: JSON.stringify(value),
-    ...(message && { message }),
+    ...(message !== undefined && { message }),
   })
   return { records: [byCli, write(await readWith(client, of, byCli))].map(hexOf), write }
 }

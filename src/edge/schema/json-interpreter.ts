@@ -4,34 +4,20 @@
  * Only that thread imports this file, so it can import its library directly.
  */
 import * as library from '@cfworker/json-schema'
+import { bundleOf } from '../../core/schema/json/bundle.ts'
+import { parseJsonSchema } from '../../core/schema/json/parse.ts'
 import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
-
-// As in the serdes, `format` is only an annotation. The library has no option for that.
-for (const name of Object.keys(library.format)) Reflect.deleteProperty(library.format, name)
-
-const drafts: readonly (readonly [string, library.SchemaDraft])[] = [
-  ['draft-04', '4'],
-  ['2019-09', '2019-09'],
-  ['2020-12', '2020-12'],
-]
 
 /** Returns a function that describes the mismatch of a value, and names its field. Both throw for an invalid schema. */
 export function interpretedValidator({
   schema: { text },
   imports,
 }: WriterSchema): (value: unknown) => string | undefined {
-  const schema = JSON.parse(text) as library.Schema
-  const draft = drafts.find(([name]) => schema.$schema?.includes(name) === true)?.[1] ?? '7'
+  const document = parseJsonSchema({ text, imports }, { isNew: false })
+  const schema = JSON.parse(bundleOf(document)) as library.Schema
   const lookup = library.dereference(schema)
-  for (const one of imports) {
-    const imported = JSON.parse(one.text) as library.Schema
-    const url = new URL(one.name, schema.__absolute_uri__ ?? library.initialBaseURI)
-    if (url.href in lookup) continue
-    library.dereference(imported, lookup, url)
-    lookup[url.href] ??= imported
-  }
   return (value) => {
-    const { valid, errors } = library.validate(value, schema, draft, lookup)
+    const { valid, errors } = library.validate(value, schema, '2020-12', lookup)
     return valid ? undefined : formatErrors(errors)
   }
 }

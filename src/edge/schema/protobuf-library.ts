@@ -32,11 +32,11 @@ export interface LinkedFile {
  */
 export function linkedFile(descriptors: readonly Uint8Array[]): LinkedFile {
   const { create, createFileRegistry, createRegistry } = protobufLibrary()
-  const libraryFiles = Object.entries(wellKnown()).flatMap(([name, value]) =>
+  const wellKnownFiles = Object.entries(wellKnown()).flatMap(([name, value]) =>
     name.startsWith('file_') ? [value as Protobuf.DescFile] : [],
   )
   const libraryFileAt = (path: string): WellKnown.FileDescriptorProto | undefined =>
-    libraryFiles.find((one) => one.proto.name === path)?.proto
+    wellKnownFiles.find((one) => one.proto.name === path)?.proto
   const protos: WellKnown.FileDescriptorProto[] = []
   const paths = new Set<string>()
   const add = (proto: WellKnown.FileDescriptorProto): void => {
@@ -57,7 +57,7 @@ export function linkedFile(descriptors: readonly Uint8Array[]): LinkedFile {
   const file = own.getFile(given.at(-1)?.name ?? '')
   if (file === undefined) throw new Error('the schema has no descriptor')
   // An Any can hold a well-known type that the schema does not import.
-  return { file, types: createRegistry(...libraryFiles, own) }
+  return { file, types: createRegistry(...wellKnownFiles, own) }
 }
 
 function builtInFileAt(path: string): WellKnown.FileDescriptorProto | undefined {

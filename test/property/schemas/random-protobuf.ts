@@ -20,9 +20,11 @@ function shuffled<T>(random: Random, items: readonly T[]): T[] {
 }
 
 const oneOf = (names: string, values: readonly unknown[], path?: string): Type[] =>
-  names
-    .split(' ')
-    .map((name) => ({ name, value: (random) => pick(random, values), ...(path !== undefined && { path }) }))
+  names.split(' ').map((name) => ({
+    name,
+    value: (random) => pick(random, values),
+    ...(path !== undefined && { path }),
+  }))
 
 const keyTypes = [
   ...oneOf('int32 sint32 sfixed32', [0, -1, 150, 2 ** 31 - 1, -(2 ** 31)]),

@@ -8,14 +8,22 @@ import { bindingOf } from '../../../src/engine/client/schemas/schema-serde.ts'
 const deadlineOf = (client: Client) => ({ atMs: client.connection().ports.clock.nowMs() + 60_000 })
 
 /** Registers the serde's schema, and returns its ID and a function that serializes a value. */
-export async function writerOf(client: Client, serde: Serde<unknown>, subject: string): Promise<{ schemaId: number; write: (value: unknown) => Uint8Array }> {
+export async function writerOf(
+  client: Client,
+  serde: Serde<unknown>,
+  subject: string,
+): Promise<{ schemaId: number; write: (value: unknown) => Uint8Array }> {
   const { codec } = present(bindingOf(serde), 'a schema serde')
   const options = { subject, registers: true, deadline: deadlineOf(client) }
   const schemaId = await schemaCacheOf(client.connection()).idOf(codec, options)
   return { schemaId, write: (value: unknown) => codec.write(value, schemaId) }
 }
 
-export async function readWith(client: Client, serde: Serde<unknown>, bytes: Uint8Array): Promise<unknown> {
+export async function readWith(
+  client: Client,
+  serde: Serde<unknown>,
+  bytes: Uint8Array,
+): Promise<unknown> {
   const cache = schemaCacheOf(client.connection())
   await cache.load(schemaIdAt(bytes) ?? 0, deadlineOf(client))
   return present(bindingOf(serde), 'a schema serde')

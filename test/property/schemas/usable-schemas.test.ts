@@ -8,6 +8,7 @@ import { ReadableRecords } from '../../../src/app/sdk/readable-records.ts'
 import { type TestCluster } from '../../../src/app/testkit/index.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { StepBudget } from '../../../src/core/schema/limits.ts'
+import { interpretedValidator } from '../../../src/edge/schema/json-interpreter.ts'
 import { startCluster } from '../../integration/engine/client/start-cluster.ts'
 import { drafts, randomJsonSchema } from './random-json-schema.ts'
 import { randomProtobuf } from './random-protobuf.ts'
@@ -41,6 +42,20 @@ async function roundTrip(of: Parameters<typeof writerOf>[1], json: string, messa
   return shownAsJson(write(await readWith(client, of, bytes)))
 }
 
+/** Whether the validator that the console writes with accepts each value. */
+function consoleVerdicts(
+  schema: object,
+  others: Readonly<Record<string, object>>,
+  values: readonly unknown[],
+): boolean[] {
+  const imports = Object.entries(others).map(([name, one]) => ({ name, text: JSON.stringify(one) }))
+  const check = interpretedValidator({
+    schema: { type: 'JSON', text: JSON.stringify(schema), references: [] },
+    imports,
+  })
+  return values.map((value) => check(value) === undefined)
+}
+
 const proto = (body: string, rest = '') => `syntax = "proto3"; ${rest} message M { ${body} }`
 const json = (schema: object, imports = {}) =>
   serde.json<unknown>(schema, { registry: true, imports })
@@ -57,6 +72,7 @@ test.each(drafts)('generated JSON Schemas of draft %i', async (draft) => {
   for (let seed = 0; seed < 6; seed++) {
     const name = `case-${draft}-${seed}`
     const { schema, imports, valid, invalid } = randomJsonSchema(seededRandom(name), draft, name)
+    expect(consoleVerdicts(schema, imports, [valid, invalid]), name).toEqual([true, false])
     const of = json(schema, imports)
     expect(await roundTrip(of, JSON.stringify(valid)), name).toEqual(valid)
     await expect(roundTrip(of, JSON.stringify(invalid)), name).rejects.toThrow('payload')
@@ -147,6 +163,7 @@ test.each<[object, unknown, unknown]>([
   [{ type: 'object', properties: { a: { type: 'string', default: null } } }, {}, { a: null }],
   [{ type: 'object', properties: { next: { $ref: '#', default: {} } } }, {}, { next: 1 }],
 ])('the JSON Schema %j accepts %j and rejects %j', async (schema, valid, invalid) => {
+  expect(consoleVerdicts(schema, {}, [valid, invalid])).toEqual([true, false])
   const of = serde.json<unknown>(schema, { registry: true })
   expect(await roundTrip(of, JSON.stringify(valid))).toEqual(valid)
   await expect(roundTrip(of, JSON.stringify(invalid))).rejects.toThrow(/must|schema is false/)

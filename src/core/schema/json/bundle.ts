@@ -23,7 +23,7 @@ import {
   schemaMaps,
   typeNames,
 } from './parse.ts'
-import { regExpOf } from './pattern.ts'
+import { unicodePatternOf } from './pattern.ts'
 
 type Keywords = Map<string, Json>
 
@@ -108,9 +108,9 @@ class Bundler {
       return plainValue(keyword, value)
     if (!isObject(value)) return undefined
     const entries = [...value].map(([name, one]): [string, Json] => {
-      if (keyword === 'patternProperties') regExpOf(name)
+      const key = keyword === 'patternProperties' ? unicodePatternOf(name) : name
       const isNames = keyword === 'dependentRequired' || (keyword === 'dependencies' && isList(one))
-      return [name, isNames ? stringsOf(one) : this.#schema(one)]
+      return [key, isNames ? stringsOf(one) : this.#schema(one)]
     })
     return new Map(entries)
   }
@@ -171,6 +171,5 @@ function plainValue(keyword: string, value: Json): Json | undefined {
     return names.length > 0 && names.every((name) => typeNames.includes(name)) ? names : undefined
   }
   if (keyword !== 'pattern' || typeof value !== 'string') return undefined
-  regExpOf(value)
-  return value
+  return unicodePatternOf(value)
 }

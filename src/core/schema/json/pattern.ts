@@ -18,11 +18,23 @@ const posixClasses: Readonly<Record<string, string>> = {
 }
 const anchors: Readonly<Record<string, string>> = { '\\A': '^', '\\Z': '$', '\\z': '$' }
 
+/** The same pattern in the syntax of Unicode mode, with its flags as a modifier group. Throws `SchemaError`. */
+export function unicodePatternOf(pattern: string): string {
+  if (compiled(pattern, 'u') !== undefined) return pattern
+  const { source, flags } = regExpOf(pattern)
+  return flags === 'u' ? source : `(?${flags.replace('u', '')}:${source})`
+}
+
 /** Throws `SchemaError`. */
 export function regExpOf(pattern: string): RegExp {
   const [prefix = '', flags = ''] = /^\^?\(\?([ims]+)\)/.exec(pattern) ?? []
   const body = `${prefix.startsWith('^') ? '^' : ''}${pattern.slice(prefix.length)}`
-  const found = compiled(pattern, 'u') ?? compiled(translated(body), `u${flags}`)
+  // Node.js 22 and older lack modifier groups, so one around the whole pattern becomes flags again.
+  const [, modifiers, inner = ''] = /^\(\?([ims]+):(.*)\)$/s.exec(pattern) ?? []
+  const found =
+    compiled(pattern, 'u') ??
+    (modifiers === undefined ? undefined : compiled(inner, `u${modifiers}`)) ??
+    compiled(translated(body), `u${flags}`)
   if (found !== undefined) return found
   throw new SchemaError(
     `the pattern ${quoted(pattern)} is not a valid regular expression: use ECMAScript's syntax`,
