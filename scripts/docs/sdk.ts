@@ -71,6 +71,7 @@ const options: TypeDocOptions & PluginOptions = {
       'Definitions',
       'Flat',
       'JsonOfType',
+      'LogicalOf',
       'LongOf',
       'NotInferred',
       'Present',

@@ -212,7 +212,10 @@ test.runIf(hasBrowser)(
     await page.getByText('the password is wrong').waitFor()
     await page.getByLabel('Password').fill(passwords.ann)
     await page.keyboard.press('Enter')
-    await page.getByRole('link', { name: /^topics$/i }).click()
+    await page
+      .getByRole('navigation', { name: 'Pages' })
+      .getByRole('link', { name: /^topics$/i })
+      .click()
     await page.getByText('1 topic').waitFor()
   },
 )

@@ -38,7 +38,7 @@ export class Scanner {
       } catch (cause) {
         await this.close()
         const reason = signal.aborted ? `took more than ${encodeTimeoutMs / 1000} s` : 'failed'
-        const message = `Encoding the records with their schema ${reason}. Send fewer records, or use: sluice produce --format json`
+        const message = `Encoding the records with their schema ${reason}. Send fewer records, or use: sluice produce TOPIC --format json`
         throw new SluiceError('INVALID_RECORD', message, { cause })
       }
     })

@@ -56,7 +56,6 @@ export const topicSchemasView = object({
   key: described('The versions of the subject TOPIC-key, oldest first.', list(versionRow)),
   value: described('The versions of the subject TOPIC-value, oldest first.', list(versionRow)),
 })
-export type TopicSchemas = Json<typeof topicSchemasView>
 
 export const newSchema = object(
   { type, schema: text },
