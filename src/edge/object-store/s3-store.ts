@@ -2,8 +2,13 @@
  * An object store in S3 or an S3-compatible service, through the AWS SDK. The SDK resolves credentials as usual: from
  * environment variables, files, or the role of the pod or host. Its retries are disabled, because a repeated
  * conditional write would conflict with its own first attempt.
+ *
+ * Stores differ in the checksums and ETags that they accept. The first requests, which on a node are those of the
+ * startup probe, find the forms that work. A request is sent again only after a rejection, which has had no effect.
  */
+import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { crc32c } from '../../base/crc32c.ts'
 import {
   type ByteRange,
@@ -12,6 +17,7 @@ import {
   type VersionedObject,
 } from '../../engine/ports/object-store.ts'
 import { optionalModule } from '../system/optional-module.ts'
+import { faultOf, isPermanent, isWrongRegion, s3ErrorOf } from './s3-errors.ts'
 
 export interface S3Address {
   readonly url: string
@@ -43,29 +49,32 @@ interface S3Client {
 
 const packageName = '@aws-sdk/client-s3'
 
-/** Advice for the operator, by error name. */
-const advice: Readonly<Record<string, string>> = {
-  CredentialsProviderError:
-    'give the node an IAM role, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
-  InvalidAccessKeyId: 'check AWS_ACCESS_KEY_ID',
-  SignatureDoesNotMatch: 'check AWS_SECRET_ACCESS_KEY',
-  AccessDenied:
-    'the credentials need s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket',
-  NoSuchBucket: 'create the bucket first',
-  InvalidObjectState: 'a bucket lifecycle rule has archived the object, so restore it',
-  PermanentRedirect: 'the bucket is in another region',
-  AuthorizationHeaderMalformed: 'the bucket may be in another region',
+/** The region that requests are signed for. Unless it is configured, it follows the store's responses. */
+interface Region {
+  name: string
+  readonly isConfigured: boolean
 }
+
+type ChecksumAlgorithm = 'crc32c' | 'md5'
+
+/** MD5 is computed in steps of this size, which block the event loop for about 2 ms each. */
+const md5StepBytes = 1024 * 1024
 
 export class S3Store implements ObjectStore {
   readonly url: string
   readonly #address: S3Address
   readonly #client: S3Client
+  readonly #region: Region
+  /** Undefined until a write has succeeded. */
+  #checksum: ChecksumAlgorithm | undefined
+  /** The form of ETag that `If-Match` needs. Undefined until such a write has succeeded. */
+  #tagForm: 'verbatim' | 'unquoted' | undefined
 
-  private constructor(address: S3Address, client: S3Client) {
+  private constructor(address: S3Address, client: S3Client, region: Region) {
     this.url = address.url
     this.#address = address
     this.#client = client
+    this.#region = region
   }
 
   /** Rejects with an `ObjectStoreFault` of code `unfit` if the SDK is not installed. */
@@ -80,9 +89,11 @@ export class S3Store implements ObjectStore {
       )
     const { endpoint } = address
     const regions = [address.region, process.env['AWS_REGION'], process.env['AWS_DEFAULT_REGION']]
+    const configured = regions.find((name) => name !== undefined && name !== '')
+    const region = { name: configured ?? 'us-east-1', isConfigured: configured !== undefined }
     const ignore = (): void => undefined
     const client = new sdk.S3({
-      region: regions.find((region) => region !== undefined && region !== '') ?? 'us-east-1',
+      region: async () => Promise.resolve(region.name),
       ...(endpoint !== '' && { endpoint, forcePathStyle: true }),
       maxAttempts: 1,
       // Sluice computes its own checksums. The SDK's checksums use a body framing that many stores do not accept.
@@ -91,7 +102,7 @@ export class S3Store implements ObjectStore {
       // Without a logger the SDK writes to the console, in between the node's JSON log lines.
       logger: { trace: ignore, debug: ignore, info: ignore, warn: ignore, error: ignore },
     })
-    return new S3Store(address, client)
+    return new S3Store(address, client, region)
   }
 
   async get(key: string, signal: AbortSignal): Promise<VersionedObject | undefined> {
@@ -103,15 +114,14 @@ export class S3Store implements ObjectStore {
   }
 
   async put(key: string, slices: readonly Uint8Array[], abortSignal: AbortSignal): Promise<void> {
-    const input = {
+    const input = () => ({
       ...this.#locationOf(key),
       // With a stream body the SDK skips the SHA-256, which would block the event loop for 20 ms or more.
       Body: Readable.from(slices),
       ContentLength: slices.reduce((sum, { length }) => sum + length, 0),
-      ChecksumCRC32C: checksumOf(slices),
-    }
+    })
     await this.#wrapErrors(`writing ${key}`, [], async () =>
-      this.#client.putObject(input, { abortSignal }),
+      this.#upload(input, slices, abortSignal),
     )
   }
 
@@ -120,11 +130,27 @@ export class S3Store implements ObjectStore {
     { bytes, version }: { readonly bytes: Uint8Array; readonly version: string | undefined },
     abortSignal: AbortSignal,
   ): Promise<string | undefined> {
-    const condition = version === undefined ? { IfNoneMatch: '*' } : { IfMatch: version }
-    const input = { ...this.#locationOf(key), ...condition, Body: bytes }
-    return this.#wrapErrors(`writing ${key}`, ['PreconditionFailed', 'NoSuchKey'], async () =>
-      tagOf(await this.#client.putObject(input, { abortSignal })),
-    )
+    const write = async (condition: object): Promise<string | undefined> => {
+      const input = () => ({ ...this.#locationOf(key), ...condition, Body: bytes })
+      return this.#wrapErrors(`writing ${key}`, ['PreconditionFailed', 'NoSuchKey'], async () =>
+        tagOf(await this.#upload(input, [bytes], abortSignal)),
+      )
+    }
+    if (version === undefined) return write({ IfNoneMatch: '*' })
+    const unquoted = version.replaceAll('"', '')
+    if (this.#tagForm !== undefined)
+      return write({ IfMatch: this.#tagForm === 'unquoted' ? unquoted : version })
+    const written = await write({ IfMatch: version })
+    if (written !== undefined) {
+      this.#tagForm = 'verbatim'
+      return written
+    }
+    // Some Ceph releases match only an ETag without quotes. Another store might ignore such a malformed condition, so
+    // it is sent only to a store that has just rejected the object's current ETag.
+    if ((await this.get(key, abortSignal))?.version !== version) return undefined
+    const rewritten = await write({ IfMatch: unquoted })
+    if (rewritten !== undefined) this.#tagForm = 'unquoted'
+    return rewritten
   }
 
   async remove(key: string, abortSignal: AbortSignal): Promise<void> {
@@ -153,6 +179,26 @@ export class S3Store implements ObjectStore {
       .toSorted()
   }
 
+  /** Every write has a checksum, which Object Lock requires. CRC32C is cheaper, but some stores know only MD5. */
+  async #upload(
+    input: () => object,
+    slices: readonly Uint8Array[],
+    abortSignal: AbortSignal,
+  ): Promise<{ readonly ETag?: string }> {
+    const send = async (algorithm: ChecksumAlgorithm): Promise<{ readonly ETag?: string }> => {
+      const checksum = await checksumOf(algorithm, slices)
+      const response = await this.#client.putObject({ ...input(), ...checksum }, { abortSignal })
+      this.#checksum ??= algorithm
+      return response
+    }
+    if (this.#checksum !== undefined) return send(this.#checksum)
+    return send('crc32c').catch(async (cause: unknown) => {
+      const error = s3ErrorOf(cause)
+      if (!isPermanent(error) || ![400, 501].includes(error.status)) throw cause
+      return send('md5')
+    })
+  }
+
   async #download(
     key: string,
     range: ByteRange | undefined,
@@ -177,6 +223,11 @@ export class S3Store implements ObjectStore {
       const objectBytes = Number(response.ContentRange?.split('/')[1])
       if (range !== undefined && objectBytes < range.position + range.length)
         throw this.#truncatedFault(`reading ${key}`)
+      if (range !== undefined && response.ContentRange === undefined && count > range.length)
+        throw new ObjectStoreFault(
+          `${this.url} ignores the Range header: use a store, and a proxy, that support range requests`,
+          'unfit',
+        )
       if (count !== (length ?? count))
         throw new Error(`the response does not have the expected ${length ?? 0} bytes`)
       return { bytes: Buffer.concat(chunks), version: tagOf(response) }
@@ -201,23 +252,19 @@ export class S3Store implements ObjectStore {
     work: () => Promise<T>,
   ): Promise<T | undefined> {
     try {
-      return await work()
+      return await work().catch(async (cause: unknown) => {
+        const error = s3ErrorOf(cause)
+        if (this.#region.isConfigured || !isWrongRegion(error) || error.region === undefined)
+          throw cause
+        this.#region.name = error.region
+        return work()
+      })
     } catch (cause) {
       if (cause instanceof ObjectStoreFault) throw cause
-      // A host name with several addresses fails with an AggregateError, whose own message is empty.
-      const first: unknown = cause instanceof AggregateError ? cause.errors[0] : cause
-      const { name, message } = first instanceof Error ? first : new Error(String(first))
-      if (expected.includes(name)) return undefined
-      if (name === 'InvalidRange') throw this.#truncatedFault(operation)
-      if (name === 'NotImplemented')
-        throw new ObjectStoreFault(
-          `${this.url} does not implement a feature that ${operation} needs: ${message}`,
-          'unfit',
-        )
-      const detail = message.replace(/\.$/, '')
-      const reason = name === 'Error' ? detail : `${name}, ${detail}`
-      const hint = Object.hasOwn(advice, name) ? `: ${advice[name]}` : ''
-      throw new ObjectStoreFault(`${operation} in ${this.url} failed (${reason})${hint}`)
+      const error = s3ErrorOf(cause)
+      if (expected.includes(error.name)) return undefined
+      if (error.name === 'InvalidRange') throw this.#truncatedFault(operation)
+      throw faultOf(error, operation, this.url)
     }
   }
 }
@@ -227,9 +274,21 @@ function tagOf({ ETag }: { readonly ETag?: string }): string {
   return ETag
 }
 
-/** Computes the CRC32C header. The store rejects an object whose bytes do not match it. */
-function checksumOf(slices: readonly Uint8Array[]): string {
-  const bytes = Buffer.alloc(4)
-  bytes.writeUInt32BE(slices.reduce((crc, slice) => crc32c(slice, crc), 0))
-  return bytes.toString('base64')
+/** Computes the checksum header. The store rejects an object whose bytes do not match it. */
+async function checksumOf(
+  algorithm: ChecksumAlgorithm,
+  slices: readonly Uint8Array[],
+): Promise<object> {
+  if (algorithm === 'crc32c') {
+    const bytes = Buffer.alloc(4)
+    bytes.writeUInt32BE(slices.reduce((crc, slice) => crc32c(slice, crc), 0))
+    return { ChecksumCRC32C: bytes.toString('base64') }
+  }
+  const hash = createHash('md5')
+  for (const slice of slices)
+    for (let position = 0; position < slice.length; position += md5StepBytes) {
+      hash.update(slice.subarray(position, position + md5StepBytes))
+      await nextTurn()
+    }
+  return { ContentMD5: hash.digest('base64') }
 }

@@ -3,7 +3,7 @@
  * store does, and undecodable bytes become a fault that names their key. Every method rejects with `ObjectStoreFault`,
  * and none retries a failed request.
  */
-import { equalBytes, MalformedBytesError, utf8 } from '../../base/bytes.ts'
+import { equalBytes, MalformedBytesError } from '../../base/bytes.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type ByteRange, type ObjectStore, ObjectStoreFault } from '../ports/object-store.ts'
 
@@ -97,30 +97,6 @@ export class Bucket {
         'damaged',
       )
     }
-  }
-
-  /**
-   * Tests whether the store enforces conditional writes, using a unique key under `prefix`. Rejects with the code
-   * `unfit` if it does not, because a deposed leader could then overwrite its successor's manifest.
-   */
-  async checkConditionalWrites(prefix: string, uuid: string): Promise<void> {
-    const key = `${prefix}${uuid}`
-    const unfit = (action: string): ObjectStoreFault =>
-      new ObjectStoreFault(
-        `${this.url} does not enforce conditional writes: it ${action}. Two leaders could overwrite each other's records: use a store that supports If-Match and If-None-Match`,
-        'unfit',
-      )
-    const first = await this.swap(key, utf8('1'))
-    const isReplaced = (await this.swap(key, utf8('2'))) !== undefined
-    const second =
-      first === undefined || isReplaced ? undefined : await this.swap(key, utf8('3'), first)
-    const isStale = second !== undefined && (await this.swap(key, utf8('4'), first)) !== undefined
-    // This also removes the keys of earlier probes that were interrupted.
-    for (const name of await this.list(prefix)) await this.remove(`${prefix}${name}`)
-    if (isReplaced && first !== undefined) throw unfit('overwrote an object that had to be absent')
-    if (isStale) throw unfit('overwrote an object that had changed')
-    if (second === undefined)
-      throw new ObjectStoreFault(`${this.url} rejected a conditional write whose condition held`)
   }
 
   async #bytesOf(key: string, range: ByteRange | undefined): Promise<Uint8Array> {

@@ -22,7 +22,7 @@ export const remoteSettings = {
   'remote.log.storage.region': text(
     'static',
     '',
-    'Region of the bucket. Defaults to AWS_REGION, then to us-east-1.',
+    'Region of the bucket. Defaults to AWS_REGION, then to the region that the store reports, then to us-east-1.',
   ),
   'remote.log.storage.required': boolean(
     'dynamic',
