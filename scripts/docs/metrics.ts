@@ -5,12 +5,13 @@ import { code, escaped, type Page, referencePage, table, undescribed } from './p
 /** A metric is listed in the first section that matches its name. */
 const sections: readonly (readonly [string, RegExp])[] = [
   ['Controller', /^kafka_controller_/],
-  ['Metadata quorum', /raftmetrics|snapshotemitter|metadata_log/],
+  ['Metadata quorum', /raftmetrics|snapshotemitter|metadata_log|metadata_version/],
   ['Replication', /replicamanager/],
   ['Topics', /brokertopicmetrics|^kafka_topic_/],
-  ['Requests', /^kafka_network_/],
+  ['Requests', /^kafka_network_|^sluice_request_|^sluice_quota_/],
+  ['Connections and security', /socketservermetrics|_connections_|_acl_|_certificate_/],
   ['Consumer groups', /^kafka_consumergroup_/],
-  ['Disks', /^kafka_log_|^sluice_log_directory_/],
+  ['Disks', /^kafka_log_|^sluice_(log_directory|metadata_directory|disk)_/],
   ['Tiered storage', /^sluice_object_store_/],
   ['Scheduled records', /^sluice_scheduled_/],
   ['Mirrors', /^sluice_mirror_/],

@@ -3,6 +3,7 @@
  * fast. The errors of all commands are handled here: one sentence on stderr (JSON with --json) and an exit status.
  */
 import { CommanderError } from 'commander'
+import { packageVersion } from '../../edge/system/package-version.ts'
 import { commands as described } from './command-table.ts'
 import { clientVariables, optionVariables } from '../config/client-variables.ts'
 import { CommandError, describeFailure, exitStatus } from '../operations/failure.ts'
@@ -44,7 +45,7 @@ async function run(argv: readonly string[]): Promise<void> {
   try {
     const called = commandNameOf(argv)
     if (called === undefined && argv.includes('--version')) {
-      process.stdout.write(`${await version()}\n`)
+      process.stdout.write(`sluice ${packageVersion()}\n`)
       return
     }
     for (const [name, { summary, load }] of Object.entries(commands)) {
@@ -111,13 +112,4 @@ function onStdoutError(cause: Error): void {
   const failure = new CommandError('FAILED', `Cannot write to standard output: ${cause.message}`)
   fail(failure, process.argv.includes('--json'))
   process.exit()
-}
-
-/** Reads the version from package.json. The path holds for both `src/app/cli/main.ts` and `dist/app/cli/main.js`. */
-async function version(): Promise<string> {
-  const { readFile } = await import('node:fs/promises')
-  const text = await readFile(new URL('../../../package.json', import.meta.url), 'utf8')
-  const manifest: unknown = JSON.parse(text)
-  const isNamed = typeof manifest === 'object' && manifest !== null && 'version' in manifest
-  return `sluice ${isNamed ? String(manifest.version) : 'of unknown version'}`
 }

@@ -25,6 +25,7 @@ import { type Ports } from '../../engine/ports/ports.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { type ListenOptions } from '../../engine/ports/transport.ts'
 import { threadSchemaChecker } from '../../edge/system/threads/schema-thread.ts'
+import { HostMetrics } from './host-metrics.ts'
 
 /** An open listener and its TLS configuration. */
 export interface OpenedListener {
@@ -49,7 +50,8 @@ export function systemPorts(
   const heldBytesMax = nodeSettings['socket.memory.max.bytes']
   // A topic may allow larger messages than this node's own setting at any time, so use the setting's upper limit.
   const messageBytesMax = settings['message.max.bytes'].max
-  const clock = systemClock()
+  const host = new HostMetrics(nodeSettings)
+  const clock = systemClock(host.eventLoopDelay)
   const tls = openNodeTls(nodeSettings, { clock, telemetry })
   const transport = new GrpcTransport({
     clock,
@@ -77,7 +79,8 @@ export function systemPorts(
     clock,
     telemetry,
     entropy,
-    files: systemFileStore(),
+    metrics: () => [...host.metrics(), tls.expiryMetric()],
+    files: systemFileStore({ syncLatencyOf: host.syncLatencyOf }),
     stores: levelStores(),
     transport,
     listeners: {

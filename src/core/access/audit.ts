@@ -4,8 +4,8 @@
  */
 import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
-import { type ErrorCode, type ItemError, type Outcome } from '../api/error-code.ts'
-import { type Authorizer } from './authorizer.ts'
+import { type ItemError, type Outcome } from '../api/error-code.ts'
+import { type Authorizer, resourceTypeOfDenial } from './authorizer.ts'
 import { type AuditedChange, changesOf, formatAcl, onTopic } from './changes.ts'
 
 /** One administrative change or one denied access. */
@@ -32,13 +32,6 @@ export interface CompletedRequest<A extends ApiName = ApiName> {
   readonly nameOf: (topicId: TopicId) => string | undefined
 }
 
-const authorizationErrors: ReadonlySet<ErrorCode> = new Set([
-  'TOPIC_AUTHORIZATION_FAILED',
-  'GROUP_AUTHORIZATION_FAILED',
-  'CLUSTER_AUTHORIZATION_FAILED',
-  'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
-])
-
 type Caller = Pick<CompletedRequest, 'principal' | 'peer'>
 
 /** Returns the audit events of a request. `authorizer` is undefined if authorization is disabled. */
@@ -47,10 +40,10 @@ export function auditEvents<A extends ApiName>(
   authorizer: Authorizer | undefined,
 ): readonly AuditEvent[] {
   const { api, request, outcome, nameOf } = completed
-  if (!outcome.ok) return authorizationErrors.has(outcome.code) ? [deniedEvent(outcome)] : []
+  if (!outcome.ok) return isDenial(outcome) ? [deniedEvent(outcome)] : []
   const changes = changesOf(api, { request, response: outcome.value, nameOf })
   return [
-    ...deniedItemEvents(outcome.value),
+    ...deniedItems(outcome.value).map(deniedEvent),
     ...changes.map((change) => allowedEvent(change, completed, authorizer)),
   ]
 }
@@ -70,16 +63,19 @@ export function topicCreatedEvent(
   )
 }
 
-/** Returns an event for each item in the response's arrays that has an authorization error. */
-function deniedItemEvents(response: object): readonly AuditEvent[] {
-  const events: AuditEvent[] = []
+/** Returns the authorization errors of the items in a response's arrays. */
+export function deniedItems(response: object): readonly ItemError[] {
+  const denials: ItemError[] = []
   for (const list of Object.values(response) as readonly unknown[]) {
     if (!Array.isArray(list)) continue
     for (const { error } of list as readonly { readonly error?: ItemError }[])
-      if (error !== undefined && authorizationErrors.has(error.code))
-        events.push(deniedEvent(error))
+      if (error !== undefined && isDenial(error)) denials.push(error)
   }
-  return events
+  return denials
+}
+
+function isDenial({ code }: ItemError): boolean {
+  return resourceTypeOfDenial(code) !== undefined
 }
 
 function allowedEvent(

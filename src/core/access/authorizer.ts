@@ -15,6 +15,7 @@ import {
   clusterName,
   type Resource,
   type ResourceType,
+  resourceTypes,
   wildcard,
 } from '../security/acl.ts'
 import { AclIndex, type Caller } from '../security/acl-index.ts'
@@ -189,6 +190,13 @@ const errorCodes: Readonly<Record<ResourceType, ErrorCode>> = {
   group: 'GROUP_AUTHORIZATION_FAILED',
   cluster: 'CLUSTER_AUTHORIZATION_FAILED',
   'transactional-id': 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
+}
+
+const deniedTypes = new Map(resourceTypes.map((type) => [errorCodes[type], type]))
+
+/** The type of resource that an authorization error is about. Undefined for every other error. */
+export function resourceTypeOfDenial(code: ErrorCode): ResourceType | undefined {
+  return deniedTypes.get(code)
 }
 
 /** Builds an authorization error whose message includes the command that grants the missing permission. */

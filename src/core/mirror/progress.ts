@@ -50,6 +50,11 @@ export class MirrorProgress {
     this.#goal = isReached ? source : goal
   }
 
+  /** The monotonic time as of which the mirror has all records of the source. Undefined until this leader knows one. */
+  currentAtMs(): number | undefined {
+    return this.#currentAt?.nowMs
+  }
+
   /** The end offset that the source last reported. */
   sourceEndOffset(): number | undefined {
     return this.#sourceEndOffset

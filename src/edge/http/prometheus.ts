@@ -1,6 +1,8 @@
 /** Formats metrics in the Prometheus text exposition format 0.0.4, and collects the process metrics. */
+import { performance } from 'node:perf_hooks'
 import { metricCatalog } from '../../engine/ports/metric-catalog.ts'
 import { type Metric, metric, type Sample } from '../../engine/ports/telemetry.ts'
+import { openFileCount, openFileCountMax } from '../listener/open-files.ts'
 
 export const prometheusContentType = 'text/plain; version=0.0.4; charset=utf-8'
 
@@ -21,11 +23,20 @@ export function prometheusText(metrics: readonly Metric[]): string {
     .join('')
 }
 
-/** The CPU time and memory that this process uses. */
+/** The CPU time, memory and file descriptors that this process uses. */
 export function processMetrics(): readonly Metric[] {
   const { user, system } = process.cpuUsage()
   const { rss, heapUsed, external } = process.memoryUsage()
+  const known = (value: number | undefined): readonly Sample[] =>
+    value === undefined ? [] : [{ value }]
   return [
+    metric('process_start_time_seconds', Math.round(performance.timeOrigin / 1000)),
+    metric('process_open_fds', known(openFileCount())),
+    metric('process_max_fds', known(openFileCountMax())),
+    metric(
+      'sluice_event_loop_busy_seconds_total',
+      performance.eventLoopUtilization().active / 1000,
+    ),
     metric('process_cpu_seconds_total', (user + system) / 1e6),
     metric('process_resident_memory_bytes', rss),
     metric('nodejs_heap_size_used_bytes', heapUsed),

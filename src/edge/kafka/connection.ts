@@ -98,6 +98,7 @@ export class KafkaConnection {
         clock,
         peer: this.peer,
         onAuthenticated,
+        onUnsupportedMechanism: () => service.listen.onConnectionEvent?.('unsupported-mechanism'),
       })
     this.#authenticator = authenticator
     this.#frames = new FrameDecoder(() =>
@@ -348,11 +349,13 @@ export class KafkaConnection {
   #dispatch<A extends ApiName>(exchange: InFlightRequest, step: OperationSteps<unknown>[A]): void {
     const { service, memory } = this.#options
     const { context } = exchange
-    context.deadlineAtMs = service.clock.nowMs() + (step.timeoutMs ?? defaultTimeoutMs)
+    const startMs = service.clock.nowMs()
+    context.deadlineAtMs = startMs + (step.timeoutMs ?? defaultTimeoutMs)
     const expectedBytes = 'bytesMax' in step.request ? step.request.bytesMax : 0
     memory.expect(expectedBytes)
     const call = { api: step.operation, request: step.request, context }
     dispatch<A>(service, call, (outcome: Outcome<Apis[A]['response']>) => {
+      service.listen.onResponse?.('kafka', step.operation, startMs, outcome)
       memory.expect(-expectedBytes)
       if (!outcome.ok && outcome.code === 'THROTTLED') this.#throttle(throttleMs)
       this.#perform(exchange, step.next(outcome))

@@ -37,6 +37,8 @@ export interface KafkaAuthenticatorOptions extends Required<
   readonly peer: string
   /** Called when the client has authenticated. */
   readonly onAuthenticated: () => void
+  /** Called when the client requests a mechanism that is not enabled. */
+  readonly onUnsupportedMechanism?: () => void
 }
 
 const noBytes = new Uint8Array(0)
@@ -105,6 +107,7 @@ export class KafkaAuthenticator {
   #onHandshake({ mechanism }: Read<typeof saslHandshakeApi.request>): Exclude<SaslReply, 'later'> {
     const { authenticator, peer } = this.#options
     const { mechanisms } = authenticator
+    if (!mechanisms.includes(mechanism)) this.#options.onUnsupportedMechanism?.()
     const isSameMechanism = this.#session === undefined || this.#session.mechanism === mechanism
     const exchange =
       isSameMechanism && mechanisms.includes(mechanism)

@@ -7,6 +7,7 @@ import { createServer, isIP, type Server, type Socket } from 'node:net'
 import { type TLSSocket } from 'node:tls'
 import type { Endpoint } from '../../core/api/endpoint.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
+import type { ConnectionRejection } from '../../engine/ports/transport.ts'
 import { type ServerTls, peerOf, TlsAcceptor } from '../tls/tls-acceptor.ts'
 import { backlogCountMax, connectionCountMax, handshakeMsMax } from './limits.ts'
 import { openFileCountMax } from './open-files.ts'
@@ -20,7 +21,9 @@ export interface ConnectionHandlers {
   /** Absent for a plaintext listener. */
   readonly tls: ServerTls | undefined
   /** Called with the reason when a connection is rejected. */
-  readonly onRejected: (peer: string, reason: string) => void
+  readonly onRejected: (peer: string, reason: string, kind: ConnectionRejection) => void
+  /** Called when a TCP connection is accepted, and when it closes. */
+  readonly onEvent: ((event: 'opened' | 'closed') => void) | undefined
   readonly pendingConnections: PendingConnections
   /**
    * Returns how long a new connection from this address is throttled by its `connection_creation_rate` quota, or 0 to
@@ -63,16 +66,18 @@ export async function bind(endpoint: Endpoint, handlers: ConnectionHandlers): Pr
   }
   const routes = { ...handlers, grpc }
   const acceptor = handlers.tls && createTlsAcceptor(routes, handlers.tls)
-  const { pendingConnections, throttleMs, onRejected } = handlers
+  const { pendingConnections, throttleMs, onRejected, onEvent } = handlers
   const server = createServer((socket) => {
     const peer = peerOf(socket)
     sockets.set(peer, socket)
+    onEvent?.('opened')
     const end = (): void => {
       socket.destroy()
     }
     socket.once('close', () => {
       if (sockets.get(peer) === socket) sockets.delete(peer)
       pendingConnections.remove(peer)
+      onEvent?.('closed')
     })
     const delayMs = throttleMs(socket.remoteAddress ?? '')
     if (delayMs > 0) {
@@ -82,6 +87,7 @@ export async function bind(endpoint: Endpoint, handlers: ConnectionHandlers): Pr
       onRejected(
         peer,
         'its address opens connections faster than its quota connection_creation_rate',
+        'quota',
       )
       return
     }
@@ -121,7 +127,7 @@ function limitConnections(server: Server, onRejected: ConnectionHandlers['onReje
   server.maxConnections = countMax
   server.on('drop', (dropped) => {
     const reason = `the listener has reached its limit of ${countMax} connections (at most 100000, and three quarters of ulimit -n)`
-    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, reason)
+    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, reason, 'limit')
   })
 }
 
@@ -135,7 +141,10 @@ function createTlsAcceptor(
     else if (kafka === undefined) socket.destroy()
     else kafka(socket)
   }
-  return new TlsAcceptor({ ...tls, handshakeMsMax, onRejected, onAccepted })
+  const onFailed = (peer: string, reason: string): void => {
+    onRejected(peer, reason, 'tls-failed')
+  }
+  return new TlsAcceptor({ ...tls, handshakeMsMax, onRejected: onFailed, onAccepted })
 }
 
 function detectProtocol(socket: Socket, { grpc, kafka, onRejected }: ConnectionHandlers): void {
@@ -148,7 +157,7 @@ function detectProtocol(socket: Socket, { grpc, kafka, onRejected }: ConnectionH
     const start = head.length === 4 ? head.readUInt32BE(0) : 0
     if (start === http2Start) grpc(socket)
     else if (start >>> 16 === handshakeStart) {
-      onRejected(peerOf(socket), 'it started a TLS handshake on a plaintext listener')
+      onRejected(peerOf(socket), 'it started a TLS handshake on a plaintext listener', 'protocol')
       socket.destroy()
     } else kafka(socket)
   })

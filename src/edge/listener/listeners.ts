@@ -13,7 +13,7 @@ import { GrpcServer, type GrpcServerOptions } from '../grpc/server/grpc-server.t
 import { FlowControl } from '../grpc/server/flow-control.ts'
 import { KafkaServer } from '../kafka/kafka-server.ts'
 import { type ServerTls, peerOf } from '../tls/tls-acceptor.ts'
-import { bind, type BoundPort } from './bind.ts'
+import { bind, type BoundPort, type ConnectionHandlers } from './bind.ts'
 import { MemoryPool } from './memory-pool.ts'
 import { connectionBytesMax, frameStallMsMax, pendingConnectionCountMax } from './limits.ts'
 import { RejectionLog } from './rejection-log.ts'
@@ -102,9 +102,13 @@ class SocketListener implements Listener {
     const { clock, telemetry, memoryPool, itemBudget } = options
     const { endpoint, topics, protocol = 'PLAINTEXT' } = listen
     const rejections = new RejectionLog(options)
+    const onRejected: ConnectionHandlers['onRejected'] = (peer, reason, kind) => {
+      rejections.add(peer, reason)
+      listen.onConnectionEvent?.(kind)
+    }
     const pendingConnections = new PendingConnections(clock, (peer) => {
       const reason = `more than ${pendingConnectionCountMax} connections are unauthenticated or have sent no request, and its address has the most of them`
-      rejections.add(peer, reason)
+      onRejected(peer, reason, 'limit')
     })
     const service = { listen, clock, telemetry, pendingConnections, itemBudget }
     // Without SASL, a connection stops being pending as soon as it is passed to a protocol server.
@@ -117,9 +121,8 @@ class SocketListener implements Listener {
       tls: isEncrypted(protocol)
         ? present(options.serverTls?.(endpoint.listener), `TLS of ${endpoint.listener}`)
         : undefined,
-      onRejected: (peer, reason) => {
-        rejections.add(peer, reason)
-      },
+      onRejected,
+      onEvent: listen.onConnectionEvent,
       pendingConnections,
       throttleMs: listen.connectionThrottleMs ?? (() => 0),
       grpc: (socket) => {

@@ -1,5 +1,16 @@
-/** Reads the process's limit on open files and sockets (`ulimit -n`). */
-import { readFileSync } from 'node:fs'
+/** Reads the number of the process's open files and sockets, and their limit (`ulimit -n`). */
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+
+/** Returns undefined on systems other than Linux. */
+export function openFileCount(): number | undefined {
+  try {
+    // Since Linux 6.2 the directory's size is the count, which saves listing an entry per connection.
+    const { size } = statSync('/proc/self/fd')
+    return size > 0 ? size : readdirSync('/proc/self/fd').length
+  } catch {
+    return undefined
+  }
+}
 
 /** Returns undefined on systems other than Linux. */
 export function openFileCountMax(): number | undefined {

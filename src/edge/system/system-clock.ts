@@ -1,6 +1,7 @@
 /** Implements the `Clock` port with the host's clocks and timers. */
 import { performance } from 'node:perf_hooks'
 import { type Clock } from '../../engine/ports/clock.ts'
+import { type Histogram } from '../../engine/runtime/histogram.ts'
 
 /** The longest delay that `setTimeout` supports, 24 days. Longer delays are capped to it. */
 const delayMsMax = 0x7fffffff
@@ -8,12 +9,22 @@ const delayMsMax = 0x7fffffff
 /**
  * Monotonic time comes from `performance`, wall time from `Date`. Timers keep the process alive, except those
  * of `background`. A delay of zero uses `setImmediate`, since `setTimeout` rounds it up to a millisecond.
+ *
+ * `lateness` records how late each timer fires. That measures event-loop delay without a sampling timer, which would
+ * wake an idle process.
  */
-export function systemClock(): Clock {
-  return { ...clockOf({ keepsAlive: true }), background: clockOf({ keepsAlive: false }) }
+export function systemClock(lateness?: Histogram): Clock {
+  return {
+    ...clockOf({ keepsAlive: true }, lateness),
+    background: clockOf({ keepsAlive: false }, lateness),
+  }
 }
 
-function clockOf({ keepsAlive }: { readonly keepsAlive: boolean }): Clock {
+function clockOf({ keepsAlive }: { readonly keepsAlive: boolean }, lateness?: Histogram): Clock {
+  const fire = (work: () => void, dueAtMs: number): void => {
+    lateness?.record(Math.max(0, performance.now() - dueAtMs))
+    work()
+  }
   return {
     nowMs: () => performance.now(),
     wallMs: () => Date.now(),
@@ -26,7 +37,11 @@ function clockOf({ keepsAlive }: { readonly keepsAlive: boolean }): Clock {
           },
         }
       }
-      const timer = setTimeout(work, Math.min(delayMs, delayMsMax))
+      const ms = Math.min(delayMs, delayMsMax)
+      const timer =
+        lateness === undefined
+          ? setTimeout(work, ms)
+          : setTimeout(fire, ms, work, performance.now() + ms)
       if (!keepsAlive) timer.unref()
       return {
         cancel: () => {

@@ -9,7 +9,8 @@ import { settingOfListener } from '../../core/config/settings/listener-settings.
 import { isEncrypted, protocolOf } from '../../core/config/security-protocol.ts'
 import { type SettingKey, type Settings } from '../../core/config/settings.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
-import type { Telemetry } from '../../engine/ports/telemetry.ts'
+import type { Metric, Telemetry } from '../../engine/ports/telemetry.ts'
+import { certificateMetric } from './certificate-metrics.ts'
 import type { ClientTls } from './client-handshake.ts'
 import {
   type AllowedTls,
@@ -30,6 +31,7 @@ export interface NodeTls {
    * contain an old listener name.
    */
   readonly client: (listener: string | undefined) => ClientTls | undefined
+  readonly expiryMetric: () => Metric
 }
 
 /**
@@ -59,6 +61,7 @@ export function openNodeTls(
     byListener.set(listener, certificates)
   }
   return {
+    expiryMetric: () => certificateMetric(byListener),
     server: (listener) => {
       const certificates = byListener.get(listener)
       const clientAuth = settingOfListener(settings, listener, 'ssl.client.auth')

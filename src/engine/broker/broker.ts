@@ -200,6 +200,11 @@ export class Broker {
     return this.#deps.schedules.metrics()
   }
 
+  /** See `RemoteLogManager.uploadLagMs`. 0 without an object store. */
+  uploadLagMs(): number {
+    return this.#deps.tiers?.uploadLagMs() ?? 0
+  }
+
   /** Metrics for the mirror partitions that this broker leads. */
   mirrorMetrics(): readonly Metric[] {
     return this.#deps.mirrors.metrics()

@@ -32,6 +32,7 @@ export function mirrorMetrics(
       const end = progress.sourceEndOffset()
       return end === undefined ? undefined : Math.max(0, end - hosted.state.highWatermark())
     }),
+    gauge('sluice_mirror_lag_seconds', (mirror) => mirror.lagMs() / 1000),
     gauge('sluice_mirror_waiting', (mirror) => Number(mirror.isCopying() && isWaiting(mirror))),
     gauge('sluice_mirror_stopped', (mirror) => Number(!mirror.isCopying())),
   ]

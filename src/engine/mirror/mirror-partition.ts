@@ -41,12 +41,14 @@ export class MirrorPartition {
   /** Whether the batches that end the mirrored data are in the log. */
   isTakenOver = false
   readonly #deps: MirrorDeps
+  readonly #ledSinceMs: number
   #problem: string | undefined
   #backoffUntilMs = 0
   #backoffCount = 0
 
   constructor(deps: MirrorDeps, hosted: HostedPartition, leader: Leader) {
     this.#deps = deps
+    this.#ledSinceMs = deps.ports.clock.nowMs()
     this.hosted = hosted
     this.leader = leader
     this.leaderEpoch = leader.registration().leaderEpoch
@@ -93,6 +95,11 @@ export class MirrorPartition {
   /** Returns a human-readable reason why mirroring is not making progress, if any. */
   problem(): string | undefined {
     return this.appendBlocker() ?? this.#problem
+  }
+
+  /** The time since the mirror was last caught up. A leader that has not caught up yet measures from its start. */
+  lagMs(): number {
+    return this.#deps.ports.clock.nowMs() - (this.progress.currentAtMs() ?? this.#ledSinceMs)
   }
 
   isBackingOff(): boolean {

@@ -76,7 +76,9 @@ function localChannel(listen: ListenOptions, clock: Clock): Channel {
       request: Apis[A]['request'],
       options: RequestOptions,
     ): Promise<Outcome<Apis[A]['response']>> => {
+      const startMs = clock.nowMs()
       const outcome = await listen.handler.handle(api, request, contextOf(listen, clock, options))
+      listen.onResponse?.('local', api, startMs, outcome)
       if (outcome.ok && isMetadata(outcome.value)) {
         const brokers = outcome.value.brokers.map((broker) => withReachableEndpoint(listen, broker))
         return { ok: true, value: { ...outcome.value, brokers } }

@@ -1,23 +1,24 @@
 /**
- * Counts the requests at a node's listeners and selected log events, for `/metrics`. The handlers and the telemetry
- * port are wrapped once, so the components do not count anything themselves.
+ * Counts a node's requests, ACL denials, throttling and selected log events, for `/metrics`. Every label value comes
+ * from a fixed list, so clients cannot add series. Counters start at 0, because Prometheus misses the first increase of
+ * a series that does not exist yet.
  */
-import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Outcome } from '../../core/api/error-code.ts'
+import { resourceTypeOfDenial } from '../../core/access/authorizer.ts'
+import { type ApiName } from '../../core/api/apis.ts'
+import { type ItemError, type Outcome } from '../../core/api/error-code.ts'
 import { type FetchResponse } from '../../core/api/fetch.ts'
-import { type RequestContext } from '../../core/api/request-context.ts'
+import { apiNames } from '../../core/api/operations.ts'
+import { type ClientQuotaKey, clientQuotaKeys } from '../../core/config/client-quotas.ts'
+import { resourceTypes } from '../../core/security/acl.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
-import { type Metric, metric, type Sample, type Telemetry } from '../ports/telemetry.ts'
-
-/** Upper bounds of the request latency histogram's buckets, in ms. */
-const bucketBoundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000] as const
+import { type Metric, metric, type Telemetry } from '../ports/telemetry.ts'
+import { type RequestProtocol } from '../ports/transport.ts'
+import { Histogram } from '../runtime/histogram.ts'
+import { Counter } from '../runtime/counter.ts'
 
 interface RequestCounts {
-  /** The number of requests in each bucket, not cumulative. The last element counts those above the highest bound. */
-  readonly byBucket: number[]
-  totalMs: number
-  count: number
+  readonly latency: Readonly<Record<RequestProtocol, Histogram>>
   errorCount: number
 }
 
@@ -25,6 +26,9 @@ export class NodeCounters {
   readonly #clock: Clock
   readonly #requests = new Map<ApiName, RequestCounts>()
   readonly #received = new Set<string>()
+  readonly #denials = new Counter('resource_type', resourceTypes)
+  readonly #throttled = new Counter('quota', clientQuotaKeys)
+  readonly #throttleSeconds = new Counter('quota', clientQuotaKeys)
   #leaderElections = 0
   #uncleanElections = 0
   #fetchedBytes = 0
@@ -44,28 +48,13 @@ export class NodeCounters {
     }
   }
 
-  /** Returns a handler that forwards each request synchronously and records its latency. */
-  countingRequests(handler: RequestHandler): RequestHandler {
+  /** Returns a handler that forwards each request synchronously, and records its API for `hasReceived`. */
+  trackingArrivals(handler: RequestHandler): RequestHandler {
     return {
       // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
-      handle: <A extends ApiName>(
-        api: A,
-        request: Apis[A]['request'],
-        context: RequestContext,
-      ): Promise<Outcome<Apis[A]['response']>> => {
-        const startMs = this.#clock.nowMs()
+      handle: (api, request, context) => {
         this.#received.add(api)
-        const response = handler.handle(api, request, context)
-        response.then(
-          (outcome) => {
-            this.#recordResponse(api, startMs, outcome.ok)
-            if (api === 'fetch' && outcome.ok) this.#recordFetch(outcome.value as FetchResponse)
-          },
-          () => {
-            this.#recordResponse(api, startMs, false)
-          },
-        )
-        return response
+        return handler.handle(api, request, context)
       },
     }
   }
@@ -75,17 +64,36 @@ export class NodeCounters {
     return this.#received.has(api)
   }
 
+  /** Runs for every request. Only the first request of an API allocates. */
+  readonly recordResponse = (
+    protocol: RequestProtocol,
+    api: ApiName,
+    startMs: number,
+    outcome: Outcome<unknown>,
+  ): void => {
+    const counts = this.#requests.get(api) ?? this.#addApi(api)
+    counts.latency[protocol].record(this.#clock.nowMs() - startMs)
+    if (!outcome.ok) counts.errorCount += 1
+    else if (api === 'fetch') this.#recordFetch(outcome.value as FetchResponse)
+  }
+
+  /** Ignores an error that is not an authorization error. */
+  readonly recordDenial = ({ code }: ItemError): void => {
+    const type = resourceTypeOfDenial(code)
+    if (type !== undefined) this.#denials.add(type)
+  }
+
+  readonly recordThrottle = (quota: ClientQuotaKey, ms: number): void => {
+    this.#throttled.add(quota)
+    this.#throttleSeconds.add(quota, ms / 1000)
+  }
+
   metrics(): readonly Metric[] {
-    const all = [...this.#requests]
     return [
-      metric(
-        'kafka_network_requestmetrics_totaltimems',
-        all.flatMap(([api, counts]) => histogram(api, counts)),
-      ),
-      metric(
-        'kafka_network_requestmetrics_errors_total',
-        all.map(([request, { errorCount }]) => ({ labels: { request }, value: errorCount })),
-      ),
+      ...this.#requestMetrics(),
+      metric('sluice_acl_denials_total', this.#denials.samples()),
+      metric('sluice_quota_throttled_requests_total', this.#throttled.samples()),
+      metric('sluice_quota_throttle_seconds_total', this.#throttleSeconds.samples()),
       metric('kafka_controller_controllerstats_leaderelections_total', this.#leaderElections),
       metric(
         'kafka_controller_controllerstats_uncleanleaderelections_total',
@@ -95,38 +103,37 @@ export class NodeCounters {
     ]
   }
 
-  #recordResponse(api: ApiName, startMs: number, isOk: boolean): void {
-    const ms = this.#clock.nowMs() - startMs
-    let counts = this.#requests.get(api)
-    if (counts === undefined) {
-      const byBucket = Array.from({ length: bucketBoundsMs.length + 1 }, () => 0)
-      counts = { byBucket, totalMs: 0, count: 0, errorCount: 0 }
-      this.#requests.set(api, counts)
-    }
-    const found = bucketBoundsMs.findIndex((bound) => ms <= bound)
-    const index = found < 0 ? bucketBoundsMs.length : found
-    counts.byBucket[index] = (counts.byBucket[index] ?? 0) + 1
-    counts.totalMs += ms
-    counts.count += 1
-    if (!isOk) counts.errorCount += 1
+  #requestMetrics(): readonly Metric[] {
+    const totals = [...this.#requests].flatMap(([request, { latency }]) => {
+      const total = new Histogram()
+      for (const histogram of Object.values(latency)) total.add(histogram)
+      return total.samples('ms', { request })
+    })
+    const byProtocol = [...this.#requests].flatMap(([request, { latency }]) =>
+      Object.entries(latency).flatMap(([protocol, histogram]) =>
+        histogram.isEmpty() ? [] : histogram.samples('seconds', { protocol, request }),
+      ),
+    )
+    const errors = apiNames.map((request) => ({
+      labels: { request },
+      value: this.#requests.get(request)?.errorCount ?? 0,
+    }))
+    return [
+      metric('kafka_network_requestmetrics_totaltimems', totals),
+      metric('sluice_request_duration_seconds', byProtocol),
+      metric('kafka_network_requestmetrics_errors_total', errors),
+    ]
+  }
+
+  #addApi(api: ApiName): RequestCounts {
+    const latency = { kafka: new Histogram(), grpc: new Histogram(), local: new Histogram() }
+    const counts = { latency, errorCount: 0 }
+    this.#requests.set(api, counts)
+    return counts
   }
 
   #recordFetch({ partitions }: FetchResponse): void {
     for (const { records } of partitions)
       for (const slice of records) this.#fetchedBytes += slice.length
   }
-}
-
-function histogram(request: string, counts: RequestCounts): readonly Sample[] {
-  let cumulative = 0
-  const buckets = counts.byBucket.map((count, index): Sample => {
-    cumulative += count
-    const le = String(bucketBoundsMs[index] ?? '+Inf')
-    return { suffix: '_bucket', labels: { request, le }, value: cumulative }
-  })
-  return [
-    ...buckets,
-    { suffix: '_sum', labels: { request }, value: counts.totalMs },
-    { suffix: '_count', labels: { request }, value: counts.count },
-  ]
 }

@@ -1,10 +1,13 @@
 /** Computes a node's metrics at scrape time. `ports/metric-catalog.ts` describes them. */
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
+import { firstLevel, metadataVersionFeature } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { isReassigning, originalReplicas } from '../../core/metadata/image/reassignment.ts'
 import { type Broker } from '../broker/broker.ts'
 import { type GroupPosition } from '../broker/group-positions.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { StorageFault } from '../ports/fault.ts'
+import { type FileStore } from '../ports/file-store.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
 import { type TakenSnapshot } from '../quorum/snapshot-generator.ts'
 import { type Metric, metric, type Sample } from '../ports/telemetry.ts'
@@ -60,6 +63,28 @@ export function quorumMetrics(
     metric('sluice_metadata_log_start_offset', quorum.startOffset()),
     ...(snapshotMetrics ?? []),
   ]
+}
+
+/** The metadata version, and the disk of the metadata directory, which is the only disk of a dedicated controller. */
+export async function metadataMetrics(
+  image: MetadataImage,
+  files: FileStore,
+  directory: string,
+): Promise<readonly Metric[]> {
+  const level = image.features.get(metadataVersionFeature) ?? firstLevel.min
+  const version = metric('sluice_metadata_version', level)
+  try {
+    const { freeBytes, totalBytes } = await files.space(directory)
+    const labels = { directory }
+    return [
+      version,
+      metric('sluice_metadata_directory_free_bytes', [{ labels, value: freeBytes }]),
+      metric('sluice_metadata_directory_total_bytes', [{ labels, value: totalBytes }]),
+    ]
+  } catch (cause) {
+    if (!(cause instanceof StorageFault)) throw cause
+    return [version]
+  }
 }
 
 /** Metrics of a broker's partitions and disks. Empty if no broker is running. */
@@ -184,7 +209,11 @@ async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readon
       'sluice_log_directory_total_bytes',
       disks.map(({ path, disk }) => ({ labels: { directory: path }, value: disk.totalBytes })),
     ),
-    ...objectStoreMetrics(directories),
+    metric(
+      'sluice_log_directory_reserve_bytes',
+      disks.map(({ path, disk }) => ({ labels: { directory: path }, value: disk.reserveBytes })),
+    ),
+    ...objectStoreMetrics(directories, broker),
     metric(
       'kafka_log_log_size',
       directories
@@ -199,7 +228,10 @@ async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readon
 }
 
 /** Empty on a broker without an object store. */
-function objectStoreMetrics(directories: readonly DescribedLogDir[]): readonly Metric[] {
+function objectStoreMetrics(
+  directories: readonly DescribedLogDir[],
+  broker: Broker,
+): readonly Metric[] {
   const states = directories.flatMap(({ objectStore }) => objectStore ?? [])
   const [first] = states
   if (first === undefined) return []
@@ -208,6 +240,11 @@ function objectStoreMetrics(directories: readonly DescribedLogDir[]): readonly M
   return [
     metric('sluice_object_store_stored_bytes', sumOf('storedBytes')),
     metric('sluice_object_store_waiting_bytes', sumOf('waitingBytes')),
+    metric('sluice_object_store_upload_lag_seconds', broker.uploadLagMs() / 1000),
+    metric(
+      'sluice_object_store_affected_topics',
+      new Set(states.flatMap(({ affectedTopics }) => affectedTopics)).size,
+    ),
     metric('sluice_object_store_cache_bytes', first.cacheBytes),
     metric('sluice_object_store_failing_seconds', (first.failingMs ?? 0) / 1000),
   ]

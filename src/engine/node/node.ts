@@ -44,7 +44,7 @@ import {
 } from './directories.ts'
 import { planListeners, type Role, rolesOf } from './listeners/listener-plan.ts'
 import { CatchUpTracker } from './catch-up.ts'
-import { brokerMetrics, controllerMetrics, quorumMetrics } from './node-metrics.ts'
+import { brokerMetrics, controllerMetrics, metadataMetrics, quorumMetrics } from './node-metrics.ts'
 import { NodeCounters } from './node-counters.ts'
 import { readBootstrapRecords } from './bootstrap-records.ts'
 import { watchMetadataVersion } from './metadata-version-watch.ts'
@@ -277,11 +277,15 @@ export class Node {
   /** Returns the metrics for a scrape: counters since startup, and the node's current state. */
   async metrics(): Promise<readonly Metric[]> {
     const quorum = this.#requireQuorum()
+    const { ports, settings } = this.#options
     return [
       ...this.#counters.metrics(),
+      ...this.#listeners.metrics(),
+      ...(ports.metrics?.() ?? []),
+      ...(await metadataMetrics(this.#images.current(), ports.files, pathsOf(settings).metadata)),
       ...controllerMetrics(this.#images.current(), this.#controller?.isActive() === true),
       ...(await brokerMetrics(this.#broker?.broker(), this.#images.current())),
-      ...quorumMetrics(quorum, this.#snapshots?.latest(), this.#options.ports.clock.nowMs()),
+      ...quorumMetrics(quorum, this.#snapshots?.latest(), ports.clock.nowMs()),
     ]
   }
 

@@ -2,6 +2,8 @@
  * Every metric that a node exports, with its type, description and labels. The metrics reference is generated from this table.
  * `kafka_*` names are those that the Prometheus JMX exporter and `kafka_exporter` give to Kafka's metrics, so that
  * existing dashboards and alerts work. Metrics that Kafka lacks are named `sluice_*`.
+ *
+ * A label value is a constant, a setting, or the name of an existing topic or group. It never comes from a request.
  */
 
 export interface MetricDefinition {
@@ -61,6 +63,7 @@ export const metricCatalog = {
     'Log end offset of the metadata log on this node.',
   ),
   sluice_metadata_log_start_offset: gauge('Log start offset of the metadata log on this node.'),
+  sluice_metadata_version: gauge('The finalized metadata.version that this node has loaded.'),
   kafka_server_snapshotemitter_latestsnapshotgeneratedbytes: gauge(
     'Size of the latest metadata snapshot that this process wrote, in bytes.',
   ),
@@ -105,12 +108,53 @@ export const metricCatalog = {
   ),
 
   kafka_network_requestmetrics_totaltimems: histogram(
-    'Time from the arrival of a request to its response, in ms. It includes the time that a fetch waits for records.',
+    'Time from the arrival of a request to its response, in ms. It includes the time that a fetch waits for records, and that a quota delays the response.',
+    'request',
+  ),
+  sluice_request_duration_seconds: histogram(
+    'The same times by protocol, in seconds. The protocol is kafka, grpc, or local for the HTTP API, Publish, Subscribe and clients inside the node.',
+    'protocol',
     'request',
   ),
   kafka_network_requestmetrics_errors_total: counter(
     'Requests that failed as a whole. Errors of single partitions are not counted.',
     'request',
+  ),
+
+  kafka_server_socketservermetrics_connection_count: gauge(
+    'Open connections of clients and other nodes, over both protocols.',
+    'listener',
+  ),
+  kafka_server_socketservermetrics_connection_creation_total: counter(
+    'Connections that were opened.',
+    'listener',
+  ),
+  sluice_rejected_connections_total: counter(
+    'Connections that were closed before their first request. The reason is limit (too many connections), quota (connection_creation_rate) or protocol (TLS on a plaintext listener).',
+    'listener',
+    'reason',
+  ),
+  kafka_server_socketservermetrics_failed_authentication_total: counter(
+    'Failed authentications. The mechanism is a SASL mechanism, SSL for a failed TLS handshake, or unsupported. A wrong password or token on the HTTP port counts for the listener whose rules that port applies.',
+    'listener',
+    'mechanism',
+  ),
+  sluice_acl_denials_total: counter(
+    'Requests, and topics, partitions or groups within requests, that were denied for a missing ACL. Items omitted from a listing do not count.',
+    'resource_type',
+  ),
+  sluice_quota_throttled_requests_total: counter(
+    'Requests that were delayed or rejected because their client exceeded a quota.',
+    'quota',
+  ),
+  sluice_quota_throttle_seconds_total: counter(
+    'Sum of the throttle times of those requests, in seconds.',
+    'quota',
+  ),
+  sluice_certificate_expiry_timestamp_seconds: gauge(
+    'Unix time at which the first certificate expires in the keystore or truststore that the listener currently uses.',
+    'listener',
+    'store',
   ),
 
   kafka_consumergroup_lag: gauge(
@@ -139,12 +183,34 @@ export const metricCatalog = {
     'Size of the disk of the log directory, in bytes.',
     'directory',
   ),
+  sluice_log_directory_reserve_bytes: gauge(
+    'Free space below which the log directory rejects produce requests (log.dir.reserve.bytes).',
+    'directory',
+  ),
+  sluice_metadata_directory_free_bytes: gauge(
+    'Free space on the disk of the metadata directory, in bytes.',
+    'directory',
+  ),
+  sluice_metadata_directory_total_bytes: gauge(
+    'Size of the disk of the metadata directory, in bytes.',
+    'directory',
+  ),
+  sluice_disk_sync_duration_seconds: histogram(
+    'Duration of each fsync and synchronous write in a log or metadata directory, in seconds. It includes waiting for an I/O thread and for the event loop.',
+    'directory',
+  ),
 
   sluice_object_store_stored_bytes: gauge(
     'Bytes in the object store, for partitions that this broker leads.',
   ),
   sluice_object_store_waiting_bytes: gauge(
     'Bytes that are not uploaded yet, for partitions that this broker leads.',
+  ),
+  sluice_object_store_upload_lag_seconds: gauge(
+    'Upload lag: how long the oldest committed record has been waiting for its upload, for partitions that this broker leads. It normally stays below remote.log.upload.interval.ms. A new leader starts at 0.',
+  ),
+  sluice_object_store_affected_topics: gauge(
+    'Topics on this broker whose tiered storage does not work, because the object store is failing or is not configured.',
   ),
   sluice_object_store_cache_bytes: gauge('Bytes of remote data cached in memory.'),
   sluice_object_store_failing_seconds: gauge(
@@ -163,6 +229,11 @@ export const metricCatalog = {
     'topic',
     'partition',
   ),
+  sluice_mirror_lag_seconds: gauge(
+    'Time since the mirror last had all records of the source. It also grows while the source is unreachable. A new leader starts at 0.',
+    'topic',
+    'partition',
+  ),
   sluice_mirror_waiting: gauge(
     '1 while mirroring is waiting for the source or for this cluster.',
     'topic',
@@ -178,6 +249,20 @@ export const metricCatalog = {
     '1 while an additional broker process of this node is running and responding.',
     'process',
   ),
+  sluice_build_info: gauge(
+    'Always 1. The labels are the versions of Sluice and Node.js that the process runs.',
+    'version',
+    'nodejs_version',
+  ),
+  sluice_event_loop_delay_seconds: histogram(
+    'Event-loop delay: how late the timers of the node fire, in seconds.',
+  ),
+  sluice_event_loop_busy_seconds_total: counter(
+    'Time for which the event loop was not idle, in seconds. A rate near 1 means that the main thread is saturated.',
+  ),
+  process_start_time_seconds: gauge('Unix time at which the process started.'),
+  process_open_fds: gauge('Open files and sockets of the process. Linux only.'),
+  process_max_fds: gauge('Limit on open files and sockets (ulimit -n). Linux only.'),
   process_cpu_seconds_total: counter('User and system CPU time of the process, in seconds.'),
   process_resident_memory_bytes: gauge('Resident memory of the process, in bytes.'),
   nodejs_heap_size_used_bytes: gauge('JavaScript heap in use, including garbage, in bytes.'),

@@ -10,7 +10,7 @@ import { type KeyValueStores } from './key-value-store.ts'
 import { type ObjectStore } from './object-store.ts'
 import { type Passwords } from './security/passwords.ts'
 import { type Secrets } from './security/secrets.ts'
-import { type Telemetry } from './telemetry.ts'
+import { type Metric, type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
 import { type TokenValidator } from './security/token-validator.ts'
 import { type Listeners, type Transport } from './transport.ts'
@@ -25,6 +25,8 @@ export interface Ports {
   readonly listeners: Listeners
   readonly compressor: Compressor
   readonly telemetry: Telemetry
+  /** Returns the metrics that the implementations of these ports record, such as sync latency. */
+  readonly metrics?: () => readonly Metric[]
   /** If absent, mirrors cannot connect to their source. */
   readonly kafka?: KafkaConnector
   /** If absent, a mirror's credentials cannot reference secrets. */

@@ -62,6 +62,17 @@ export interface Transport {
   readonly probe: (host: string, port: number, timeoutMs: number) => Promise<ProbeResult>
 }
 
+/** How a request arrived. `local` is a client inside the node, such as the HTTP API. */
+export type RequestProtocol = 'kafka' | 'grpc' | 'local'
+
+/**
+ * Why a listener closed a connection before its first request: too many connections, `connection_creation_rate`, TLS on
+ * a plaintext listener, or a failed TLS handshake.
+ */
+export type ConnectionRejection = 'limit' | 'quota' | 'protocol' | 'tls-failed'
+
+export type ConnectionEvent = 'opened' | 'closed' | 'unsupported-mechanism' | ConnectionRejection
+
 /** The address, APIs and handler of a listener. */
 export interface ListenOptions {
   /** The address to listen on. Port 0 selects a free port. */
@@ -74,6 +85,18 @@ export interface ListenOptions {
   /** Requests for other APIs are rejected. */
   readonly apis: readonly ApiName[]
   readonly handler: RequestHandler
+  /**
+   * Records the outcome of a call of `handler` for the metrics. The caller of `handler` does this in its own
+   * continuation, because a wrapper would cost a promise per request. `startMs` is on the monotonic clock.
+   */
+  readonly onResponse?: (
+    protocol: RequestProtocol,
+    api: ApiName,
+    startMs: number,
+    outcome: Outcome<unknown>,
+  ) => void
+  /** Counts an event for the metrics. */
+  readonly onConnectionEvent?: (event: ConnectionEvent) => void
   /** The name of the listener that this node uses to reach other brokers. Defaults to this listener. */
   readonly interBrokerListener?: string
   /** Authenticates clients. Absent if the security protocol does not use SASL. */

@@ -147,6 +147,14 @@ export class RemoteLogManager {
     }
   }
 
+  /** How long the oldest committed record of the partitions that this broker leads has been waiting for its upload. */
+  uploadLagMs(): number {
+    let lagMs = 0
+    for (const each of this.#deps.hosted())
+      lagMs = Math.max(lagMs, this.#replicas.get(each)?.tier?.measureUploadLagMs() ?? 0)
+    return lagMs
+  }
+
   #isInUse(): boolean {
     return [...this.#deps.hosted()].some((each) => this.of(each) !== undefined)
   }
@@ -187,6 +195,7 @@ export class RemoteLogManager {
         const entry = this.#entryOf(each)
         this.#detectEnabling(entry)
         entry.tier?.maintainIfDue()
+        entry.tier?.measureUploadLagMs()
         if (entry.tier?.isInUse() === true) measureGrowth(entry, each, ports.clock.nowMs())
       }
       blocks.evictIdle()

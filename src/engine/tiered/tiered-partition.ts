@@ -11,6 +11,7 @@ import { type Leader } from '../../core/replica/leader.ts'
 import { partitionPrefix } from '../../core/tiered/keys.ts'
 import { bytesOf, endOf, notUploaded, withStart } from '../../core/tiered/manifest.ts'
 import { type TierPolicy } from '../../core/tiered/policy.ts'
+import { UploadLag } from '../../core/tiered/upload-lag.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import {
   type RemoteQuery,
@@ -21,7 +22,7 @@ import { type TimedLog } from '../partitions/timestamp-lookup.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Backoff } from '../runtime/backoff.ts'
-import { minOffset } from '../storage/log/run.ts'
+import { maxOffset, minOffset } from '../storage/log/run.ts'
 import { LeadershipLostError, ManifestStore } from './manifest-store.ts'
 import { RemoteReader } from './remote-reader.ts'
 import { StoredPartition } from './stored-partition.ts'
@@ -50,6 +51,8 @@ export class TieredPartition implements RemoteRecords {
   readonly #reader: RemoteReader
   readonly #backoff: Backoff
   #policy: TierPolicy | undefined
+  /** Absent unless this replica uploads. */
+  #uploadLag: UploadLag | undefined
   #isRunning = false
   #dueAtMs = 0
   /** The leader during the last maintenance run. Undefined on a follower. */
@@ -193,6 +196,21 @@ export class TieredPartition implements RemoteRecords {
     const manifest = this.#manifests.current()
     const waiting = manifest === undefined ? log.segments() : notUploaded(manifest, log.segments())
     return { storedBytes: bytesOf(manifest?.objects ?? []), waitingBytes: bytesOf(waiting) }
+  }
+
+  /** Samples the upload backlog and returns its age. A new leader measures from its first sample. */
+  measureUploadLagMs(): number {
+    const { state, log } = this.#hosted
+    if (state.leader() === undefined || this.#policy?.mode !== 'copying') {
+      this.#uploadLag = undefined
+      return 0
+    }
+    const manifest = this.#manifests.current() ?? this.#manifests.cached()
+    const uploadedEnd = maxOffset(manifest ? endOf(manifest) : offset(0), log.startOffset())
+    const nowMs = this.#deps.ports.clock.nowMs()
+    this.#uploadLag ??= new UploadLag()
+    this.#uploadLag.sample(uploadedEnd, state.highWatermark(), nowMs)
+    return this.#uploadLag.lagMs(nowMs)
   }
 
   /** Starts a background maintenance run if one is due. After a leader change, one is due immediately. */

@@ -157,7 +157,8 @@ export class ServerStream<A extends ApiName> {
     const { service, api, mapping, call: stream } = this.#options
     const { correlationId, bytes, frameBytes } = call
     const timeoutMs = call.timeoutMs === 0 ? defaultTimeoutMs : call.timeoutMs
-    const deadlineAtMs = service.clock.nowMs() + timeoutMs
+    const startMs = service.clock.nowMs()
+    const deadlineAtMs = startMs + timeoutMs
     const peer = stream.getPeer()
     // Checked for every request, because the SASL session may have expired.
     const identity = service.saslSessions.identify(peer, stream.metadata)
@@ -183,6 +184,7 @@ export class ServerStream<A extends ApiName> {
     this.#memory.expect(responseBytes)
     const releaseBytes = this.#memory.holdForHandler(frameBytes)
     dispatch(service, { api, request, context }, (outcome) => {
+      service.listen.onResponse?.('grpc', api, startMs, outcome)
       releaseBytes()
       release()
       const running = this.#running.take(correlationId)

@@ -73,14 +73,13 @@ export function unaryHandler<A extends ApiName>(
       const { principal } = identity
       const { listener } = listen.endpoint
       const caller = { listener, peer, principal, hello: helloResult.hello, memory }
-      const context = new ServerRequestContext(
-        caller,
-        clock.nowMs() + timeoutOf(call.getDeadline()),
-      )
+      const startMs = clock.nowMs()
+      const context = new ServerRequestContext(caller, startMs + timeoutOf(call.getDeadline()))
       call.on('cancelled', () => {
         context.abort()
       })
       dispatch(service, { api, request, context }, (done) => {
+        listen.onResponse?.('grpc', api, startMs, done)
         release()
         releaseBytes()
         respond(done)

@@ -8,16 +8,26 @@ import os from 'node:os'
 import path from 'node:path'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type FileStore, type OpenFileOptions } from '../../../engine/ports/file-store.ts'
+import { type Histogram } from '../../../engine/runtime/histogram.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { withStorageFault, systemCodeOf } from './file-fault.ts'
 import { PrivateDirectories } from './private-directories.ts'
 import { SystemFile } from './system-file.ts'
 
+interface SystemFileStoreOptions {
+  readonly hasDurableOpen?: boolean
+  /** Returns the histogram for the syncs of a file. Called once, when the file is opened. */
+  readonly syncLatencyOf?: (file: string) => Histogram | undefined
+}
+
 /**
  * O_DSYNC makes writes durable only on Linux: macOS stops at the drive's cache, and Windows does not have the flag. On
  * those systems each durable write is followed by a sync, which Node carries through to the disk.
  */
-export function systemFileStore({ hasDurableOpen = process.platform === 'linux' } = {}): FileStore {
+export function systemFileStore({
+  hasDurableOpen = process.platform === 'linux',
+  syncLatencyOf,
+}: SystemFileStoreOptions = {}): FileStore {
   const privateDirectories = new PrivateDirectories()
   return {
     open: async (file, options) =>
@@ -28,8 +38,12 @@ export function systemFileStore({ hasDurableOpen = process.platform === 'linux' 
           flagsOf(options, isDurable && hasDurableOpen),
           privateDirectories.modesAt(file).file,
         )
-        const syncsWrites = isDurable && !hasDurableOpen
-        return new SystemFile(file, handle, { canWrite: options.mode !== 'read', syncsWrites })
+        return new SystemFile(file, handle, {
+          canWrite: options.mode !== 'read',
+          isDurable,
+          syncsWrites: isDurable && !hasDurableOpen,
+          syncLatency: syncLatencyOf?.(file),
+        })
       }),
     list: async (directory) =>
       withStorageFault(`list ${directory}`, async () => (await fs.readdir(directory)).sort()),

@@ -3,8 +3,10 @@
  * is opened with O_DSYNC, which saves the thread pool round trip of a separate sync.
  */
 import { type FileHandle } from 'node:fs/promises'
+import { performance } from 'node:perf_hooks'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type File } from '../../../engine/ports/file-store.ts'
+import { type Histogram } from '../../../engine/runtime/histogram.ts'
 import { withStorageFault } from './file-fault.ts'
 
 /** Linux's limit on the buffers of one `writev` call. */
@@ -18,26 +20,25 @@ const writeBytesMax = 1024 * 1024
 const zeroBytes = 1024 * 1024
 let zeros: Uint8Array | undefined
 
+interface SystemFileOptions {
+  readonly canWrite: boolean
+  readonly isDurable: boolean
+  /** Follows every write with a sync. It is set for a durable file on a system without an effective O_DSYNC. */
+  readonly syncsWrites: boolean
+  /** Records the duration of each sync and of each durable write. */
+  readonly syncLatency: Histogram | undefined
+}
+
 export class SystemFile implements File {
   readonly #path: string
   readonly #handle: FileHandle
-  readonly #canWrite: boolean
-  readonly #syncsWrites: boolean
+  readonly #options: SystemFileOptions
   #isClosed = false
 
-  /**
-   * With `syncsWrites`, every write is followed by a sync. It is set for a durable file on a system without an
-   * effective O_DSYNC.
-   */
-  constructor(
-    path: string,
-    handle: FileHandle,
-    { canWrite, syncsWrites }: { readonly canWrite: boolean; readonly syncsWrites: boolean },
-  ) {
+  constructor(path: string, handle: FileHandle, options: SystemFileOptions) {
     this.#path = path
     this.#handle = handle
-    this.#canWrite = canWrite
-    this.#syncsWrites = syncsWrites
+    this.#options = options
   }
 
   async read(position: number, length: number): Promise<Uint8Array> {
@@ -56,15 +57,22 @@ export class SystemFile implements File {
   async write(position: number, slices: readonly Uint8Array[]): Promise<void> {
     return this.#run('write', async () => {
       this.#assertWritable()
+      const { isDurable, syncsWrites, syncLatency } = this.#options
+      const startMs = performance.now()
       let at = position
       for (const group of splitIntoWrites(mergeAdjacent(slices)))
         at += await this.#writeAll(at, group)
-      if (this.#syncsWrites) await this.#handle.datasync()
+      if (syncsWrites) await this.#handle.datasync()
+      if (isDurable) syncLatency?.record(performance.now() - startMs)
     })
   }
 
   async sync(): Promise<void> {
-    return this.#run('sync', async () => this.#handle.datasync())
+    return this.#run('sync', async () => {
+      const startMs = performance.now()
+      await this.#handle.datasync()
+      this.#options.syncLatency?.record(performance.now() - startMs)
+    })
   }
 
   async size(): Promise<number> {
@@ -101,7 +109,8 @@ export class SystemFile implements File {
   }
 
   #assertWritable(): void {
-    if (!this.#canWrite) throw new StorageFault('denied', `${this.#path} was opened read-only`)
+    if (!this.#options.canWrite)
+      throw new StorageFault('denied', `${this.#path} was opened read-only`)
   }
 
   async #run<T>(operation: string, work: () => Promise<T>): Promise<T> {

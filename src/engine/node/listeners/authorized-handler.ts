@@ -7,6 +7,7 @@ import { type Apis, type ApiName } from '../../../core/api/apis.ts'
 import { reject, type ItemError, type Outcome } from '../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type TopicNames } from '../../../core/api/topic-names.ts'
+import { deniedItems } from '../../../core/access/audit.ts'
 import { type Authorizer } from '../../../core/access/authorizer.ts'
 import { type Guard, type AllowedPart } from '../../../core/access/guards/guard.ts'
 import { guards } from '../../../core/access/guards/table.ts'
@@ -21,10 +22,11 @@ export interface AuthorizationState {
   readonly isReady: () => boolean
 }
 
-/** Returns `handler` itself if authorization is disabled. */
+/** Returns `handler` itself if authorization is disabled. `onDenied` gets the error of each denied request or item. */
 export function authorized(
   handler: RequestHandler,
   authorization: AuthorizationState | undefined,
+  onDenied: (error: ItemError) => void = () => undefined,
 ): RequestHandler {
   if (authorization === undefined) return handler
   const { authorizer, isReady } = authorization
@@ -45,8 +47,10 @@ export function authorized(
       const guard: Guard<A> = guards[api]
       const decision = guard(access, request)
       if (decision === undefined) return handler.handle(api, request, context)
-      if ('code' in decision) return Promise.resolve(decision)
-      return handleAllowedPart(handler, api, decision, context)
+      if (!('code' in decision))
+        return handleAllowedPart({ handler, onDenied }, api, decision, context)
+      onDenied(decision)
+      return Promise.resolve(decision)
     },
   }
 }
@@ -82,12 +86,17 @@ export function topicsVisibleTo(
 }
 
 async function handleAllowedPart<A extends ApiName>(
-  handler: RequestHandler,
+  {
+    handler,
+    onDenied,
+  }: { readonly handler: RequestHandler; readonly onDenied: (error: ItemError) => void },
   api: A,
   { request, complete, redact }: AllowedPart<Apis[A]['request'], Apis[A]['response']>,
   context: RequestContext,
 ): Promise<Outcome<Apis[A]['response']>> {
-  if (request === undefined) return { ok: true, value: complete(undefined) }
-  const outcome = await handler.handle(api, request, context)
-  return outcome.ok ? { ok: true, value: complete(outcome.value) } : (redact?.(outcome) ?? outcome)
+  const outcome = request && (await handler.handle(api, request, context))
+  if (outcome?.ok === false) return redact?.(outcome) ?? outcome
+  const value = complete(outcome?.value)
+  for (const error of deniedItems(value)) onDenied(error)
+  return { ok: true, value }
 }

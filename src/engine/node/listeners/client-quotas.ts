@@ -74,6 +74,8 @@ export interface ClientQuotasOptions {
   readonly viewer: NodeConfigContext
   /** Whether to trust a caller that claims to be a broker. */
   readonly isTrusted: (context: RequestContext) => boolean
+  /** Called for each request that is throttled, with the time until the quota allows the next one. */
+  readonly onThrottled?: (quota: ClientQuotaKey, ms: number) => void
 }
 
 /** A request on its way to the handler. */
@@ -133,7 +135,9 @@ export class ClientQuotas {
     return pending.then(async (outcome) => {
       if (outcome.ok && !isWrite(api))
         bytes?.spend(bytesRead(outcome.value as FetchResponse), clock.nowMs())
-      await this.#pause(context, waitMs([bytes, time], clock.nowMs()))
+      const bytesQuota = isWrite(api) ? 'producer_byte_rate' : 'consumer_byte_rate'
+      const bytesMs = this.#throttleMs(bytesQuota, bytes)
+      await this.#pause(context, Math.max(bytesMs, this.#throttleMs('request_percentage', time)))
       return outcome
     })
   }
@@ -217,7 +221,7 @@ export class ClientQuotas {
     { api, request, context }: LimitedCall<MutationName>,
     budget: RateLimiter,
   ): Promise<Outcome<Apis[MutationName]['response']>> {
-    const { clock, image, viewer } = this.#options
+    const { clock, image, viewer, onThrottled } = this.#options
     const nowMs = clock.nowMs()
     const view = {
       image: image(),
@@ -227,12 +231,13 @@ export class ClientQuotas {
     for (const [name, count] of mutationsIn(view, request)) {
       const ms = budget.waitMs(nowMs)
       if (ms === 0 || request.pausesAfterwards === true) budget.spend(count, nowMs)
-      else if (context.throttle === undefined)
+      else if (context.throttle === undefined) {
+        onThrottled?.('controller_mutation_rate', ms)
         return reject('THROTTLED', mutationThrottleMessage(ms))
-      else rejections.set(name, reject('THROTTLING_QUOTA_EXCEEDED', mutationThrottleMessage(ms)))
+      } else rejections.set(name, reject('THROTTLING_QUOTA_EXCEEDED', mutationThrottleMessage(ms)))
     }
     if (rejections.size > 0 || request.pausesAfterwards === true)
-      context.throttle?.(budget.waitMs(nowMs))
+      context.throttle?.(this.#throttleMs('controller_mutation_rate', budget))
     const part = withoutThrottled(request, rejections)
     if (part === undefined) return handler.handle(api, request, context)
     if (part.request === undefined) return { ok: true, value: part.complete(undefined) }
@@ -289,6 +294,13 @@ export class ClientQuotas {
     return budgets === noBudgets ? undefined : budgets
   }
 
+  /** Returns the time for which a budget throttles the current request, and reports it unless it is 0. */
+  #throttleMs(quota: ClientQuotaKey, budget: RateLimiter | undefined): number {
+    const ms = budget?.waitMs(this.#options.clock.nowMs()) ?? 0
+    if (ms > 0) this.#options.onThrottled?.(quota, ms)
+    return ms
+  }
+
   async #pause({ throttle, deadlineAtMs, signal }: RequestContext, ms: number): Promise<void> {
     if (ms <= 0) return
     const { clock } = this.#options
@@ -306,10 +318,6 @@ const noBudgets: Budgets = {}
 
 function mutationThrottleMessage(waitMs: number): string {
   return `The quota for topic changes (controller_mutation_rate) is exceeded: retry in ${waitMs} ms.`
-}
-
-function waitMs(budgets: readonly (RateLimiter | undefined)[], nowMs: number): number {
-  return Math.max(...budgets.map((budget) => budget?.waitMs(nowMs) ?? 0))
 }
 
 function isWrite(api: ApiName): boolean {

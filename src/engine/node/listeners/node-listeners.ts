@@ -1,5 +1,5 @@
 /**
- * Opens a node's listeners and builds their request pipeline: quotas, counters, request limits, audit log and
+ * Opens a node's listeners and builds their request pipeline: quotas, request limits, audit log and
  * authorization, in that order.
  */
 import { type Endpoint } from '../../../core/api/endpoint.ts'
@@ -9,10 +9,12 @@ import { type Settings } from '../../../core/config/settings.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type RequestHandler } from '../../ports/request-handler.ts'
+import { type Metric } from '../../ports/telemetry.ts'
 import { type Listener, type ListenOptions } from '../../ports/transport.ts'
 import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
 import { authorized, topicNamesOf, topicsVisibleTo } from './authorized-handler.ts'
 import { ClientQuotas } from './client-quotas.ts'
+import { ConnectionCounters } from './connection-counters.ts'
 import { type NodeIdentity } from '../directories.ts'
 import { withRequestLimits } from './limited-handler.ts'
 import { advertise, firstAdvertised, type PlannedListener, type Role } from './listener-plan.ts'
@@ -36,6 +38,7 @@ export interface NodeListenersDeps {
 interface OpenListener {
   readonly planned: PlannedListener
   readonly listener: Listener
+  readonly connections: ConnectionCounters
 }
 
 export class NodeListeners {
@@ -44,7 +47,7 @@ export class NodeListeners {
   readonly #open: OpenListener[] = []
 
   constructor(deps: NodeListenersDeps) {
-    const { ports, settings, identity, images, security } = deps
+    const { ports, settings, identity, images, security, counters } = deps
     this.#deps = deps
     this.#quotas = new ClientQuotas({
       clock: ports.clock,
@@ -53,6 +56,7 @@ export class NodeListeners {
       // Brokers are super users, so any other caller that claims to be a broker is not trusted.
       isTrusted: ({ principal, peer }) =>
         security.authorization?.authorizer.accessOf(principal, peer) === undefined,
+      onThrottled: counters.recordThrottle,
     })
   }
 
@@ -63,8 +67,9 @@ export class NodeListeners {
     const service = isBrokerListener ? brokerService(targets) : controllerService(targets)
     const { endpoint, protocol } = planned
     const { authorization, authenticator } = security
-    const allowed = withRequestLimits(audit.wrap(authorized(service.handler, authorization)))
-    const counted = counters.countingRequests(allowed)
+    const connections = new ConnectionCounters(endpoint.listener)
+    const audited = (handler: RequestHandler): RequestHandler =>
+      audit.wrap(authorized(handler, authorization, counters.recordDenial))
     const limited = (handler: RequestHandler): RequestHandler =>
       isBrokerListener ? this.#quotas.wrap(handler) : handler
     const common = {
@@ -72,13 +77,15 @@ export class NodeListeners {
       protocol,
       ...identity,
       ...service,
-      handler: limited(counted),
+      handler: limited(counters.trackingArrivals(withRequestLimits(audited(service.handler)))),
+      onResponse: counters.recordResponse,
+      onConnectionEvent: connections.record,
       guard: (other: RequestHandler) =>
-        limited(authorization === undefined ? other : audit.wrap(authorized(other, authorization))),
+        limited(authorization === undefined ? other : audited(other)),
       onHttpDenied: audit.httpDenied,
       interBrokerListener: settings['inter.broker.listener.name'],
       ...(usesSasl(protocol) && {
-        authenticator: audit.wrapAuthenticator(authenticator),
+        authenticator: connections.countingFailures(audit.wrapAuthenticator(authenticator)),
         sessionLifetimeMsMax: (mechanism: string) =>
           maxReauthMsOf(settings, endpoint.listener, mechanism),
       }),
@@ -88,12 +95,15 @@ export class NodeListeners {
       connectionThrottleMs: (address: string): number => this.#quotas.connectionDelayMs(address),
       topics,
       ...(authorization && {
-        topicsSeenBy: topicsVisibleTo(topics, authorization, audit.lookupDenied),
+        topicsSeenBy: topicsVisibleTo(topics, authorization, (caller, rejection) => {
+          counters.recordDenial(rejection)
+          audit.lookupDenied(caller, rejection)
+        }),
       }),
     } satisfies Partial<ListenOptions>
     const options = isBrokerListener ? { ...common, ...brokerOptions } : common
     try {
-      this.#open.push({ planned, listener: await ports.listeners.listen(options) })
+      this.#open.push({ planned, connections, listener: await ports.listeners.listen(options) })
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       const address = `${endpoint.host}:${endpoint.port}`
@@ -116,6 +126,10 @@ export class NodeListeners {
    */
   controllerEndpoint(): Endpoint | undefined {
     return firstAdvertised(this.#deps.settings['controller.listener.names'], this.#open)
+  }
+
+  metrics(): readonly Metric[] {
+    return this.#open.flatMap(({ connections }) => connections.metrics())
   }
 
   /** Closes all listeners. Requests in flight get `graceMs` to finish. */

@@ -1,0 +1,37 @@
+/** Reports when the certificates of a node's listeners expire. A scrape reloads changed files, as a new connection does. */
+import { X509Certificate } from 'node:crypto'
+import { pemPartsOf } from '../../core/certificate/pem.ts'
+import { type Metric, metric } from '../../engine/ports/telemetry.ts'
+import { type Certificates, type LoadedCertificates } from './certificates.ts'
+
+/** The earliest expiry in each store, in seconds since the Unix epoch. Infinity for an empty store. */
+type Expiries = Readonly<Record<'keystore' | 'truststore', number>>
+
+const parsed = new WeakMap<LoadedCertificates, Expiries>()
+
+export function certificateMetric(byListener: ReadonlyMap<string, Certificates>): Metric {
+  const samples = [...byListener].flatMap(([listener, certificates]) =>
+    Object.entries(expiriesOf(certificates.current()))
+      .filter(([, value]) => Number.isFinite(value))
+      .map(([store, value]) => ({ labels: { listener, store }, value })),
+  )
+  return metric('sluice_certificate_expiry_timestamp_seconds', samples)
+}
+
+function expiriesOf(loaded: LoadedCertificates): Expiries {
+  const { cert = '', ca = [] } = loaded.pem
+  const expiries = parsed.get(loaded) ?? {
+    keystore: Math.min(...pemPartsOf(cert).certificates.map(expiryOf)),
+    truststore: Math.min(...ca.map(expiryOf)),
+  }
+  parsed.set(loaded, expiries)
+  return expiries
+}
+
+function expiryOf(pem: string): number {
+  try {
+    return new X509Certificate(pem).validToDate.getTime() / 1000
+  } catch {
+    return Infinity // Node's TLS also skips a CA certificate that it cannot parse.
+  }
+}
