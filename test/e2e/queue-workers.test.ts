@@ -1,9 +1,21 @@
-/** Queue workers in separate processes: one is killed, and the next one exits normally. */
+/** Queues on a real node: workers in separate processes that are killed or shut down, and `sluice queue purge`. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { expect, onTestFinished, test } from 'vitest'
-import { Client } from '../../src/app/sdk/index.ts'
-import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { transform } from 'esbuild'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { Client, RetryAfterError } from '../../src/app/sdk/index.ts'
+import { sluice } from '../processes/command.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
+import { asFiles, snippetsOf } from '../snippets.ts'
+
+let running: TemporaryCluster
+
+beforeAll(async () => {
+  running = await startTemporaryCluster({ nodeCount: 1 })
+})
+
+afterAll(async () => running[Symbol.asyncDispose]())
 
 /** The lock lasts an hour, so only a closed connection can release the record. The program never closes its client. */
 const program = `
@@ -16,7 +28,6 @@ const program = `
   })`
 
 test('a killed worker’s record is redelivered to the next worker, which exits once its queue is closed', async () => {
-  await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   await using client = new Client({ bootstrap })
   await client.admin.createTopic('jobs', { partitions: 1 })
@@ -40,3 +51,101 @@ test('a killed worker’s record is redelivered to the next worker, which exits 
   ])
   expect((await client.admin.groups.describe('g')).partitions).toMatchObject([{ lag: 0 }])
 })
+
+/** The job outlasts the signal, so a shutdown that does not wait for it ends the process first. */
+const sendMail = `
+  async function sendMail() {
+    const terminated = new Promise((resolve) => process.once('SIGTERM', resolve))
+    console.log('sending')
+    await terminated
+    await new Promise((resolve) => setTimeout(resolve, 300))
+  }`
+
+test('on SIGTERM, the guide’s NestJS worker finishes its job, which still sends and is not redelivered', async () => {
+  const { bootstrap } = running
+  await using client = new Client({ bootstrap })
+  for (const name of ['mails', 'mails.sent', 'mails.dead'])
+    await client.admin.createTopic(name, { partitions: 1 })
+  const producer = client.producer()
+  await producer.send('mails', { value: '{"to":"ann"}' })
+  const examples = snippetsOf('docs/migration/from-job-queues.md')
+    .filter((code) => code.includes('@nestjs/core'))
+    .map((code) => code.replace('127.0.0.1:7092', bootstrap))
+  expect(examples).toHaveLength(1)
+
+  await asFiles(examples, async ([path = '']) => {
+    // Node.js does not run decorators.
+    const { code } = await transform(readFileSync(path, 'utf8'), {
+      loader: 'ts',
+      footer: sendMail,
+      tsconfigRaw: { compilerOptions: { experimentalDecorators: true } },
+    })
+    writeFileSync(`${path}.mjs`, code)
+    const app = spawn(process.execPath, [`${path}.mjs`], { stdio: ['ignore', 'pipe', 'inherit'] })
+    onTestFinished(() => {
+      app.kill('SIGKILL')
+    })
+    const closed = once(app, 'close')
+    let output = ''
+    app.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
+    await expect.poll(() => output, { timeout: 60_000 }).toContain('sending\n')
+    app.kill('SIGTERM')
+    // Nest raises the signal again after its hooks.
+    expect(await closed).toEqual([null, 'SIGTERM'])
+  })
+
+  expect(await client.admin.listOffsets('mails.sent', { type: 'latest' })).toMatchObject([
+    { offset: 1 },
+  ])
+  expect(await client.admin.groups.describe('sender')).toMatchObject({
+    members: [],
+    partitions: [{ lag: 0, shared: { inFlight: 0, retrying: 0, dead: 0 } }],
+  })
+  await producer.send('mails', { value: 'next' })
+  const next = ['consume', 'mails', '--share', '--group', 'sender', '--max', '1']
+  expect((await sluice([...next, '--bootstrap', bootstrap])).stdout).toBe('next\n')
+}, 120_000)
+
+test('sluice queue purge discards waiting jobs and retries once it is confirmed and the workers have stopped', async () => {
+  const { bootstrap } = running
+  const cli = async (...args: string[]) => sluice([...args, '--bootstrap', bootstrap])
+  const purge = async (...flags: string[]) =>
+    cli('queue', 'purge', 'images', '--group', 'resize', ...flags)
+  await using client = new Client({ bootstrap })
+  await client.admin.createTopic('images', { partitions: 1 })
+  const producer = client.producer()
+  await producer.send('images', { value: 'failing' })
+  const queue = client.queue('images', { group: 'resize' })
+  const backoff = { initialMs: 3_600_000, maxMs: 3_600_000 }
+  const working = queue.run(async () => Promise.reject(new RetryAfterError(backoff.maxMs)), {
+    retry: { backoff },
+  })
+  await expect
+    .poll(async () => client.admin.groups.describe('resize'), { timeout: 30_000 })
+    .toMatchObject({ scheduled: [{ count: 1 }] })
+  const active = await purge('--yes')
+  expect(active.status).toBe(1)
+  expect(active.stderr).toMatch(/stop/i)
+  await queue.close()
+  await working
+  for (const value of ['a', 'b']) await producer.send('images', { value })
+  await producer.send('images', { value: 'delayed', delayMs: 3_600_000 })
+
+  const jobs = '3 jobs of group resize in images (1 in a long backoff)'
+  expect((await purge('--dry-run')).stdout).toBe(`Would discard ${jobs}.\n`)
+  const unconfirmed = await purge()
+  expect(unconfirmed.status).toBe(2)
+  expect(unconfirmed.stderr).toContain(`${jobs}: add --yes`)
+  const purged = await purge('--yes')
+  expect(purged).toMatchObject({ status: 0, stdout: `Discarded ${jobs}.\n` })
+  expect(purged.stderr).toContain('sluice queue purge images --group resize --scheduled')
+  expect(JSON.parse((await purge('--yes', '--scheduled', '--json')).stdout)).toMatchObject({
+    jobCount: 0,
+    retryCount: 0,
+    scheduledCount: 1,
+  })
+  expect((await client.admin.groups.describe('resize')).scheduled).toEqual([])
+  await producer.send('images', { value: 'next' })
+  const next = await cli('consume', 'images', '--share', '--group', 'resize', '--max', '1')
+  expect(next.stdout).toBe('next\n')
+}, 120_000)
