@@ -1,18 +1,51 @@
-/** The SDK, the JSON API and the metrics report the same consumer lag. */
-import { expect, test } from 'vitest'
+/** The CLI, the SDK, the JSON API, the console and the metrics report the same figures for a group. */
+import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { hasBrowser, launchBrowser } from '../processes/browser.ts'
+import { sluice } from '../processes/command.ts'
+import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { WebApi } from '../processes/web-api.ts'
 
-test('lag excludes deleted records and includes transaction markers in every interface', async () => {
-  await using running = await startTemporaryCluster({
+let running: TemporaryCluster
+let http: string
+let api: WebApi
+
+beforeAll(async () => {
+  running = await startTemporaryCluster({
     nodeCount: 1,
-    set: ['offsets.topic.num.partitions=1', 'transaction.state.log.num.partitions=1'],
+    set: [
+      'offsets.topic.num.partitions=1',
+      'transaction.state.log.num.partitions=1',
+      'share.coordinator.state.topic.num.partitions=1',
+    ],
   })
+  http = running.status.nodes[0]?.http ?? ''
+  api = new WebApi(http)
+})
+
+afterAll(async () => running[Symbol.asyncDispose]())
+
+async function describeWithCli(group: string) {
+  const args = ['group', 'describe', group, '--json', '--bootstrap', running.bootstrap]
+  return JSON.parse((await sluice(args)).stdout) as {
+    partitions: { topic: string; lag: number }[]
+    scheduled?: unknown
+  }
+}
+
+/** Returns a metric's samples for a group. Every topic has one partition. */
+async function samplesOf(name: string, group: string) {
+  const metrics = await (await fetch(`http://${http}/metrics`)).text()
+  const sample = new RegExp(`^${name}\\{consumergroup="${group}",topic="([^"]+)".* (\\d+)$`, 'gm')
+  return Array.from(metrics.matchAll(sample), ([, topic = '', count]) => ({
+    topic,
+    count: Number(count),
+  })).toSorted((one, other) => one.topic.localeCompare(other.topic))
+}
+
+test('lag excludes deleted records and includes transaction markers in every interface', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const { admin } = client
-  const http = running.status.nodes[0]?.http ?? ''
-  const api = new WebApi(http)
 
   // Each group consumes the topic of the same name.
   const expected = { behind: 9, deleted: 2, marker: 1 }
@@ -29,13 +62,64 @@ test('lag excludes deleted records and includes transaction markers in every int
   async function lagsOf(group: string): Promise<object> {
     const { partitions } = await admin.groups.describe(group)
     const { lag, standstill } = await api.call('GET /groups/{group}', { name: group })
-    const metrics = await (await fetch(`http://${http}/metrics`)).text()
-    const sample = new RegExp(`^kafka_consumergroup_lag\\{consumergroup="${group}".* (\\d+)$`, 'm')
-    const metric = Number(sample.exec(metrics)?.[1])
-    return { sdk: partitions[0]?.lag, api: lag, metric, isStuck: standstill !== null }
+    const cli = (await describeWithCli(group)).partitions[0]?.lag
+    const metric = (await samplesOf('kafka_consumergroup_lag', group))[0]?.count
+    return { cli, sdk: partitions[0]?.lag, api: lag, metric, isStuck: standstill !== null }
   }
   for (const [group, lag] of Object.entries(expected))
     await expect
       .poll(async () => lagsOf(group), { timeout: 30_000, interval: 250 })
-      .toEqual({ sdk: lag, api: lag, metric: lag, isStuck: group !== 'marker' })
+      .toEqual({ cli: lag, sdk: lag, api: lag, metric: lag, isStuck: group !== 'marker' })
+}, 120_000)
+
+test('every interface counts a share group’s unfinished jobs, delayed jobs and jobs in a long backoff', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  const { admin } = client
+  for (const topic of ['jobs', 'other']) await admin.createTopic(topic, { partitions: 1 })
+  const producer = client.producer()
+  const hourMs = 3_600_000
+  for (const topic of ['jobs', 'jobs', 'other'])
+    await producer.send(topic, { value: 'delayed', delayMs: hourMs })
+  await producer.send('jobs', { value: 'failing' })
+  const queue = client.queue('jobs', { group: 'resize' })
+  await queue.run(async () => Promise.reject(new Error('no')), {
+    retry: { backoff: { initialMs: hourMs, maxMs: hourMs } },
+    onAttemptFailed: async () => queue.close(),
+  })
+  for (const value of ['a', 'b', 'c']) await producer.send('jobs', { value })
+
+  const lagsOf = (partitions: readonly { lag: number | null }[]) => partitions.map(({ lag }) => lag)
+  async function figures(): Promise<object> {
+    const described = {
+      cli: await describeWithCli('resize'),
+      sdk: await admin.groups.describe('resize'),
+      api: await api.call('GET /groups/{group}', { name: 'resize' }),
+    }
+    const metrics = {
+      lags: (await samplesOf('kafka_consumergroup_lag', 'resize')).map(({ count }) => count),
+      scheduled: await samplesOf('sluice_share_group_scheduled_records', 'resize'),
+    }
+    const entries = Object.entries(described).map(
+      ([name, { partitions, scheduled }]) =>
+        [name, { lags: lagsOf(partitions), scheduled }] as const,
+    )
+    return { ...Object.fromEntries(entries), metrics }
+  }
+  const scheduled = [
+    { topic: 'jobs', count: 2 },
+    { topic: 'jobs.resize.retry', count: 1 },
+  ]
+  const expected = { lags: [3, 0], scheduled }
+  await expect
+    .poll(figures, { timeout: 30_000, interval: 250 })
+    .toEqual({ cli: expected, sdk: expected, api: expected, metrics: expected })
+  expect(await api.call('GET /groups')).toContainEqual(
+    expect.objectContaining({ group: 'resize', lag: 3, scheduled }),
+  )
+
+  if (!hasBrowser) return
+  await using browser = await launchBrowser()
+  const page = await browser.newPage()
+  await page.goto(`http://${http}/#/groups/resize`)
+  await page.getByText(/2 for jobs, 1 for jobs\.resize\.retry/).waitFor()
 }, 120_000)

@@ -1,7 +1,15 @@
 /** The page of one group: why it is stuck, if it is, its lag by partition, its members, and offset resets. */
 import type { VNode } from 'preact'
 import type { GroupView } from '../../core/web/views.ts'
-import { Badge, PageHeader, Loaded, Meter, ResourceLink, Section } from '../components/basics.tsx'
+import {
+  Badge,
+  PageHeader,
+  Loaded,
+  Meter,
+  Note,
+  ResourceLink,
+  Section,
+} from '../components/basics.tsx'
 import { ChangeButton, numberField } from '../components/change.tsx'
 import { History } from '../components/charts.tsx'
 import { type Column, Table } from '../components/table.tsx'
@@ -46,6 +54,7 @@ export function Group({ name }: { readonly name: string }): VNode {
                 This group is {group.members.length === 0 ? 'inactive' : 'stuck'}.
               </StuckNote>
             )}
+            <ScheduledNote group={group} />
             {group.topology.length > 0 && (
               <Section title="Topology">
                 <Topology group={group} />
@@ -215,5 +224,16 @@ export function Members({ group: { members, type } }: { readonly group: GroupVie
         },
       ]}
     />
+  )
+}
+
+function ScheduledNote({ group: { scheduled } }: { readonly group: GroupView }): VNode | null {
+  if (scheduled?.length === 0) return null
+  const counts = scheduled?.map((one) => `${count(one.count)} for ${one.topic}`).join(', ')
+  return (
+    <Note tone="plain">
+      The lag omits <a href={link(['queues'])}>scheduled records</a>, such as jobs in a long
+      backoff: {counts ?? 'they cannot be counted at the moment'}.
+    </Note>
   )
 }

@@ -136,6 +136,11 @@ function ShareGroups(): VNode {
             },
             { head: 'Workers', is: 'number extra', cell: ({ memberCount }) => count(memberCount) },
             ...sharedColumns,
+            {
+              head: 'Scheduled',
+              is: 'number',
+              cell: ({ scheduled }) => count(scheduled?.reduce((sum, one) => sum + one.count, 0)),
+            },
           ]}
         />
       )}

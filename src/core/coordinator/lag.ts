@@ -1,6 +1,6 @@
 /**
- * The definition of a consumer group's lag, shared by the admin client, the JSON API and the metrics.
- * `docs/operations/monitoring.md` states it for users.
+ * The definitions of a consumer group's lag and of a share group's scheduled records, shared by the admin client, the
+ * JSON API and the metrics. The monitoring and queues guides state them for users.
  */
 
 /**
@@ -15,4 +15,20 @@ export function consumerLag(offsets: {
 }): number {
   const { committed = 0, logStart, highWatermark } = offsets
   return Math.max(0, highWatermark - Math.max(committed, logStart))
+}
+
+/**
+ * The scheduled records that a share group's topics will receive, such as jobs in a long backoff. They are in no
+ * partition yet, so the lag omits them. `counts` may have one entry per topic and partition of `__scheduled`.
+ */
+export function scheduledBacklog(
+  counts: readonly { readonly topic: string; readonly waitingCount: number }[],
+  topics: readonly string[],
+): readonly { readonly topic: string; readonly count: number }[] {
+  const sums = new Map(topics.toSorted().map((topic) => [topic, 0]))
+  for (const { topic, waitingCount } of counts) {
+    const sum = sums.get(topic)
+    if (sum !== undefined) sums.set(topic, sum + waitingCount)
+  }
+  return [...sums].flatMap(([topic, count]) => (count > 0 ? { topic, count } : []))
 }

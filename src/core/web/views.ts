@@ -5,6 +5,7 @@
 import { operationNames, patternTypes, permissions, resourceTypes } from '../security/acl.ts'
 import {
   anything,
+  between,
   dictionary,
   either,
   flag,
@@ -20,6 +21,7 @@ import {
 } from './json-schema.ts'
 
 const ids = list(integer)
+const schemaId = between(0, 0x7fffffff)
 const rate = described('Recent rate, in records per second.', nullable(real))
 
 export const nodeView = object({
@@ -156,6 +158,17 @@ export const headersView = described(
   dictionary(either(jsonBytes, list(jsonBytes))),
 )
 
+/** The fields of a request that select the schemas of a key and a value. */
+export const schemaFields = {
+  keySchemaId: described('Like valueSchemaId.', schemaId),
+  keyMessage: described('Like valueMessage.', text),
+  valueSchemaId: described(
+    'Encodes the value, a string that contains JSON, with this schema.',
+    schemaId,
+  ),
+  valueMessage: described('The Protobuf message. Default: the first in the schema.', text),
+}
+
 const readableView = described(
   'The decoded JSON as a string, if a registered schema decodes the bytes.',
   object(
@@ -164,7 +177,7 @@ const readableView = described(
   ),
 )
 
-const readableFields = { readableKey: readableView, readableValue: readableView }
+export const readableFields = { readableKey: readableView, readableValue: readableView }
 
 export const recordView = object(
   {
@@ -233,6 +246,10 @@ const sharedView = described(
 
 const groupFields = {
   shared: sharedView,
+  scheduled: described(
+    'For a share group: delayed jobs and jobs in a long backoff by topic, which lag omits. Null if they cannot be counted.',
+    nullable(list(object({ topic: text, count: integer }))),
+  ),
   group: text,
   type: text,
   state: text,

@@ -2,13 +2,14 @@
  * Collects the committed offsets and lag of the groups that this broker coordinates, for a metrics scrape. It queries
  * the partition leaders for their end offsets on demand and keeps no state between scrapes.
  */
-import { type NodeId, type Offset, type PartitionIndex } from '../../base/id.ts'
-import { shareStateTopic } from '../../core/api/internal-topics.ts'
+import { type NodeId, type Offset, type PartitionIndex, partitionIndex } from '../../base/id.ts'
+import { scheduledTopic, shareStateTopic } from '../../core/api/internal-topics.ts'
 import { localNodePrincipal } from '../../core/api/request-context.ts'
+import { type ScheduledTopicCounts } from '../../core/api/scheduled.ts'
 import { type PartitionId, partitionKey } from '../../core/replica/fetch-session.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
-import { consumerLag } from '../../core/coordinator/lag.ts'
+import { consumerLag, scheduledBacklog } from '../../core/coordinator/lag.ts'
 import { type BrokerDeps } from './broker-deps.ts'
 
 /** Limits the group partitions that one broker reports, so that a scrape stays small. */
@@ -24,6 +25,8 @@ export interface GroupPosition {
   readonly committed: number
   /** Absent if the partition's leader did not respond. For a share group, the number of unprocessed records. */
   readonly lag?: number
+  /** For a share group, the scheduled records of the whole topic. Absent if they could not be counted. */
+  readonly scheduledCount?: number
 }
 
 export async function groupPositions(
@@ -47,9 +50,10 @@ export async function groupPositions(
 
 /** Omits share groups that do not respond in time. */
 async function sharePositions(
-  { metadata, ports }: Pick<BrokerDeps, 'metadata' | 'ports'>,
+  deps: Pick<BrokerDeps, 'metadata' | 'peerConnections' | 'ports'>,
   groups: GroupCoordinator,
 ): Promise<readonly GroupPosition[]> {
+  const { metadata, ports } = deps
   if (!metadata.current().topicIds.has(shareStateTopic)) return []
   const deadlineAtMs = ports.clock.nowMs() + timeoutMs
   const context = {
@@ -64,27 +68,53 @@ async function sharePositions(
     { types: ['share'], knowsShareGroups: true },
     context,
   )
-  const found = await mapBounded(
-    concurrencyMax,
-    listed.ok ? listed.value.groups : [],
-    async ({ groupId: group }) => {
-      if (ports.clock.nowMs() >= deadlineAtMs) return []
-      const described = await groups.handle('describe-share-offsets', { groupId: group }, context)
-      return (described.ok ? described.value.partitions : []).map(
-        ({ topicId, partition, startOffset, lag }) => {
-          const topic = metadata.current().topics.get(topicId)?.name ?? topicId
-          return {
-            group,
-            topic,
-            partition,
-            committed: startOffset,
-            ...(lag !== undefined && { lag }),
-          }
-        },
-      )
-    },
+  if (!listed.ok || listed.value.groups.length === 0) return []
+  const describing = mapBounded(concurrencyMax, listed.value.groups, async ({ groupId: group }) => {
+    if (ports.clock.nowMs() >= deadlineAtMs) return []
+    const described = await groups.handle('describe-share-offsets', { groupId: group }, context)
+    return (described.ok ? described.value.partitions : []).map(
+      ({ topicId, partition, startOffset, lag }) => {
+        const topic = metadata.current().topics.get(topicId)?.name ?? topicId
+        return {
+          group,
+          topic,
+          partition,
+          committed: startOffset,
+          ...(lag !== undefined && { lag }),
+        }
+      },
+    )
+  })
+  const [found, counts] = await Promise.all([describing, fetchScheduledCounts(deps)])
+  if (counts === undefined) return found.flat()
+  const positions = found.flat()
+  const topics = positions.map(({ topic }) => topic)
+  const byTopic = new Map(
+    scheduledBacklog(counts, topics).map(({ topic, count }) => [topic, count]),
   )
-  return found.flat()
+  return positions.map((one) => ({ ...one, scheduledCount: byTopic.get(one.topic) ?? 0 }))
+}
+
+/** Returns undefined unless every partition of `__scheduled` responds, because a partial sum would look like progress. */
+async function fetchScheduledCounts({
+  metadata,
+  peerConnections,
+}: Pick<BrokerDeps, 'metadata' | 'peerConnections'>): Promise<
+  readonly ScheduledTopicCounts[] | undefined
+> {
+  const { topics, topicIds } = metadata.current()
+  const id = topicIds.get(scheduledTopic)
+  const partitions = id === undefined ? [] : (topics.get(id)?.partitions ?? [])
+  const lists = await Promise.all(
+    Array.from(partitions, async ({ leader }, index) => {
+      if (leader === undefined) return undefined
+      const request = { partition: partitionIndex(index), isDead: false, countMax: 0 }
+      const call = { api: 'list-scheduled', request } as const
+      const outcome = await peerConnections.request(leader, call, { timeoutMs })
+      return outcome?.ok === true ? outcome.value.topics : undefined
+    }),
+  )
+  return lists.includes(undefined) ? undefined : lists.flatMap((list) => list ?? [])
 }
 
 /** Fetches the latest or earliest offsets, keyed by `partitionKey`. Omits partitions whose leader returns none. */

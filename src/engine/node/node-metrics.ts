@@ -167,7 +167,12 @@ function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
       const labels = { consumergroup, topic, partition: String(partition) }
       return value === undefined ? [] : [{ labels, value }]
     })
+  const scheduled = new Map<string, Sample>()
+  for (const { group: consumergroup, topic, scheduledCount: value } of positions)
+    if (value !== undefined)
+      scheduled.set(`${topic} ${consumergroup}`, { labels: { consumergroup, topic }, value })
   return [
+    metric('sluice_share_group_scheduled_records', [...scheduled.values()]),
     metric(
       'kafka_consumergroup_lag',
       samplesOf(({ lag }) => lag),

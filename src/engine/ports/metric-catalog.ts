@@ -169,6 +169,11 @@ export const metricCatalog = {
     'topic',
     'partition',
   ),
+  sluice_share_group_scheduled_records: gauge(
+    'Delayed jobs and jobs in a long backoff that a share group will receive, which kafka_consumergroup_lag omits. Absent while they cannot be counted. Exported by the group coordinator.',
+    'consumergroup',
+    'topic',
+  ),
 
   kafka_log_log_size: gauge('Size of a replica on disk, in bytes.', 'topic', 'partition'),
   sluice_log_directory_takes_records: gauge(

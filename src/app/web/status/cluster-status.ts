@@ -3,6 +3,7 @@ import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { type SharedProgress } from '../../../engine/client/admin/group-admin.ts'
+import { type ScheduledBacklog } from '../../../engine/client/admin/scheduled-backlog.ts'
 
 /** Offsets are undefined if there is no leader, or if it has not responded for a while. */
 export interface PolledPartition {
@@ -53,6 +54,8 @@ export interface ClusterStatus {
   readonly atMs: number
   readonly topics: ReadonlyMap<TopicId, PolledTopic>
   readonly groups: ReadonlyMap<string, PolledGroup>
+  /** The scheduled records for a share group's topics. Undefined if they could not be counted. */
+  readonly backlogOf: ((topics: readonly string[]) => readonly ScheduledBacklog[]) | undefined
   /** Brokers whose groups are missing or stale: they did not respond, or are down and cannot be failed over. */
   readonly unheardBrokers: readonly NodeId[]
   /** The cache of `findTrailingMarkers`: whether a group's lag in a partition contains no records. */

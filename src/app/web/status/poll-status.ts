@@ -6,10 +6,11 @@
 import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
-import { offsetsTopic } from '../../../core/api/internal-topics.ts'
+import { offsetsTopic, scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { nextStillMs } from '../../../core/web/stuck-group.ts'
+import { readScheduledBacklogs } from '../../../engine/client/admin/scheduled-backlog.ts'
 import { mapBounded } from '../../../engine/runtime/semaphore.ts'
 import { clusterOf, partitionLeadersOf, type VisibleTopic } from '../visible-topics.ts'
 import { brokerTimeoutMs, offsetsAt } from '../partition-offsets.ts'
@@ -57,9 +58,10 @@ export async function pollStatus(
   const live = cluster.brokers.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
   // Fetch group offsets first. An offset committed after the end offsets were listed could lie beyond them.
   const found = await Promise.all(live.map(async (id) => groupsAt(access, id)))
-  const [topics, consoles, disks] = await Promise.all([
+  const [topics, consoles, backlogOf, disks] = await Promise.all([
     pollTopics(access, cluster.topics, { atMs, before: previous }),
     findConsoles(access, cluster.brokers, previous?.consoles),
+    pollBacklogs(access, cluster.topics, found),
     Promise.all(
       live.map(async (id) => {
         const outcome = await access.requestBroker(
@@ -92,6 +94,7 @@ export async function pollStatus(
     atMs,
     topics,
     groups: skipTrailingMarkers(groups, markers),
+    backlogOf,
     unheardBrokers: [...unresponsive].toSorted((one, other) => one - other),
     consoles,
     directories,
@@ -130,6 +133,20 @@ function mergeGroups(
     groups.set(groupId, { described: group.described, positions, seen })
   }
   return groups
+}
+
+/** Sends no request if no share group needs the counts, or if the poll would have to wait for a leader. */
+async function pollBacklogs(
+  access: ClusterAccess,
+  topics: readonly VisibleTopic[],
+  found: readonly (BrokerGroups | undefined)[],
+): Promise<ClusterStatus['backlogOf']> {
+  const partitions = topics.find(({ name }) => name === scheduledTopic)?.partitions
+  if (partitions === undefined) return () => []
+  const groups = found.flatMap((each) => each?.groups ?? [])
+  if (!groups.some(({ described }) => described.type === 'share')) return undefined
+  if (partitions.some(({ leader }) => leader === undefined)) return undefined
+  return readScheduledBacklogs(access.client().admin.scheduled, { timeoutMs: brokerTimeoutMs })
 }
 
 async function pollTopics(

@@ -264,7 +264,7 @@ export class VisibleStatus {
 
   #groupSummary(
     group: PolledGroup,
-  ): Pick<GroupView, 'group' | 'type' | 'state' | 'lag' | 'standstill' | 'shared'> {
+  ): Pick<GroupView, 'group' | 'type' | 'state' | 'lag' | 'standstill' | 'shared' | 'scheduled'> {
     const { groupId, type, state, members } = group.described
     const progress = this.#progressOf(group)
     const sumOf = (count: (position: GroupPosition) => number | undefined): number =>
@@ -277,7 +277,10 @@ export class VisibleStatus {
             dead: sumOf((position) => position.shared?.dead),
           }
         : null
-    const summary = { group: groupId, type, lag: sumOf((position) => position.lag), shared }
+    const topics = progress.map(({ topic }) => topic)
+    const scheduled = type === 'share' ? (this.#status.backlogOf?.(topics) ?? null) : []
+    const lag = sumOf((position) => position.lag)
+    const summary = { group: groupId, type, lag, shared, scheduled }
     const standstill = diagnoseStuckGroup({ state, memberCount: members.length }, progress) ?? null
     return { ...summary, state: group.isStale === true ? 'Unknown' : state, standstill }
   }

@@ -1,7 +1,5 @@
-/**
- * Counts the scheduled records that a share group will receive, such as jobs in a long backoff. They are in no
- * partition yet, so its lag omits them. The SDK, the CLI and the JSON API all report this figure.
- */
+/** Reads the scheduled records that share groups will receive, for the SDK, the CLI and the JSON API. */
+import { scheduledBacklog } from '../../../core/coordinator/lag.ts'
 import { isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { type CallOptions } from '../records.ts'
 import { type ScheduledAdmin } from './scheduled-admin.ts'
@@ -25,10 +23,7 @@ export async function readScheduledBacklogs(
   try {
     const limits = { timeoutMs: Math.min(timeoutMs, timeoutMsMax), ...(signal && { signal }) }
     const counts = await scheduled.counts(limits)
-    return (topics) =>
-      counts
-        .filter(({ topic, waitingCount }) => waitingCount > 0 && topics.includes(topic))
-        .map(({ topic, waitingCount }) => ({ topic, count: waitingCount }))
+    return (topics) => scheduledBacklog(counts, topics)
   } catch (cause) {
     if (cause instanceof SluiceError && !isCancelledOrClosed(cause)) return undefined
     throw cause
