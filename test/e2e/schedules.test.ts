@@ -1,5 +1,6 @@
 /** Schedules and deduplication IDs on a real node: the CLI, the JSON API and the console page. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Client, serde, topic } from '../../src/app/sdk/index.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
@@ -93,4 +94,44 @@ test.runIf(hasBrowser)('the console creates, pauses, resumes and removes a sched
     await dialog.getByRole('button', { name: `${verb} ping` }).click()
   }
   await page.getByText('No schedules.').waitFor()
+})
+
+test('the CLI and the JSON API encode a schedule’s record with the topic’s schemas, as the SDK does', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap })
+  const { admin } = client
+  await admin.schemas.takeOver()
+  await admin.createTopic('reports', { partitions: 1 })
+  const fields = [{ name: 'kind', type: 'string' }]
+  const reports = topic('reports', {
+    key: serde.avro<string>('string'),
+    value: serde.avro<{ kind: string }>({ type: 'record', name: 'Report', fields }),
+  })
+  const record = { key: 'ü', value: { kind: 'Umsätze' } }
+  await admin.schedules.upsert(reports, 'a', { cron: '@yearly', ...record })
+  const { id } = await admin.schemas.version('reports-value')
+  const [key, value] = [JSON.stringify(record.key), JSON.stringify(record.value)]
+  const set = ['schedule', 'set', 'reports', 'a', '--cron', '@yearly', '--key', key, '--value']
+  const put = async (input: { value: string | { base64: string }; valueSchemaId?: number }) =>
+    api.call('PUT /topics/{topic}/schedules', {
+      name: 'reports',
+      input: { name: 'a', cron: '@yearly', key, ...input },
+    })
+
+  for (const flags of [[], ['--value-schema-id', String(id)]])
+    expect(await json(...set, value, ...flags)).toMatchObject({ outcome: 'unchanged' })
+  for (const input of [{ value }, { value, valueSchemaId: id }])
+    expect((await put(input)).summary).toContain('is unchanged')
+  const listed = await api.call('GET /topics/{topic}/schedules', { name: 'reports' })
+  expect(listed).toMatchObject([{ readableKey: { json: key }, readableValue: { json: value } }])
+  expect(await json('schedule', 'list', 'reports')).toEqual(listed)
+
+  for (const invalid of ['{"kind":1}', 'not JSON']) {
+    expect((await cli(...set, invalid)).stderr).toMatch(/--value.*does not match the schema/)
+    await expect(put({ value: invalid })).rejects.toThrow(
+      '400 INVALID_RECORD The value does not match',
+    )
+  }
+  expect(await json(...set, 'raw', '--no-schemas')).toMatchObject({ valueBytes: 3 })
+  await put({ value: { base64: btoa('bytes') } })
+  expect(await json('schedule', 'list', 'reports')).toMatchObject([{ value: 'bytes' }])
 })

@@ -128,13 +128,14 @@ function SetSchedule(): VNode {
         timeZone: { label: 'Time zone', hint: 'Such as Europe/Berlin. Default: UTC' },
         every: { label: 'Interval in seconds', is: 'number', hint: 'Instead of a cron expression' },
         key: { label: 'Key' },
-        value: { label: 'Value', is: 'lines' },
+        value: { label: 'Value', is: 'lines', hint: 'JSON, if the topic has a schema' },
       }}
       request={({ topic, name, cron, timeZone, every, key, value }) => ({
         name: topic,
         input: {
           name,
           value,
+          logicalTypes: true,
           ...(cron !== '' && { cron }),
           ...(timeZone !== '' && { timeZone }),
           ...(every !== '' && { everyMs: Math.round(Number(every) * 1000) }),

@@ -1,6 +1,6 @@
 /** The request and response schemas of the JSON API for schedules (repeating jobs). */
 import { described, flag, integer, type Json, nullable, object, text } from './json-schema.ts'
-import { headersView, jsonBytes } from './views.ts'
+import { headersView, jsonBytes, readableFields, schemaFields } from './views.ts'
 
 const name = described('The name of the schedule, unique within its topic.', text)
 
@@ -18,6 +18,15 @@ export const newSchedule = object(
     ),
     key: jsonBytes,
     headers: headersView,
+    ...schemaFields,
+    valueSchemaId: described(
+      "Encodes the value, a string that contains JSON, with this schema. Default for a string: the latest schema of the topic's subject, if it has one.",
+      schemaFields.valueSchemaId,
+    ),
+    logicalTypes: described(
+      'Reads Avro decimals as numbers, and dates and times in ISO 8601.',
+      flag,
+    ),
   },
 )
 
@@ -42,6 +51,7 @@ export const scheduleView = object(
       jsonBytes,
     ),
     value: jsonBytes,
+    ...readableFields,
   },
 )
 export type ScheduleView = Json<typeof scheduleView>

@@ -5,7 +5,6 @@
  */
 import { MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
 import { SchemaError } from '../../../core/schema/limits.ts'
-import { subjectOf } from '../../../core/schema/wire-format.ts'
 import {
   isObject,
   type Json,
@@ -18,6 +17,7 @@ import { SluiceError, sluiceErrorOf } from '../../../engine/client/errors.ts'
 import { type Client } from '../../sdk/client.ts'
 import { ReadableRecords } from '../../sdk/readable-records.ts'
 import { type EncodedFields, jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
+import { latestSchemaId } from '../../operations/latest-schema.ts'
 import { type Shell } from '../shell.ts'
 
 export interface SchemaLinesDeps {
@@ -135,24 +135,11 @@ export class SchemaLines {
       typeof json === 'string' ||
       (isObject(json) && json.size === 1 && json.has('base64'))
     if (isBytes) return undefined
-    const latest = this.#latest.get(side) ?? this.#fetchLatestId(side)
+    // If the topic has no schema, the line is rejected like any other invalid line.
+    const latest =
+      this.#latest.get(side) ?? latestSchemaId(this.#deps.client, this.#deps.topic, side)
     this.#latest.set(side, latest)
     return latest
-  }
-
-  /** Returns undefined if the topic has no schema. The line is then rejected like any other invalid line. */
-  async #fetchLatestId(side: Side): Promise<number | undefined> {
-    const { client, topic } = this.#deps
-    try {
-      return (await client.admin.schemas.version(subjectOf(topic, side))).id
-    } catch (cause) {
-      if (
-        cause instanceof SluiceError &&
-        ['SUBJECT_NOT_FOUND', 'SCHEMA_REGISTRY_OFF'].includes(cause.code)
-      )
-        return undefined
-      throw cause
-    }
   }
 }
 

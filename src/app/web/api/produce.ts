@@ -45,7 +45,7 @@ export async function planProduce({
       outOfRange === undefined ? 'Specify at least one record.' : message,
     )
   }
-  const encoded = await encodeFields(access, input)
+  const encoded = await encodeFields(access, input, invalidRecord)
   const { plain, lines } = await parseRecords(access, records, encoded)
   const isInline = lines.length === records.length
   const produce = commandLine('produce', isInline ? [name] : [name, 'records.jsonl'], {
@@ -63,9 +63,10 @@ export async function planProduce({
 }
 
 /** Encodes the keys and values that have a schema ID. Returns them by the index of their record. */
-async function encodeFields(
+export async function encodeFields(
   access: ClusterAccess,
   { records, logicalTypes = false }: ProduceRequest,
+  errorOf: (index: number, reason: string) => SluiceError,
 ): Promise<ReadonlyMap<number, EncodedFields>> {
   const values = []
   for (const [index, record] of records.entries())
@@ -77,7 +78,7 @@ async function encodeFields(
       ]
       if (schemaId === undefined && message === undefined) continue
       if (schemaId === undefined || typeof json !== 'string')
-        throw invalidRecord(
+        throw errorOf(
           index,
           `to use a schema, set ${side}SchemaId, and ${side} to a string that contains JSON`,
         )
@@ -99,7 +100,7 @@ async function encodeFields(
     .encode({ schemas: { byId, mayLookUp: false, logicalTypes }, values })
   for (const [at, { index, side }] of values.entries()) {
     const bytes = encoded[at]
-    if (bytes === undefined) throw invalidRecord(index, `the ${side} ${mismatch}`)
+    if (bytes === undefined) throw errorOf(index, `the ${side} ${mismatch}`)
     fields.set(index, { ...fields.get(index), [side]: bytes })
   }
   return fields

@@ -3,9 +3,15 @@ import { utf8 } from '../../../base/bytes.ts'
 import { commandLine } from '../../../core/web/command-line.ts'
 import { type EndpointRequest } from '../../../core/web/endpoints.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
-import { recordOfJson } from '../../operations/json-record.ts'
-import { scheduleJson, scheduleSummary } from '../../operations/schedule-json.ts'
+import { recordOfJson, type RecordToSend } from '../../operations/json-record.ts'
+import { latestSchemaId } from '../../operations/latest-schema.ts'
+import { readableSchedules, scheduleJson, scheduleSummary } from '../../operations/schedule-json.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
+import { requirePermission } from '../status/visible-status.ts'
 import { type EndpointCall, type Handlers, type PlannedChange, withoutResult } from './handlers.ts'
+import { encodeFields } from './produce.ts'
+
+type NewSchedule = EndpointRequest<'PUT /topics/{topic}/schedules'>
 
 export const scheduleHandlers = {
   // The guard of `list-schedules` omits topics that the caller may not describe.
@@ -13,12 +19,12 @@ export const scheduleHandlers = {
     (await access.client().admin.schedules.list()).map(scheduleJson),
 
   'GET /topics/{topic}/schedules': async ({ access, name: topic }) =>
-    (await access.client().admin.schedules.list({ topic })).map(scheduleJson),
+    readableSchedules(access.client(), await access.client().admin.schedules.list({ topic })),
 
   'PUT /topics/{topic}/schedules': async ({ access, name: topic, input }) => {
     const { schedules } = access.client().admin
-    const { name, cron, timeZone, everyMs, catchUpMs, ...record } = input
-    const { key, value, headers = [] } = recordOfJson(utf8(JSON.stringify(record)))
+    const { name, cron, timeZone, everyMs, catchUpMs } = input
+    const { key, value, headers = [] } = await recordOf(access, topic, input)
     const definition = { cron, timeZone, everyMs, catchUpMs, key, value, headers }
     const preview = await schedules.upsert(topic, name, definition, { validateOnly: true })
     return {
@@ -46,6 +52,28 @@ export const scheduleHandlers = {
   },
 } satisfies Partial<Handlers>
 
+/** Encodes a string with the schema that the request names, or else with the topic's latest. Base64 is stored as it is. */
+async function recordOf(
+  access: ClusterAccess,
+  topic: string,
+  input: NewSchedule,
+): Promise<RecordToSend> {
+  await requirePermission(access, 'write', 'topic', [topic])
+  const record = { ...input }
+  for (const side of ['key', 'value'] as const) {
+    if (typeof input[side] !== 'string' || input[`${side}SchemaId`] !== undefined) continue
+    const schemaId = await latestSchemaId(access.client(), topic, side)
+    if (schemaId !== undefined) record[`${side}SchemaId`] = schemaId
+  }
+  const { key, value, headers, logicalTypes = false } = input
+  const encoded = await encodeFields(
+    access,
+    { records: [record], logicalTypes },
+    (_, reason) => new SluiceError('INVALID_RECORD', reason),
+  )
+  return recordOfJson(utf8(JSON.stringify({ key, value, headers })), encoded.get(0))
+}
+
 async function planPause(
   verb: 'pause' | 'resume',
   {
@@ -67,10 +95,7 @@ async function planPause(
 }
 
 /** The command takes only text, so a placeholder stands for other bytes. */
-function setCommand(
-  topic: string,
-  input: EndpointRequest<'PUT /topics/{topic}/schedules'>,
-): string {
+function setCommand(topic: string, input: NewSchedule): string {
   const { name, cron, timeZone, everyMs, catchUpMs, key = null, value, headers = {} } = input
   const shown = (field: unknown): string => (typeof field === 'string' ? field : 'TEXT')
   return commandLine('schedule set', [topic, name], {
@@ -80,6 +105,11 @@ function setCommand(
     'catch-up': catchUpMs === undefined ? undefined : `${catchUpMs}ms`,
     key: key === null ? undefined : shown(key),
     value: shown(value),
+    'key-schema-id': input.keySchemaId,
+    'key-message': input.keyMessage,
+    'value-schema-id': input.valueSchemaId,
+    'value-message': input.valueMessage,
+    'logical-types': input.logicalTypes,
     header: Object.entries(headers).flatMap(([header, values]) =>
       [values].flat().map((each) => `${header}=${shown(each)}`),
     ),
