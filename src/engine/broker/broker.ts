@@ -29,6 +29,7 @@ import { type HandlerDeps } from './handlers/handler-deps.ts'
 import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
 import { forward } from './handlers/forward.ts'
+import { MissingTopicLog } from './handlers/missing-topic-log.ts'
 import { hasUpToDateImage } from './handlers/not-hosted.ts'
 import { type BrokerState } from './registration-state.ts'
 import { ShareCoordinator, shareStatePlan } from './share/share-coordinator.ts'
@@ -100,7 +101,8 @@ export class Broker {
       forward(deps, api, request, { deadlineAtMs, signal: background.signal }),
     )
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
-    this.#deps = { ...deps, shares, mirrors, groups, transactions, transactionTimeoutMsMax }
+    const services = { shares, mirrors, groups, transactions, transactionTimeoutMsMax }
+    this.#deps = { ...deps, ...services, missingTopics: new MissingTopicLog(ports) }
     deps.peerConnections.setLocalHandler(async (...call) => this.handle(...call))
     const { replicas, registrationState, heartbeatConnection, controllerChanged } = this.#deps
     this.#lifecycle = new BrokerLifecycle({

@@ -14,15 +14,17 @@ import { supportsExtensions } from '../../../core/metadata/features.ts'
 import { countHosts } from '../../../core/metadata/hosts.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { forward } from './forward.ts'
+import { type HandlerDeps } from './handler-deps.ts'
 
 /** How long to wait for created topics to appear in this broker's image. */
 const propagationMsMax = 2000
 const internalPrefix = '__'
 
-/** The topics that a metadata request should create. */
+/** Returns the topics that a metadata request should create, and logs those that the setting excludes. */
 export function topicsToCreate(
-  deps: BrokerDeps,
+  deps: HandlerDeps,
   { topics, createsNothing }: MetadataRequest,
+  context: RequestContext,
 ): readonly NewTopic[] {
   if (typeof topics === 'string' || createsNothing === true) return []
   const image = deps.metadata.current()
@@ -30,8 +32,12 @@ export function topicsToCreate(
   const isEnabled = (): boolean => dynamicSetting(image, deps.viewer, 'auto.create.topics.enable')
   const needsScheduledTopic = missing.includes(scheduledTopic) && supportsExtensions(image)
   const internal = needsScheduledTopic ? [newScheduledTopic(deps)] : []
-  if (missing.length === 0 || !isEnabled()) return internal
   const names = [...new Set(missing)].filter((name) => !name.startsWith(internalPrefix))
+  if (names.length === 0) return internal
+  if (!isEnabled()) {
+    deps.missingTopics.add(names, context)
+    return internal
+  }
   return [...internal, ...names.map((name) => ({ name, configs: {} }))].slice(0, adminEntryCountMax)
 }
 

@@ -8,10 +8,12 @@ import { type MirrorManager } from '../../mirror/mirror-manager.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { type ShareCoordinator } from '../share/share-coordinator.ts'
 import { type SharePartitionManager } from '../share/share-partition-manager.ts'
+import { type MissingTopicLog } from './missing-topic-log.ts'
 
 /** Adds the coordinators, which are built on top of the broker's other components. */
 export interface HandlerDeps extends BrokerDeps {
   readonly transactionTimeoutMsMax: number
+  readonly missingTopics: MissingTopicLog
   readonly mirrors: MirrorManager
   readonly groups: GroupCoordinator
   readonly shares: {

@@ -20,15 +20,16 @@ import { validateTopicName } from '../../../core/controller/topics/limits.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { createTopics, topicsToCreate } from './auto-create.ts'
+import { type HandlerDeps } from './handler-deps.ts'
 import { hasUpToDateImage } from './not-hosted.ts'
 
 /** Responds immediately unless topics have to be created first (`auto-create.ts`). */
 export async function metadata(
-  deps: BrokerDeps,
+  deps: HandlerDeps,
   request: MetadataRequest,
   context: RequestContext,
 ): Promise<Outcome<MetadataResponse>> {
-  const topics = hasUpToDateImage(deps) ? topicsToCreate(deps, request) : []
+  const topics = hasUpToDateImage(deps) ? topicsToCreate(deps, request, context) : []
   if (topics.length === 0) return describe(deps, request, context)
   const rejected = await createTopics(deps, topics, context)
   const outcome = describe(deps, request, context)

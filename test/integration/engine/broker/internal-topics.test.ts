@@ -30,3 +30,28 @@ test('AddOffsetsToTxn succeeds before __consumer_offsets exists', async () => {
     })
   })
 })
+
+test('a request for a missing topic logs auto.create.topics.enable, at a limited rate', async () => {
+  await withBrokers(1, async (fixture) => {
+    const logged = () =>
+      fixture.cluster.telemetry
+        .lines()
+        .filter(({ fields }) => String(fields['why']).includes('auto.create.topics.enable'))
+        .map(({ fields }) => fields['topic'])
+    await fixture.topic('present', [1])
+    await fixture.request(1, 'metadata', { topics: ['present', '__internal', 'not valid'] })
+    await fixture.request(1, 'metadata', { topics: ['described'], createsNothing: true })
+    expect(logged()).toEqual([])
+    const requestThrice = async (): Promise<void> => {
+      for (let count = 0; count < 3; count++)
+        await fixture.request(1, 'metadata', { topics: ['orders', 'payments'] })
+    }
+    await requestThrice()
+    expect(logged()).toEqual(['orders'])
+    for (let round = 0; round < 2; round++) {
+      await fixture.sleep(10_000)
+      await requestThrice()
+      expect(logged()).toEqual(['orders', 'payments'])
+    }
+  })
+})
