@@ -8,10 +8,6 @@ export const missingApis: readonly (readonly [RegExp, string])[] = [
   [/DelegationToken$/, 'No delegation tokens. Use SCRAM or OAUTHBEARER.'],
   [/Telemetry/, 'Clients do not push their metrics to brokers (KIP-714). They work normally.'],
   [
-    /^(Add|Remove)RaftVoter$/,
-    '`kafka-metadata-quorum` cannot change voters. Use `sluice quorum add-voter` and `remove-voter`.',
-  ],
-  [
     /^(Vote|(Begin|End)QuorumEpoch|FetchSnapshot|UpdateRaftVoter|AlterPartition|Envelope|Broker(Registration|Heartbeat)|ControllerRegistration|AllocateProducerIds|AssignReplicasToDirs|\w+ShareGroupState(Summary)?)$/,
     internal,
   ],
@@ -88,7 +84,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
   [
     '595, 630, 853, 996',
     'KRaft quorum, snapshots, voter changes, pre-vote',
-    'Same design, over gRPC. Change voters with `sluice quorum`.',
+    'Same design, over gRPC. Change voters with `sluice quorum` or `kafka-metadata-quorum`.',
   ],
   ['714', 'Client telemetry', 'Not supported'],
   ['801', 'StandardAuthorizer (ACLs)', 'Supported'],
@@ -130,6 +126,7 @@ export const testedClients: readonly (readonly [string, string, string])[] = [
 
 export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - Java plug-ins cannot be loaded: authorizers other than StandardAuthorizer, policies, config providers, principal builders and metric reporters. There is no JMX; use [\`/metrics\`](metrics.md).
+- Controller listeners do not speak Kafka’s protocol (KIP-919). Give tools \`--bootstrap-server\` instead of \`--bootstrap-controller\`.
 - Sluice cannot open Kafka’s data directories. [Mirror the topics](../migration/from-kafka.md) instead.
 - Of the per-group settings, only those under [Group settings](configuration.md#group-settings) exist. \`streams.num.standby.replicas\` is rejected.
 - A client with an untrusted certificate may see only a closed connection instead of a TLS alert. The node’s log gives the reason.

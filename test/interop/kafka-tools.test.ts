@@ -3,10 +3,12 @@
  * `npm run interop`, which downloads the tools with Maven.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { nodeDirOf } from '../../src/app/local-cluster/cluster-dir.ts'
+import { configFileOf } from '../../src/app/local-cluster/node-process.ts'
 import { Client } from '../../src/app/sdk/index.ts'
 import { fetchKafka } from '../bench/kafka/fetch.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
@@ -272,5 +274,25 @@ describe.skipIf(!isEnabled)(
         await expect.poll(async () => run(command), { timeout: 15_000 }).toEqual(expected)
       else expect(await run(command)).toEqual(expected)
     })
+
+    test('metadata-quorum removes a controller and adds it again', async () => {
+      const voters = async () => (await client.admin.describeQuorum()).voters
+      const voterIds = async () =>
+        (await voters()).map(({ nodeId }) => nodeId).toSorted((a, b) => a - b)
+      const directoryId = (await voters()).find(({ nodeId }) => nodeId === 3)?.directoryId
+      const config = readFileSync(configFileOf(nodeDirOf(cluster.dir, 3)), 'utf8')
+      writeFileSync(join(cluster.dir, 'node'), `${config}\ncontroller.listener.names=CONTROLLER\n`)
+      const add = 'metadata-quorum --command-config @node add-controller'
+      const remove = `metadata-quorum remove-controller -i 3 --controller-directory-id=${directoryId}`
+      const textOf = async (command: string): Promise<string> => (await run(command)).text
+      expect(await textOf(add)).toContain('DuplicateVoterException')
+      expect(await textOf(remove)).toContain('Removed')
+      expect(await voterIds()).toEqual([1, 2])
+      expect(await textOf(remove)).toContain('VoterNotFoundException')
+      await expect
+        .poll(async () => textOf(add), { timeout: 30_000 })
+        .toContain(`Added controller 3 with directory id ${directoryId}`)
+      expect(await voterIds()).toEqual([1, 2, 3])
+    }, 90_000)
   },
 )

@@ -8,6 +8,7 @@ import { Node } from '../../engine/node/node.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
+import { writeMetaProperties } from './meta-properties.ts'
 import { type OpenedListener, systemPorts } from './system-ports.ts'
 
 /** The node's logger: JSON lines, or human-readable lines on a terminal. */
@@ -78,5 +79,6 @@ export async function startSystemNode(
     onFailure,
   })
   isServing = () => node.whyNotServing() === undefined && options.isOtherwiseReady?.() !== false
+  await writeMetaProperties(ports, settings)
   return { node, settings, ports, listeners }
 }

@@ -49,6 +49,7 @@ import {
 } from './transaction-admin.ts'
 import { addOffsetsToTxn, addPartitionsToTxn, endTxn, txnOffsetCommit } from './transactions.ts'
 import { alterUserScramCredentials, describeUserScramCredentials } from './users.ts'
+import { addRaftVoter, removeRaftVoter } from './voter-changes.ts'
 import { createPartitions, createTopics, deleteTopics, electLeaders } from './topics.ts'
 
 export const kafkaApis: readonly KafkaApi[] = [
@@ -113,6 +114,8 @@ export const kafkaApis: readonly KafkaApi[] = [
   saslHandshake,
   saslAuthenticate,
   describeQuorum,
+  addRaftVoter,
+  removeRaftVoter,
   describeCluster,
   listConfigResources,
   describeTopicPartitions,

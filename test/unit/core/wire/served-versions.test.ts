@@ -34,7 +34,6 @@ test('the advertised versions match Kafka’s, apart from the listed differences
 
 /** The Kafka broker APIs that Sluice does not serve. They are not advertised, so clients never send them. */
 const unserved = [
-  ...['AddRaftVoter', 'RemoveRaftVoter'], // `sluice quorum` changes the voters instead.
   ...['Create', 'Describe', 'Expire', 'Renew'].map((verb) => `${verb}DelegationToken`),
   ...['GetTelemetrySubscriptions', 'PushTelemetry'], // Kafka advertises these only with a plugin.
   // Kafka's brokers send these only to each other.
