@@ -178,3 +178,32 @@ test('members that rejoin in any order get the tasks whose state they have, with
         expect([seed, role, id]).toEqual([seed, 'active', ownerOf(partition)])
   }
 })
+
+test('if members report no offsets, as in Kafka Streams, the standbys of a failed member take over', () => {
+  for (let seed = 0; seed < 200; seed++) {
+    const random = seededRandom(`promotion-${seed}`)
+    const memberCount = 3 + random.below(5)
+    const taskCount = memberCount * (1 + random.below(4))
+    const sources = [{ id: 'a', taskCount, isStateful: true }]
+    const rules = { sources, standbyCount: 1, lagOf: () => 0, recoveryLagMax }
+    let members: TaskMember[] = []
+    for (let at = 0; at < memberCount; at++) {
+      members.push({ id: `${random.below(1000)}-${at}`, processId: `p${at}`, target: new Map() })
+      members = withTargets(members, assignTasks({ ...rules, members }))
+    }
+    const [failed] = members.splice(random.below(memberCount), 1)
+    const orphans = failed?.target.get('active a') ?? []
+    const input = { ...rules, members }
+    const assignment = assignTasks(input)
+    checkPlacement(input, assignment)
+    checkBalance(input, assignment)
+    expect(membersOf(members, assignment, 'warmup').size).toBe(0)
+    // Balance leaves every member room for at least one task, but not always for all of its standbys.
+    for (const { id, target } of members) {
+      const standbys = orphans.filter((task) => target.get('standby a')?.includes(task) === true)
+      const active = assignment.get(id)?.get('active a') ?? []
+      if (standbys.length > 0 && !standbys.some((task) => active.includes(task)))
+        expect.fail(`seed ${seed}: no standby of ${id} was promoted`)
+    }
+  }
+})

@@ -51,7 +51,8 @@ interface AssignedMember {
 }
 
 /** Assigns every task to exactly one active member, provided that the group has members. */
-export function assignTasks(input: TaskAssignorInput): Assignment {
+export function assignTasks(reported: TaskAssignorInput): Assignment {
+  const input = { ...reported, lagOf: preferringReplicas(reported) }
   const { members } = input
   const builder = new AssignmentBuilder(members)
   if (members.length === 0) return builder.build()
@@ -86,6 +87,24 @@ export function assignTasks(input: TaskAssignorInput): Assignment {
     for (const { member } of standbys) assign('standby', member, task)
   }
   return builder.build()
+}
+
+/**
+ * Kafka Streams reports no offsets, so all its lags are 0. For a task with a standby, the members that do not hold the
+ * task then get a lag of one record, which is enough to promote the standby and too little to cause a warm-up.
+ */
+function preferringReplicas({ members, lagOf }: TaskAssignorInput): TaskAssignorInput['lagOf'] {
+  const replicated = membersBy(['standby'], members)
+  if (replicated.size === 0) return lagOf
+  const held = new Map(
+    members.map(({ id, target }) => [id, new Set(Array.from(tasksIn(target), taskName))]),
+  )
+  return (memberId, task) => {
+    const lag = lagOf(memberId, task)
+    if (lag > 0) return lag
+    const name = taskName(task)
+    return replicated.has(name) && held.get(memberId)?.has(name) !== true ? 1 : lag
+  }
 }
 
 /** Maps each task to the member that has it in one of the roles. A later role in the list takes precedence. */
@@ -147,15 +166,22 @@ function distribute(
   }
   // Place first the tasks whose lag differs most between the candidates.
   const gain = (task: SourcedTask): number => Math.max(...(lags.get(task) ?? [])) - leastLag(task)
-  for (const task of unassigned.sort((one, other) => gain(other) - gain(one))) {
+  const place = (task: SourcedTask, lagMax: number): boolean => {
     const receiver = minBy(receivers.filter(isUnderQuota), ({ member, count, quota }) => [
       lagOf(member.id, task),
       count - quota,
     ])
     assert(receiver !== undefined, 'the quotas add up to the number of tasks')
+    if (lagOf(receiver.member.id, task) > lagMax) return false
     receiver.tasks.push(task)
     receiver.count += 1
+    return true
   }
+  // A task whose best candidates are full goes last, so that it does not displace a task that has state elsewhere.
+  const displaced: SourcedTask[] = []
+  for (const task of unassigned.sort((one, other) => gain(other) - gain(one)))
+    if (!place(task, leastLag(task))) displaced.push(task)
+  for (const task of displaced) place(task, Infinity)
 }
 
 /**
