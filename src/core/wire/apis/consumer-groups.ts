@@ -1,7 +1,7 @@
 /** ConsumerGroupHeartbeat: the single membership API of consumer groups with server-side assignment (KIP-848). */
 import { topicId } from '../../../base/id.ts'
 import { consumerGroupHeartbeatApi } from '../schemas/groups.ts'
-import { coordinatorErrorNumber } from './coordinator-error.ts'
+import { heartbeatErrorNumber } from './coordinator-error.ts'
 import { kafkaApi, toPartitionIndex } from './plan.ts'
 
 export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
@@ -29,12 +29,7 @@ export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
       },
       next: (outcome) => {
         if (!outcome.ok) {
-          // Kafka reports a group of another type as not found. The SDK needs the original code to switch protocols.
-          const isOtherType = outcome.code === 'INCONSISTENT_GROUP_PROTOCOL'
-          const errorCode = coordinatorErrorNumber(
-            isOtherType ? 'GROUP_ID_NOT_FOUND' : outcome.code,
-          )
-          const error = { errorCode, errorMessage: outcome.message }
+          const error = { errorCode: heartbeatErrorNumber(outcome.code), errorMessage: outcome.message }
           return { response: { ...error, memberEpoch: 0, heartbeatIntervalMs: 0 } }
         }
         const { assignment, ...fields } = outcome.value

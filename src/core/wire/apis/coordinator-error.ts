@@ -25,6 +25,14 @@ export function coordinatorErrorNumber(code: ErrorCode | undefined): number {
   return errorNumber(notLeaderCodes.has(code) ? 'NOT_COORDINATOR' : 'COORDINATOR_NOT_AVAILABLE')
 }
 
+/**
+ * Like `coordinatorErrorNumber`, for the heartbeats of consumer groups and streams groups. Kafka reports a group of
+ * another type as not found. The SDK needs the original code to switch protocols.
+ */
+export function heartbeatErrorNumber(code: ErrorCode): number {
+  return coordinatorErrorNumber(code === 'INCONSISTENT_GROUP_PROTOCOL' ? 'GROUP_ID_NOT_FOUND' : code)
+}
+
 /** Returns Kafka's error number for a rejected request, or 0 on success. */
 export function coordinatorErrorOf(outcome: Outcome<unknown>): number {
   return coordinatorErrorNumber(topLevelErrorOf(outcome)?.code)

@@ -14,7 +14,7 @@ import {
 } from '../../api/streams-groups.ts'
 import { type Read, type Written } from '../schema.ts'
 import { streamsGroupDescribeApi, streamsGroupHeartbeatApi } from '../schemas/streams-groups.ts'
-import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
+import { coordinatorErrorNumber, heartbeatErrorNumber } from './coordinator-error.ts'
 import { clientHostOf, groupsOfType } from './described-groups.ts'
 import { kafkaApi, toPartitionIndex } from './plan.ts'
 import { topicToWire, topologyFromWire } from './streams-topology.ts'
@@ -48,7 +48,7 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
     next: (outcome) => {
       const { endpointInformationEpoch } = request
       if (!outcome.ok) {
-        const error = { errorCode: coordinatorErrorOf(outcome), errorMessage: outcome.message }
+        const error = { errorCode: heartbeatErrorNumber(outcome.code), errorMessage: outcome.message }
         const defaults = { acceptableRecoveryLag: 0, taskOffsetIntervalMs, status: null }
         const member = { memberId: request.memberId, memberEpoch: 0, heartbeatIntervalMs: 0 }
         return { response: { ...error, ...member, ...defaults, endpointInformationEpoch } }

@@ -9,6 +9,8 @@ import {
   type StreamsGroupHeartbeatRequest,
   type TaskSets,
 } from '../../../../src/core/api/streams-groups.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
+import { errorNumbers } from '../../../../src/core/wire/error-numbers.ts'
 import { type OperationSteps, type Step } from '../../../../src/core/wire/apis/plan.ts'
 import { streamsGroupHeartbeat } from '../../../../src/core/wire/apis/streams-groups.ts'
 
@@ -132,6 +134,12 @@ test('copartition indexes resolve to topic names, and an out-of-range index is d
   expect(subtopology?.copartitionGroups).toEqual([
     { topics: ['users', 'words-repartition'], patterns: [] },
   ])
+})
+
+test('a group of another type is reported as not found, as in Kafka', () => {
+  expect(join().next(reject('INCONSISTENT_GROUP_PROTOCOL', 'why'))).toMatchObject({
+    response: { errorCode: errorNumbers.GROUP_ID_NOT_FOUND, errorMessage: 'why' },
+  })
 })
 
 test('a joining member owns no tasks', () => {
