@@ -33,6 +33,12 @@ export const defaultNotes: Readonly<Record<string, string>> = {
   'controller.quorum.request.timeout.ms': 'Faster controller failover.',
   'default.replication.factor': '3 replicas, or one per broker in a smaller cluster.',
   'fetch.max.bytes': 'A fetch response is smaller, so a consumer sends more fetches.',
+  'group.consumer.assignment.interval.ms': 'Every membership change is assigned at once.',
+  'group.streams.assignment.interval.ms': 'Every membership change is assigned at once.',
+  'group.streams.heartbeat.interval.ms': 'Follows the setting for consumer groups, 5 s by default.',
+  'group.streams.initial.rebalance.delay.ms':
+    'The first member gets all tasks at once, and hands some over as others join.',
+  'group.streams.session.timeout.ms': 'Follows the setting for consumer groups, 45 s by default.',
   'group.max.size': 'A larger group is rejected with `GROUP_MAX_SIZE_REACHED`.',
   'leader.imbalance.check.interval.ms':
     'Leadership returns to the preferred replica soon after a restart.',
@@ -93,11 +99,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
   ['932, 1191, 1226', 'Share groups, their dead-letter topics and lag', 'Supported'],
   ['939', 'Two-phase commit', 'Not supported'],
   ['966', 'Eligible leader replicas', 'Supported'],
-  [
-    '1071',
-    'Streams group protocol',
-    'Supported. Java applications get no standby replicas with `group.protocol=streams`.',
-  ],
+  ['1071', 'Streams group protocol', 'Supported, with standby replicas'],
 ]
 
 /** Each row is a client, its version and how it is tested. */
@@ -128,7 +130,6 @@ export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - Java plug-ins cannot be loaded: authorizers other than StandardAuthorizer, policies, config providers, principal builders and metric reporters. There is no JMX; use [\`/metrics\`](metrics.md).
 - Controller listeners do not speak Kafka’s protocol (KIP-919). Give tools \`--bootstrap-server\` instead of \`--bootstrap-controller\`.
 - Sluice cannot open Kafka’s data directories. [Mirror the topics](../migration/from-kafka.md) instead.
-- Of the per-group settings, only those under [Group settings](configuration.md#group-settings) exist. \`streams.num.standby.replicas\` is rejected.
 - A client with an untrusted certificate may see only a closed connection instead of a TLS alert. The node’s log gives the reason.
 - A member with a pattern subscription gets the matching topics in its first assignment, not one heartbeat later.
 - An automatically created topic is in the first Metadata response.

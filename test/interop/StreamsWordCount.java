@@ -1,23 +1,27 @@
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
+import kafka.admin.ConfigCommand;
+import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.streams.*;
+import org.apache.kafka.streams.errors.InvalidStateStoreException;
 import org.apache.kafka.streams.kstream.*;
-import org.apache.kafka.streams.state.Stores;
+import org.apache.kafka.streams.state.*;
 
 /**
- * Two instances of a Kafka Streams application count words, using the streams rebalance protocol (KIP-1071). Then one
- * leaves, and the other takes over its tasks. Prints the task count of each. Argument: the bootstrap servers. The topics
- * lines and counts must exist.
+ * Two instances of a Kafka Streams application count words, using the streams rebalance protocol (KIP-1071). While they
+ * run, kafka-configs gives the group a standby replica. Then one leaves, and the other takes over its tasks. Prints the
+ * task count of each. Argument: the bootstrap servers. The topics lines and counts must exist.
  */
 public class StreamsWordCount {
     static final int WORDS = 20;
     static final Map<String, Long> counts = new ConcurrentHashMap<>();
 
     public static void main(String[] args) throws Exception {
+        configure(args[0], "streams.initial.rebalance.delay.ms=2000,streams.assignment.interval.ms=500,streams.heartbeat.interval.ms=500");
         KafkaStreams one = start(args[0], "one"), two = start(args[0], "two");
         Thread reader = new Thread(() -> read(args[0]));
         reader.setDaemon(true);
@@ -26,6 +30,10 @@ public class StreamsWordCount {
         write(args[0]);
         await(() -> areAll(1));
         System.out.println("one " + tasksOf(one) + ", two " + tasksOf(two));
+        System.out.println("standbys: one " + standbysOf(one) + ", two " + standbysOf(two));
+        configure(args[0], "streams.num.standby.replicas=1");
+        await(() -> standbysOf(one) == 2 && standbysOf(two) == 2 && standbyWordsOf(one) + standbyWordsOf(two) == WORDS);
+        System.out.println("standbys: one " + standbysOf(one) + ", two " + standbysOf(two));
         two.close(Duration.ofSeconds(10));
         write(args[0]);
         await(() -> areAll(2));
@@ -50,6 +58,29 @@ public class StreamsWordCount {
 
     static int tasksOf(KafkaStreams app) {
         return app.metadataForLocalThreads().stream().mapToInt(thread -> thread.activeTasks().size()).sum();
+    }
+
+    static int standbysOf(KafkaStreams app) {
+        return app.metadataForLocalThreads().stream().mapToInt(thread -> thread.standbyTasks().size()).sum();
+    }
+
+    /** Counts the entries that the instance's standby stores have replicated. */
+    static long standbyWordsOf(KafkaStreams app) {
+        var query = StoreQueryParameters.fromNameAndType("words", QueryableStoreTypes.keyValueStore()).enableStaleStores();
+        try {
+            return app.metadataForLocalThreads().stream().flatMap(thread -> thread.standbyTasks().stream())
+                .mapToLong(task -> app.store(query.withPartition(task.taskId().partition())).approximateNumEntries()).sum();
+        } catch (InvalidStateStoreException notReady) {
+            return 0;
+        }
+    }
+
+    /** Runs the command of kafka-configs. Its main method would exit the JVM. */
+    static void configure(String bootstrap, String configs) {
+        String[] args = {"--bootstrap-server", bootstrap, "--alter", "--group", "java-words", "--add-config", configs};
+        try (var admin = Admin.create(Map.<String, Object>of("bootstrap.servers", bootstrap))) {
+            ConfigCommand.alterConfig(admin, new ConfigCommand.ConfigCommandOptions(args));
+        }
     }
 
     static void write(String bootstrap) {

@@ -10,7 +10,7 @@ const classPath = fetchedKafka()?.classPath
 const program = new URL('StreamsWordCount.java', import.meta.url).pathname
 
 test.skipIf(!isFullRun || classPath === undefined)(
-  'a Kafka Streams application gets its tasks through the streams protocol (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)',
+  'a Kafka Streams application gets active and standby tasks through the streams protocol (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)',
   async () => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     const bootstrapArgs = ['--bootstrap', cluster.bootstrap]
@@ -19,10 +19,22 @@ test.skipIf(!isFullRun || classPath === undefined)(
     const options = { limitMs: 280_000 }
     const printed = await outputOf(
       'java',
-      ['-cp', classPath ?? '', program, cluster.bootstrap],
+      [
+        '-XX:TieredStopAtLevel=1',
+        '-XX:+UseSerialGC',
+        '-cp',
+        classPath ?? '',
+        program,
+        cluster.bootstrap,
+      ],
       options,
     )
-    expect(printed).toMatch(/^one 4, two 4\none 8$/m)
+    expect(printed.split('\n').filter((line) => /^(one|standbys)/.test(line))).toEqual([
+      'one 4, two 4',
+      'standbys: one 0, two 0',
+      'standbys: one 2, two 2',
+      'one 8',
+    ])
     const described = await sluice(['group', 'list', '--json', ...bootstrapArgs])
     expect(JSON.parse(described.stdout)).toContainEqual(
       expect.objectContaining({ group: 'java-words', type: 'streams' }),

@@ -93,7 +93,8 @@ class Member {
       ...((isFull || !areSamePartitions(kept, this.#reported ?? noPartitions)) && {
         owned: toTaskSets(kept),
       }),
-      ...(isFull && { standbyCount: 1 }),
+      ...(isFull &&
+        coordinator.config['streams.num.standby.replicas'] === undefined && { standbyCount: 1 }),
       taskOffsets: Array.from(this.#stores, ([name, offset]) => {
         const [subtopologyId = '', partition] = name.split('_')
         return { subtopologyId, partition: partitionIndex(Number(partition)), offset }
@@ -175,20 +176,30 @@ function randomStep(
   else member.heartbeat(coordinator, random.below(5) === 0)
 }
 
+/** With this config, the members request no standbys themselves, like Kafka Streams. */
+const configured = {
+  'streams.num.standby.replicas': 1,
+  'streams.assignment.interval.ms': 1000,
+  'streams.initial.rebalance.delay.ms': 3000,
+}
+
 test('no task ever has two owners, and a stable group runs all tasks with standbys in other processes', () => {
-  for (let seed = 0; seed < 15; seed++) {
+  for (let seed = 0; seed < 16; seed++) {
     const random = seededRandom(`streams-groups-${seed}`)
     const coordinator = new CoordinatorFixture()
+    if (seed % 2 === 1) coordinator.config = configured
     const counts = { a: 1 + random.below(7), b: 1 + random.below(7) }
     coordinator.setTopic('a', counts.a)
     coordinator.setTopic('b', counts.b)
     const members = new Map<string, Member>()
     for (let step = 0; step < 150; step++) {
       if (step === 20) createInternalTopics(coordinator, counts)
+      coordinator.timeMs += 100
       randomStep(coordinator, members, random)
       checkOwners(members.values())
     }
     for (let round = 0; round < 16; round++) {
+      coordinator.timeMs += 1000
       for (const member of members.values()) {
         member.heartbeat(coordinator, false)
         member.reconcile()
@@ -212,6 +223,7 @@ test('no task ever has two owners, and a stable group runs all tasks with standb
 test('replaying only the newest record of each key, in Kafka’s format, gives the same group as replaying all records', () => {
   const random = seededRandom('compacted-streams')
   const coordinator = new CoordinatorFixture()
+  coordinator.config = { 'streams.num.standby.replicas': 1 }
   coordinator.setTopic('a', 5)
   coordinator.setTopic('b', 3)
   createInternalTopics(coordinator, { a: 5, b: 3 })

@@ -71,7 +71,7 @@ const ignoredKeyList = `
   controller.quota.window.size.seconds controller.socket.timeout.ms
   delete.records.purgatory.purge.interval.requests eligible.leader.replicas.enable
   fetch.purgatory.purge.interval.requests follower.fetch.last.tiered.offset.enable
-  group.consumer.assignment.interval.ms group.consumer.assignors group.consumer.max.assignment.interval.ms
+  group.consumer.assignors group.consumer.max.assignment.interval.ms
   group.consumer.max.heartbeat.interval.ms group.consumer.max.session.timeout.ms group.consumer.max.size
   group.consumer.migration.policy group.consumer.min.assignment.interval.ms
   group.consumer.min.heartbeat.interval.ms group.consumer.min.session.timeout.ms
@@ -85,12 +85,11 @@ const ignoredKeyList = `
   group.share.max.size group.share.min.assignment.interval.ms group.share.min.delivery.count.limit
   group.share.min.heartbeat.interval.ms group.share.min.partition.max.record.locks
   group.share.min.record.lock.duration.ms group.share.min.session.timeout.ms group.share.persister.class.name
-  group.streams.assignment.interval.ms group.streams.heartbeat.interval.ms
-  group.streams.initial.rebalance.delay.ms group.streams.max.assignment.interval.ms
+  group.streams.max.assignment.interval.ms
   group.streams.max.heartbeat.interval.ms group.streams.max.session.timeout.ms group.streams.max.size
   group.streams.max.standby.replicas group.streams.min.assignment.interval.ms
   group.streams.min.heartbeat.interval.ms group.streams.min.session.timeout.ms
-  group.streams.num.standby.replicas group.streams.session.timeout.ms host.name
+  host.name
   initial.broker.registration.timeout.ms inter.broker.protocol.version internal.metadata.delete.delay.millis
   internal.metadata.log.segment.bytes internal.metadata.max.batch.size.in.bytes
   internal.metadata.max.fetch.size.in.bytes kafka.metrics.polling.interval.secs kafka.metrics.reporters

@@ -454,7 +454,6 @@ function unknownGroup(groupId: string): DescribedGroup {
 
 function groupSettingsOf(settings: Settings): GroupSettings {
   return {
-    heartbeatIntervalMs: settings['group.consumer.heartbeat.interval.ms'],
     memberCountMax: settings['group.max.size'],
     classicSessionTimeoutMinMs: settings['group.min.session.timeout.ms'],
     classicSessionTimeoutMaxMs: settings['group.max.session.timeout.ms'],

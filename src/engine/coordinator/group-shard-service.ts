@@ -349,10 +349,10 @@ export class GroupShardService {
   }
 
   #view(groups: GroupStateMachine): GroupsView {
-    const { ports, settings, topics } = this.#deps
+    const { ports, settings, topics, configOf } = this.#deps
     const time = { nowMs: ports.clock.nowMs(), timeMs: ports.clock.wallMs() }
     const inMemory = { classic: this.#classic.active, storeReports: this.#heartbeats.storeReports }
-    return { groups, ...inMemory, topics: topics(), settings, ...time }
+    return { groups, ...inMemory, topics: topics(), settings, configOf, ...time }
   }
 
   #callerOf({ clientId, peer, principal }: RequestContext): Caller {
@@ -486,7 +486,7 @@ export class GroupShardService {
       group.type === 'consumer' && consumer !== undefined && classic !== undefined
         ? mustRejoin(group, consumer)
         : state === 'unrevoked'
-    const sessionMsOfGroup = this.#deps.configOf(group.id)['consumer.session.timeout.ms']
+    const sessionMsOfGroup = this.#deps.configOf(group.id)[`${group.type}.session.timeout.ms`]
     this.#sessions.renew({
       groupId: group.id,
       memberId,

@@ -14,6 +14,7 @@ import {
   type StreamsGroupHeartbeatResponse,
   type StreamsStatus,
 } from '../../core/api/streams-groups.ts'
+import { assignmentDelayMs } from '../../core/coordinator/group/assignment-delay.ts'
 import { decideConsumerGroupHeartbeat } from '../../core/coordinator/group/consumer/consumer-decisions.ts'
 import { consumerTarget } from '../../core/coordinator/group/consumer/consumer-group.ts'
 import { type Caller } from '../../core/coordinator/group/consumer/consumer-heartbeat.ts'
@@ -21,7 +22,10 @@ import {
   type Group,
   type GroupStateMachine,
 } from '../../core/coordinator/group/group-state-machine.ts'
-import { hasAssignmentUpdate } from '../../core/coordinator/group/reconcile.ts'
+import {
+  hasAssignmentUpdate,
+  type ReconcileTarget,
+} from '../../core/coordinator/group/reconcile.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { planTopology } from '../../core/coordinator/streams/plan-topology.ts'
 import { StoreReports } from '../../core/coordinator/streams/store-reports.ts'
@@ -170,8 +174,22 @@ export class HeartbeatHandler {
   }
 
   #withSession<A>(groupId: string, outcome: Outcome<A>): Outcome<A> {
-    const sessionTimeoutMs = this.#deps.configOf(groupId)['consumer.session.timeout.ms']
+    const sessionTimeoutMs = this.#sessionTimeoutMsOf(groupId)
     return outcome.ok ? { ok: true, value: { ...outcome.value, sessionTimeoutMs } } : outcome
+  }
+
+  #sessionTimeoutMsOf(groupId: string): number {
+    const type = this.#deps.groups.group(groupId)?.type ?? 'classic'
+    return this.#deps.configOf(groupId)[
+      `${type === 'classic' ? 'consumer' : type}.session.timeout.ms`
+    ]
+  }
+
+  #assignmentDelayMsOf(groupId: string): number {
+    const { groups, configOf, ports } = this.#deps
+    const group = groups.group(groupId)
+    if (group?.type !== 'consumer' && group?.type !== 'streams') return 0
+    return assignmentDelayMs(group, configOf(groupId), ports.clock.wallMs())
   }
 
   /**
@@ -208,8 +226,7 @@ export class HeartbeatHandler {
     const response = { ...outcome.value, heartbeatIntervalMs: 0 }
     const followUp = { groupId, memberId, memberEpoch: epoch }
     // A long-polling member sends no heartbeats, so respond well before its session expires.
-    const sessionMs = this.#deps.configOf(groupId)['consumer.session.timeout.ms']
-    const pollMs = Math.min(waitMsMax, sessionMs / 2)
+    const pollMs = Math.min(waitMsMax, this.#sessionTimeoutMsOf(groupId) / 2)
     // Nothing notifies the group when a missing topic is created, so poll for it.
     const waitMs = statuses.length > 0 ? Math.min(pollMs, topicPollMs) : pollMs
     const respondsNow = assignment !== undefined && statuses.length === 0
@@ -228,12 +245,18 @@ export class HeartbeatHandler {
     { deadlineAtMs, signal: disconnected }: RequestContext,
   ): Promise<boolean> {
     const { clock } = this.#deps.ports
-    const ms = Math.min(waitMsMax, deadlineAtMs - clock.nowMs() - responseMarginMs)
+    // While an assignment is delayed, the poll ends when it is due, and the member's next heartbeat computes it.
+    const delayMs = this.#assignmentDelayMsOf(groupId)
+    const isDelayed = delayMs > 0
+    const remainingMs = deadlineAtMs - clock.nowMs() - responseMarginMs
+    const ms = Math.min(waitMsMax, remainingMs, isDelayed ? Math.ceil(delayMs) : Infinity)
     const notifier = this.#notifiers.get(groupId) ?? new Notifier()
     this.#notifiers.set(groupId, notifier)
     const hasUpdate = (): boolean => {
       const group = this.#deps.groups.group(groupId)
-      return this.#deps.signal.aborted || group === undefined || hasUpdateFor(group, memberId)
+      return (
+        this.#deps.signal.aborted || group === undefined || hasUpdateFor(group, memberId, isDelayed)
+      )
     }
     const isChanged = await notifier.until(hasUpdate, {
       ...(disconnected && { signal: disconnected }),
@@ -268,13 +291,15 @@ export class HeartbeatHandler {
   }
 }
 
-function hasUpdateFor(group: Group, memberId: string): boolean {
+function hasUpdateFor(group: Group, memberId: string, isDelayed: boolean): boolean {
+  const due = (goal: ReconcileTarget): ReconcileTarget =>
+    isDelayed ? { ...goal, groupEpoch: goal.assignmentEpoch } : goal
   if (group.type === 'classic') return true
   if (group.type === 'share') return !group.members.has(memberId)
   if (group.type === 'streams') {
     const member = group.members.get(memberId)
-    return member === undefined || hasAssignmentUpdate(streamsTarget(group, member), member)
+    return member === undefined || hasAssignmentUpdate(due(streamsTarget(group, member)), member)
   }
   const member = group.members.get(memberId)
-  return member === undefined || hasAssignmentUpdate(consumerTarget(group, member), member)
+  return member === undefined || hasAssignmentUpdate(due(consumerTarget(group, member)), member)
 }

@@ -1,6 +1,6 @@
 /**
  * Per-group configs, under Kafka's names. They are stored as config records of the resource `group/NAME` and can be set
- * before the group exists. Some take their default from a node setting.
+ * before the group exists. The default is the node setting with the prefix `group.`, if there is one.
  */
 import { boolean, choice, int, type Setting, text, type ValuesOf } from '../define.ts'
 import {
@@ -10,22 +10,31 @@ import {
   type EffectiveConfig,
   topicResource,
 } from '../effective-config.ts'
+import { coordinatorSettings } from './coordinator-settings.ts'
 import { shareSettings } from './share-settings.ts'
+import { ignoredDoc, isSettingKey } from './topic-settings.ts'
 import { parseSettingValue, printSettingValue, type SettingValue } from '../value.ts'
+
+const heartbeatLimits = { min: 100, max: 2_147_483_647 }
+/** The minimum is two heartbeats at the default interval. */
+const sessionLimits = { min: 10_000 }
 
 /** The group configs of Kafka 4.3. */
 const kafka43Settings = {
+  'consumer.assignment.interval.ms': coordinatorSettings['group.consumer.assignment.interval.ms'],
+  'consumer.heartbeat.interval.ms': int(
+    'dynamic',
+    5000,
+    'Heartbeat interval of the members of this consumer group, in ms. At most half the session timeout. Members of the classic protocol set their own.',
+    heartbeatLimits,
+  ),
   'consumer.session.timeout.ms': int(
     'dynamic',
     45_000,
-    'Time without a heartbeat after which a member is removed from this consumer group or Streams group, in ms. Members of the classic protocol set their own.',
-    { min: 10_000 }, // two heartbeats at the default interval
+    'Time without a heartbeat after which a member is removed from this consumer group, in ms. Members of the classic protocol set their own.',
+    sessionLimits,
   ),
-  'share.assignment.interval.ms': int(
-    'dynamic',
-    1000,
-    'Accepted for compatibility with Kafka and ignored: every member reads all partitions of its topics.',
-  ),
+  'share.assignment.interval.ms': int('dynamic', 1000, ignoredDoc),
   'share.auto.offset.reset': text(
     'dynamic',
     'latest',
@@ -47,6 +56,22 @@ const kafka43Settings = {
     'Whether Kafka share consumers may renew their acquisition locks.',
   ),
   'share.session.timeout.ms': shareSettings['group.share.session.timeout.ms'],
+  'streams.assignment.interval.ms': coordinatorSettings['group.streams.assignment.interval.ms'],
+  'streams.heartbeat.interval.ms': int(
+    'dynamic',
+    5000,
+    'Heartbeat interval of the members of this Streams group, in ms. At most half the session timeout. Falls back to consumer.heartbeat.interval.ms if the group sets that.',
+    heartbeatLimits,
+  ),
+  'streams.initial.rebalance.delay.ms':
+    coordinatorSettings['group.streams.initial.rebalance.delay.ms'],
+  'streams.num.standby.replicas': coordinatorSettings['group.streams.num.standby.replicas'],
+  'streams.session.timeout.ms': int(
+    'dynamic',
+    45_000,
+    'Time without a heartbeat after which a member is removed from this Streams group, in ms. Falls back to consumer.session.timeout.ms if the group sets that.',
+    sessionLimits,
+  ),
 } as const
 
 const backoffLimits = { max: 60_000 }
@@ -103,12 +128,11 @@ export function groupConfig(
   node: NodeConfigContext,
   groupId: string,
 ): GroupConfig {
-  const overrides = layers.configs.get(groupResource(groupId))
-  const values = Object.entries(groupSettings).map(([key, setting]) => {
-    const parsed =
-      overrides?.[key] === undefined ? undefined : parseSettingValue(setting, overrides[key])
-    return [key, parsed?.ok === true ? parsed.value : defaultOf(layers, node, [key, setting])]
-  })
+  const scope = { layers, node, overrides: layers.configs.get(groupResource(groupId)) ?? {} }
+  const values = Object.entries(groupSettings).map(([key, setting]) => [
+    key,
+    overrideOf(scope, key) ?? defaultOf(scope, key, setting),
+  ])
   // The settings table gives each key its type, which `Object.fromEntries` cannot express.
   return Object.fromEntries(values) as GroupConfig
 }
@@ -123,7 +147,7 @@ export function describeGroupConfig(
   return Object.entries(groupSettings).flatMap(([key, setting]) => {
     const given = overrides[key]
     if (given === undefined && key in laterKafkaSettings) return []
-    const value = printSettingValue(defaultOf(layers, node, [key, setting]))
+    const value = printSettingValue(defaultOf({ layers, node, overrides }, key, setting))
     const defaultValue = { key, value, source: 'default' } as const
     const effective =
       given === undefined ? defaultValue : ({ key, value: given, source: 'group' } as const)
@@ -132,18 +156,46 @@ export function describeGroupConfig(
   })
 }
 
-function defaultOf(
-  layers: ConfigLayers,
-  node: NodeConfigContext,
-  [key, setting]: readonly [string, Setting],
-): SettingValue {
-  const nodeKey = `group.${key}`
-  const hasNodeDefault = isShareSetting(nodeKey) || nodeKey === 'group.consumer.session.timeout.ms'
-  return hasNodeDefault ? dynamicSetting(layers, node, nodeKey) : setting.default
+/** The sources of one group's config. */
+interface GroupScope {
+  readonly layers: ConfigLayers
+  readonly node: NodeConfigContext
+  readonly overrides: Readonly<Record<string, string | undefined>>
 }
 
-function isShareSetting(key: string): key is keyof typeof shareSettings {
-  return Object.hasOwn(shareSettings, key)
+/** The Streams configs that fall back to their counterpart for consumer groups. */
+const consumerCounterparts: Readonly<Record<string, string>> = {
+  'streams.heartbeat.interval.ms': 'consumer.heartbeat.interval.ms',
+  'streams.session.timeout.ms': 'consumer.session.timeout.ms',
+}
+
+function overrideOf({ overrides }: GroupScope, key: string): SettingValue | undefined {
+  const [given, setting] = [overrides[key], groupSettings[key]]
+  if (given === undefined || setting === undefined) return undefined
+  const parsed = parseSettingValue(setting, given)
+  return parsed.ok ? parsed.value : undefined
+}
+
+/** The value of a config that the group does not set. */
+function defaultOf(scope: GroupScope, key: string, setting: Setting): SettingValue {
+  const nodeKey = `group.${key}`
+  if (!isSettingKey(nodeKey)) return setting.default
+  const ofNode = dynamicSetting(scope.layers, scope.node, nodeKey)
+  const counterpart = consumerCounterparts[key]
+  if (counterpart === undefined) return ofNode
+  return (
+    overrideOf(scope, counterpart) ??
+    (ofNode === -1 ? defaultOf(scope, counterpart, setting) : ofNode)
+  )
+}
+
+/**
+ * The heartbeat interval to send to a group's members. It is capped so that a session survives one late heartbeat, even
+ * if the interval and the timeout come from different sources.
+ */
+export function heartbeatIntervalMsOf(config: GroupConfig, type: 'consumer' | 'streams'): number {
+  const intervalMsMax = Math.floor(config[`${type}.session.timeout.ms`] / 2)
+  return Math.min(config[`${type}.heartbeat.interval.ms`], intervalMsMax)
 }
 
 /** Where a share group starts in a new partition: at either end of the log, or at the records of `agoMs` ago. */

@@ -92,7 +92,8 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
         rejectRemote(draft.view(), { before: current, after }))
       : rejectRemoteDefault(draft.view(), records)
   if (rejection !== undefined) return rejection
-  const groupRejection = resource.type === 'group' ? rejectGroupChanges(image, records) : undefined
+  const groupRejection =
+    resource.type === 'group' ? rejectGroupChanges(draft.view(), resource.name, records) : undefined
   if (groupRejection !== undefined) return groupRejection
   const schemaRejection = rejectSchemaConfigs(
     image,

@@ -1,9 +1,16 @@
-/** Validates share group configs beyond the type of each value. */
+/** Validates group configs beyond the type of each value. */
 import { reject, type Rejection } from '../../api/error-code.ts'
-import { parseStartRule, validateDeadLetterTopic } from '../../config/settings/group-settings.ts'
+import {
+  groupConfig,
+  groupResource,
+  heartbeatIntervalMsOf,
+  parseStartRule,
+  validateDeadLetterTopic,
+} from '../../config/settings/group-settings.ts'
 import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
+import { type ClusterView, Draft } from '../decision.ts'
 
 /** Rejects an empty group ID, and any group config while `metadata.version` allows older nodes. */
 export function rejectGroup(image: MetadataImage, name: string): Rejection | undefined {
@@ -13,7 +20,8 @@ export function rejectGroup(image: MetadataImage, name: string): Rejection | und
 
 /** Rejects the first change that the group could not apply. */
 export function rejectGroupChanges(
-  image: MetadataImage,
+  view: ClusterView,
+  groupId: string,
   changes: readonly ConfigRecord[],
 ): Rejection | undefined {
   for (const { key, value } of changes) {
@@ -24,8 +32,31 @@ export function rejectGroupChanges(
       return reject('INVALID_CONFIG', message)
     }
     if (key !== 'errors.deadletterqueue.topic.name' || value === '') continue
-    const why = validateDeadLetterTopic(image, value)
+    const why = validateDeadLetterTopic(view.image, value)
     if (why !== undefined) return reject('INVALID_CONFIG', `${why} Create it first.`)
+  }
+  return rejectHeartbeatInterval(view, groupId, changes)
+}
+
+/** Rejects changes after which the coordinator would have to shorten a heartbeat interval that the group sets. */
+function rejectHeartbeatInterval(
+  view: ClusterView,
+  groupId: string,
+  changes: readonly ConfigRecord[],
+): Rejection | undefined {
+  const draft = new Draft(view)
+  draft.add(changes)
+  const { image, viewer } = draft.view()
+  const config = groupConfig(image, viewer, groupId)
+  for (const type of ['consumer', 'streams'] as const) {
+    const [key, sessionKey] = [
+      `${type}.heartbeat.interval.ms`,
+      `${type}.session.timeout.ms`,
+    ] as const
+    const isSet = image.configs.get(groupResource(groupId))?.[key] !== undefined
+    if (!isSet || heartbeatIntervalMsOf(config, type) === config[key]) continue
+    const message = `${key} (${config[key]}) must be at most half of ${sessionKey} (${config[sessionKey]}). Change both in one request.`
+    return reject('INVALID_CONFIG', message)
   }
   return undefined
 }

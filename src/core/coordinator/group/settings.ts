@@ -2,8 +2,6 @@
 
 /** Each setting applies to all groups on a broker. */
 export interface GroupSettings {
-  /** The heartbeat interval that the coordinator sends to members of consumer groups. */
-  readonly heartbeatIntervalMs: number
   readonly memberCountMax: number
   /** Limits on the session timeout that a member of a classic group may request. */
   readonly classicSessionTimeoutMinMs: number

@@ -1,4 +1,5 @@
 /** The read-only view of a coordinator shard that every group decision takes as input. */
+import { type GroupConfig } from '../../config/settings/group-settings.ts'
 import { type GroupRecord } from './records.ts'
 import { type Decision } from '../../state-machine/state-machine.ts'
 import { type StoreReports } from '../streams/store-reports.ts'
@@ -16,6 +17,8 @@ export interface GroupsView {
   /** The changelog offsets that members of streams groups have reported. */
   readonly storeReports: StoreReports
   readonly settings: GroupSettings
+  /** Returns a group's effective configuration. */
+  readonly configOf: (groupId: string) => GroupConfig
   /** Monotonic time, for deadlines. */
   readonly nowMs: number
   /** Wall-clock time, for record timestamps. */

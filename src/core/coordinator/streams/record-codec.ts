@@ -26,6 +26,8 @@ type Kafka<T extends KafkaRecord['type']> = NonNullable<
 
 /** The key under which Kafka stores the standby count in `lastAssignmentConfigs`. */
 const standbyCountKey = 'num.standby.replicas'
+/** Stored only if it differs from the standby count. */
+const requestedStandbyCountKey = 'sluice.requested.standby.replicas'
 
 export const streamsRecordCodec: RecordCodec<StreamsRecord> = {
   encode: (record) => encodeRecord(schemas, toKafka(record)),
@@ -42,8 +44,8 @@ function toKafka(record: StreamsRecord): NewKafkaRecord {
     case 'streams-group': {
       const type = 'streams-group-metadata'
       if (record.value === undefined) return { type, key: { groupId } }
-      const { epoch, topicsHash, validatedTopologyEpoch, standbyCount } = record.value
-      const lastAssignmentConfigs = [{ key: standbyCountKey, value: String(standbyCount) }]
+      const { epoch, topicsHash, validatedTopologyEpoch } = record.value
+      const lastAssignmentConfigs = assignmentConfigsOf(record.value)
       const value = {
         epoch,
         metadataHash: topicsHash,
@@ -165,11 +167,22 @@ function fromKafka(record: KafkaRecord): StreamsRecord {
   }
 }
 
+function assignmentConfigsOf({
+  standbyCount,
+  requestedStandbyCount,
+}: StreamsGroupMetadata): { key: string; value: string }[] {
+  const configs = [{ key: standbyCountKey, value: String(standbyCount) }]
+  if (requestedStandbyCount === standbyCount) return configs
+  return [...configs, { key: requestedStandbyCountKey, value: String(requestedStandbyCount) }]
+}
+
 function groupMetadataFromKafka(value: Kafka<'streams-group-metadata'>): StreamsGroupMetadata {
   const { epoch, metadataHash: topicsHash, validatedTopologyEpoch, lastAssignmentConfigs } = value
   const standbys = lastAssignmentConfigs?.find(({ key }) => key === standbyCountKey)
   const standbyCount = Number(standbys?.value ?? 0)
-  return { epoch, topicsHash, validatedTopologyEpoch, standbyCount }
+  const requested = lastAssignmentConfigs?.find(({ key }) => key === requestedStandbyCountKey)
+  const requestedStandbyCount = Number(requested?.value ?? standbyCount)
+  return { epoch, topicsHash, validatedTopologyEpoch, standbyCount, requestedStandbyCount }
 }
 
 function metadataFromKafka(value: Kafka<'streams-group-member-metadata'>): StreamsMemberMetadata {

@@ -24,7 +24,10 @@ export interface StreamsGroupMetadata {
   readonly topicsHash: number
   /** Epoch of the topology whose topics all exist, or -1 while some are missing. */
   readonly validatedTopologyEpoch: number
+  /** The larger of `requestedStandbyCount` and the group's `streams.num.standby.replicas`. */
   readonly standbyCount: number
+  /** The standby count that the application last sent. Kafka Streams sends none. */
+  readonly requestedStandbyCount: number
 }
 
 /** The records of a streams group. A record without a value is a tombstone. */

@@ -10,6 +10,7 @@ import {
   type StreamsStatus,
   type TopologySpec,
 } from '../../api/streams-groups.ts'
+import { heartbeatIntervalMsOf } from '../../config/settings/group-settings.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import {
@@ -45,7 +46,7 @@ export function decideStreamsGroupHeartbeat(
   }
   const draft = new StreamsDraft(group?.type === 'streams' ? group : newStreamsGroup(groupId), view)
   if (memberEpoch < 0) {
-    const { heartbeatIntervalMs } = view.settings
+    const heartbeatIntervalMs = heartbeatIntervalMsOf(draft.config, 'streams')
     const response = { memberId, memberEpoch, heartbeatIntervalMs, recoveryLagMax, statuses: [] }
     return decided(streamsMemberRemovalRecords(view, draft.group, memberId), response)
   }
@@ -94,7 +95,9 @@ function applyHeartbeat(
   const isAlone = draft.group.members.size === (before === undefined ? 0 : 1)
   const isNewest = (topology?.epoch ?? 0) >= (draft.group.topology?.epoch ?? 0)
   if (topology !== undefined && (isAlone || isNewest)) draft.setTopology(topology)
-  if (request.standbyCount !== undefined) draft.setStandbyCount(request.standbyCount)
+  if (request.standbyCount !== undefined || memberEpoch === joiningEpoch)
+    draft.requestStandbys(request.standbyCount ?? 0)
+  if (draft.group.members.size === 0) draft.startInitialDelay()
   draft.setMember(memberId, updatedMetadata(before, request, caller))
   if (before !== undefined && memberEpoch === joiningEpoch) draft.resetMember(memberId)
   const plan = draft.plan()
@@ -109,7 +112,7 @@ function applyHeartbeat(
   return {
     memberId,
     memberEpoch: member?.epoch ?? 0,
-    heartbeatIntervalMs: view.settings.heartbeatIntervalMs,
+    heartbeatIntervalMs: heartbeatIntervalMsOf(draft.config, 'streams'),
     recoveryLagMax,
     statuses: statusesOf(draft, { view, plan, member }),
     ...(sendsAssignment && { assignment: toTaskSets(assigned) }),

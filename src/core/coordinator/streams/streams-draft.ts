@@ -4,7 +4,9 @@
  * assignment and reconciles one member.
  */
 import { type TopologySpec } from '../../api/streams-groups.ts'
+import { type GroupConfig } from '../../config/settings/group-settings.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
+import { assignmentDelayMs } from '../group/assignment-delay.ts'
 import { joiningProgress } from '../group/consumer/consumer-group.ts'
 import { isSameProgress, reconcile } from '../group/reconcile.ts'
 import { type MemberProgress } from '../group/member-progress.ts'
@@ -26,16 +28,18 @@ export const recoveryLagMax = 10_000
 
 /** A streams group together with the records that the decision has produced so far. */
 export class StreamsDraft {
+  readonly config: GroupConfig
   readonly #view: GroupsView
   readonly #records: StreamsRecord[] = []
   #group: StreamsGroup
   #needsEpochBump = false
-  #standbyCount: number
+  #requestedStandbyCount: number
 
   constructor(group: StreamsGroup, view: GroupsView) {
     this.#group = group
     this.#view = view
-    this.#standbyCount = group.standbyCount
+    this.config = view.configOf(group.id)
+    this.#requestedStandbyCount = group.requestedStandbyCount
   }
 
   /** The group with all of `records` applied. */
@@ -60,10 +64,20 @@ export class StreamsDraft {
     this.#add({ type: 'streams-topology', groupId: this.#group.id, value })
   }
 
-  /** Sets the number of standby replicas per stateful task. */
-  setStandbyCount(count: number): void {
-    this.#needsEpochBump ||= count !== this.#standbyCount
-    this.#standbyCount = count
+  /** Sets the number of standby replicas per stateful task that the application requests. */
+  requestStandbys(count: number): void {
+    this.#needsEpochBump ||= count !== this.#requestedStandbyCount
+    this.#requestedStandbyCount = count
+  }
+
+  /**
+   * Starts the initial rebalance delay, if one is configured. Call before the first member joins. The empty assignment
+   * records the start time, and gives members an epoch to wait in.
+   */
+  startInitialDelay(): void {
+    if (this.config['streams.initial.rebalance.delay.ms'] === 0) return
+    this.#needsEpochBump = true
+    this.maybeBumpEpoch(this.plan())
   }
 
   /** Adds a member or updates its metadata. */
@@ -94,11 +108,17 @@ export class StreamsDraft {
     const { id: groupId, epoch, topology, members } = this.#group
     const { topicsHash, sources } = plan
     const validatedTopologyEpoch = sources.length > 0 ? (topology?.epoch ?? -1) : -1
+    const requestedStandbyCount = this.#requestedStandbyCount
+    const standbyCount = Math.max(
+      requestedStandbyCount,
+      this.config['streams.num.standby.replicas'],
+    )
     const isUnchanged =
+      standbyCount === this.#group.standbyCount &&
       topicsHash === this.#group.topicsHash &&
       validatedTopologyEpoch === this.#group.validatedTopologyEpoch
     if (isUnchanged && !this.#needsEpochBump && !this.#hasCaughtUpWarmup()) return
-    const inputs = { topicsHash, validatedTopologyEpoch, standbyCount: this.#standbyCount }
+    const inputs = { topicsHash, validatedTopologyEpoch, standbyCount, requestedStandbyCount }
     this.#add({ type: 'streams-group', groupId, value: { epoch: epoch + 1, ...inputs } })
     this.#needsEpochBump = false
     // An empty group needs no assignment. Its offset retention period starts now.
@@ -108,7 +128,9 @@ export class StreamsDraft {
   /** Bumps the group epoch and computes the target assignment if needed, then reconciles the member by one step. */
   advance(memberId: string, owned: TopicPartitions | undefined, plan: TopologyPlan): void {
     this.maybeBumpEpoch(plan)
-    if (this.#group.assignmentEpoch < this.#group.epoch) this.#assign(plan)
+    const isPending = this.#group.assignmentEpoch < this.#group.epoch
+    const delayMs = assignmentDelayMs(this.#group, this.config, this.#view.timeMs)
+    if (isPending && delayMs === 0) this.#assign(plan)
     const member = this.#group.members.get(memberId)
     if (member === undefined) return
     const progress = reconcile(streamsTarget(this.#group, member), member, owned)
@@ -118,7 +140,9 @@ export class StreamsDraft {
   /** Whether a member has reported that one of its warm-up tasks has caught up. */
   #hasCaughtUpWarmup(): boolean {
     const { storeReports } = this.#view
-    const { id, targets } = this.#group
+    const { id, targets, epoch, assignmentEpoch } = this.#group
+    // The pending assignment will promote it. Otherwise every heartbeat during a delay would bump the epoch.
+    if (assignmentEpoch < epoch) return false
     const warming = [...targets.entries()].flatMap(([memberId, target]) =>
       Array.from(tasksIn(target), (task) => ({ memberId, task })).filter(
         ({ task }) => task.role === 'warmup',

@@ -47,6 +47,7 @@ export function newStreamsGroup(id: string): StreamsGroup {
     topicsHash: 0,
     validatedTopologyEpoch: -1,
     standbyCount: 0,
+    requestedStandbyCount: 0,
     topology: undefined,
     assignmentEpoch: 0,
     assignedAtMs: 0,

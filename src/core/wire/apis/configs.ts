@@ -263,7 +263,7 @@ function itemsOf(list: string): readonly string[] {
 
 export const listConfigResources = kafkaApi(listConfigResourcesApi, {
   needs: ['metadata'],
-  plan: ({ resourceTypes }, { version }) => {
+  plan: ({ resourceTypes }, { version, topics: names }) => {
     // Version 0 lists only client metrics resources, which Sluice does not have.
     const isRequested = (type: number): boolean =>
       version > 0 && (resourceTypes.length === 0 || resourceTypes.includes(type))
@@ -274,7 +274,11 @@ export const listConfigResources = kafkaApi(listConfigResourcesApi, {
         if (!outcome.ok)
           return { response: { errorCode: errorNumber(outcome.code), configResources: [] } }
         const { topics, brokers } = outcome.value
+        const groups = (isRequested(groupType) ? (names.configuredGroups?.() ?? []) : []).filter(
+          (name) => names.rejectionTo?.('describe-configs', { type: 'group', name }) === undefined,
+        )
         const named = [
+          ...groups.map((resourceName) => ({ resourceName, resourceType: groupType })),
           ...topics.map(({ name }) => ({ resourceName: name, resourceType: topicType })),
           ...brokers.map(({ id }) => ({ resourceName: String(id), resourceType: brokerType })),
         ]

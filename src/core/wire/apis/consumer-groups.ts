@@ -29,7 +29,10 @@ export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
       },
       next: (outcome) => {
         if (!outcome.ok) {
-          const error = { errorCode: heartbeatErrorNumber(outcome.code), errorMessage: outcome.message }
+          const error = {
+            errorCode: heartbeatErrorNumber(outcome.code),
+            errorMessage: outcome.message,
+          }
           return { response: { ...error, memberEpoch: 0, heartbeatIntervalMs: 0 } }
         }
         const { assignment, ...fields } = outcome.value

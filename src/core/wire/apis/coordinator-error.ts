@@ -30,7 +30,9 @@ export function coordinatorErrorNumber(code: ErrorCode | undefined): number {
  * another type as not found. The SDK needs the original code to switch protocols.
  */
 export function heartbeatErrorNumber(code: ErrorCode): number {
-  return coordinatorErrorNumber(code === 'INCONSISTENT_GROUP_PROTOCOL' ? 'GROUP_ID_NOT_FOUND' : code)
+  return coordinatorErrorNumber(
+    code === 'INCONSISTENT_GROUP_PROTOCOL' ? 'GROUP_ID_NOT_FOUND' : code,
+  )
 }
 
 /** Returns Kafka's error number for a rejected request, or 0 on success. */

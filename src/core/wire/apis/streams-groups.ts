@@ -48,7 +48,10 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
     next: (outcome) => {
       const { endpointInformationEpoch } = request
       if (!outcome.ok) {
-        const error = { errorCode: heartbeatErrorNumber(outcome.code), errorMessage: outcome.message }
+        const error = {
+          errorCode: heartbeatErrorNumber(outcome.code),
+          errorMessage: outcome.message,
+        }
         const defaults = { acceptableRecoveryLag: 0, taskOffsetIntervalMs, status: null }
         const member = { memberId: request.memberId, memberEpoch: 0, heartbeatIntervalMs: 0 }
         return { response: { ...error, ...member, ...defaults, endpointInformationEpoch } }

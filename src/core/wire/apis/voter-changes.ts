@@ -62,7 +62,9 @@ function change(operation: Operation, request: Request): Step<Response> {
         request: {},
         next: (quorum) => {
           const errorCode = quorum.ok ? voterErrorOf(operation, request, quorum.value) : undefined
-          return { response: { ...errorFields(outcome), ...(errorCode !== undefined && { errorCode }) } }
+          return {
+            response: { ...errorFields(outcome), ...(errorCode !== undefined && { errorCode }) },
+          }
         },
       }
     },

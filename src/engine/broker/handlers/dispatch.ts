@@ -9,6 +9,7 @@ import { operationOf, type BrokerApi } from '../../../core/api/operations.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type GroupApi } from '../../coordinator/group-coordinator.ts'
 import { type TransactionApi } from '../../coordinator/transaction-coordinator.ts'
+import { alterConfigs } from './admin/alter-configs.ts'
 import { deleteRecords } from './admin/delete-records.ts'
 import { describeConfigs } from './admin/describe-configs.ts'
 import { describeFeatures } from './admin/describe-features.ts'
@@ -133,7 +134,10 @@ function schemaHandler<A extends RegistryApi>(api: A): Handler<A> {
   return async ({ schemas }, request, context) => schemas.handle(api, request, context)
 }
 
-const handlerOf: { readonly [A in ApiName]?: Handler<A> } = handlers
+const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
+  ...handlers,
+  'alter-configs': alterConfigs,
+}
 
 /** Handlers run in call order up to their first `await`. */
 export async function dispatch<A extends ApiName>(

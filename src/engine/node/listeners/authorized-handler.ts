@@ -7,6 +7,7 @@ import { type Apis, type ApiName } from '../../../core/api/apis.ts'
 import { reject, type ItemError, type Outcome } from '../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type TopicNames } from '../../../core/api/topic-names.ts'
+import { groupResourcePrefix } from '../../../core/config/settings/group-settings.ts'
 import { deniedItems } from '../../../core/access/audit.ts'
 import { type Authorizer } from '../../../core/access/authorizer.ts'
 import { type Guard, type AllowedPart } from '../../../core/access/guards/guard.ts'
@@ -60,6 +61,10 @@ export function topicNamesOf(images: MetadataPublisher): TopicNames {
   return {
     idOf: (name) => images.current().topicIds.get(name),
     nameOf: (id) => images.current().topics.get(id as TopicId)?.name,
+    configuredGroups: () =>
+      [...images.current().configs.keys()]
+        .filter((resource) => resource.startsWith(groupResourcePrefix))
+        .map((resource) => resource.slice(groupResourcePrefix.length)),
   }
 }
 

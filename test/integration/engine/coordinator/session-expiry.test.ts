@@ -2,7 +2,6 @@
 import { expect, test } from 'vitest'
 import { epoch, partitionIndex } from '../../../../src/base/id.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
-import { type GroupConfig } from '../../../../src/core/config/settings/group-settings.ts'
 import { type GroupStateMachine } from '../../../../src/core/coordinator/group/group-state-machine.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
 import { GroupShardService } from '../../../../src/engine/coordinator/group-shard-service.ts'
@@ -49,7 +48,10 @@ async function openService(
     time: new SteadyTime(clock),
     wheel: new TimerWheel({ clock, slotMs: 10 }),
     settings: fixture.settings,
-    configOf: () => ({ 'consumer.session.timeout.ms': sessionTimeoutMs }) as GroupConfig,
+    configOf: (groupId) => ({
+      ...fixture.view().configOf(groupId),
+      'consumer.session.timeout.ms': sessionTimeoutMs,
+    }),
     authorizer: undefined,
     history: new GroupHistory({ clock, topics }),
     createTopics: async () => Promise.resolve(undefined),

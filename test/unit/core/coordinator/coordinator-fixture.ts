@@ -1,6 +1,11 @@
 /** A test fixture that runs group decisions without a log. Their records are replayed immediately, as if committed. */
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { epoch, offset, type TopicId, topicId } from '../../../../src/base/id.ts'
+import { parseSettings } from '../../../../src/core/config/parse.ts'
+import {
+  groupConfig,
+  type GroupConfig,
+} from '../../../../src/core/config/settings/group-settings.ts'
 import { type ClassicGroup } from '../../../../src/core/coordinator/group/classic/classic-group.ts'
 import { GroupStateMachine } from '../../../../src/core/coordinator/group/group-state-machine.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
@@ -17,7 +22,6 @@ import { idOf } from '../../../golden/controller/controller-harness.ts'
 
 /** Kafka's defaults, except that there is no initial rebalance delay. */
 export const groupSettings: GroupSettings = {
-  heartbeatIntervalMs: 5000,
   memberCountMax: 1000,
   classicSessionTimeoutMinMs: 6000,
   classicSessionTimeoutMaxMs: 1_800_000,
@@ -26,6 +30,10 @@ export const groupSettings: GroupSettings = {
   offsetMetadataBytesMax: 4096,
   transactionTimeoutMsMax: 900_000,
 }
+
+const defaults = parseSettings([])
+if (!defaults.ok) throw new Error(defaults.message)
+const defaultConfig = groupConfig(emptyImage, { nodeId: 1, settings: defaults.settings }, '')
 
 /** Returns the fixture's ID for a topic name. `incarnation` distinguishes recreated topics. */
 export function topicIdOf(name: string, incarnation = 0): TopicId {
@@ -38,6 +46,8 @@ export class CoordinatorFixture {
   readonly storeReports = new StoreReports()
   readonly records: GroupRecord[] = []
   settings = groupSettings
+  /** Overrides of the default config, for all groups. */
+  config: Partial<GroupConfig> = {}
   nowMs = 0
   timeMs = 1_800_000_000_000
   #topics = new SubscriptionResolver(emptyImage)
@@ -75,7 +85,17 @@ export class CoordinatorFixture {
   /** Returns the current input for decisions. */
   view(): GroupsView {
     const { groups, classic, storeReports, settings, nowMs, timeMs } = this
-    return { groups, topics: this.#topics, classic, storeReports, settings, nowMs, timeMs }
+    const configOf = (): GroupConfig => ({ ...defaultConfig, ...this.config })
+    return {
+      groups,
+      topics: this.#topics,
+      classic,
+      storeReports,
+      settings,
+      configOf,
+      nowMs,
+      timeMs,
+    }
   }
 
   /** Runs a decision, replays its records and returns its response. */

@@ -8,7 +8,13 @@ import {
 import { checkConfig } from '../../../../src/core/controller/config/check.ts'
 import { createdConfigs } from '../../../../src/core/wire/apis/created-configs.ts'
 import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
-import { describeConfigs, incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
+import {
+  describeConfigs,
+  incrementalAlterConfigs,
+  listConfigResources,
+} from '../../../../src/core/wire/apis/configs.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
+import { type TopicNames } from '../../../../src/core/api/topic-names.ts'
 import { settingsWith } from '../../../golden/controller/controller-harness.ts'
 import { runPlan } from './run-plan.ts'
 
@@ -209,5 +215,20 @@ test.each([
   const emptyOutcome = { ok: true, value: { resources: [] } } as const
   expect(runPlan(describeConfigs, request, emptyOutcome).at(-1)).toMatchObject({
     response: { results: [{ resourceType: type, errorCode: code, configs: [] }] },
+  })
+})
+
+test('ListConfigResources lists the groups whose configs the caller may describe', () => {
+  const topics: TopicNames = {
+    idOf: () => undefined,
+    nameOf: () => undefined,
+    configuredGroups: () => ['billing', 'secret'],
+    rejectionTo: (_, { name }) =>
+      name === 'secret' ? reject('GROUP_AUTHORIZATION_FAILED', 'denied') : undefined,
+  }
+  const metadata = { ok: true, value: { topics: [], brokers: [{ id: 1 }] } } as const
+  const [, step] = runPlan(listConfigResources, { resourceTypes: [32] }, metadata, { topics })
+  expect(step).toEqual({
+    response: { errorCode: 0, configResources: [{ resourceName: 'billing', resourceType: 32 }] },
   })
 })

@@ -21,6 +21,8 @@ import { isSameProgress, reconcile } from '../reconcile.ts'
 import { type MemberProgress } from '../member-progress.ts'
 import { type ConsumerRecord, type MemberMetadata } from '../records.ts'
 import { areSamePartitions, noPartitions } from '../topic-partitions.ts'
+import { type GroupConfig } from '../../../config/settings/group-settings.ts'
+import { assignmentDelayMs } from '../assignment-delay.ts'
 import { type GroupSettings } from '../settings.ts'
 import { type SubscriptionResolver } from '../subscription-resolver.ts'
 import { type GroupsView } from '../view.ts'
@@ -34,17 +36,22 @@ export const serverAssignors: ReadonlyMap<string, (input: AssignorInput) => Assi
 /** A consumer group together with the records that the decision has produced so far. */
 export class ConsumerDraft {
   readonly settings: GroupSettings
+  readonly config: GroupConfig
   readonly #topics: SubscriptionResolver
   readonly #timeMs: number
   readonly #records: ConsumerRecord[] = []
   #group: ConsumerGroup
   #needsEpochBump = false
 
-  constructor(group: ConsumerGroup, view: Pick<GroupsView, 'topics' | 'timeMs' | 'settings'>) {
+  constructor(
+    group: ConsumerGroup,
+    view: Pick<GroupsView, 'topics' | 'timeMs' | 'settings' | 'configOf'>,
+  ) {
     this.#group = group
     this.#topics = view.topics
     this.#timeMs = view.timeMs
     this.settings = view.settings
+    this.config = view.configOf(group.id)
   }
 
   /** The group with all of `records` applied. */
@@ -121,7 +128,8 @@ export class ConsumerDraft {
   /** Bumps the group epoch and computes the target assignment if needed, then reconciles the member by one step. */
   advance(memberId: string, owned: TopicPartitions | undefined): void {
     this.maybeBumpEpoch()
-    if (this.#group.assignmentEpoch < this.#group.epoch) this.#assign()
+    const isPending = this.#group.assignmentEpoch < this.#group.epoch
+    if (isPending && assignmentDelayMs(this.#group, this.config, this.#timeMs) === 0) this.#assign()
     const member = this.#group.members.get(memberId)
     if (member === undefined) return
     const progress = reconcile(consumerTarget(this.#group, member), member, owned)

@@ -11,6 +11,7 @@ import {
   staticLeavingEpoch,
 } from '../../../api/consumer-groups.ts'
 import { reject, type Rejection } from '../../../api/error-code.ts'
+import { heartbeatIntervalMsOf } from '../../../config/settings/group-settings.ts'
 import { type TopicPartitions } from '../../assignor/assignor.ts'
 import { type ConsumerDraft, serverAssignors } from './consumer-draft.ts'
 import { type ConsumerMember, joiningProgress, staticMember } from './consumer-group.ts'
@@ -37,7 +38,7 @@ export function applyHeartbeat(
   const rejection = validateRequest(request)
   if (rejection !== undefined) return rejection
   const { memberEpoch } = request
-  const { heartbeatIntervalMs } = draft.settings
+  const heartbeatIntervalMs = heartbeatIntervalMsOf(draft.config, 'consumer')
   if (memberEpoch < 0) {
     const leaveError = leave(draft, request)
     return leaveError ?? { memberId: request.memberId, memberEpoch, heartbeatIntervalMs }
