@@ -85,7 +85,7 @@ const bodies: Partial<Record<EndpointName, object>> = {
   'POST /topics/{topic}/records': { records: [{ value: 'x' }] },
   'POST /topics/{topic}/queue/retry': { all: true },
   'POST /topics/{topic}/queue/delete': { all: true },
-  'PUT /topics/{topic}/schedules': { name: 'a', everyMs: 60_000, value: 'x' },
+  'PUT /topics/{topic}/schedules': { name: 'a', everyMs: 60_000, value: '"x"' },
   'POST /topics/{topic}/schedules/pause': { name: 'a' },
   'POST /topics/{topic}/schedules/resume': { name: 'a' },
   'POST /topics/{topic}/schedules/remove': { name: 'a' },
@@ -221,7 +221,7 @@ test('rate and lag history count only the topics that the viewer may describe', 
 test('a schedule belongs to the HTTP caller, whichever broker process stores it', async () => {
   const route = { method: 'PUT', path: '/api/v1/topics/{topic}/schedules' } as const
   for (const name of 'abcdefgh') {
-    const body = { name, everyMs: 86_400_000, value: 'x' }
+    const body = { name, everyMs: 86_400_000, value: '"x"' }
     expect(await call(route, as('limited'), { body })).toMatchObject({ status: 200 })
   }
   const owners = (await admin.admin.schedules.list()).map(({ principal }) => principal)
