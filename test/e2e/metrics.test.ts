@@ -1,24 +1,22 @@
 /**
- * Checks `/metrics` against the alerts and the dashboard in `cluster/monitoring`. Injects faults until every alert has
- * fired.
+ * Checks `/metrics` against the dashboard and the availability alerts in `cluster/monitoring`, without Prometheus.
+ * `interop/alerts.test.ts` fires every alert in a real Prometheus.
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { parse } from 'yaml'
 import { Client } from '../../src/app/sdk/index.ts'
 import { type LocalClusterStatus } from '../../src/app/local-cluster/local-cluster.ts'
+import { alertRules } from '../processes/monitoring-files.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 
-interface Rules {
-  readonly groups: readonly {
-    readonly rules: readonly { readonly alert: string; readonly expr: string }[]
-  }[]
-}
-
-const rules = (
-  parse(readFileSync('cluster/monitoring/alerts.yaml', 'utf8')) as Rules
-).groups.flatMap((group) => group.rules)
+const availabilityAlerts = [
+  ...['SluicePartitionsOffline', 'SluiceNoController', 'SluiceWritesRefused'],
+  ...['SluiceUnderReplicated', 'SluiceDiskFull'],
+]
+const rules = alertRules().filter(({ alert }) => availabilityAlerts.includes(alert))
+/** The metrics of features that the nodes here do not use. */
+const optionalMetric = /^sluice_(certificate|object_store|mirror)_/
 const limitMs = 60_000
 
 test('metrics count traffic, and each alert fires when its condition holds', async () => {
@@ -78,7 +76,9 @@ test('the dashboard queries only metrics that exist', async () => {
     const queried = new Set(dashboard.match(/(?:kafka|sluice|process)_[a-z_]+/g))
     const unknown = async (): Promise<readonly string[]> => {
       const scraped = await scrape(running.status)
-      return [...queried].filter((name) => !scraped.includes(`\n${name}`))
+      return [...queried].filter(
+        (name) => !optionalMetric.test(name) && !scraped.includes(`\n${name}`),
+      )
     }
     // Metrics of a partition appear once the broker has created it.
     await expect.poll(unknown, { timeout: limitMs }).toEqual([])
@@ -133,7 +133,7 @@ async function scrape({ nodes }: LocalClusterStatus): Promise<string> {
 test('a dashboard legend distinguishes the processes of a node, unless its query aggregates them', () => {
   const dashboard = readFileSync('cluster/monitoring/grafana.json', 'utf8')
   const targets = [...dashboard.matchAll(/"expr": "(.*)",\s*"legendFormat": "(.*)"/g)]
-  const single = targets.filter(([, query = '']) => !/\b(sum|max)\b/.test(query))
+  const single = targets.filter(([, query = '']) => !/\b(sum|min|max)\b/.test(query))
   expect(single.length).toBeGreaterThan(0)
   // Each process has separate directories, so that label also distinguishes them.
   for (const [, , legend] of single) expect(legend).toMatch(/\{\{(process|directory)\}\}/)

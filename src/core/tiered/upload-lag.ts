@@ -1,6 +1,6 @@
 /**
  * Measures how long the oldest committed record of a partition has been waiting for its upload. Record timestamps
- * cannot tell, because producers choose them. So the leader samples its high watermark instead.
+ * are no use, because producers choose them. So the leader samples its high watermark instead.
  */
 import { type Offset } from '../../base/id.ts'
 

@@ -140,7 +140,7 @@ export const metricCatalog = {
     'mechanism',
   ),
   sluice_acl_denials_total: counter(
-    'Requests, and topics, partitions or groups within requests, that were denied for a missing ACL. Items omitted from a listing do not count.',
+    'Requests, and topics, partitions or groups within requests, that were denied for a missing ACL. Items omitted from a listing do not count, nor does a denied target topic of a scheduled record.',
     'resource_type',
   ),
   sluice_quota_throttled_requests_total: counter(
