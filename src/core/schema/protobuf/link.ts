@@ -41,7 +41,7 @@ export function linkProto(
   { text, imports }: SchemaSource,
   { isNew }: { readonly isNew: boolean },
 ): LinkedFile {
-  const file = parseProto(text)
+  const file = parseProto(text, isNew)
   const types = typesIn([...imports.map((each) => parseProto(each.text)), file])
   const linked = { file, types }
   if (!isNew) return linked

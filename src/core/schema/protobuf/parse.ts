@@ -22,8 +22,8 @@ const labels = ['optional', 'required', 'repeated'] as const
 const otherKeywords = ['reserved', 'extensions', 'extend']
 
 /** Throws `SchemaError` with a line and column. */
-export function parseProto(text: string): ProtoFile {
-  const tokens = new Tokens(text)
+export function parseProto(text: string, isNew = false): ProtoFile {
+  const tokens = new Tokens(text, isNew)
   const scope = newScope()
   const imports: ProtoFile['imports'][number][] = []
   let syntax: ProtoFile['syntax'] = 'proto2'

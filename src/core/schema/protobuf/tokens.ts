@@ -7,11 +7,14 @@ const token =
 
 export class Tokens {
   readonly #text: string
+  readonly #isNew: boolean
   #at = 0
   /** The lookahead token. Undefined at the end of the input. */
   #next: string | undefined = ''
 
-  constructor(text: string) {
+  /** `isNew` is false for a stored schema, which must stay readable. */
+  constructor(text: string, isNew: boolean) {
+    this.#isNew = isNew
     this.#text = text
     this.#advance()
   }
@@ -93,13 +96,25 @@ export class Tokens {
   #advance(): void {
     const text = this.#text
     this.#at += this.#next?.length ?? 0
-    for (skipped.lastIndex = this.#at; skipped.test(text);) this.#at = skipped.lastIndex
+    for (skipped.lastIndex = this.#at; skipped.test(text);) {
+      if (this.#isNew && text.startsWith('//', this.#at)) this.#checkLineComment(skipped.lastIndex)
+      this.#at = skipped.lastIndex
+    }
     const first = text[this.#at]
     token.lastIndex = this.#at
     this.#next = first === '"' || first === "'" ? this.#quotedAt(first) : token.exec(text)?.[0]
     if (first !== undefined && this.#next === undefined)
       throw this.error(
         `found ${quoted(text.slice(this.#at, this.#at + 20))}, which is not valid Protobuf`,
+      )
+  }
+
+  /** As in protoc, only a line feed ends a comment. In a file with CR line endings it would hide all that follows. */
+  #checkLineComment(end: number): void {
+    const comment = this.#text.slice(this.#at, end).trimEnd()
+    if (comment.includes('\r') && this.#text.slice(end).trimStart() === '')
+      throw this.error(
+        'this // comment hides the rest of the file, whose lines end in a carriage return only: save the file with LF or CRLF line endings',
       )
   }
 
