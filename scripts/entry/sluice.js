@@ -36,6 +36,12 @@ async function runUnderNewerNode() {
   for (const signal of ['SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal))
   // The terminal sends Ctrl-C to both processes. Forwarding it would deliver it to the child twice.
   process.on('SIGINT', () => undefined)
+  child.on('error', ({ message }) => {
+    process.stderr.write(
+      `The sluice command needs Node 24 or later, and ${node} cannot be run (${message}). On Alpine Linux, install Node 24 with the system's package manager.\n`,
+    )
+    process.exit(1)
+  })
   child.on('exit', (code, signal) => {
     process.exit(code ?? 128 + constants.signals[signal])
   })
