@@ -44,7 +44,7 @@ beforeAll(async () => {
         .setExpirationTime('5m')
         .sign(keys.privateKey)
         .then(
-          (signed) => response.end(JSON.stringify({ access_token: signed })),
+          (signed) => response.end(JSON.stringify({ access_token: signed, expires_in: 2 })),
           () => response.destroy(),
         )
     }
@@ -120,7 +120,7 @@ function oauthProperties(secret: string): Readonly<Record<string, string>> {
   return {
     'sasl.mechanism': 'OAUTHBEARER',
     'sasl.oauthbearer.token.endpoint.url': tokenUrl,
-    'sasl.jaas.config': `OAuthBearerLoginModule required clientId="admin" clientSecret="${secret}";`,
+    'sasl.jaas.config': `OAuthBearerLoginModule required clientId="admin" clientSecret="${secret}" extension_logicalCluster="lkc-1";`,
   }
 }
 
@@ -186,9 +186,11 @@ test('a topic migrates with its group under every SASL mechanism, and migrates b
   await expect.poll(() => tokenCount, { timeout: 60_000 }).toBeGreaterThan(countBefore)
   // The token endpoint rejects the running mirror's credentials, and echoes the password in its response.
   isRevoked = true
-  expect((await run('mirror', 'status')).stderr).toContain('rejected the client admin')
+  const statusNotes = async (): Promise<string> => (await run('mirror', 'status')).stderr
+  await expect.poll(statusNotes, { timeout: 60_000 }).toContain('rejected the client admin')
   await expect.poll(() => JSON.stringify(logged), { timeout: 60_000 }).toContain('"mirror-waits"')
   isRevoked = false
+  await expect.poll(statusNotes, { timeout: 60_000 }).not.toContain('rejected the client admin')
   await sourceClient.admin.groups.resetOffsets('billing', { offset: 2 }, { topic: 'orders' })
   expect(
     (await sluice(['produce', 'orders', '--bootstrap', target.bootstrap], { input: 'early\n' }))

@@ -31,6 +31,7 @@ export async function openKafkaSource(
     shareGroups: new Set(),
     acls: [],
     users: [],
+    lastAuthBytes: new Uint8Array(0),
     deniedTopics: new Set(),
     partitionBytesMax: Infinity,
     maybeCorrupt: (records) => records,

@@ -13,9 +13,11 @@ import {
 import { readProperties, escapeWarnings } from '../../core/config/properties.ts'
 import { unquoted } from '../../core/config/value.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
-import { readJaasOptions, unsupportedOptionMessage } from '../../core/security/jaas-config.ts'
+import { rejectInvalidOauthOptions } from '../../core/mirror/oauth-options.ts'
+import { isIssuerTruststoreOption, readJaasOptions } from '../../core/security/jaas-config.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type CertificateSource } from '../../edge/tls/certificates.ts'
+import { readIssuerCa } from '../../edge/tls/issuer-truststore.ts'
 import { CertificateError } from '../../edge/tls/keystore.ts'
 import { decodeText } from '../../base/encoding.ts'
 import { CommandError } from '../operations/failure.ts'
@@ -64,11 +66,14 @@ export function sourceAccessOf(
     throw usageError(
       `${fromConfig ?? ''} sets ${stray}, which has no effect without security.protocol. Add that setting.`,
     )
-  return {
+  const access = {
     from,
     ...(protocol.startsWith('SASL_') && { login: credentialsOf(properties, shell) }),
     ...(protocol.endsWith('SSL') && { tls: tlsOf(properties) }),
   }
+  const invalid = rejectInvalidOauthOptions(access)
+  if (invalid !== undefined) throw usageError(invalid.message)
+  return access
 }
 
 /**
@@ -113,7 +118,14 @@ function credentialsOf(properties: Properties, shell: Pick<Shell, 'note'>): Sour
       `${mechanism} authentication needs username and password in sasl.jaas.config, or sasl.username and sasl.password. Neither may be empty.`,
     )
   }
-  for (const note of ignoredOauthNotes(options.keys(), properties)) shell.note(note)
+  for (const name of options.keys())
+    if (
+      !/^(clientId|clientSecret|scope|extension_.*)$/.test(name) &&
+      !isIssuerTruststoreOption(name)
+    )
+      shell.note(
+        `${name} in sasl.jaas.config is ignored. A mirror uses clientId, clientSecret, scope, extension_* and ssl.truststore.*.`,
+      )
   const ofClient = (option: string, key: string): string | undefined =>
     first(option, `oauthbearer.client.credentials.${key}`, `oauthbearer.${key}`)
   const [username, password] = [
@@ -126,21 +138,54 @@ function credentialsOf(properties: Properties, shell: Pick<Shell, 'note'>): Sour
     throw usageError(
       'OAUTHBEARER authentication needs sasl.oauthbearer.token.endpoint.url, and clientId and clientSecret in sasl.jaas.config.',
     )
-  return { mechanism, username, password, tokenUrl, ...(scope !== undefined && { scope }) }
+  const extensions = extensionsOf(options, properties)
+  const tokenCa = tokenCaOf(options, properties, shell)
+  return {
+    mechanism,
+    username,
+    password,
+    tokenUrl,
+    ...(scope !== undefined && { scope }),
+    ...(extensions.length > 0 && { extensions }),
+    ...(tokenCa !== undefined && { tokenCa }),
+  }
 }
 
-function ignoredOauthNotes(names: Iterable<string>, properties: Properties): readonly string[] {
-  const used = ['clientId', 'clientSecret', 'scope']
-  const notes = [...names]
-    .filter((name) => !used.includes(name))
-    .map(
-      (name) =>
-        unsupportedOptionMessage(name) ??
-        `${name} in sasl.jaas.config is ignored. A mirror uses ${used.join(', ')}.`,
-    )
-  if (isSet(properties['sasl.oauthbearer.extensions']))
-    notes.push('sasl.oauthbearer.extensions is ignored: SASL extensions are not sent.')
-  return notes
+/** Java clients have JAAS options `extension_NAME`, while librdkafka has a list of `NAME=VALUE`. */
+function extensionsOf(
+  options: ReadonlyMap<string, string>,
+  properties: Properties,
+): NonNullable<SourceCredentials['extensions']> {
+  const listed = (properties['sasl.oauthbearer.extensions'] ?? '')
+    .split(',')
+    .filter((pair) => pair.trim() !== '')
+    .map((pair) => {
+      const [name = '', ...value] = pair.split('=')
+      return [name.trim(), value.join('=').trim()] as const
+    })
+  const prefixed = [...options]
+    .filter(([name]) => name.startsWith('extension_'))
+    .map(([name, value]) => [name.slice('extension_'.length), value] as const)
+  return [...new Map([...listed, ...prefixed])].map(([name, value]) => ({ name, value }))
+}
+
+/** An unusable truststore is only reported, because the brokers may trust the issuer without it. */
+function tokenCaOf(
+  options: ReadonlyMap<string, string>,
+  properties: Properties,
+  shell: Pick<Shell, 'note'>,
+): string | undefined {
+  const ofLibrdkafka = [
+    ['ssl.truststore.location', properties['https.ca.location']?.trim() ?? ''],
+    ['ssl.truststore.certificates', properties['https.ca.pem'] ?? ''],
+  ] as const
+  try {
+    return readIssuerCa(new Map([...ofLibrdkafka, ...options]))
+  } catch (cause) {
+    if (!(cause instanceof CertificateError)) throw cause
+    shell.note(`The truststore for the token endpoint is ignored. ${cause.message}`)
+    return undefined
+  }
 }
 
 function isSet(value: string | undefined): value is string {

@@ -35,16 +35,25 @@ function storedEnum<const W extends string>(values: readonly W[]): Kind<W> {
 
 export const sourceMechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
 
-/**
- * SASL credentials for the source. For OAUTHBEARER, `username` and `password` are the client ID and secret for
- * `tokenUrl`.
- */
-const sourceCredentials = shape({
+/** The credentials that version 1 of the `mirror` record stores. */
+const basicCredentialFields = {
   mechanism: storedEnum(sourceMechanisms),
   username: text,
   password: text,
   tokenUrl: optional(text),
   scope: optional(text),
+}
+
+/**
+ * SASL credentials for the source. For OAUTHBEARER, `username` and `password` are the client ID and secret for
+ * `tokenUrl`.
+ */
+const sourceCredentials = shape({
+  ...basicCredentialFields,
+  /** For OAUTHBEARER: SASL extensions (KIP-342), such as Confluent Cloud's `logicalCluster`. */
+  extensions: nonEmptyList(shape({ name: text, value: text })),
+  /** For OAUTHBEARER: the CA certificates of `tokenUrl`, as PEM. Default: the CAs that Node.js trusts. */
+  tokenCa: optional(text),
 })
 export type SourceCredentials = Value<typeof sourceCredentials>
 
@@ -72,6 +81,11 @@ const sourceConnectionFields = {
 }
 export type SourceAccess = Value<ReturnType<typeof shape<typeof sourceConnectionFields>>>
 
+/** Whether the credentials have fields that need `metadata.version` 5 (`core/mirror/oauth-options.ts`). */
+export function usesOauthOptions({ login }: SourceAccess): boolean {
+  return login?.extensions !== undefined || login?.tokenCa !== undefined
+}
+
 /**
  * Which topics and groups to mirror, and how fast. `topics`, `except` and `groups` are patterns that must match entire
  * names.
@@ -88,6 +102,11 @@ const mirrorSelection = {
 }
 
 export const mirrorSettings = shape({ ...sourceConnectionFields, ...mirrorSelection })
+/** The settings as version 1 of the `mirror` record stores them. */
+export const basicMirrorSettings = shape({
+  ...mirrorSettings.fields,
+  login: optional(shape(basicCredentialFields)),
+})
 export type MirrorSettings = Value<typeof mirrorSettings>
 
 /**

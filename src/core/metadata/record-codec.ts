@@ -3,7 +3,7 @@
  *
  *     frame version u8 | record type u16 | record version u8 | body
  *
- * A build writes the newest version that it knows, and reads that version and older ones. An unknown frame, type or
+ * A build writes the oldest version that can hold a record, and reads all versions it knows. An unknown frame, type or
  * version is an error that names it, because applying only part of the log would be worse than not starting.
  */
 import { present } from '../../base/assert.ts'
@@ -22,7 +22,9 @@ export type DecodedRecord =
   | { readonly ok: false; readonly message: string }
 
 export function encodeRecord(record: MetadataRecord): Uint8Array {
-  const { number, version, write } = present(byName.get(record.type), record.type)
+  let type = present(byName.get(record.type), record.type)
+  while (type.previous?.canHold(record as never) === true) type = type.previous
+  const { number, version, write } = type
   const writer = new ByteWriter(64)
   writer.uint8(frameVersion).uint16(number).uint8(version)
   write(writer, record)
@@ -54,7 +56,9 @@ function decodeFrame(reader: ByteReader): DecodedRecord {
         `this build reads 1 to ${found.version}`,
     )
   }
-  const record = found.read(reader) as MetadataRecord
+  let type = found
+  while (type.version > version) type = present(type.previous, 'the previous version')
+  const record = type.read(reader) as MetadataRecord
   if (reader.remaining > 0) {
     return decodeError(
       `corrupt metadata record: ${reader.remaining} trailing bytes after a ${found.type}`,

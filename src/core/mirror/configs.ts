@@ -33,6 +33,7 @@ const alwaysCopiedKeys: readonly string[] = [
   'retention.bytes',
   'max.message.bytes',
   'message.timestamp.type',
+  'message.timestamp.after.max.ms',
 ]
 
 /**
@@ -53,7 +54,7 @@ export function planConfigs(topic: string, described: readonly SourceConfig[]): 
   const configs: { readonly key: string; readonly value: string }[] = []
   const skipped: PlannedConfigs['skipped'][number][] = []
   let isSafe = true
-  for (const { name: key, value, configSource } of described) {
+  for (const { name: key, value, configSource } of withTimestampLimits(described)) {
     if (value === null || !shouldCopy(key, configSource)) continue
     const checked = checkConfig({ type: 'topic', name: topic }, key, value)
     if (checked.ok) {
@@ -82,6 +83,27 @@ export function planConfigs(topic: string, described: readonly SourceConfig[]): 
       .map(({ name }) => name),
     isSafe,
   }
+}
+
+/**
+ * Before Kafka 4.0, `message.timestamp.difference.max.ms` limits timestamps in each direction that has no limit of its
+ * own (KIP-937). By default it allows any timestamp.
+ */
+function withTimestampLimits(described: readonly SourceConfig[]): readonly SourceConfig[] {
+  const configs = new Map(described.map((config) => [config.name, config]))
+  const difference = configs.get('message.timestamp.difference.max.ms')
+  if (difference === undefined) return described
+  const isDefault = (config: SourceConfig): boolean => config.configSource === configSources.default
+  for (const name of ['message.timestamp.after.max.ms', 'message.timestamp.before.max.ms']) {
+    const own = configs.get(name)
+    if (own === undefined || (isDefault(own) && isUnlimited(own) && !isDefault(difference)))
+      configs.set(name, { ...difference, name })
+  }
+  return [...configs.values()]
+}
+
+function isUnlimited({ value }: SourceConfig): boolean {
+  return Number(value) > Number.MAX_SAFE_INTEGER
 }
 
 /**

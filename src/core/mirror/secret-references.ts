@@ -19,10 +19,20 @@ export function literalSecretsOf({ login, tls }: SourceAccess): readonly string[
   )
 }
 
-/** Error messages repeat these fields, so a reference in one of them would disclose a secret. */
+/** References in these fields are not resolved. Error messages repeat some of them, which would disclose a secret. */
 export function rejectMisplacedReference({ login }: SourceAccess): Rejection | undefined {
-  const fields = { username: login?.username, 'token URL': login?.tokenUrl, scope: login?.scope }
-  const [name] = Object.entries(fields).find(([, value]) => parseSecretReference(value)) ?? []
+  const fields = {
+    username: login?.username,
+    'token URL': login?.tokenUrl,
+    scope: login?.scope,
+    'token endpoint CA': login?.tokenCa,
+  }
+  const extensions = (login?.extensions ?? []).map(
+    ({ value }) => ['SASL extension', value] as const,
+  )
+  const [name] =
+    [...Object.entries(fields), ...extensions].find(([, value]) => parseSecretReference(value)) ??
+    []
   if (name === undefined) return undefined
   return reject(
     'INVALID_CONFIG',

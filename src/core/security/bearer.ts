@@ -4,9 +4,13 @@ import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
 /** The key-value separator (`kvsep`). */
 const separator = '\u0001'
 
-/** Builds the client's initial response. */
-export function bearerMessage(token: string): Uint8Array {
-  return utf8(`n,,${separator}auth=Bearer ${token}${separator}${separator}`)
+/** Builds the client's initial response, with any SASL extensions (KIP-342). */
+export function bearerMessage(
+  token: string,
+  extensions: readonly { readonly name: string; readonly value: string }[] = [],
+): Uint8Array {
+  const pairs = [`auth=Bearer ${token}`, ...extensions.map(({ name, value }) => `${name}=${value}`)]
+  return utf8(`n,,${separator}${pairs.join(separator)}${separator}${separator}`)
 }
 
 /** The fields of the client's initial response. */

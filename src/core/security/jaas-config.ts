@@ -56,13 +56,18 @@ export function readJaasOptions(config: string): ReadonlyMap<string, string> | u
   return /^\s*;?\s*$/.test(text.slice(end)) ? options : undefined
 }
 
-/** Explains why a JAAS option that Kafka's OAuth clients use has no effect, or returns undefined for any other option. */
+/** Whether a JAAS option describes the truststore for the token issuer. The type of the store is detected. */
+export function isIssuerTruststoreOption(name: string): boolean {
+  return /^ssl\.truststore\.(location|password|certificates|type)$/.test(name)
+}
+
+/** Explains why a JAAS option that Kafka uses for OAuth has no effect on a node, or returns undefined for any other option. */
 export function unsupportedOptionMessage(name: string): string | undefined {
   const ignored = `${name} in sasl.jaas.config is ignored`
-  if (name.startsWith('ssl.'))
-    return `${ignored}. To trust the CA of the token issuer, start every node with NODE_EXTRA_CA_CERTS=FILE.`
+  if (name.startsWith('ssl.') && !isIssuerTruststoreOption(name))
+    return `${ignored}: only the ssl.truststore options apply to the token issuer.`
   if (name.startsWith('extension_'))
-    return `${ignored}: SASL extensions are not sent. If the other cluster requires them, as Confluent Cloud does, use PLAIN with an API key.`
+    return `${ignored}: nodes authenticate to each other by password.`
   return undefined
 }
 

@@ -1,10 +1,10 @@
 /**
  * Outgoing Kafka protocol connections from a mirror to the brokers of its source cluster. This file implements the
- * `KafkaConnector` port with plaintext or TLS sockets, and fetches OAuth tokens for the source.
+ * `KafkaConnector` port with plaintext or TLS sockets.
  */
 import { connect, type Socket } from 'node:net'
 import { MalformedBytesError } from '../../base/bytes.ts'
-import { type SourceCredentials, type SourceTls } from '../../core/api/mirrors.ts'
+import { type SourceTls } from '../../core/api/mirrors.ts'
 import { addressText } from '../../core/client/address.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
@@ -17,11 +17,14 @@ import { encrypt } from '../tls/client-handshake.ts'
 import { Certificates } from '../tls/certificates.ts'
 import { CertificateError } from '../tls/keystore.ts'
 import { ResponseAssembler } from './response-assembler.ts'
-
-const tokenTimeoutMs = 10_000
+import { SourceTokens } from './source-tokens.ts'
 
 export function kafkaConnector(clock: Clock): KafkaConnector {
-  return { open: (target) => new SourceConnection(target, clock), token: fetchToken }
+  const tokens = new SourceTokens(clock)
+  return {
+    open: (target) => new SourceConnection(target, clock),
+    token: async (credentials) => tokens.get(credentials),
+  }
 }
 
 interface PendingRequest {
@@ -202,37 +205,4 @@ function certificatesOf(tls: SourceTls, clock: Clock): Certificates {
     )
   certificateCache.set(tls, certificates)
   return certificates
-}
-
-async function fetchToken(sourceAuth: SourceCredentials): Promise<string> {
-  const { username, password, tokenUrl = '', scope } = sourceAuth
-  const rejection = (problem: string): TransportFault =>
-    new TransportFault('rejected', `the token endpoint of the source ${problem}`)
-  if (!/^https?:\/\//.test(tokenUrl)) throw rejection('is not an http or https URL')
-  const credentials = `${encodeURIComponent(username)}:${encodeURIComponent(password)}`
-  const response = await fetch(tokenUrl, {
-    method: 'POST',
-    headers: { authorization: `Basic ${Buffer.from(credentials).toString('base64')}` },
-    body: new URLSearchParams({
-      grant_type: 'client_credentials',
-      ...(scope !== undefined && { scope }),
-    }),
-    redirect: 'error',
-    signal: AbortSignal.timeout(tokenTimeoutMs),
-  }).catch((error: unknown) => {
-    throw rejection(`cannot be reached${fetchFailureDetail(error)}`)
-  })
-  const body: unknown = await response.json().catch(() => undefined)
-  if (!response.ok) throw rejection(`rejected the client ${username} (status ${response.status})`)
-  const isToken = typeof body === 'object' && body !== null && 'access_token' in body
-  if (isToken && typeof body.access_token === 'string') return body.access_token
-  throw rejection('returned no token')
-}
-
-/** Shows only the error code, because a message of `fetch` may contain the URL and any credentials in it. */
-function fetchFailureDetail(error: unknown): string {
-  const cause = error instanceof Error ? error.cause : undefined
-  if (!(cause instanceof Error) || !('code' in cause) || typeof cause.code !== 'string') return ''
-  const isUntrusted = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(cause.code)
-  return ` (${cause.code})${isUntrusted ? ': to trust its CA, set NODE_EXTRA_CA_CERTS' : ''}`
 }

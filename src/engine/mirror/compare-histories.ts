@@ -5,6 +5,7 @@
 import { offset } from '../../base/id.ts'
 import { checkHistory, lastSourceEpoch } from '../../core/mirror/history.ts'
 import { errorName } from '../../core/wire/client-codec.ts'
+import { metadataApi } from '../../core/wire/schemas/cluster.ts'
 import { offsetForLeaderEpochApi } from '../../core/wire/schemas/log.ts'
 import {
   haltUpdate,
@@ -50,7 +51,9 @@ export async function compareHistories(
     const errorCode = [epochEnd, start].find((one) => one?.errorCode !== 0)?.errorCode ?? 0
     const startOffset = start?.offset ?? -1
     if (errorCode !== 0 || epochEnd === undefined || epochEnd.endOffset < 0 || startOffset < 0) {
-      mirror.backOff(errorCode === 0 ? unknownEpoch(epoch, source) : sourceErrorMessage(errorCode))
+      mirror.backOff(
+        errorCode === 0 ? unknownEpoch(epoch, source) : sourceErrorMessage(errorCode, via.link),
+      )
       isCurrent = false
       continue
     }
@@ -69,12 +72,19 @@ export async function compareHistories(
 }
 
 /** Describes an error code that the source returned for a partition. */
-export function sourceErrorMessage(errorCode: number): string {
+export function sourceErrorMessage(
+  errorCode: number,
+  link: Pick<SourceLink, 'maxVersion'>,
+): string {
   const name = errorName(errorCode)
-  const advice = name.endsWith('AUTHORIZATION_FAILED')
-    ? ': the mirror needs the Read permission'
-    : ''
-  return `the source returned ${name}${advice}`
+  const returned = `the source returned ${name}`
+  if (name === 'CLUSTER_AUTHORIZATION_FAILED' && link.maxVersion(offsetForLeaderEpochApi) < 3)
+    return `${returned}: before Kafka 2.3, the mirror needs the ClusterAction permission on the cluster`
+  if (name.endsWith('AUTHORIZATION_FAILED'))
+    return `${returned}: the mirror needs the Read permission`
+  if (name === 'FENCED_LEADER_EPOCH' && link.maxVersion(metadataApi) < 9)
+    return `${returned}: before Kafka 2.4, this can last until a reassignment of the partition completes`
+  return returned
 }
 
 function unknownEpoch(epoch: number, { leaderEpoch }: SourcePartition): string {

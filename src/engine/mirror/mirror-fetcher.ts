@@ -255,7 +255,7 @@ export class MirrorFetcher {
       { min: 10, max: hasIds ? topicIdVersionMin : topicIdVersionMin - 1, idleTimeoutMs },
     )
     if (result.errorCode !== 0)
-      throw new TransportFault('rejected', sourceErrorMessage(result.errorCode))
+      throw new TransportFault('rejected', sourceErrorMessage(result.errorCode, this.#link))
     const names = new Map(topics.map(({ topic, topicId }) => [topicId, topic]))
     const partitions = new Map<string, Fetched>()
     let bytes = 0
@@ -283,6 +283,10 @@ export class MirrorFetcher {
       const fetched = responses.get(partitionName(requested))
       const checked = fetched && this.#check(requested, fetched)
       if (fetched === undefined || checked === undefined) continue
+      const isWithheld =
+        (fetched.records ?? noBytes).length === 0 && fetched.highWatermark > mirror.nextOffset()
+      // Only the first partition of a request is sure to get a share of the response.
+      if (!isWithheld || requested === all[0]) mirror.noteResponse(isWithheld)
       if ('mirror' in checked) updates.push(checked)
       else if (this.#append({ requested, checked }))
         this.#followLogStart(mirror, fetched.logStartOffset)
@@ -311,8 +315,14 @@ export class MirrorFetcher {
     const { mirror, endOffset, requestedAt } = requested
     const { hosted, progress } = mirror
     if (fetched.errorCode !== 0) {
-      mirror.backOff(sourceErrorMessage(fetched.errorCode))
+      mirror.backOff(sourceErrorMessage(fetched.errorCode, this.#link))
       this.#deps.refreshMetadata()
+      return undefined
+    }
+    if (fetched.preferredReadReplica >= 0) {
+      mirror.backOff(
+        `the source redirects fetches to broker ${fetched.preferredReadReplica}, but a mirror reads only from leaders: make its replica.selector.class choose the leader for clients without a rack`,
+      )
       return undefined
     }
     const checked = validateImported(fetched.records ?? noBytes, endOffset)

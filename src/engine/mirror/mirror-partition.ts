@@ -17,6 +17,8 @@ import { type SourcePartition } from './source-cluster.ts'
 const updateTimeoutMs = 3000
 /** How long a partition that cannot make progress waits before it is retried. */
 const backoffMs = 500
+/** How long the source may send none of the records that it has before that is reported. */
+const withheldMsMax = 30_000
 /** The largest forward jump of the wall clock that mirroring ignores. */
 const clockJumpMsMax = 61 * 60_000
 
@@ -45,6 +47,7 @@ export class MirrorPartition {
   #problem: string | undefined
   #backoffUntilMs = 0
   #backoffCount = 0
+  #withheldSinceMs: number | undefined
 
   constructor(deps: MirrorDeps, hosted: HostedPartition, leader: Leader) {
     this.#deps = deps
@@ -94,7 +97,18 @@ export class MirrorPartition {
 
   /** Returns a human-readable reason why mirroring is not making progress, if any. */
   problem(): string | undefined {
-    return this.appendBlocker() ?? this.#problem
+    const withheldMs = this.#deps.ports.clock.nowMs() - (this.#withheldSinceMs ?? Infinity)
+    const withheld =
+      withheldMs > withheldMsMax
+        ? 'the source has more records but sends none: if they are in its tiered storage, raise remote.fetch.max.wait.ms there'
+        : undefined
+    return this.appendBlocker() ?? this.#problem ?? withheld
+  }
+
+  /** Kafka responds without records or an error when a read from its tiered storage takes too long. */
+  noteResponse(isWithheld: boolean): void {
+    if (isWithheld) this.#withheldSinceMs ??= this.#deps.ports.clock.nowMs()
+    else this.#withheldSinceMs = undefined
   }
 
   /** The time since the mirror was last caught up. A leader that has not caught up yet measures from its start. */

@@ -5,6 +5,7 @@
  *
  * No fault includes the source's authentication error text, which could contain the password.
  */
+import { present } from '../../base/assert.ts'
 import { toBase64 } from '../../base/base64.ts'
 import { MalformedBytesError, utf8 } from '../../base/bytes.ts'
 import { type SourceAccess, type SourceCredentials } from '../../core/api/mirrors.ts'
@@ -153,12 +154,23 @@ export class SourceLink {
       return response.authBytes
     }
     if (mechanism === 'PLAIN') await send(utf8(`\0${username}\0${password}`))
-    else if (mechanism === 'OAUTHBEARER') {
-      const token = (await this.#ports.kafka?.token(credentials)) ?? ''
+    else if (mechanism === 'OAUTHBEARER') await this.#oauth(credentials, send)
+    else await this.#scram({ ...credentials, mechanism }, send)
+  }
+
+  async #oauth(
+    credentials: SourceCredentials,
+    send: (authBytes: Uint8Array) => Promise<Uint8Array>,
+  ): Promise<void> {
+    const token = await present(this.#ports.kafka, 'the connector').token(credentials)
+    try {
       // A server rejects a token with a non-empty response (RFC 7628 §3.2.2).
-      if ((await send(bearerMessage(token))).length > 0)
+      if ((await send(bearerMessage(token.value, credentials.extensions))).length > 0)
         throw this.#authenticationFault(credentials)
-    } else await this.#scram({ ...credentials, mechanism }, send)
+    } catch (cause) {
+      if (cause instanceof TransportFault && cause.code === 'rejected') token.onRejected()
+      throw cause
+    }
   }
 
   async #scram(

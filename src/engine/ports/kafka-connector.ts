@@ -22,9 +22,15 @@ export interface KafkaConnection {
   readonly close: () => void
 }
 
+export interface SourceToken {
+  readonly value: string
+  /** Reports that a broker has rejected the token, so that it is replaced soon. */
+  readonly onRejected: () => void
+}
+
 export interface KafkaConnector {
   /** Returns immediately. A failure to connect surfaces in the first `exchange`. */
   readonly open: (target: KafkaEndpoint) => KafkaConnection
-  /** Fetches an access token with the OAuth client credentials grant (RFC 6749 §4.4). Rejects with `TransportFault`. */
-  readonly token: (credentials: SourceCredentials) => Promise<string>
+  /** Returns a cached or new access token from the OAuth client credentials grant (RFC 6749 §4.4). Rejects with `TransportFault`. */
+  readonly token: (credentials: SourceCredentials) => Promise<SourceToken>
 }

@@ -27,6 +27,8 @@ import { offsetFetchApi } from '../../core/wire/schemas/offsets.ts'
 import {
   describeAclsApi,
   describeUserScramCredentialsApi,
+  saslAuthenticateApi,
+  saslHandshakeApi,
 } from '../../core/wire/schemas/security.ts'
 import { WireWriter } from '../../core/wire/writer.ts'
 import { type SourceLog } from './source-log.ts'
@@ -56,9 +58,13 @@ export interface KafkaState {
   /** Whether the mirror lacks Describe on the cluster. */
   readonly isClusterDenied?: boolean
   readonly users: readonly string[]
+  /** The latest SASL message. The brokers accept any. */
+  lastAuthBytes: Uint8Array
   /** Topics whose configuration the mirror is not authorized to describe. */
   readonly deniedTopics: ReadonlySet<string>
   readonly partitionBytesMax: number
+  /** The broker to which fetches are redirected (KIP-392), if any. */
+  readonly preferredReadReplica?: number | undefined
   /** Returns the records as the client receives them, possibly corrupted. */
   readonly maybeCorrupt: (records: Uint8Array) => Uint8Array
 }
@@ -123,6 +129,11 @@ const handlers: readonly ApiHandler[] = [
       }))
       .filter(({ maxVersion }) => maxVersion >= 0),
   })),
+  serve(saslHandshakeApi, [1, 1], ({ mechanism }) => ({ errorCode: 0, mechanisms: [mechanism] })),
+  serve(saslAuthenticateApi, [1, 2], ({ authBytes }, { kafka }) => {
+    kafka.lastAuthBytes = authBytes
+    return { errorCode: 0, errorMessage: null, authBytes: new Uint8Array(0) }
+  }),
   serve(metadataApi, [9, 13], ({ topics }, { kafka }) => ({
     errorCode: 0,
     clusterId: kafka.clusterId,
@@ -261,6 +272,9 @@ function fetch(
       const { startOffset: logStartOffset, endOffset: highWatermark } = log
       if (fetchOffset < logStartOffset || fetchOffset > highWatermark)
         return { ...none, errorCode: errorNumbers.OFFSET_OUT_OF_RANGE }
+      const { preferredReadReplica } = kafka
+      if (preferredReadReplica !== undefined)
+        return { ...none, errorCode: 0, highWatermark, logStartOffset, preferredReadReplica }
       const bytesMax = Math.min(requested.partitionMaxBytes, kafka.partitionBytesMax, leftBytes)
       const records =
         bytesMax > 0 ? kafka.maybeCorrupt(log.read(fetchOffset, bytesMax)) : none.records

@@ -29,6 +29,7 @@ export class SimKafka implements KafkaState {
   readonly unlistedGroups = new Map<string, 'moving' | 'denied'>()
   acls: readonly Acl[] = []
   users: readonly string[] = []
+  lastAuthBytes: Uint8Array = new Uint8Array(0)
   readonly deniedTopics = new Set<string>()
   isClusterDenied = false
   /** Brokers that refuse connections (`down`), or that accept requests and never respond (`silent`). */
@@ -37,6 +38,7 @@ export class SimKafka implements KafkaState {
   readonly chances = { reset: 0, flip: 0 }
   /** Maximum bytes per partition in a fetch response, regardless of the request. */
   partitionBytesMax = Infinity
+  preferredReadReplica: number | undefined
   readonly #timeline: Timeline
   readonly #random: Random
   /** Fetches that are waiting for records. */
@@ -81,8 +83,8 @@ export class SimKafka implements KafkaState {
   connectionsOf(process: SimProcess): KafkaConnector {
     return {
       open: ({ host }) => this.#open(process, Number(host.replace('kafka-', ''))),
-      token: async () =>
-        Promise.reject(new TransportFault('refused', 'the simulator has no token endpoint')),
+      token: async ({ username }) =>
+        Promise.resolve({ value: username, onRejected: () => undefined }),
     }
   }
 

@@ -1,5 +1,6 @@
 /** Finds features in use that nodes of a lower `metadata.version` do not support. Any such use blocks a downgrade. */
 import { scheduledTopic, shareStateTopic } from '../../api/internal-topics.ts'
+import { usesOauthOptions } from '../../api/mirrors.ts'
 import { needsMetadataVersion4 } from '../../config/client-quotas.ts'
 import { groupResourcePrefix } from '../../config/settings/group-settings.ts'
 import {
@@ -10,6 +11,7 @@ import {
 } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isReassigning } from '../../metadata/image/reassignment.ts'
+import { oauthOptionsLevel } from '../../mirror/oauth-options.ts'
 import { usesObjectStore } from '../config/tiered-storage.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'
@@ -40,6 +42,13 @@ const uses: readonly FeatureUse[] = [
     isUsedIn: ({ mirrors }) => mirrors.sources.size > 0,
     message:
       'Older nodes do not support mirrors. Delete the mirror topics, including promoted ones, and stop the mirror first.',
+  },
+  {
+    level: oauthOptionsLevel,
+    isUsedIn: ({ mirrors }) =>
+      [...mirrors.sources.values()].some(({ settings }) => usesOauthOptions(settings)),
+    message:
+      'Older nodes do not support a mirror with SASL extensions or a CA for its token endpoint. Stop the mirror first.',
   },
   {
     level: extensionsLevel,

@@ -12,6 +12,7 @@ import { type MissingTopic, missingTopicRecords } from '../../metadata/image/mir
 import { topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
 import { type Acl, aclKey, matchesResource, wildcardPrincipal } from '../../security/acl.ts'
+import { requireOauthOptionsLevel } from '../../mirror/oauth-options.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { decideAlterConfigs } from '../config/alter.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
@@ -116,7 +117,8 @@ function mirrorOf(
   if (settings === undefined) return before ?? rejectUnknownMirror(sourceId)
   const { aclKeys = [], users = [], promotedNames = [] } = before ?? {}
   return (
-    requireExtensions(image, 'A mirror') ?? {
+    requireExtensions(image, 'A mirror') ??
+    requireOauthOptionsLevel(image, settings) ?? {
       type: 'mirror',
       sourceId,
       phase: 'running',

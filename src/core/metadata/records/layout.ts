@@ -44,8 +44,10 @@ export interface RecordType<R = unknown> extends Pick<Layout, 'write' | 'read'> 
   readonly type: string
   /** The type ID on disk. It is Kafka's ID if Kafka has the record. */
   readonly number: number
-  /** The version that is written, and the highest one that is read. */
+  /** The highest version that is written and read. */
   readonly version: number
+  /** The previous version. It is still written for each record that it can hold, so that older nodes can read it. */
+  readonly previous?: RecordType & { readonly canHold: (record: never) => boolean }
   readonly values?: R
 }
 

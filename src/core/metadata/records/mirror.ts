@@ -3,11 +3,14 @@
  * `metadata.version` 4.
  */
 import {
+  basicMirrorSettings,
+  type MirrorSettings,
   mirroredConfigs,
   mirrorTopicPhase,
   mirrorPhase,
   mirrorSettings,
   mirrorPartitionState,
+  usesOauthOptions,
 } from '../../api/mirrors.ts'
 import {
   flag,
@@ -21,8 +24,7 @@ import {
 } from '../../api/shape.ts'
 import { record } from './layout.ts'
 
-/** The mirror of one source cluster. */
-const mirror = record('mirror', 1120, {
+const mirrorFields = {
   sourceId: text,
   phase: mirrorPhase,
   settings: mirrorSettings,
@@ -31,7 +33,17 @@ const mirror = record('mirror', 1120, {
   /** The `aclKey` of each ACL that the mirror added. The mirror removes them when the source does. */
   aclKeys: list(text),
   users: list(text),
-})
+}
+
+/** The mirror of one source cluster. Version 2 adds the OAuth options of `metadata.version` 5. */
+const mirror = {
+  ...record('mirror', 1120, mirrorFields),
+  version: 2,
+  previous: {
+    ...record('mirror', 1120, { ...mirrorFields, settings: basicMirrorSettings }),
+    canHold: ({ settings }: { readonly settings: MirrorSettings }) => !usesOauthOptions(settings),
+  },
+}
 export type MirrorRecord = Value<typeof mirror>
 
 /** Removes a mirror that has no topics. */

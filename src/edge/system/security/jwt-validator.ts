@@ -6,12 +6,17 @@ import { readFile } from 'node:fs/promises'
 import type * as joseModule from 'jose'
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import type { Settings } from '../../../core/config/settings.ts'
+import { readJaasOptions } from '../../../core/security/jaas-config.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type { Telemetry } from '../../../engine/ports/telemetry.ts'
 import type {
   TokenSubject,
   TokenValidator,
 } from '../../../engine/ports/security/token-validator.ts'
+import { readIssuerCa } from '../../tls/issuer-truststore.ts'
+import { CertificateError } from '../../tls/keystore.ts'
+import { isUntrustedCa } from '../../tls/untrusted-ca.ts'
+import { requestIssuer } from './issuer-request.ts'
 
 /** Timeout for fetching the JWKS. */
 const fetchMsMax = 5000
@@ -91,7 +96,7 @@ export class JwtValidator implements TokenValidator {
     if (atMs - this.#lastFetch.atMs < ms) return
     const url = this.#settings['sasl.oauthbearer.jwks.endpoint.url']
     this.#lastFetch = { ...this.#lastFetch, atMs }
-    this.#fetching = fetchText(url)
+    this.#fetching = this.#fetchKeys(url)
       .then((text) => {
         this.#keys = jose.createLocalJWKSet(JSON.parse(text) as joseModule.JSONWebKeySet)
         this.#lastFetch.hasFailed = false
@@ -101,14 +106,30 @@ export class JwtValidator implements TokenValidator {
         telemetry.log('error', 'token-keys-missing', { url, cause })
       })
   }
-}
 
-async function fetchText(url: string): Promise<string> {
-  if (url.startsWith('file:')) return readFile(new URL(url), 'utf8')
-  const response = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchMsMax) })
-  const text = await response.text()
-  if (!response.ok) throw new Error(`the response has status ${response.status}`)
-  return text
+  async #fetchKeys(url: string): Promise<string> {
+    if (url.startsWith('file:')) return readFile(new URL(url), 'utf8')
+    const request = { timeoutMs: fetchMsMax, ca: this.#issuerCa() }
+    const { status, text } = await requestIssuer(url, request).catch((cause: unknown) => {
+      if (!(cause instanceof Error) || !isUntrustedCa(cause)) throw cause
+      const advice = 'to trust its CA, set ssl.truststore.location in sasl.jaas.config'
+      throw new Error(`${cause.message}: ${advice}`)
+    })
+    if (status >= 300) throw new Error(`the response has status ${status}`)
+    return text
+  }
+
+  /** Read for each fetch, so that a replaced truststore needs no restart. Node's own CAs may do if it is unusable. */
+  #issuerCa(): string | undefined {
+    try {
+      return readIssuerCa(readJaasOptions(this.#settings['sasl.jaas.config']) ?? new Map())
+    } catch (cause) {
+      if (!(cause instanceof CertificateError)) throw cause
+      const reason = `The truststore in sasl.jaas.config is ignored. ${cause.message}`
+      this.#parts.telemetry.log('warn', 'jaas-option-ignored', { reason })
+      return undefined
+    }
+  }
 }
 
 function invalidToken(reason: string): Outcome<never> {

@@ -37,6 +37,7 @@ export interface NewMirror {
   /**
    * SASL credentials. Default: none. A literal `password` is stored in the metadata log in clear text. To avoid that, give a reference
    * that each broker resolves: `${env:NAME}`, `${file:PATH}` or `${file:PATH:KEY}`, within the brokers' `mirror.secrets.*` settings.
+   * OAUTHBEARER also takes `extensions`, a list of `{ name, value }`, and `tokenCa`, the PEM certificates of the CA of `tokenUrl`.
    */
   readonly login?: SourceCredentials
   /**

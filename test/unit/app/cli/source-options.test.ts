@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { sourceAccessOf } from '../../../../src/app/cli/source-options.ts'
+import { TestCa } from '../../../processes/certificates.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'sluice-source-'))
 
@@ -20,21 +21,47 @@ function accessOf(content: string | Uint8Array): unknown {
 const head = 'bootstrap.servers=a:9092,b:9092\nsecurity.protocol=SASL_PLAINTEXT\n'
 const java = `${head}sasl.mechanism=PLAIN\nsasl.jaas.config=PlainLoginModule required username="ann" password="p;w";\n`
 
-test.each([
-  ['extension_logicalCluster="lkc-1"', '', /extension_logicalCluster .* not sent/],
-  ['ssl.truststore.location="ca.pem"', '', /ssl.truststore.location .*NODE_EXTRA_CA_CERTS/],
-  ['scop="hunter2"', '', /^scop in sasl.jaas.config is ignored/],
-  ['scope="read"', 'sasl.oauthbearer.extensions=logicalCluster=lkc-1', /extensions .* not sent/],
-])('an OAuth option that has no effect is named: %s %s', (option, line, expected) => {
+function oauthOf(option: string, line = ''): { readonly login: unknown; readonly notes: string[] } {
   const fromConfig = join(dir, 'oauth.properties')
   const jaas = `OAuthBearerLoginModule required clientId="a" clientSecret="hunter2" ${option};`
   const url = 'sasl.oauthbearer.token.endpoint.url=https://issuer.example'
   const lines = ['sasl.mechanism=OAUTHBEARER', url, `sasl.jaas.config=${jaas}`, line]
   writeFileSync(fromConfig, head + lines.join('\n'))
   const notes: string[] = []
-  sourceAccessOf({ fromConfig }, { note: (note) => notes.push(note) })
+  return {
+    login: sourceAccessOf({ fromConfig }, { note: (note) => notes.push(note) }).login,
+    notes,
+  }
+}
+
+test.each([
+  ['ssl.truststore.location="absent.pem"', /truststore .* is ignored. absent.pem cannot be read/],
+  ['ssl.keystore.location="me.p12"', /^ssl.keystore.location in sasl.jaas.config is ignored/],
+  ['scop="hunter2"', /^scop in sasl.jaas.config is ignored/],
+])('an OAuth option that has no effect is named: %s', (option, expected) => {
+  const { notes } = oauthOf(option)
   expect(notes).toEqual([expect.stringMatching(expected)])
   expect(notes.join()).not.toContain('hunter2')
+})
+
+test('SASL extensions and the CA of the token endpoint are read in the forms of Java and librdkafka', () => {
+  using ca = new TestCa()
+  const extensions = [
+    { name: 'logicalCluster', value: 'lkc-1' },
+    { name: 'pool', value: 'a=b' },
+  ]
+  for (const read of [
+    oauthOf(
+      `extension_logicalCluster="lkc-1" extension_pool='a=b' ssl.truststore.location="${ca.file}" ssl.truststore.type=PEM`,
+    ),
+    oauthOf(
+      '',
+      `sasl.oauthbearer.extensions=logicalCluster=lkc-1, pool=a=b\nhttps.ca.location=${ca.file}`,
+    ),
+  ])
+    expect(read).toMatchObject({ login: { extensions, tokenCa: ca.text }, notes: [] })
+  for (const option of ['extension_auth="a"', 'extension_a1="a"', 'extension_a=""'])
+    expect(() => oauthOf(option)).toThrow(/SASL extension .* is invalid/)
 })
 
 test.each([

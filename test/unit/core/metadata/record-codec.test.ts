@@ -194,3 +194,25 @@ test('an unknown type, version or frame is an error that names it', () => {
     message: 'metadata record frame version 2 is unknown.',
   })
 })
+
+test('a mirror record has version 2 only if it holds OAuth options that version 1 lacks', () => {
+  const login = { mechanism: 'OAUTHBEARER', username: 'u', password: 'p' } as const
+  const mirrorWith = (options: object): MetadataRecord => ({
+    ...{ type: 'mirror', sourceId: 's', phase: 'running' },
+    ...{ promotedNames: [], aclKeys: [], users: [] },
+    settings: {
+      ...{ from: 'f', topics: 't', groups: 'g', copiesAcls: true, syncMs: 1 },
+      login: { ...login, ...options },
+    },
+  })
+  for (const [options, version, added] of [
+    [{}, '01', ''],
+    [{ extensions: [{ name: 'a', value: 'b' }] }, '02', '01 02 0261 0262 00'],
+    [{ tokenCa: 'c' }, '02', '00 01 0263'],
+  ] as const) {
+    const record = mirrorWith(options)
+    const expected = `01 0460 ${version} 0273 00 0266 01 03 0275 0270 00 00 ${added} 00 0274 00 0267 01 00 0000000000000001 00 00 00`
+    expect(hex(encodeRecord(record))).toBe(expected.replaceAll(' ', ''))
+    expect(decodeRecord(encodeRecord(record))).toEqual({ ok: true, record })
+  }
+})
