@@ -198,10 +198,18 @@ test('an unknown type, version or frame is an error that names it', () => {
 test('a mirror record has version 2 only if it holds OAuth options that version 1 lacks', () => {
   const login = { mechanism: 'OAUTHBEARER', username: 'u', password: 'p' } as const
   const mirrorWith = (options: object): MetadataRecord => ({
-    ...{ type: 'mirror', sourceId: 's', phase: 'running' },
-    ...{ promotedNames: [], aclKeys: [], users: [] },
+    type: 'mirror',
+    sourceId: 's',
+    phase: 'running',
+    promotedNames: [],
+    aclKeys: [],
+    users: [],
     settings: {
-      ...{ from: 'f', topics: 't', groups: 'g', copiesAcls: true, syncMs: 1 },
+      from: 'f',
+      topics: 't',
+      groups: 'g',
+      copiesAcls: true,
+      syncMs: 1,
       login: { ...login, ...options },
     },
   })

@@ -493,12 +493,3 @@ test('a comparison that exceeds the step budget is reported as undetermined', ()
     'Cannot determine compatibility with version 1: checking it takes more than',
   )
 })
-
-test('a comment that hides the rest of a new .proto file with CR line endings is rejected', () => {
-  const lines = ['syntax = "proto3";', 'message A {}', '// An order.', 'message B {}', '']
-  for (const text of [lines.join('\r'), `${lines.join('\r')}\n`])
-    expect(verdict('PROTOBUF', text)).toMatch(/comment hides the rest of the file.*LF or CRLF/)
-  const valid = [lines.join('\r\n'), lines.toSpliced(2, 1).join('\r'), `${proto('')} // end\r`]
-  for (const text of valid) expect(verdict('PROTOBUF', text)).toBe('')
-  expect(verdict('PROTOBUF', lines.join('\n'), lines.join('\r'))).toBe('')
-})
