@@ -1,14 +1,24 @@
 /**
  * Builds the Kafka compatibility page. It compares the server's own tables of APIs and settings with the lists of
- * Kafka 4.3 in `test/golden/config`, and requires an explanation in `kafka-differences.ts` for every difference.
+ * Kafka 4.3 in `test/golden/config`, and requires an explanation for every difference, in `kafka-differences.ts` or
+ * `kafka-ignored-settings.ts`.
  */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { type Setting } from '../../src/core/config/define.ts'
 import { classifyKafkaKey, kafkaAliases } from '../../src/core/config/kafka-keys.ts'
+import { fromKafka } from '../../src/core/config/kafka-names.ts'
 import { missingProtection } from '../../src/core/config/kafka-security-keys.ts'
 import { parseSettings } from '../../src/core/config/parse.ts'
-import { ignoredDoc, ignoredTopicSettings } from '../../src/core/config/settings/topic-settings.ts'
+import { settings } from '../../src/core/config/settings.ts'
+import { groupSettings } from '../../src/core/config/settings/group-settings.ts'
+import {
+  ignoredDoc,
+  ignoredTopicSettings,
+  isSettingKey,
+} from '../../src/core/config/settings/topic-settings.ts'
 import { printSettingValue } from '../../src/core/config/value.ts'
+import { settingOf } from '../../src/core/controller/config/check.ts'
 import { kafkaApis } from '../../src/core/wire/apis/table.ts'
 import {
   defaultNotes,
@@ -18,6 +28,12 @@ import {
   testedClients,
   versionNotes,
 } from './kafka-differences.ts'
+import {
+  behaviourRules,
+  type SettingRule,
+  topicRules,
+  tuningRules,
+} from './kafka-ignored-settings.ts'
 import { code, type Page, referencePage, root, table, undescribed } from './page.ts'
 
 type Row = readonly string[]
@@ -47,7 +63,7 @@ export function compatibilityPage(): Page {
     '### APIs that are not served',
     table(['Key', 'API', 'Consequence'], missing),
     '## Settings',
-    'A Kafka `server.properties` starts a Sluice node. [Configuration](configuration.md) lists the settings that have an effect.',
+    'A Kafka `server.properties` starts a Sluice node. [Configuration](configuration.md) lists the settings that have an effect. Every other broker, topic or group setting of Kafka 4.3 is listed below.',
     '### Defaults that differ',
     flushNote,
     table(['Setting', 'Kafka', 'Sluice', 'Consequence'], defaults),
@@ -131,7 +147,6 @@ function differingDefaults(): readonly Row[] {
 }
 
 function otherSettings(): readonly string[] {
-  const list = (keys: readonly string[]): string => keys.map(code).join(', ')
   const { settings: secured } = parsed({
     'listener.security.protocol.map': 'CLIENT:SASL_SSL,CONTROLLER:SASL_SSL',
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -149,19 +164,66 @@ function otherSettings(): readonly string[] {
       ['Kafka', 'Sluice'],
       Object.entries(kafkaAliases).map(([key, meaning]) => [code(key), code(meaning.key)]),
     ),
-    'A topic’s `segment.bytes` or `max.message.bytes` outside Sluice’s range is stored as the nearest valid value.',
+    'The topic setting `flush.messages` is `flush`. A topic’s `segment.bytes` or `max.message.bytes` outside Sluice’s range is stored as the nearest valid value.',
     '### Settings that stop a node',
     'These configure security plug-ins that Sluice does not have. A node does not start if one of them would have an effect in Kafka, so that no operator relies on a protection that is absent.',
     list(rejected),
-    '### Ignored topic settings',
-    'These are stored and returned by DescribeConfigs, but have no effect.',
-    list(
-      Object.entries(ignoredTopicSettings).flatMap(([key, { doc }]) =>
-        doc === ignoredDoc ? key : [],
-      ),
-    ),
-    '### Ignored broker settings',
-    'These are accepted but have no effect. A node lists the ones in its configuration when it starts. One exception: through Kafka’s admin API, `log.flush.interval.messages` sets `log.flush`.',
-    list(withoutEffect.filter((key) => !rejected.includes(key))),
+    '### Settings that need a restart',
+    'Kafka can change these at run time. Sluice rejects that: edit the node’s file and restart it. Replaced certificate files are reloaded without a restart.',
+    list(staticOnlyKeys()),
+    ...ignoredSettings(withoutEffect.filter((key) => !rejected.includes(key))),
   ]
+}
+
+/** The implemented settings that Kafka's admin API can change in Kafka, but not in Sluice. */
+function staticOnlyKeys(): readonly string[] {
+  return goldenRows('broker').flatMap(([key = '', mode]) =>
+    mode !== 'read-only' && isSettingKey(key) && settings[key].scope === 'static' ? key : [],
+  )
+}
+
+function ignoredSettings(brokerKeys: readonly string[]): readonly string[] {
+  const areas = Object.entries(behaviourRules)
+  const rules: readonly SettingRule[] = [
+    ...areas.flatMap(([, own]) => own),
+    ...tuningRules,
+    ...topicRules,
+  ]
+  const ruleOf = (key: string): SettingRule => {
+    const rule = rules.find(([pattern]) => pattern.test(key))
+    if (rule !== undefined) return rule
+    throw new Error(`${key} has no consequence in scripts/docs/kafka-ignored-settings.ts`)
+  }
+  const tableOf = (keys: readonly string[], shown = rules): string =>
+    table(
+      ['Settings', 'Consequence'],
+      shown.flatMap((rule) => {
+        const own = keys.filter((key) => ruleOf(key) === rule)
+        return own.length === 0 ? [] : [[list(own), rule[1]]]
+      }),
+    )
+  const ignoredIn = (declared: Readonly<Record<string, Setting>>): readonly string[] =>
+    Object.entries(declared).flatMap(([key, { doc }]) => (doc === ignoredDoc ? key : []))
+  const unknownKeys = (['topic', 'group'] as const).flatMap((type) =>
+    goldenRows(type).flatMap(([key = '']) =>
+      settingOf({ type, name: '' }, fromKafka(type, { name: key, value: null }).name).ok ? [] : key,
+    ),
+  )
+  return [
+    '### Ignored broker settings',
+    'These are accepted but have no effect. A node logs the ones in its file when it starts (`settings-remark`), and those that a client sets at run time (`configs-ignored`). Check them before you migrate.',
+    ...areas.flatMap(([area, own]) => [`#### ${area}`, tableOf(brokerKeys, own)]),
+    '#### Tuning of Kafka’s internals',
+    'These need no replacement.',
+    tableOf(brokerKeys, tuningRules),
+    '### Ignored topic and group settings',
+    'These are stored and returned by DescribeConfigs, but have no effect.',
+    tableOf([...ignoredIn(ignoredTopicSettings), ...ignoredIn(groupSettings)]),
+    '### Rejected topic and group settings',
+    tableOf(unknownKeys),
+  ]
+}
+
+function list(keys: readonly string[]): string {
+  return keys.map(code).join(', ')
 }

@@ -198,7 +198,7 @@ test('if members report no offsets, as in Kafka Streams, the standbys of a faile
     checkPlacement(input, assignment)
     checkBalance(input, assignment)
     expect(membersOf(members, assignment, 'warmup').size).toBe(0)
-    // Balance leaves every member room for at least one task, but not always for all of its standbys.
+    // Balance lets every member take at least one task, but not always all of its standbys.
     for (const { id, target } of members) {
       const standbys = orphans.filter((task) => target.get('standby a')?.includes(task) === true)
       const active = assignment.get(id)?.get('active a') ?? []

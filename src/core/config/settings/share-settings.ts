@@ -29,7 +29,7 @@ export const shareSettings = {
   'group.share.heartbeat.interval.ms': int(
     'dynamic',
     5000,
-    'Heartbeat interval of share group members, in ms.',
+    'Heartbeat interval of share group members, in ms. It is capped at a third of the session timeout.',
     { min: 10, max: 600_000 },
   ),
   'share.coordinator.state.topic.num.partitions': int(

@@ -2,20 +2,17 @@
  * Checks that every Kafka 4.3 broker setting is applied, is reported as ignored, or fails startup with an error that
  * names it.
  */
-import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { checkConfig } from '../../../../src/core/controller/config/check.ts'
 import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
+import { kafkaList } from '../../../golden/config/kafka-lists.ts'
 
-const golden = new URL('../../../golden/config/broker-of-kafka-4.3.txt', import.meta.url)
-const kafkaSettings = readFileSync(golden, 'utf8')
-  .split('\n')
-  .filter((line) => line !== '' && !line.startsWith('#'))
-  .map((line) => {
-    const [key = '', changed = '', ...value] = line.split(' ')
-    return { key, changed, value: value.join(' ') }
-  })
+const kafkaSettings = kafkaList('broker').map(([key = '', changed = '', ...value]) => ({
+  key,
+  changed,
+  value: value.join(' '),
+}))
 
 /** Enables TLS, SASL and ACLs, so that the security settings apply. */
 const secured = {
