@@ -1,23 +1,456 @@
-# Three nodes, each both broker and controller, on three hosts.
+# Three nodes, each both broker and controller, on three hosts, without TLS or authentication.
 #
 #   kubectl apply -f cluster/kubernetes/sluice.yaml
-#   kubectl run shell --rm -it --restart=Never --image=sluice -- --bootstrap sluice:7092 topic list
+#   kubectl exec sluice-0 -- node scripts/entry/sluice.js topic list
 #
-# Before the first start, set your image, your storage class, and your own IDs in the ConfigMap (sluice random-uuid). Node IDs are the
-# pod ordinals, 0 to 2 (Kubernetes 1.28 or later labels pods with them). Never delete the volume of a controller:
-# see docs/operations/docker-kubernetes.md.
+# Before the first start, set your image and your storage class in a copy: see docs/operations/docker-kubernetes.md.
+#
+# Generated from the default values of cluster/helm/sluice. After a change to the chart, run:
+#   INTEROP=all npm test -- test/interop/helm-chart --update
+---
+# Source: sluice/templates/statefulsets.yaml
+# Evict one node at a time: the others keep every partition writable.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: "sluice"
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: sluice
+---
+# Source: sluice/templates/rbac.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: "sluice"
+---
+# Source: sluice/templates/config.yaml
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: sluice
+  name: sluice-config
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: "sluice"
 data:
-  cluster-id: iRnGMiTiOlntoBEgJirj0Q
-  controllers: 0@sluice-0.sluice:7093:kV0sEPYkzjvjOJXYgjYQtg,1@sluice-1.sluice:7093:hv-Cg6Fi2AE1ynf3cDbCwA,2@sluice-2.sluice:7093:P3JSHLMc9keX9tZs3fL5XQ
+  node.yaml: "{}"
+  release.json: "{\"controllerCount\":3,\"external\":null,\"hasDedicatedControllers\":false,\"name\":\"sluice\",\"protocol\":\"PLAINTEXT\",\"rackLabel\":\"\",\"superUsers\":[]}"
+  start.mjs: |
+    // The command of every pod. It prepares the node and then runs `sluice start` in this process, which receives SIGTERM.
+    import { readFileSync } from 'node:fs'
+    import { command, retry } from './clients.mjs'
+    import { formatIfNew, joinQuorum, recordClusterId } from './identity.mjs'
+    import { placementOf } from './placement.mjs'
+    import { nodeOf, settingsOf } from './settings.mjs'
+
+    const { env } = process
+    const configPath = `${import.meta.dirname}/node.yaml`
+    const release = JSON.parse(readFileSync(`${import.meta.dirname}/release.json`, 'utf8'))
+    const node = nodeOf(release, env)
+
+    // Process 1 of a container ignores a signal that has no handler.
+    const stop = () => process.exit(0)
+    process.on('SIGTERM', stop)
+    try {
+      Object.assign(env, settingsOf(release, env, await placementOf(release, node)))
+      if (release.protocol.startsWith('SASL_') && env.SLUICE_PASSWORD.endsWith('\n'))
+        console.error(
+          'The password in the SASL Secret ends with a newline, which clients must send too.',
+        )
+      await formatIfNew(release, node, configPath)
+    } catch (cause) {
+      console.error(cause.message)
+      process.exit(1)
+    }
+    process.off('SIGTERM', stop)
+
+    // A formatted node does not depend on the API server, so this runs in the background.
+    const report = (cause) => console.error(cause.message)
+    retry('the Kubernetes API', () => recordClusterId(release)).catch(report)
+
+    process.argv = [process.execPath, command, 'start', `--config=${configPath}`]
+    // The import resolves when the node is ready, or has failed to start.
+    await import(command)
+    if (process.exitCode) process.exit()
+    joinQuorum(node).catch(report)
+  settings.mjs: |
+    // Derives a node's ID, roles and settings from the release (release.json) and the name of its pod. Has no side effects.
+
+    /** Dedicated controllers are numbered from here. IDs from 1000 belong to additional broker processes. */
+    const firstControllerId = 900
+
+    /** The node ID and the address of each controller. */
+    export function controllersOf(release, namespace) {
+      const set = release.hasDedicatedControllers ? `${release.name}-controller` : release.name
+      return Array.from({ length: release.controllerCount }, (_, ordinal) => {
+        const { id, host } = nodeOf(release, { POD: `${set}-${ordinal}`, NAMESPACE: namespace })
+        return { id, address: `${host}:7093` }
+      })
+    }
+
+    export function nodeOf(release, { POD, NAMESPACE }) {
+      const [, set, digits] = /^(.+)-(\d+)$/.exec(POD)
+      const ordinal = Number(digits)
+      const isBroker = set === release.name
+      return {
+        id: isBroker ? ordinal : firstControllerId + ordinal,
+        host: `${POD}.${set}.${NAMESPACE}.svc`,
+        isBroker,
+        isController: release.hasDedicatedControllers ? !isBroker : ordinal < release.controllerCount,
+      }
+    }
+
+    /** The node's settings as environment variables, which keeps the password out of files and of the command line. */
+    export function settingsOf(release, env, { rack, externalAddress }) {
+      const { id, host, isBroker, isController } = nodeOf(release, env)
+      const listeners = [
+        isBroker && { name: 'CLIENT', port: 7092 },
+        isController && { name: 'CONTROLLER', port: 7093 },
+        externalAddress && { name: 'EXTERNAL', port: 7094, address: externalAddress },
+      ].filter(Boolean)
+      const settings = {
+        'node.id': id,
+        'process.roles': [isBroker && 'broker', isController && 'controller'].filter(Boolean),
+        listeners: listeners.map(({ name, port }) => `${name}://${env.LISTEN_ADDRESS}:${port}`),
+        'advertised.listeners': listeners.map(
+          ({ name, port, address = `${host}:${port}` }) => `${name}://${address}`,
+        ),
+        'listener.security.protocol.map': ['CLIENT', 'CONTROLLER', 'EXTERNAL'].map(
+          (name) => `${name}:${release.protocol}`,
+        ),
+        'http.listener': `${env.LISTEN_ADDRESS}:7080`,
+        'controller.quorum.bootstrap.servers': controllersOf(release, env.NAMESPACE).map(
+          ({ address }) => address,
+        ),
+        'log.dirs': `${env.DATA_DIR}/records`,
+        'metadata.log.dir': `${env.DATA_DIR}/metadata`,
+        ...(rack && { 'broker.rack': rack }),
+        ...(release.protocol.endsWith('SSL') && {
+          'ssl.keystore.location': env.SLUICE_TLS_CERT,
+          'ssl.key.location': env.SLUICE_TLS_KEY,
+          'ssl.truststore.location': env.SLUICE_TLS_CA,
+        }),
+        // Without SASL, only a certificate distinguishes a node from a client.
+        ...(release.protocol === 'SSL' && { 'listener.name.controller.ssl.client.auth': 'required' }),
+        ...(release.protocol.startsWith('SASL_') && saslSettings(release, env)),
+      }
+      return Object.fromEntries(
+        Object.entries(settings).map(([key, value]) => [
+          `SLUICE_${key.replaceAll('.', '_').toUpperCase()}`,
+          String(value),
+        ]),
+      )
+    }
+
+    function saslSettings({ superUsers }, { SLUICE_USER: user, SLUICE_PASSWORD: password }) {
+      if (!user || user !== user.trim() || user.includes(';'))
+        throw new Error(
+          `The username ${JSON.stringify(user)} in the SASL Secret must not be empty, contain a semicolon, or start or end with whitespace. Create the Secret again.`,
+        )
+      if (!password)
+        throw new Error('The password in the SASL Secret is empty. Create the Secret again.')
+      return {
+        'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username=${quoted(user)} password=${quoted(password)};`,
+        'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+        'super.users': [`User:${user}`, ...superUsers].join(';'),
+      }
+    }
+
+    /** A JAAS string. Octal escapes work for every character that would end it. */
+    function quoted(text) {
+      const escape = (character) => `\\${character.charCodeAt(0).toString(8).padStart(3, '0')}`
+      return `"${text.replaceAll(/["\\\r\n]/g, escape)}"`
+    }
+  identity.mjs: |
+    // Formats an empty volume, and adds a new controller to the quorum.
+    //
+    // The ConfigMap NAME-identity holds the cluster ID, the initial controllers, and the volume that each of them claimed.
+    // A directory ID is given to one volume only: on a second, the controller would have forgotten its votes.
+    import { randomBytes } from 'node:crypto'
+    import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+    import { kubernetes, namespacePath, retry, sluice } from './clients.mjs'
+    import { controllersOf } from './settings.mjs'
+
+    const { env } = process
+    const markerPath = `${env.DATA_DIR}/metadata/sluice.properties`
+    /** Identifies the volume until it is formatted, so that an interrupted first start can repeat its claim. */
+    const claimPath = `${env.DATA_DIR}/claim`
+    /** Exists once the node has been a voter. A voter that an operator removes must not add itself again. */
+    const joinedPath = `${env.DATA_DIR}/joined`
+
+    const randomId = () => randomBytes(16).toString('base64url')
+    const identityPath = ({ name }) => `${namespacePath}/configmaps/${name}-identity`
+
+    function markerValue(key) {
+      return new RegExp(`^${key}=(.+)$`, 'm').exec(readFileSync(markerPath, 'utf8'))[1]
+    }
+
+    export async function formatIfNew(release, node, configPath) {
+      if (!existsSync(markerPath)) {
+        if (!existsSync(claimPath) || readFileSync(claimPath, 'utf8') === '')
+          writeFileSync(claimPath, randomId(), { flush: true })
+        const volume = readFileSync(claimPath, 'utf8')
+        const { data, isInitial } = await retry('the cluster ID', () => claim(release, node, volume))
+        const quorum = isInitial
+          ? `--initial-controllers=${data.controllers}`
+          : '--no-initial-controllers'
+        await sluice('format', `--config=${configPath}`, `--cluster-id=${data['cluster-id']}`, quorum)
+        if (isInitial) writeFileSync(joinedPath, '')
+        else if (node.isController)
+          console.error(
+            `Node ${node.id} has an empty volume and joins the existing cluster ${data['cluster-id']}. If you deleted all volumes to start a new cluster, uninstall Sluice and delete the volumes and the ConfigMap ${release.name}-identity.`,
+          )
+      }
+      rmSync(claimPath, { force: true })
+    }
+
+    async function claim(release, node, volume) {
+      const { metadata, data = {} } = await kubernetes(identityPath(release))
+      if (data['cluster-id'] === undefined) {
+        if (!node.isController) throw new Error('No controller has started yet.')
+        data['cluster-id'] = randomId()
+        data.controllers = controllersOf(release, env.NAMESPACE)
+          .map(({ id, address }) => `${id}@${address}:${randomId()}`)
+          .join(',')
+      }
+      const key = `volume-${node.id}`
+      const isListed = (data.controllers ?? '').split(',').some((one) => one.startsWith(`${node.id}@`))
+      if (node.isController && isListed && data[key] === undefined) {
+        data[key] = volume
+        await update(release, metadata, data)
+      }
+      return { data, isInitial: data[key] === volume }
+    }
+
+    /** Fails with a conflict if another pod has changed the ConfigMap since it was read. */
+    function update(release, { resourceVersion }, data) {
+      return kubernetes(identityPath(release), { metadata: { resourceVersion }, data })
+    }
+
+    /** Restores the cluster ID of a ConfigMap that is newer than the volumes. All empty volumes then join that cluster. */
+    export async function recordClusterId(release) {
+      const id = markerValue('cluster.id')
+      const { metadata, data = {} } = await kubernetes(identityPath(release))
+      if (data['cluster-id'] === undefined) await update(release, metadata, { 'cluster-id': id })
+      else if (data['cluster-id'] !== id)
+        console.error(
+          `This volume belongs to cluster ${id}, but the ConfigMap ${metadata.name} names ${data['cluster-id']}. If the volume is right, remove the ConfigMap's data and restart this pod.`,
+        )
+    }
+
+    /** Makes a new controller a voter. Replacing the voter of a lost volume is left to the operator. */
+    export async function joinQuorum({ id, isController }) {
+      if (!isController) return rmSync(joinedPath, { force: true })
+      if (existsSync(joinedPath)) return
+      await retry('this controller to become a voter', async () => {
+        const voter = (await sluice('quorum', 'status')).voters.find((one) => one.id === id)
+        if (voter === undefined) await sluice('quorum', 'add-voter', String(id))
+        else if (voter.directoryId !== markerValue('directory.id'))
+          console.error(
+            `Voter ${id} belongs to a lost volume. To replace it: sluice quorum remove-voter ${id} && sluice quorum add-voter ${id}`,
+          )
+      })
+      writeFileSync(joinedPath, '')
+    }
+  placement.mjs: |
+    // Looks up a broker's rack and external address in the Kubernetes API.
+    import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+    import { kubernetes, namespacePath, retry } from './clients.mjs'
+
+    const { env } = process
+    const savedPath = `${env.DATA_DIR}/placement.json`
+
+    /** The result is saved on the volume, so that a broker can restart on the same host while the API server is down. */
+    export async function placementOf(release, node) {
+      const { rackLabel, external } = release
+      if (!node.isBroker || !(rackLabel || external)) return {}
+      const key = JSON.stringify([env.KUBERNETES_NODE, rackLabel, external])
+      return retry('the rack and the external address', async () => {
+        try {
+          const placement = {
+            rack: rackLabel && (await rackOf(rackLabel)),
+            externalAddress: external && (await externalAddressOf(release, node)),
+          }
+          save({ key, placement })
+          return placement
+        } catch (cause) {
+          const isOutage = cause.code !== undefined || cause.status >= 500
+          const saved = existsSync(savedPath) && JSON.parse(readFileSync(savedPath, 'utf8'))
+          if (!isOutage || saved.key !== key) throw cause
+          console.error(`Using the rack and the address of the last start: ${cause.message}`)
+          return saved.placement
+        }
+      })
+    }
+
+    function save(value) {
+      try {
+        writeFileSync(`${savedPath}.next`, JSON.stringify(value), { flush: true })
+        renameSync(`${savedPath}.next`, savedPath)
+      } catch (cause) {
+        // A broker with a full disk must start, so that records can be deleted.
+        console.error(`Cannot write ${savedPath}: ${cause.message}`)
+      }
+    }
+
+    async function rackOf(label) {
+      const { metadata } = await kubernetes(`/api/v1/nodes/${env.KUBERNETES_NODE}`)
+      if (metadata.labels?.[label]) return metadata.labels[label]
+      throw new Error(
+        `The Kubernetes node ${env.KUBERNETES_NODE} has no label ${label}. Add it, or change racks.nodeLabel.`,
+      )
+    }
+
+    async function externalAddressOf({ name, external }, { id }) {
+      const service = await kubernetes(`${namespacePath}/services/${name}-external-${id}`)
+      const [{ port, nodePort }] = service.spec.ports
+      const isNodePort = external.type === 'NodePort'
+      const [ingress] = service.status.loadBalancer?.ingress ?? []
+      const host =
+        external.host.replaceAll('{id}', id) ||
+        (isNodePort ? await hostAddress() : (ingress?.hostname ?? ingress?.ip))
+      if (!host)
+        throw new Error(
+          `The Service ${service.metadata.name} has no address yet. If it does not get one, set external.host.`,
+        )
+      return `${host.includes(':') ? `[${host}]` : host}:${isNodePort ? nodePort : port}`
+    }
+
+    async function hostAddress() {
+      const { addresses = [] } = (await kubernetes(`/api/v1/nodes/${env.KUBERNETES_NODE}`)).status
+      const ofType = (wanted) => addresses.find(({ type }) => type === wanted)?.address
+      return ofType('ExternalIP') ?? ofType('InternalIP')
+    }
+  clients.mjs: |
+    // Access to the Kubernetes API, as the pod's service account, and to the Sluice cluster, through the sluice command.
+    import { execFile } from 'node:child_process'
+    import { once } from 'node:events'
+    import { readFileSync } from 'node:fs'
+    import { request } from 'node:https'
+    import { resolve } from 'node:path'
+    import { text } from 'node:stream/consumers'
+    import { setTimeout as sleep } from 'node:timers/promises'
+    import { promisify } from 'node:util'
+
+    const { env } = process
+
+    /** The sluice command, in the working directory of the image. */
+    export const command = resolve('scripts/entry/sluice.js')
+    export const namespacePath = `/api/v1/namespaces/${env.NAMESPACE}`
+
+    /** Runs a sluice command and returns its JSON output. */
+    export async function sluice(...args) {
+      const options = { timeout: 120_000, maxBuffer: 2 ** 28 }
+      try {
+        const { stdout } = await promisify(execFile)('node', [command, ...args, '--json'], options)
+        return JSON.parse(stdout)
+      } catch (cause) {
+        const reason = `${cause.stderr ?? ''}${cause.stdout ?? ''}`.trim() || cause.message
+        throw new Error(`sluice ${args[0]} failed: ${reason}`, { cause })
+      }
+    }
+
+    /** Reads a resource, or applies a merge patch to it. An error from the API server has the HTTP `status`. */
+    export async function kubernetes(path, patch) {
+      const credential = (name) => readFileSync(`${env.SERVICE_ACCOUNT_DIR}/${name}`, 'utf8')
+      const method = patch === undefined ? 'GET' : 'PATCH'
+      const outgoing = request({
+        host: env.KUBERNETES_SERVICE_HOST,
+        port: env.KUBERNETES_SERVICE_PORT,
+        method,
+        path,
+        ca: credential('ca.crt'),
+        headers: {
+          authorization: `Bearer ${credential('token')}`,
+          'content-type': 'application/merge-patch+json',
+        },
+        agent: false,
+        signal: AbortSignal.timeout(10_000),
+      })
+      const [response] = await once(outgoing.end(JSON.stringify(patch)), 'response')
+      const body = await text(response)
+      const status = response.statusCode
+      if (status === 200) return JSON.parse(body)
+      throw Object.assign(new Error(`${method} ${path} returned ${status}: ${body}`), { status })
+    }
+
+    /** Repeats `attempt` until it succeeds, and logs each new reason. Rejects after five minutes. */
+    export async function retry(what, attempt) {
+      const deadlineMs = performance.now() + 300_000
+      let reason
+      for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, 10_000)) {
+        try {
+          return await attempt()
+        } catch (cause) {
+          if (performance.now() > deadlineMs)
+            throw new Error(`Timed out waiting for ${what}: ${cause.message}`, { cause })
+          if (cause.message !== reason) console.error(`Waiting for ${what}: ${cause.message}`)
+          reason = cause.message
+        }
+        await sleep(pauseMs)
+      }
+    }
 ---
+# Source: sluice/templates/config.yaml
+# The pods record the cluster ID and the initial controllers here. Keep it for as long as the volumes exist.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: sluice-identity
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: "sluice"
+  annotations:
+    helm.sh/resource-policy: keep
+
+---
+# Source: sluice/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: "sluice"
+rules:
+  - apiGroups: ['']
+    resources: [configmaps]
+    resourceNames: [sluice-identity]
+    verbs: [get, patch]
+---
+# Source: sluice/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: "sluice"
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: sluice
+subjects:
+  - kind: ServiceAccount
+    name: sluice
+
+---
+# Source: sluice/templates/services.yaml
 apiVersion: v1
 kind: Service
 metadata:
   name: sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: "sluice"
 spec:
   clusterIP: None
   # Nodes must resolve each other's DNS names to become ready.
@@ -31,26 +464,20 @@ spec:
       port: 7093
     - name: http
       port: 7080
+
 ---
-# Evict one node at a time: the other two keep every partition writable.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: sluice
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app: sluice
----
+# Source: sluice/templates/statefulsets.yaml
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: sluice
+  labels:
+    app.kubernetes.io/name: sluice
+    app.kubernetes.io/instance: "sluice"
 spec:
   serviceName: sluice
   replicas: 3
-  # The first node is ready only once a second node is running.
+  # The first node is ready only once a majority of the controllers is running.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -59,66 +486,68 @@ spec:
     metadata:
       labels:
         app: sluice
+        app.kubernetes.io/instance: sluice
+        app.kubernetes.io/name: sluice
       annotations:
-        prometheus.io/scrape: 'true'
-        prometheus.io/port: '7080'
+        checksum/config: 1fe8cd00f07ffb17deb49c0204b939b1665a6a652eed5a396753a2d829f74549
+        prometheus.io/port: "7080"
+        prometheus.io/scrape: "true"
     spec:
-      # SIGTERM moves leadership away first.
+      serviceAccountName: sluice
       terminationGracePeriodSeconds: 40
+      enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1000
-        runAsGroup: 1000
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
+            - labelSelector:
                 matchLabels:
                   app: sluice
+              topologyKey: kubernetes.io/hostname
       containers:
         - name: sluice
-          image: sluice
-          args:
-            - start
-            - --config=cluster/container/node.properties
-            - --format-if-new
-            - --cluster-id=$(CLUSTER_ID)
-            - --initial-controllers=$(CONTROLLERS)
+          image: "sluice"
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+          command: [node, /etc/sluice/chart/start.mjs]
           env:
-            - name: CLUSTER_ID
+            - name: KUBERNETES_NODE
               valueFrom:
-                configMapKeyRef:
-                  name: sluice
-                  key: cluster-id
-            - name: CONTROLLERS
-              valueFrom:
-                configMapKeyRef:
-                  name: sluice
-                  key: controllers
+                fieldRef:
+                  fieldPath: spec.nodeName
             - name: POD
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            - name: POD_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
             - name: NAMESPACE
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            - name: SLUICE_NODE_ID
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            # Includes the namespace, so that clients in other namespaces can resolve the nodes.
-            - name: SLUICE_ADVERTISED_LISTENERS
-              value: CLIENT://$(POD).sluice.$(NAMESPACE):7092,CONTROLLER://$(POD).sluice:7093
-            # Broker processes per pod: half of its cores. Raise `resources` by the same factor. Additional ones listen on 7192, 7292, … of
-            # the pod's own address, which the headless Service resolves regardless of the ports it lists. A NetworkPolicy or service mesh must allow them.
+            - name: SERVICE_ACCOUNT_DIR
+              value: /var/run/secrets/kubernetes.io/serviceaccount
+            - name: SLUICE_BOOTSTRAP
+              value: sluice.$(NAMESPACE).svc:7092
+            - name: LISTEN_ADDRESS
+              value: "0.0.0.0"
+            - name: DATA_DIR
+              value: /data
             - name: SLUICE_BROKER_PROCESSES
-              value: '1'
-            - name: SLUICE_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS
-              value: sluice-0.sluice:7093,sluice-1.sluice:7093,sluice-2.sluice:7093
+              value: "1"
           ports:
             - name: clients
               containerPort: 7092
@@ -126,27 +555,46 @@ spec:
               containerPort: 7093
             - name: http
               containerPort: 7080
+          # Allows 30 minutes, because a restart during log recovery would only begin it again.
+          startupProbe:
+            httpGet:
+              path: /livez
+              port: http
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 360
           readinessProbe:
             httpGet:
               path: /readyz
               port: http
             periodSeconds: 5
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /livez
               port: http
-            initialDelaySeconds: 30
             periodSeconds: 10
+            timeoutSeconds: 5
             failureThreshold: 6
           resources:
-            requests:
-              cpu: '1'
-              memory: 2Gi
             limits:
               memory: 4Gi
+            requests:
+              cpu: "1"
+              memory: 2Gi
           volumeMounts:
             - name: data
               mountPath: /data
+            - name: chart
+              mountPath: /etc/sluice/chart
+            - name: tmp
+              mountPath: /tmp
+      volumes:
+        - name: chart
+          configMap:
+            name: sluice-config
+        - name: tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

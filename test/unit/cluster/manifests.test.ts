@@ -2,16 +2,21 @@
  * Checks that the Kubernetes, Docker and systemd files in `cluster/` are valid, both for those programs and for Sluice.
  */
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Command } from 'commander'
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { addCommand } from '../../../src/app/cli/commands/node/start.ts'
 import { advertisedListenerWarnings } from '../../../src/app/config/advertised-listeners.ts'
 import { environmentLayer, parseSettings } from '../../../src/core/config/parse.ts'
 import { readProperties } from '../../../src/core/config/properties.ts'
+import { type Settings } from '../../../src/core/config/settings.ts'
+import { readJaasCredentials } from '../../../src/core/security/jaas-config.ts'
+
+type Variables = Readonly<Record<string, string>>
 
 interface Schema {
   readonly type?: string | readonly (string | null)[]
@@ -32,6 +37,15 @@ const kubernetes = JSON.parse(
   readFileSync(new URL('kubernetes-schema.json', import.meta.url), 'utf8'),
 ) as Kubernetes
 const manifest = readFileSync('cluster/kubernetes/sluice.yaml', 'utf8')
+const manifestFiles =
+  parseAllDocuments(manifest)
+    .map((document) => (document.toJS() as { readonly data?: Variables }).data)
+    .find((data) => data !== undefined) ?? {}
+const imageSettings = readProperties(readFileSync('cluster/container/node.properties', 'utf8'))
+const script = new URL('../../../cluster/helm/sluice/scripts/settings.mjs', import.meta.url)
+const { settingsOf } = (await import(script.href)) as {
+  readonly settingsOf: (release: object, env: Variables, placement: object) => Variables
+}
 
 test('the Kubernetes manifest conforms to the schema', () => {
   expect(schemaErrors(manifest)).toEqual([])
@@ -41,7 +55,7 @@ test('the Kubernetes manifest conforms to the schema', () => {
   expect(schemaErrors(manifest.replace('replicas: 3', 'replicas: three'))).toHaveLength(1)
 })
 
-test('the compose files and the Kubernetes manifest use only existing settings and flags', () => {
+test('the compose files use only existing settings and flags', () => {
   const program = new Command()
   addCommand(program)
   const flags = new Set(program.commands[0]?.options.map(({ long }) => long))
@@ -50,25 +64,59 @@ test('the compose files and the Kubernetes manifest use only existing settings a
     ...composeContainers('compose.split-roles.yaml'),
   ]
   expect(containers).toHaveLength(9)
-  for (const { command, environment } of [...containers, pod()]) {
+  for (const { command, environment } of containers) {
     const given = command.slice(1).map((argument) => argument.split('=')[0])
     expect(given.filter((flag) => !flags.has(flag))).toEqual([])
-    const { layer, unknownVariables } = environmentLayer(environment, [])
-    const image = readProperties(readFileSync('cluster/container/node.properties', 'utf8'))
-    const parsed = parseSettings([layer, { source: 'file', where: 'image', values: image }])
-    if (!parsed.ok) throw new Error(parsed.message)
-    const { settings } = parsed
-    expect([
-      ...unknownVariables,
-      ...parsed.warnings,
-      ...advertisedListenerWarnings(settings),
-    ]).toEqual([])
-    if (!settings['process.roles'].includes('controller')) continue
-    const own = settings['advertised.listeners'].find((one) => one.startsWith('CONTROLLER://'))
-    const address = own?.slice('CONTROLLER://'.length) ?? ''
-    expect(settings['controller.quorum.bootstrap.servers']).toContain(address)
-    expect(command.at(-1)).toContain(`${settings['node.id']}@${address}:`)
+    const settings = validSettings(environment, imageSettings)
+    if (settings['process.roles'].includes('controller'))
+      expect(command.at(-1)).toContain(`${settings['node.id']}@${controllerAddress(settings)}:`)
   }
+})
+
+test('the Kubernetes manifest contains the current scripts of the Helm chart', () => {
+  const scripts = Object.entries(manifestFiles).filter(([name]) => name.endsWith('.mjs'))
+  expect(scripts.length).toBeGreaterThan(0)
+  for (const [name, text] of scripts)
+    expect(text, name).toBe(readFileSync(`cluster/helm/sluice/scripts/${name}`, 'utf8'))
+})
+
+test('the Helm chart links to the alert rules', () => {
+  expect(realpathSync('cluster/helm/sluice/files/alerts.yaml')).toBe(
+    realpathSync('cluster/monitoring/alerts.yaml'),
+  )
+})
+
+test.each([
+  ['sluice-0', false, 0, 'broker,controller'],
+  ['sluice-3', false, 3, 'broker'],
+  ['sluice-0', true, 0, 'broker'],
+  ['sluice-controller-2', true, 902, 'controller'],
+])(
+  'pod %s (dedicated controllers: %s) is node %i, a %s',
+  (POD, hasDedicatedControllers, id, roles) => {
+    for (const protocol of ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']) {
+      const settings = podSettings({ hasDedicatedControllers, protocol }, { POD })
+      expect([settings['node.id'], settings['process.roles'].join()]).toEqual([id, roles])
+      if (roles.includes('controller')) controllerAddress(settings)
+    }
+  },
+)
+
+test('any password in the SASL Secret reaches the node unchanged', () => {
+  const unit = fc.constantFrom(...'"\'\\\r\n\t $#;/*=07é😀\u2028'.split(/(?:)/u))
+  fc.assert(
+    fc.property(fc.string({ unit, minLength: 1 }), (password) => {
+      const settings = podSettings({ protocol: 'SASL_SSL' }, { SLUICE_PASSWORD: password })
+      expect(readJaasCredentials(settings['sasl.jaas.config'])).toEqual({
+        username: 'admin',
+        password,
+      })
+    }),
+  )
+})
+
+test.each(['', 'admin\n', 'a;User:b'])('the username %j in the SASL Secret is rejected', (name) => {
+  expect(() => podSettings({ protocol: 'SASL_SSL' }, { SLUICE_USER: name })).toThrow('The username')
 })
 
 test.runIf(spawnSync('systemd-analyze', ['--version']).status === 0)(
@@ -107,38 +155,40 @@ function composeContainers(file: string): readonly Container[] {
   }))
 }
 
-/** Returns the first pod of the manifest, with its variables expanded as Kubernetes would expand them. */
-function pod(): Container {
-  const resources = parseAllDocuments(manifest).map((document) => document.toJS() as Resource)
-  const set = resources.find(({ kind }) => kind === 'StatefulSet')
-  const config = resources.find(({ kind }) => kind === 'ConfigMap')
-  const [container] = set?.spec?.template.spec.containers ?? []
-  const known: Record<string, string> = {
+/** Parses a container's settings, which must cause no warning. */
+function validSettings(environment: Variables, file: Variables = {}): Settings {
+  const { layer, unknownVariables } = environmentLayer(environment, [])
+  const parsed = parseSettings([layer, { source: 'file', where: 'image', values: file }])
+  if (!parsed.ok) throw new Error(parsed.message)
+  const { settings, warnings } = parsed
+  expect([...unknownVariables, ...warnings, ...advertisedListenerWarnings(settings)]).toEqual([])
+  return settings
+}
+
+/** Returns a controller's advertised address, which must be one of its bootstrap servers. */
+function controllerAddress(settings: Settings): string {
+  const own = settings['advertised.listeners'].find((one) => one.startsWith('CONTROLLER://'))
+  const address = own?.slice('CONTROLLER://'.length) ?? ''
+  expect(settings['controller.quorum.bootstrap.servers']).toContain(address)
+  return address
+}
+
+/** The settings of a pod of the chart, given the differences from the manifest's release and from its first pod. */
+function podSettings(release: object, variables: Variables): Settings {
+  const defaults = JSON.parse(manifestFiles['release.json'] ?? '') as object
+  const env = {
     POD: 'sluice-0',
     NAMESPACE: 'default',
-    SLUICE_NODE_ID: '0',
-    CONTROLLERS: config?.data?.['controllers'] ?? '',
+    LISTEN_ADDRESS: '0.0.0.0',
+    DATA_DIR: '/data',
+    SLUICE_USER: 'admin',
+    SLUICE_PASSWORD: 'secret',
+    SLUICE_TLS_CA: 'ca.crt',
+    SLUICE_TLS_CERT: 'tls.crt',
+    SLUICE_TLS_KEY: 'tls.key',
+    ...variables,
   }
-  const expand = (text: string): string =>
-    text.replaceAll(/\$\((\w+)\)/g, (whole, name: string) => known[name] ?? whole)
-  for (const { name, value } of container?.env ?? []) known[name] ??= expand(value ?? '')
-  return {
-    command: container?.args.map(expand) ?? [],
-    environment: Object.fromEntries(
-      Object.entries(known).filter(([name]) => name.startsWith('SLUICE_')),
-    ),
-  }
-}
-
-interface Resource {
-  readonly kind: string
-  readonly data?: Readonly<Record<string, string>>
-  readonly spec?: { readonly template: { readonly spec: { readonly containers: readonly Pod[] } } }
-}
-
-interface Pod {
-  readonly args: readonly string[]
-  readonly env: readonly { readonly name: string; readonly value?: string }[]
+  return validSettings(settingsOf({ ...defaults, ...release }, env, {}))
 }
 
 function stringValues(values: Readonly<Record<string, unknown>>): Readonly<Record<string, string>> {

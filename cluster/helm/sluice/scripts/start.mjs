@@ -1,0 +1,37 @@
+// The command of every pod. It prepares the node and then runs `sluice start` in this process, which receives SIGTERM.
+import { readFileSync } from 'node:fs'
+import { command, retry } from './clients.mjs'
+import { formatIfNew, joinQuorum, recordClusterId } from './identity.mjs'
+import { placementOf } from './placement.mjs'
+import { nodeOf, settingsOf } from './settings.mjs'
+
+const { env } = process
+const configPath = `${import.meta.dirname}/node.yaml`
+const release = JSON.parse(readFileSync(`${import.meta.dirname}/release.json`, 'utf8'))
+const node = nodeOf(release, env)
+
+// Process 1 of a container ignores a signal that has no handler.
+const stop = () => process.exit(0)
+process.on('SIGTERM', stop)
+try {
+  Object.assign(env, settingsOf(release, env, await placementOf(release, node)))
+  if (release.protocol.startsWith('SASL_') && env.SLUICE_PASSWORD.endsWith('\n'))
+    console.error(
+      'The password in the SASL Secret ends with a newline, which clients must send too.',
+    )
+  await formatIfNew(release, node, configPath)
+} catch (cause) {
+  console.error(cause.message)
+  process.exit(1)
+}
+process.off('SIGTERM', stop)
+
+// A formatted node does not depend on the API server, so this runs in the background.
+const report = (cause) => console.error(cause.message)
+retry('the Kubernetes API', () => recordClusterId(release)).catch(report)
+
+process.argv = [process.execPath, command, 'start', `--config=${configPath}`]
+// The import resolves when the node is ready, or has failed to start.
+await import(command)
+if (process.exitCode) process.exit()
+joinQuorum(node).catch(report)

@@ -1,0 +1,31 @@
+{{/* The name of the brokers' StatefulSet and Service, and the prefix of all other names. */}}
+{{- define "sluice.name" -}}
+{{- $default := ternary .Release.Name (printf "%s-sluice" .Release.Name) (contains "sluice" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $default -}}
+{{- end }}
+
+{{/* The StatefulSets and their headless Services, as a JSON object by name. Values are the keys of .Values. */}}
+{{- define "sluice.sets" -}}
+{{- $name := include "sluice.name" . -}}
+{{- $sets := dict $name "brokers" -}}
+{{- if .Values.controllers.dedicated }}{{ $_ := set $sets (printf "%s-controller" $name) "controllers" }}{{ end -}}
+{{- toJson $sets -}}
+{{- end }}
+
+{{- define "sluice.labels" -}}
+app.kubernetes.io/name: sluice
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Selects the pods of all nodes. */}}
+{{- define "sluice.nodeSelector" -}}
+matchExpressions:
+  - key: app
+    operator: In
+    values: {{ include "sluice.sets" . | fromJson | keys | sortAlpha | toJson }}
+{{- end }}
+
+{{/* The label `job` of this release's metrics. */}}
+{{- define "sluice.job" -}}
+{{ .Release.Namespace }}/{{ include "sluice.name" . }}
+{{- end }}

@@ -1,0 +1,43 @@
+{{- $job := include "sluice.job" . }}
+{{- if .Values.podMonitor.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "sluice.name" . }}
+  labels: {{- merge (include "sluice.labels" . | fromYaml) .Values.podMonitor.labels | toYaml | nindent 4 }}
+spec:
+  selector: {{- include "sluice.nodeSelector" . | nindent 4 }}
+  podMetricsEndpoints:
+    - port: http
+      path: /metrics
+      interval: {{ .Values.podMonitor.interval }}
+      relabelings:
+        - action: replace
+          targetLabel: job
+          replacement: {{ quote $job }}
+{{- end }}
+{{- if .Values.prometheusRule.enabled }}
+{{- $rules := .Files.Get "files/alerts.yaml" | fromYaml }}
+{{- if not $rules.groups }}
+  {{- fail "The chart's files/alerts.yaml is a symbolic link, which this copy has lost. Copy cluster/monitoring/alerts.yaml there." }}
+{{- end }}
+{{- /* The rules describe one cluster. Restrict every metric to this release, so that several can share a Prometheus. */}}
+{{- $metric := `\b((?:kafka|sluice|process|nodejs)_\w+|up)` }}
+{{- range $rules.groups }}
+  {{- range .rules }}
+    {{- $expr := regexReplaceAll `job=~?"[^"]*",? ?` .expr "" }}
+    {{- $expr = regexReplaceAll (print $metric `([^\w{]|$)`) $expr "${1}{}${2}" }}
+    {{- $expr = regexReplaceAll (print $metric `\{`) $expr (printf `${1}{job=%q,` $job) | replace ",}" "}" }}
+    {{- $_ := set . "expr" $expr }}
+    {{- $_ := set . "labels" (merge (dict "job" $job "namespace" $.Release.Namespace) (.labels | default dict)) }}
+  {{- end }}
+{{- end }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "sluice.name" . }}
+  labels: {{- merge (include "sluice.labels" . | fromYaml) .Values.prometheusRule.labels | toYaml | nindent 4 }}
+spec: {{- toYaml $rules | nindent 2 }}
+{{- end }}

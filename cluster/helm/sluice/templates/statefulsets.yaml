@@ -1,0 +1,160 @@
+{{- range $name, $kind := include "sluice.sets" . | fromJson }}
+{{- $set := get $.Values $kind }}
+{{- $isBroker := eq $kind "brokers" }}
+{{- if $.Values.podDisruptionBudget.enabled }}
+---
+# Evict one node at a time: the others keep every partition writable.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  labels: {{- include "sluice.labels" $ | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: {{ $name }}
+{{- end }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "sluice.labels" $ | nindent 4 }}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ int $set.replicas }}
+  # The first node is ready only once a majority of the controllers is running.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      app: {{ $name }}
+  template:
+    metadata:
+      labels: {{- merge (dict "app" $name) (include "sluice.labels" $ | fromYaml) ($.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      annotations: {{- merge (dict "checksum/config" (include "sluice.nodeFiles" $ | sha256sum)) ($.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
+    spec:
+      serviceAccountName: {{ include "sluice.name" $ }}
+      terminationGracePeriodSeconds: {{ int $.Values.terminationGracePeriodSeconds }}
+      {{- include "sluice.podFields" $ | nindent 6 }}
+      {{- with $set.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with $set.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- $selector := dict "matchLabels" (dict "app" $name) }}
+      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
+      {{- if or $set.nodeAffinity (ne $set.antiAffinity "none") }}
+      affinity:
+        {{- with $set.nodeAffinity }}
+        nodeAffinity: {{- toYaml . | nindent 10 }}
+        {{- end }}
+        {{- if eq $set.antiAffinity "required" }}
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution: {{- list $term | toYaml | nindent 12 }}
+        {{- else if eq $set.antiAffinity "preferred" }}
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution: {{- list (dict "weight" 100 "podAffinityTerm" $term) | toYaml | nindent 12 }}
+        {{- end }}
+      {{- end }}
+      {{- if $.Values.racks.enabled }}
+      topologySpreadConstraints:
+        - topologyKey: {{ quote $.Values.racks.nodeLabel }}
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector: {{- toYaml $selector | nindent 12 }}
+      {{- end }}
+      containers:
+        - name: sluice
+          {{- include "sluice.containerFields" $ | nindent 10 }}
+          command: [node, /etc/sluice/chart/start.mjs]
+          env:
+            {{- range $variable, $field := dict "POD" "metadata.name" "POD_IP" "status.podIP" "KUBERNETES_NODE" "spec.nodeName" }}
+            - name: {{ $variable }}
+              valueFrom:
+                fieldRef:
+                  fieldPath: {{ $field }}
+            {{- end }}
+            {{- include "sluice.clientEnv" $ | nindent 12 }}
+            - name: LISTEN_ADDRESS
+              value: {{ quote $.Values.listenAddress }}
+            - name: DATA_DIR
+              value: /data
+            {{- if $isBroker }}
+            - name: SLUICE_BROKER_PROCESSES
+              value: {{ int $set.processes | quote }}
+            {{- end }}
+            {{- if $.Values.objectStore.secretName }}
+            {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
+            - name: {{ . }}
+              valueFrom:
+                secretKeyRef:
+                  name: {{ quote $.Values.objectStore.secretName }}
+                  key: {{ . }}
+            {{- end }}
+            {{- end }}
+            {{- with $.Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          ports:
+            {{- if $isBroker }}
+            - name: clients
+              containerPort: 7092
+            {{- if $.Values.external.enabled }}
+            - name: external
+              containerPort: 7094
+            {{- end }}
+            {{- end }}
+            - name: quorum
+              containerPort: 7093
+            - name: http
+              containerPort: 7080
+          # Allows 30 minutes, because a restart during log recovery would only begin it again.
+          startupProbe:
+            httpGet:
+              path: /livez
+              port: http
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 360
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: http
+            periodSeconds: 5
+            timeoutSeconds: 5
+          livenessProbe:
+            httpGet:
+              path: /livez
+              port: http
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          {{- with $set.resources }}
+          resources: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          volumeMounts:
+            - name: data
+              mountPath: /data
+            {{- include "sluice.volumeMounts" $ | nindent 12 }}
+            {{- with $.Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+      volumes:
+        {{- include "sluice.volumes" (list $ (printf "%s-config" (include "sluice.name" $))) | nindent 8 }}
+        {{- with $.Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $set.persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ $set.persistence.size }}
+{{- end }}

@@ -1,0 +1,82 @@
+{{- /* Hooks run before the release's resources change, or exist, so the Job has a separate ConfigMap and account. */}}
+{{- define "sluice.hookMetadata" -}}
+name: {{ include "sluice.name" . }}-check
+labels: {{- include "sluice.labels" . | nindent 2 }}
+annotations:
+  helm.sh/hook: pre-upgrade,pre-rollback
+  helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}
+{{- if .Values.upgradeCheck.enabled }}
+{{- $name := include "sluice.name" . }}
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- include "sluice.hookMetadata" . | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- include "sluice.hookMetadata" . | nindent 2 }}
+rules:
+  - apiGroups: ['']
+    resources: [configmaps]
+    resourceNames: [{{ $name }}-config]
+    verbs: [get]
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: [{{ $name }}]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- include "sluice.hookMetadata" . | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}-check
+subjects:
+  - kind: ServiceAccount
+    name: {{ $name }}-check
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "sluice.hookMetadata" . | nindent 2 }}
+data: {{- include "sluice.scripts" (list . (list "check-upgrade.mjs" "settings.mjs" "clients.mjs")) | nindent 2 }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata: {{- include "sluice.hookMetadata" . | nindent 2 }}
+    helm.sh/hook-weight: '1'
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: 240
+  template:
+    metadata:
+      labels: {{- merge (dict "app" (print $name "-check")) (include "sluice.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      {{- with .Values.upgradeCheck.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      restartPolicy: Never
+      serviceAccountName: {{ $name }}-check
+      {{- include "sluice.podFields" . | nindent 6 }}
+      {{- with .Values.brokers.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.brokers.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      containers:
+        - name: check
+          {{- include "sluice.containerFields" . | nindent 10 }}
+          command: [node, /etc/sluice/chart/check-upgrade.mjs]
+          env:
+            {{- include "sluice.clientEnv" . | nindent 12 }}
+            - name: BROKER_REPLICAS
+              value: {{ int .Values.brokers.replicas | quote }}
+            - name: BROKER_PROCESSES
+              value: {{ int .Values.brokers.processes | quote }}
+          resources:
+            requests: { cpu: 100m, memory: 256Mi }
+            limits: { memory: 1Gi }
+          volumeMounts: {{- include "sluice.volumeMounts" . | nindent 12 }}
+      volumes: {{- include "sluice.volumes" (list . (print $name "-check")) | nindent 8 }}
+{{- end }}

@@ -1,0 +1,55 @@
+{{- /* Rejects combinations of values that the schema cannot explain. Renders nothing. */ -}}
+{{- $name := include "sluice.name" . }}
+{{- /* Kubernetes cannot create the pods of a StatefulSet with a name above 52 characters, and -controller takes 11. */}}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,39}[a-z0-9])?$" $name) }}
+  {{- fail (printf "The name %s must start with a letter and have at most 41 lowercase letters, digits and dashes. Set fullnameOverride." $name) }}
+{{- end }}
+{{- with .Values }}
+{{- if and (not .controllers.dedicated) (gt (int .controllers.replicas) (int .brokers.replicas)) }}
+  {{- fail (printf "controllers.replicas (%v) exceeds brokers.replicas (%v), but the controllers run in the broker pods. Lower it, or set controllers.dedicated." .controllers.replicas .brokers.replicas) }}
+{{- end }}
+{{- range $feature := list "tls" "sasl" }}
+  {{- $values := get $.Values $feature }}
+  {{- if ne $values.enabled (not (empty $values.secretName)) }}
+    {{- fail (printf "Set both %s.enabled and %s.secretName, or neither." $feature $feature) }}
+  {{- end }}
+{{- end }}
+{{- if .external.enabled }}
+  {{- if not (or .sasl.enabled .external.allowAnonymous) }}
+    {{- fail "external.enabled without sasl.enabled gives full access to every client that reaches the listener. Enable SASL, or set external.allowAnonymous." }}
+  {{- end }}
+  {{- if gt (int .brokers.processes) 1 }}
+    {{- fail "external.enabled needs brokers.processes=1. Add pods instead of processes." }}
+  {{- end }}
+  {{- if and (eq .external.type "LoadBalancer") .external.host (not (contains "{id}" .external.host)) }}
+    {{- fail "external.host must contain {id}, because each broker has a separate load balancer." }}
+  {{- end }}
+{{- end }}
+{{- if and .networkPolicy.enabled .podMonitor.enabled (not .networkPolicy.monitoring) }}
+  {{- fail "The NetworkPolicy would block Prometheus. Select its pods in networkPolicy.monitoring." }}
+{{- end }}
+{{- if and .prometheusRule.enabled (not .podMonitor.enabled) }}
+  {{- fail "prometheusRule.enabled needs podMonitor.enabled, because the rules select the metrics by its job label." }}
+{{- end }}
+{{- if and (not .objectStore.url) (or .objectStore.endpoint .objectStore.region .objectStore.secretName) }}
+  {{- fail "The values in objectStore have no effect without objectStore.url. Set it to s3://BUCKET/PREFIX." }}
+{{- end }}
+{{- if hasKey (.podLabels | default dict) "app" }}
+  {{- fail "podLabels must not contain app, which selects the pods. Use another label." }}
+{{- end }}
+{{- $managed := dict
+  "brokers and controllers" (list "node.id" "broker.id" "process.roles" "broker.processes" "broker.processes.port.step" "controller.quorum.bootstrap.servers" "controller.quorum.voters" "log.dir" "log.dirs" "metadata.log.dir")
+  "listenAddress and external" (list "listeners" "advertised.listeners" "http.listener" "inter.broker.listener.name" "controller.listener.names")
+  "tls" (list "listener.security.protocol.map" "ssl.keystore.location" "ssl.key.location" "ssl.truststore.location")
+  "sasl" (ternary (list "sasl.jaas.config" "super.users" "authorizer.class.name") (list "sasl.jaas.config") .sasl.enabled)
+  "racks" (ternary (list "broker.rack") (list) .racks.enabled)
+  "objectStore" (list "remote.log.storage.url" "remote.log.storage.endpoint" "remote.log.storage.region")
+}}
+{{- range $instead, $keys := $managed }}
+  {{- range $keys }}
+    {{- if hasKey $.Values.config . }}
+      {{- fail (printf "The chart sets %s. Remove it from config, and use the values %s." . $instead) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,42 @@
+/** Finds Helm and the Kubernetes programs in PATH, or installs them from conda-forge into the download cache. */
+import { existsSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { cachedDownload } from '../download-cache.ts'
+import { isInstalled, outputOf } from '../external-programs.ts'
+
+const packages = {
+  helm: 'kubernetes-helm',
+  etcd: 'etcd',
+  kubectl: 'kubernetes-client',
+  'kube-apiserver': 'kubernetes-server',
+}
+
+type Program = keyof typeof packages
+
+function findInPath(name: string): string | undefined {
+  const paths = (process.env['PATH'] ?? '').split(delimiter).map((dir) => join(dir, name))
+  return paths.find((path) => existsSync(path))
+}
+
+/** Whether this is a full run, and the programs are installed or can be. */
+export function canRun(...names: readonly Program[]): boolean {
+  if (process.env['INTEROP'] !== 'all') return false
+  return (
+    names.every((name) => findInPath(name) !== undefined) || isInstalled('micromamba', '--version')
+  )
+}
+
+export async function programPath(name: Program): Promise<string> {
+  const found = findInPath(name)
+  if (found !== undefined) return found
+  const dir = await cachedDownload(packages[name], async (into) =>
+    outputOf(
+      'micromamba',
+      ['create', '-y', '-p', join(into, 'env'), '-c', 'conda-forge', packages[name]],
+      {
+        limitMs: 400_000,
+      },
+    ),
+  )
+  return join(dir, 'env', 'bin', name)
+}
