@@ -277,6 +277,7 @@ function settingsOf(planned: PlannedNode, shape: NodesShape): Settings {
   const voters = shape.nodes.filter((node) => node.roles.includes('controller'))
   const values = {
     ...shape.settings,
+    ...(planned.rack !== undefined && { 'broker.rack': planned.rack }),
     'node.id': String(planned.id),
     'process.roles': roles.join(','),
     listeners: [

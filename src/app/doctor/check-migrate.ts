@@ -49,7 +49,7 @@ const brokerFeatures: Readonly<Record<string, RegExp>> = {
   'create.topic.policy.class.name': /^$/,
   'alter.config.policy.class.name': /^$/,
   'client.quota.callback.class': /^$/,
-  'replica.selector.class': /^$/,
+  'replica.selector.class': /^$|^org\.apache\.kafka\.common\.replica\.RackAwareReplicaSelector$/,
   'sasl.kerberos.service.name': /^$/,
 }
 

@@ -1,6 +1,6 @@
 /**
- * Fetch: a consumer reads committed batches from partition leaders. Modeled on Kafka's Fetch v13 and later, with topic
- * IDs and leader epoch fencing (KIP-320).
+ * Fetch: a consumer reads committed batches from partition leaders, or from followers in its rack (KIP-392). Modeled on
+ * Kafka's Fetch v13 and later, with topic IDs and leader epoch fencing (KIP-320).
  */
 import {
   count,
@@ -8,6 +8,7 @@ import {
   error,
   kafkaOnly,
   list,
+  nodeId,
   trueOrAbsent,
   offset,
   optional,
@@ -15,6 +16,7 @@ import {
   producerId,
   records,
   shape,
+  text,
   topicId,
   type Value,
   enumOf,
@@ -40,6 +42,8 @@ export const partitionFetch = shape({
   bytesMax: count,
   /** The records of the previous response failed their CRC check, so the leader must verify its data on disk. */
   isSuspect: optional(trueOrAbsent),
+  /** The leader must serve this partition itself, because the consumer has just failed to read from a follower. */
+  isLeaderOnly: optional(trueOrAbsent),
 })
 export type PartitionFetch = Value<typeof partitionFetch>
 
@@ -51,6 +55,8 @@ export const partitionFetched = shape({
   highWatermark: offset,
   lastStableOffset: offset,
   logStartOffset: offset,
+  /** The broker to fetch this partition from instead: a follower in the consumer's rack, or the leader again. */
+  preferredReadReplica: optional(nodeId),
   /** The aborted transactions among the records. Present only if the request sets `skipsAborted`. */
   aborted: kafkaOnly(list(shape({ producerId, first: offset }))),
   /**
@@ -74,7 +80,11 @@ export const fetch = {
      * receive empty batches in their place.
      */
     skipsAborted: kafkaOnly(trueOrAbsent),
+    /** A follower also reports partitions that have nothing new, because only a leader serves ListOffsets. */
+    needsAllOffsets: kafkaOnly(trueOrAbsent),
     partitions: list(partitionFetch),
+    /** The consumer's rack. Without one, only leaders serve the fetch. */
+    rack: optional(text),
   }),
   /**
    * Only partitions that have something new. A partition has no records if the response had already reached its size

@@ -55,7 +55,8 @@ const fractionMin = 1 / 8
 const coldCountMax = 4
 
 /**
- * Plans the next fetches. `leaderOf` returns a partition's leader, and sets the reader's `retryAtMs` if there is none.
+ * Plans the next fetches. `leaderOf` returns the broker that serves a partition: its leader, or the follower that the
+ * leader named. It sets the reader's `retryAtMs` if there is none.
  */
 export function planFetches(input: {
   readonly readers: Iterable<PartitionReader>

@@ -14,6 +14,7 @@ export interface PartitionLeader {
   readonly topicId: TopicId
   readonly leader: NodeId | undefined
   readonly leaderEpoch: Epoch
+  readonly isr: readonly NodeId[]
 }
 
 interface CacheEntry<T> {
@@ -83,6 +84,11 @@ export class MetadataCache {
     const topic = this.topic(name)
     const found = topic?.partitions[partition]
     if (topic?.id === undefined || found === undefined) return undefined
-    return { topicId: topic.id, leader: found.leader, leaderEpoch: found.leaderEpoch }
+    return {
+      topicId: topic.id,
+      leader: found.leader,
+      leaderEpoch: found.leaderEpoch,
+      isr: found.isr,
+    }
   }
 }

@@ -17,6 +17,7 @@ import {
   completeBatchBytes,
 } from '../record/batch-header.ts'
 import { type CompressionName } from '../record/compression.ts'
+import { ReadReplica } from './read-replica.ts'
 
 /** A fetched, verified batch. */
 export interface StoredBatch {
@@ -32,6 +33,7 @@ export interface StoredBatch {
 export class PartitionReader {
   readonly topic: string
   readonly partition: PartitionIndex
+  readonly replica = new ReadReplica()
   /** ID of the topic to which the offsets belong, once known. */
   topicId: TopicId | undefined
   isPaused = false

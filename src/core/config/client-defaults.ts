@@ -5,6 +5,7 @@ const mib = 1_048_576
 export const clientDefaults = {
   bootstrap: '127.0.0.1:7092',
   clientId: 'sluice',
+  rack: '',
   connectTimeoutMs: 10_000,
   refusedTimeoutMs: 1e9,
   requestTimeoutMs: 30_000,

@@ -108,7 +108,7 @@ const ignoredKeyList = `
   producer.id.expiration.check.interval.ms producer.purgatory.purge.interval.requests queued.max.request.bytes
   queued.max.requests quota.window.num quota.window.size.seconds remote.fetch.max.wait.ms
   remote.list.offsets.request.timeout.ms replica.fetch.backoff.ms replica.fetch.max.bytes
-  replica.fetch.min.bytes replica.high.watermark.checkpoint.interval.ms replica.selector.class
+  replica.fetch.min.bytes replica.high.watermark.checkpoint.interval.ms
   replica.socket.receive.buffer.bytes replica.socket.timeout.ms replication.quota.window.num
   replication.quota.window.size.seconds request.timeout.ms reserved.broker.max.id server.max.startup.time.ms
   share.coordinator.append.linger.ms share.coordinator.cached.buffer.max.bytes

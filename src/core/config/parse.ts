@@ -18,6 +18,7 @@ import {
 import { nearestWord } from './nearest.ts'
 import { protocolNamed, validateInterBrokerProtocol } from './security-protocol.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings, settings } from './settings.ts'
+import { rackAwareSelector } from './settings/replication-settings.ts'
 import { isSettingKey } from './settings/topic-settings.ts'
 import { isSecret, parseSettingValue, type SettingValue, unquoted } from './value.ts'
 
@@ -95,7 +96,11 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
     layers.map((layer) => securityErrorIn(layer, values)).find((one) => one !== undefined) ??
     interBrokerError(layers, values)
   if (securityError !== undefined) return { ok: false, message: securityError }
-  const warnings = [...layers.flatMap(ignoredKeyWarnings), ...listenerCaseWarnings(values)]
+  const warnings = [
+    ...layers.flatMap(ignoredKeyWarnings),
+    ...listenerCaseWarnings(values),
+    ...selectorWarnings(values),
+  ]
   return { ok: true, settings: values, sourced, warnings }
 }
 
@@ -262,6 +267,13 @@ function listenerValuesIn(
 
 function identity(key: string): string {
   return key
+}
+
+function selectorWarnings({ 'replica.selector.class': selector }: Settings): readonly string[] {
+  if (selector === '' || selector === rackAwareSelector) return []
+  return [
+    `Setting replica.selector.class is ignored, because Sluice cannot load ${selector}: consumers fetch from the leader. To let them fetch from followers, set it to ${rackAwareSelector}.`,
+  ]
 }
 
 function ignoredKeyWarnings({ values, where, nameOf = identity }: SettingLayer): readonly string[] {

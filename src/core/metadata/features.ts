@@ -34,6 +34,9 @@ export const extensionsLevel = 4
  */
 export const schedulesLevel = 5
 
+/** Builds that support this level serve consumers as followers (KIP-392), whichever level is finalized. */
+const followerReadsLevel = 5
+
 /**
  * At level 2, Kafka producers get a new epoch with each transaction, so that a delayed record of one transaction cannot
  * join the next (KIP-890). Sluice's own producers always do.
@@ -93,6 +96,11 @@ export function requireLevel(
 /** The range of levels that a broker registered for a feature. */
 export function levelsOfBroker({ features }: BrokerRegistration, name: string): FeatureLevels {
   return features.find((each) => each.name === name) ?? { name, ...firstLevel }
+}
+
+/** Whether a consumer may be redirected to this broker. Older builds reject its fetches unless they are the leader. */
+export function servesFollowerReads(broker: BrokerRegistration): boolean {
+  return levelsOfBroker(broker, metadataVersionFeature).max >= followerReadsLevel
 }
 
 /** Returns each feature's finalized level, and the range that all brokers support. */

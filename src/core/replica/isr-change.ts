@@ -12,6 +12,8 @@ export interface FollowerProgress {
   readonly durableOffset: Offset | undefined
   /** 0 until the follower fetches in this leader epoch. */
   readonly logStartOffset: Offset
+  /** The follower's own high watermark, or 0 until it fetches in this leader epoch. */
+  readonly highWatermark: Offset
   /** When the follower was last caught up with the leader's log end offset. */
   readonly caughtUpAtMs: number
   /** The time of the last fetch, and the leader's log end offset at that time. */

@@ -42,6 +42,7 @@ export interface FollowerFetch {
   readonly brokerEpoch: BrokerEpoch
   readonly durableOffset: Offset
   readonly logStartOffset: Offset
+  readonly highWatermark: Offset
   readonly nowMs: number
 }
 
@@ -195,6 +196,7 @@ export class Leader {
       brokerEpoch: fetch.brokerEpoch,
       durableOffset: fetch.durableOffset,
       logStartOffset: fetch.logStartOffset,
+      highWatermark: fetch.highWatermark,
       caughtUpAtMs: Math.max(caughtUpAtMs, known.caughtUpAtMs),
       fetchedAtMs: fetch.nowMs,
       endAtFetch: end,
@@ -374,6 +376,7 @@ export class Leader {
       brokerEpoch,
       durableOffset: undefined,
       logStartOffset: offset(0),
+      highWatermark: offset(0),
       caughtUpAtMs: nowMs,
       fetchedAtMs: nowMs,
       endAtFetch: this.#log.endOffset(),

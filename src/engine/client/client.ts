@@ -2,6 +2,7 @@
  * The platform-independent client: one view of a cluster, shared by its producers, consumers and admin client. It
  * performs I/O only through ports, so the simulator runs it unchanged.
  */
+import { fitsKafkaString, stringBytesMax } from '../../core/api/request-limits.ts'
 import { parseAddresses } from '../../core/client/address.ts'
 import {
   clientLimits,
@@ -32,6 +33,11 @@ export interface ClientOptions {
   readonly bootstrap?: string | readonly string[]
   /** Client ID, shown in broker logs. Default `sluice`. */
   readonly clientId?: string
+  /**
+   * Rack or availability zone of this client, like Kafka's `client.rack`. If the brokers set `replica.selector.class`,
+   * consumers and Streams applications fetch from an in-sync replica whose `broker.rack` is the same. Default: none.
+   */
+  readonly rack?: string
   /** Timeout for the initial connection to the cluster, in ms. Default 10 000. */
   readonly connectTimeoutMs?: number
   /**
@@ -62,8 +68,10 @@ export class ClusterClient {
     const full = withDefaults<ClientOptions>(clientDefaults, options)
     const bootstrap = parseAddresses(full.bootstrap)
     if (!bootstrap.ok) throw new SluiceError('INVALID_ARGUMENT', bootstrap.message)
+    checkRack(full.rack)
     this.#cluster = new ClusterView(ports, {
       clientId: full.clientId,
+      rack: full.rack,
       bootstrap: bootstrap.addresses,
       connectTimeoutMs: full.connectTimeoutMs,
       refusedTimeoutMs: full.refusedTimeoutMs,
@@ -212,6 +220,12 @@ export function withDefaults<T extends object>(defaults: Required<T>, options: T
     checkChoice(name, value)
   }
   return { ...defaults, ...Object.fromEntries(given) }
+}
+
+function checkRack(rack: unknown): void {
+  if (typeof rack === 'string' && rack.isWellFormed() && fitsKafkaString(rack)) return
+  const message = `rack must be a string of valid Unicode and at most ${stringBytesMax} bytes, such as 'eu-west-1a'`
+  throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
 function checkRange(name: string, value: unknown): void {

@@ -17,6 +17,9 @@ const equivalents: Readonly<Record<string, string>> = {
   ssl: 'new Client({ tls })',
   logLevel: 'new Client({ logger })',
   logCreator: 'new Client({ logger })',
+  rack: 'new Client({ rack })',
+  rackId: 'new Client({ rack })',
+  clientRack: 'new Client({ rack })',
   // Producer options.
   'acks: -1': "acks: 'all'",
   messages: "producer.sendMany('orders', records)",

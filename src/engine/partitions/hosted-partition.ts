@@ -69,6 +69,8 @@ export class HostedPartition {
   readonly counts = { records: 0, bytes: 0, isrShrinks: 0, isrExpands: 0 }
   /** The `uncleanElectionCount` at which this follower's log was last checked. */
   uncleanElectionsChecked = 0
+  /** When this replica last appended records as a follower. */
+  followerAppendAtMs = -Infinity
   /** True while the partition accepts only records from a backup. */
   isRestoring = false
   /** True if the last applied image contained this incarnation's registration. */
@@ -240,6 +242,7 @@ export class HostedPartition {
   /** Appends fetched batches as a follower. Resolves when they are durable. */
   async appendAsFollower(bytes: Uint8Array): Promise<Offset> {
     assert(this.producers.isCurrent(), 'a follower appended before its producer state was loaded')
+    this.followerAppendAtMs = this.#clock.nowMs()
     const durable = this.log.appendFetched(bytes)
     this.producers.appended(bytes)
     return durable

@@ -10,6 +10,7 @@ export interface PlannedNode {
   readonly roles: readonly ('broker' | 'controller')[]
   /** Additional listeners outside the simulated network, in the format of the `listeners` setting. */
   readonly listeners?: readonly string[]
+  readonly rack?: string | undefined
 }
 
 export type FaultKind =
@@ -67,6 +68,8 @@ export interface ClusterShape extends NodesShape {
   }
   /** Additional settings for all topics, including those of the scenario's own workload. */
   readonly topicConfig?: Readonly<Record<string, string>>
+  /** The rack of the workload's consumers. If set, they fetch from followers. */
+  readonly clientRack?: string
   readonly producerCount: number
   /** Whether other topics are created and deleted during the run. */
   readonly hasTopicChurn: boolean

@@ -6,8 +6,8 @@ export const clusterMutants: readonly Mutant[] = [
     // The two offsets differ only when a leader loses its role with writes in flight and then follows the new leader.
     name: "the leader counts a follower's fetch offset instead of its durable offset",
     file: 'src/engine/broker/replication/replica-fetch-sessions.ts',
-    find: 'const { durableOffset, logStartOffset } = position',
-    replacement: 'const { fetchOffset: durableOffset, logStartOffset } = position',
+    find: 'const { durableOffset, logStartOffset, highWatermark } = position',
+    replacement: 'const { fetchOffset: durableOffset, logStartOffset, highWatermark } = position',
     scenario: 'cluster',
     seedCountMax: 60,
   },

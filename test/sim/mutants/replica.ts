@@ -19,6 +19,7 @@ export const replicaMutants: readonly Mutant[] = [
         brokerEpoch: state.session.brokerEpoch,
         durableOffset: hosted.log.endOffset(),
         logStartOffset: hosted.log.startOffset(),
+        highWatermark: position.highWatermark,
         nowMs: this.#deps.clock.nowMs(),
       })`,
     scenario: 'cluster',

@@ -1,8 +1,11 @@
 /** Settings of partition replication. */
-import { boolean, int } from '../define.ts'
+import { boolean, int, text } from '../define.ts'
 
 const kib = 1024
 const mib = 1024 * 1024
+
+/** The value of `replica.selector.class` that enables fetch from follower (KIP-392). */
+export const rackAwareSelector = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
 export const replicationSettings = {
   'default.replication.factor': int(
@@ -41,5 +44,10 @@ export const replicationSettings = {
     10_000,
     'Time after which a follower that has not caught up is removed from the ISR, in ms.',
     { min: 100 },
+  ),
+  'replica.selector.class': text(
+    'static',
+    '',
+    `Set to ${rackAwareSelector} to let consumers fetch from an in-sync follower in their own rack. With any other value, consumers fetch from the leader.`,
   ),
 } as const

@@ -41,6 +41,8 @@ export const fetch = kafkaApi(fetchApi, {
         isolation: request.isolationLevel === 1 ? 'committed' : 'uncommitted',
         skipsAborted: true,
         partitions: entries,
+        ...(request.rackId !== '' && { rack: request.rackId }),
+        ...(request.rackId !== '' && !fetchContext.isIncremental && { needsAllOffsets: true }),
       },
       timeoutMs: Math.max(0, request.maxWaitMs) + 30_000,
       next: (outcome) => {
@@ -174,6 +176,7 @@ function responseOf(requested: SessionPartition, update: PartitionFetched): Part
     highWatermark,
     lastStableOffset,
     logStartOffset,
+    preferredReadReplica: update.preferredReadReplica ?? -1,
     abortedTransactions:
       aborted?.map(({ producerId, first }) => ({ producerId, firstOffset: first })) ?? null,
     records,

@@ -8,7 +8,7 @@ import type {
   PartitionFetch,
   PartitionFetched,
 } from '../../../core/api/fetch.ts'
-import { MalformedBytesError } from '../../../base/bytes.ts'
+import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
 import { fetchBytesMax } from '../limits.ts'
 import {
   fetchedMessage,
@@ -16,7 +16,7 @@ import {
   readFetched,
   readFetchedList,
 } from './fetch-response-codec.ts'
-import { readEpoch, readOffset, readPartition, readTopicId } from './branded-values.ts'
+import { readEpoch, readNodeId, readOffset, readPartition, readTopicId } from './branded-values.ts'
 import {
   bytesSize,
   intSize,
@@ -31,11 +31,13 @@ const isolations: readonly Isolation[] = ['committed', 'uncommitted']
 
 export function fetchRequestMessage(request: FetchRequest): WireMessage {
   const isolation = isolations.indexOf(request.isolation)
+  const rack = request.rack === undefined ? undefined : utf8(request.rack)
   let length =
     intSize(request.waitMsMax) +
     intSize(request.bytesMin) +
     intSize(request.bytesMax) +
-    intSize(isolation)
+    intSize(isolation) +
+    (rack === undefined ? 0 : messageSize(rack.length))
   for (const entry of request.partitions) length += messageSize(partitionFetchSize(entry))
   return new SizedMessage(length, (writer) => {
     writer.int(1, request.waitMsMax)
@@ -49,8 +51,11 @@ export function fetchRequestMessage(request: FetchRequest): WireMessage {
       writer.int(3, entry.fetchOffset)
       writer.optionalInt(4, entry.leaderEpoch)
       writer.int(5, entry.bytesMax)
-      writer.optionalInt(6, suspectFlag(entry))
+      writer.optionalInt(6, flagOf(entry.isSuspect))
+      writer.optionalInt(7, flagOf(entry.isLeaderOnly))
     }
+    if (rack?.length === 0) writer.fieldHeader(6, 0)
+    else if (rack !== undefined) writer.bytes(6, rack)
   })
 }
 
@@ -62,16 +67,25 @@ export function readFetchRequest(bytes: Buffer): FetchRequest {
   let bytesMin = 0
   let bytesMax = 0
   let isolation: Isolation | undefined = 'committed'
+  let rack: string | undefined
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 8) waitMsMax = reader.int()
     else if (tag === 16) bytesMin = reader.int()
     else if (tag === 24) bytesMax = reader.int()
     else if (tag === 32) isolation = isolations[reader.int()]
     else if (tag === 42) partitions.push(readPartitionFetch(reader.message()))
+    else if (tag === 50) rack = reader.text()
     else reader.skip(tag)
   }
   if (isolation === undefined) throw new MalformedBytesError('an unknown isolation')
-  return { waitMsMax, bytesMin, bytesMax: Math.min(bytesMax, fetchBytesMax), isolation, partitions }
+  return {
+    waitMsMax,
+    bytesMin,
+    bytesMax: Math.min(bytesMax, fetchBytesMax),
+    isolation,
+    partitions,
+    ...(rack !== undefined && { rack }),
+  }
 }
 
 /** Encodes a response lazily: the records are copied only when the message is written. */
@@ -88,11 +102,15 @@ const specificFields: SpecificFields<PartitionFetched> = {
   size: (fetched) =>
     intSize(fetched.highWatermark) +
     intSize(fetched.lastStableOffset) +
-    intSize(fetched.logStartOffset),
+    intSize(fetched.logStartOffset) +
+    optionalIntSize(fetched.preferredReadReplica),
   write: (writer, fetched) => {
     writer.int(4, fetched.highWatermark)
     writer.int(5, fetched.lastStableOffset)
     writer.int(6, fetched.logStartOffset)
+  },
+  writeLast: (writer, fetched) => {
+    writer.optionalInt(8, fetched.preferredReadReplica)
   },
 }
 
@@ -103,13 +121,14 @@ function partitionFetchSize(entry: PartitionFetch): number {
     intSize(entry.fetchOffset) +
     optionalIntSize(entry.leaderEpoch) +
     intSize(entry.bytesMax) +
-    optionalIntSize(suspectFlag(entry))
+    optionalIntSize(flagOf(entry.isSuspect)) +
+    optionalIntSize(flagOf(entry.isLeaderOnly))
   )
 }
 
 // Returns undefined to omit the field.
-function suspectFlag({ isSuspect }: PartitionFetch): number | undefined {
-  return isSuspect === true ? 1 : undefined
+function flagOf(isSet: true | undefined): number | undefined {
+  return isSet === true ? 1 : undefined
 }
 
 function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
@@ -119,6 +138,7 @@ function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
   let leaderEpoch: number | undefined
   let bytesMax = 0
   let isSuspect = false
+  let isLeaderOnly = false
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 10) id = reader.ascii()
     else if (tag === 16) partition = reader.int()
@@ -126,6 +146,7 @@ function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
     else if (tag === 32) leaderEpoch = reader.int()
     else if (tag === 40) bytesMax = reader.int()
     else if (tag === 48) isSuspect = reader.int() !== 0
+    else if (tag === 56) isLeaderOnly = reader.int() !== 0
     else reader.skip(tag)
   }
   return {
@@ -135,6 +156,7 @@ function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
     ...(leaderEpoch !== undefined && { leaderEpoch: readEpoch(leaderEpoch) }),
     bytesMax,
     ...(isSuspect && { isSuspect }),
+    ...(isLeaderOnly && { isLeaderOnly }),
   }
 }
 
@@ -142,10 +164,12 @@ function readPartitionFetched(reader: ProtobufReader): PartitionFetched {
   let highWatermark = 0
   let lastStableOffset = 0
   let logStartOffset = 0
+  let replica: number | undefined
   const fetched = readFetched(reader, (tag, fieldReader) => {
     if (tag === 32) highWatermark = fieldReader.int()
     else if (tag === 40) lastStableOffset = fieldReader.int()
     else if (tag === 48) logStartOffset = fieldReader.int()
+    else if (tag === 64) replica = fieldReader.int()
     else return false
     return true
   })
@@ -154,5 +178,6 @@ function readPartitionFetched(reader: ProtobufReader): PartitionFetched {
     highWatermark: readOffset(highWatermark),
     lastStableOffset: readOffset(lastStableOffset),
     logStartOffset: readOffset(logStartOffset),
+    ...(replica !== undefined && { preferredReadReplica: readNodeId(replica) }),
   }
 }

@@ -2,8 +2,10 @@
  * Handles consumer fetches, which read up to the high watermark or the last stable offset. A long poll waits in the
  * purgatory and is retried whenever one of its partitions changes, until its deadline. A fetch that has other data to
  * return never waits for the object store, and a later fetch returns the remote records.
+ *
+ * Leaders and followers read in the same way. `read-replica.ts` decides which of them serves a consumer.
  */
-import { offset, type Offset } from '../../../base/id.ts'
+import { offset, type NodeId, type Offset } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../../core/api/error-code.ts'
 import {
   type FetchRequest,
@@ -14,6 +16,7 @@ import {
 } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
+import { type PartitionRegistration } from '../../../core/metadata/image/image.ts'
 import { canCompleteFetch } from '../../../core/replica/delayed-operations.ts'
 import { hideAborted, withMarkers } from '../../../core/replica/hide-aborted.ts'
 import { type AbortedRange } from '../../../core/replica/transactions.ts'
@@ -23,32 +26,57 @@ import { type BrokerDeps } from '../broker-deps.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type RemoteQuery, type RemoteRead } from '../../partitions/remote-records.ts'
 import { notHosted } from './not-hosted.ts'
+import { checkFollower, isFollowerRead, type NotServed, selectFollower } from './read-replica.ts'
 
 /** A response with less than this fraction of its byte limit left counts as full, since few batches would fit. */
 const freeFractionMin = 1 / 8
 /** The most partitions that one request reads concurrently. Matches the read concurrency of a log directory. */
 const concurrentReadsMax = 8
+/**
+ * How long a follower holds a response that only sends the consumer back. Kafka's consumers follow a redirect without
+ * backoff, and the leader may name this follower again until it learns what the follower knows.
+ */
+const sendBackDelayMs = 100
 
 export async function fetch(
   deps: BrokerDeps,
   request: FetchRequest,
   context: RequestContext,
 ): Promise<Outcome<FetchResponse>> {
-  const deadlineAtMs = Math.min(context.deadlineAtMs, deps.ports.clock.nowMs() + request.waitMsMax)
+  let deadlineAtMs = Math.min(context.deadlineAtMs, deps.ports.clock.nowMs() + request.waitMsMax)
   const mayWait = deps.purgatory.hasCapacity('look')
   for (;;) {
     const seen = readableEnds(deps, request)
     const arrivals = deps.tiers && remoteArrivalCounts(deps, request)
-    const partitions = await readAll(deps, request)
+    const followed = request.rack === undefined ? undefined : followedStates(deps, request)
+    const partitions = await readAll(deps, request, context)
     const isExpired = context.signal?.aborted === true || deps.ports.clock.nowMs() >= deadlineAtMs
     if (isExpired || !mayWait || isEnough(partitions, request)) {
       return { ok: true, value: { partitions } }
     }
+    if (partitions.some(({ preferredReadReplica }) => preferredReadReplica !== undefined)) {
+      if (followed?.size === 0) return { ok: true, value: { partitions } }
+      deadlineAtMs = Math.min(deadlineAtMs, deps.ports.clock.nowMs() + sendBackDelayMs)
+    }
     const { isolation } = request
     const { signal } = context
-    const isInTime = await awaitRecords(deps, { seen, arrivals, signal, deadlineAtMs, isolation })
-    if (!isInTime) return { ok: true, value: { partitions: await readAll(deps, request) } }
+    const wait = { seen, arrivals, followed, signal, deadlineAtMs, isolation }
+    if (!(await awaitRecords(deps, wait)))
+      return { ok: true, value: { partitions: await readAll(deps, request, context) } }
   }
+}
+
+/** The state in which each partition was read as a follower. A new leader or ISR ends the wait. */
+type FollowedStates = ReadonlyMap<HostedPartition, PartitionRegistration | undefined>
+
+function followedStates(deps: BrokerDeps, request: FetchRequest): FollowedStates {
+  const states = new Map<HostedPartition, PartitionRegistration | undefined>()
+  for (const entry of request.partitions) {
+    const hosted = deps.partitions.find(entry)
+    if (hosted !== undefined && isFollowerRead(deps, request, hosted))
+      states.set(hosted, hosted.state.registration())
+  }
+  return states
 }
 
 /**
@@ -103,15 +131,25 @@ async function awaitRecords(
   wait: {
     readonly seen: ReadonlyMap<HostedPartition, Offset>
     readonly arrivals: ReadonlyMap<HostedPartition, number> | undefined
+    readonly followed: FollowedStates | undefined
     readonly signal: AbortSignal | undefined
     readonly deadlineAtMs: number
     readonly isolation: Isolation
   },
 ): Promise<boolean> {
-  const { seen, arrivals, signal, deadlineAtMs } = wait
-  const hasUpdate = (hosted: HostedPartition): boolean =>
-    canCompleteFetch(hosted.state, seen.get(hosted) ?? offset(0), readLimit(hosted, wait)) ||
-    (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.remote()?.arrivalCount)
+  const { seen, arrivals, followed, signal, deadlineAtMs } = wait
+  const hasUpdate = (hosted: HostedPartition): boolean => {
+    const from = seen.get(hosted) ?? offset(0)
+    const end = readLimit(hosted, wait)
+    if (followed?.has(hosted) === true)
+      return (
+        end > from || hosted.isDropped() || followed.get(hosted) !== hosted.state.registration()
+      )
+    return (
+      canCompleteFetch(hosted.state, from, end) ||
+      (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.remote()?.arrivalCount)
+    )
+  }
   if ([...seen.keys()].some(hasUpdate)) return true
   return new Promise((resolve) => {
     deps.purgatory.delay({
@@ -131,14 +169,15 @@ async function awaitRecords(
 }
 
 /** What to read from one partition. */
-interface ReadPlan {
+interface ReadPlan extends NotServed {
   readonly entry: PartitionFetch
   readonly hosted?: HostedPartition
-  readonly error?: ItemError
   /** The offset to read up to. Undefined if there is an error or nothing to read. */
   readonly upTo?: Offset
   /** The aborted transactions below `upTo`. Captured now, because a truncation during the read would drop them. */
   readonly aborted?: readonly AbortedRange[]
+  /** Set on a follower, whose log may be truncated and refilled during the read. The generation then changes. */
+  readonly followerGeneration?: number
 }
 
 /** The byte limit of a response and how much of it remains. */
@@ -155,6 +194,7 @@ interface ResponseBudget {
 async function readAll(
   deps: BrokerDeps,
   request: FetchRequest,
+  context: RequestContext,
 ): Promise<readonly PartitionFetched[]> {
   const fetchBytesMax = dynamicSetting(deps.metadata.current(), deps.viewer, 'fetch.max.bytes')
   const bytesMax = Math.min(request.bytesMax, fetchBytesMax)
@@ -169,7 +209,7 @@ async function readAll(
       plans = []
       planned = { count: 0, bytes: 0 }
     }
-    const plan = planRead(deps, request, entry)
+    const plan = planPartition(deps, request, entry, context)
     if (plan === undefined) continue
     plans.push(plan)
     if (plan.upTo === undefined) continue
@@ -181,17 +221,40 @@ async function readAll(
 }
 
 /** Returns undefined if the partition has nothing to report. */
-function planRead(
+function planPartition(
   deps: BrokerDeps,
   request: FetchRequest,
   entry: PartitionFetch,
+  { listener }: RequestContext,
 ): ReadPlan | undefined {
   const hosted = deps.partitions.find(entry)
+  if (hosted !== undefined && isFollowerRead(deps, request, hosted)) {
+    const notServed = checkFollower(deps, hosted, entry)
+    if (notServed !== undefined) return { entry, hosted, ...notServed }
+    const plan = planRead(deps, request, hosted, entry)
+    if (plan === undefined) return request.needsAllOffsets && { entry, hosted }
+    return { ...plan, followerGeneration: hosted.producers.generation() }
+  }
   if (hosted !== undefined && request.isolation === 'committed')
     resignIfMarkerMayBeLost(deps, hosted, entry)
   const error = validate(deps, hosted, entry)
   if (hosted === undefined) return { entry, ...(error && { error }) }
   if (error !== undefined) return { entry, hosted, error }
+  const { rack } = request
+  if (rack !== undefined && entry.isLeaderOnly !== true) {
+    const preferredReadReplica = selectFollower(deps, hosted, entry, { rack, listener })
+    if (preferredReadReplica !== undefined) return { entry, hosted, preferredReadReplica }
+  }
+  return planRead(deps, request, hosted, entry)
+}
+
+/** Plans the read of a replica that serves the fetch. Returns undefined if it has nothing new. */
+function planRead(
+  deps: BrokerDeps,
+  request: FetchRequest,
+  hosted: HostedPartition,
+  entry: PartitionFetch,
+): ReadPlan | undefined {
   const upTo = readLimit(hosted, request)
   if (upTo <= entry.fetchOffset) {
     // An open transaction blocks these records, but the response still reports the high watermark.
@@ -250,10 +313,20 @@ async function readConcurrently(
         : readOne(deps, hosted, { entry, upTo, bytesMax: budget.bytesLeft }),
     ),
   )
-  return plans.flatMap(({ entry, hosted, error, upTo, aborted }, index) => {
+  return plans.flatMap((plan, index) => {
+    const { entry, hosted, upTo, aborted, followerGeneration } = plan
     const read = reads[index]
     if (hosted === undefined || upTo === undefined || read === undefined)
-      return fetchedOf(entry, { ...(hosted && { hosted }), ...(error && { error }) })
+      return fetchedOf(entry, { hosted, error: plan.error }, plan.preferredReadReplica)
+    if (followerGeneration !== undefined) {
+      const notServed = checkFollower(deps, hosted, entry)
+      if (notServed !== undefined || followerGeneration !== hosted.producers.generation())
+        return fetchedOf(
+          entry,
+          { hosted, error: notServed?.error },
+          notServed?.preferredReadReplica,
+        )
+    }
     if ('code' in read) return fetchedOf(entry, { hosted, error: read })
     const isRemote = 'aborted' in read
     // While remote records are loading, report the offsets so that the consumer knows that it is behind.
@@ -354,11 +427,12 @@ function validate(
 function fetchedOf(
   entry: PartitionFetch,
   outcome: {
-    readonly hosted?: HostedPartition
-    readonly error?: ItemError
+    readonly hosted: HostedPartition | undefined
+    readonly error?: ItemError | undefined
     readonly records?: readonly Uint8Array[]
     readonly aborted?: PartitionFetched['aborted']
   },
+  preferredReadReplica?: NodeId,
 ): PartitionFetched {
   const { hosted, error, records, aborted } = outcome
   const highWatermark = hosted?.state.highWatermark() ?? offset(0)
@@ -369,6 +443,7 @@ function fetchedOf(
     highWatermark,
     lastStableOffset: hosted?.lastStableOffset() ?? offset(0),
     logStartOffset: hosted?.firstOffset() ?? offset(0),
+    ...(preferredReadReplica !== undefined && { preferredReadReplica }),
     ...(aborted !== undefined && { aborted }),
     records: records ?? [],
   }

@@ -229,11 +229,11 @@ export class ReplicaFetchSessions {
     const { replicaId, brokerEpoch: epoch } = state.session
     const fetcher = { replicaId, brokerEpoch: epoch }
     const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
-    const { durableOffset, logStartOffset } = position
+    const { durableOffset, logStartOffset, highWatermark } = position
     const fetch = { brokerId: replicaId, brokerEpoch: epoch, nowMs: this.#deps.clock.nowMs() }
     const hasMoved =
       verdict.type === 'serve' &&
-      leader.followerFetched({ ...fetch, durableOffset, logStartOffset })
+      leader.followerFetched({ ...fetch, durableOffset, logStartOffset, highWatermark })
     if (isCorruptBeforeDivergence(verdict, position)) leader.followerReportedCorruption(fetch)
     else if (verdict.type !== 'serve') return
     this.#deps.isr.maybeUpdateIsr(hosted)

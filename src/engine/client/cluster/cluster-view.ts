@@ -75,6 +75,8 @@ export class ClusterView {
   /** Reports why this client's operations are waiting. */
   readonly waits: LongWaits
   readonly ignored: IgnoredArguments
+  /** The client's rack, or an empty string. */
+  readonly rack: string
   readonly #lifecycle: Lifecycle
   readonly #clientId: string
   readonly #bootstrap: readonly Address[]
@@ -96,6 +98,7 @@ export class ClusterView {
     ports: ClientPorts,
     options: {
       readonly clientId: string
+      readonly rack?: string
       readonly bootstrap: readonly Address[]
       readonly connectTimeoutMs: number
       readonly refusedTimeoutMs?: number
@@ -103,6 +106,7 @@ export class ClusterView {
   ) {
     this.ports = ports
     this.#clientId = options.clientId
+    this.rack = options.rack ?? ''
     this.#bootstrap = options.bootstrap
     this.#connectTimeoutMs = options.connectTimeoutMs
     this.#refusedTimeoutMs = options.refusedTimeoutMs ?? Infinity

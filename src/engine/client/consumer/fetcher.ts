@@ -1,6 +1,7 @@
 /**
  * Fetches records for a consumer, like Kafka's `Fetcher`. It resolves start offsets, keeps long polls open to the
- * leaders, fills the partition readers and handles fetch errors. It does not deliver records to the application.
+ * leaders or to the followers that they name, fills the partition readers and handles fetch errors. It does not deliver
+ * records to the application.
  *
  * Invariants: a reader is in at most one request. A response is accepted only if its reader has not been repositioned
  * since the request. A non-retriable error is reported through `takeFailure`.
@@ -19,6 +20,7 @@ import {
   type FetchGroup,
   type FetchInFlight,
 } from '../../../core/client/fetch-planner.ts'
+import { planOffsetReset } from '../../../core/client/offset-reset.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
 import { retryBackoffMs, needsMetadataRefresh } from '../../../core/client/retry-policy.ts'
 import { TransportFault } from '../../ports/fault.ts'
@@ -60,8 +62,6 @@ interface LeaderRequest {
 const suspectAfterMs = 1500
 /** A partition fails after this many consecutive corrupt responses. The first may have been corrupted in transit. */
 const corruptAttemptsMax = 3
-/** An offset is considered beyond the log end only after this many consecutive failed fetches. */
-const beyondEndAttemptsMax = 8
 /** How long an unknown topic is retried, since it may have just been created. */
 const missingTopicMs = 3000
 
@@ -174,7 +174,8 @@ export class Fetcher {
   #fetch(nowMs: number): number {
     const plan = planFetches({
       readers: this.#readers,
-      leaderOf: (reader) => this.#leaderOf(reader),
+      leaderOf: (reader) =>
+        this.#leaderOf(reader) === undefined ? undefined : this.#replicaOf(reader, nowMs),
       inFlight: this.#inFlight,
       limits: this.#options,
       nowMs,
@@ -190,7 +191,7 @@ export class Fetcher {
     return plan.wakeAtMs
   }
 
-  /** Aborts overdue requests to brokers that are no longer the leader. Returns the time of the next check. */
+  /** Aborts overdue requests to brokers that no longer serve their partitions. Returns the time of the next check. */
   #checkSlowRequests(nowMs: number): number {
     let wakeAtMs = Infinity
     for (const request of [...this.#inFlight, ...this.#offsetLookups]) {
@@ -201,18 +202,24 @@ export class Fetcher {
         const why = new SluiceError('BROKER_UNREACHABLE', `${broker} is not responding`)
         const { sinceMs } = request
         this.#cluster.waits.failed({ what: `reading from ${broker}`, why, sinceMs })
-        if (request.readers.some((reader) => this.#hasLeaderChanged(reader, request.broker))) {
+        if (request.readers.some((reader) => this.#hasMoved(reader, request, nowMs)))
           request.abort.abort()
-        }
       }
       wakeAtMs = Math.min(wakeAtMs, request.suspectAtMs)
     }
     return wakeAtMs
   }
 
-  #hasLeaderChanged(reader: PartitionReader, from: NodeId): boolean {
-    const leader = this.#cluster.cache.leaderOf(reader.topic, reader.partition)?.leader
-    return leader !== undefined && leader !== from
+  #hasMoved(reader: PartitionReader, request: LeaderRequest, nowMs: number): boolean {
+    const broker = this.#offsetLookups.has(request)
+      ? this.#cluster.cache.leaderOf(reader.topic, reader.partition)?.leader
+      : this.#replicaOf(reader, nowMs)
+    return broker !== undefined && broker !== request.broker
+  }
+
+  #replicaOf({ topic, partition, replica }: PartitionReader, nowMs: number): NodeId | undefined {
+    const found = this.#cluster.cache.leaderOf(topic, partition)
+    return found && replica.brokerFor(found, nowMs)
   }
 
   #leaderOf(reader: PartitionReader): NodeId | undefined {
@@ -269,20 +276,22 @@ export class Fetcher {
   async #request(group: FetchGroup, signal: AbortSignal): Promise<Outcome<FetchResponse>> {
     const { fetchWaitMsMax, isolation, requestTimeoutMs } = this.#options
     const { bytesMax } = group
-    const partitions = group.readers.flatMap(({ topic, partition, fetchOffset, isSuspect }) => {
+    const { rack } = this.#cluster
+    const nowMs = this.#cluster.ports.clock.nowMs()
+    const partitions = group.readers.flatMap((reader) => {
+      const { topic, partition, fetchOffset, isSuspect } = reader
       const leader = this.#cluster.cache.leaderOf(topic, partition)
       if (leader === undefined || fetchOffset === undefined) return []
       const { topicId, leaderEpoch } = leader
       const where = { topicId, partition, fetchOffset, leaderEpoch, bytesMax }
-      return [isSuspect ? { ...where, isSuspect } : where]
+      const isLeaderOnly = reader.replica.isLeaderOnly(nowMs)
+      return [{ ...where, ...(isSuspect && { isSuspect }), ...(isLeaderOnly && { isLeaderOnly }) }]
     })
     if (partitions.length === 0) throw new TransportFault('cancelled', 'nothing left to fetch')
-    return this.#cluster.request(
-      group.broker,
-      'fetch',
-      { waitMsMax: fetchWaitMsMax, bytesMin: 1, bytesMax, isolation, partitions },
-      { timeoutMs: fetchWaitMsMax + requestTimeoutMs, signal },
-    )
+    const request = { waitMsMax: fetchWaitMsMax, bytesMin: 1, bytesMax, isolation, partitions }
+    const limits = { timeoutMs: fetchWaitMsMax + requestTimeoutMs, signal }
+    const body = rack === '' ? request : { ...request, rack }
+    return this.#cluster.request(group.broker, 'fetch', body, limits)
   }
 
   #onResponse(readers: readonly PartitionReader[], outcome: Outcome<FetchResponse>): void {
@@ -302,7 +311,10 @@ export class Fetcher {
   }
 
   #onRecords(reader: PartitionReader, response: PartitionFetched): void {
-    const { records, highWatermark, lastStableOffset } = response
+    const { records, highWatermark, lastStableOffset, preferredReadReplica: to } = response
+    const nowMs = this.#cluster.ports.clock.nowMs()
+    // The watermarks of a follower that sends the consumer back may be stale.
+    if (to !== undefined && !reader.replica.redirected(to, nowMs)) return
     const [first] = records
     const run = records.length === 1 && first !== undefined ? first : concatBytes(records)
     const problem = reader.accept(run)
@@ -318,8 +330,9 @@ export class Fetcher {
       return
     }
     if (run.length > 0) {
-      reader.lastFetchedAtMs = this.#cluster.ports.clock.nowMs()
+      reader.lastFetchedAtMs = nowMs
       reader.lastFetchedBytes = run.length
+      reader.replica.succeeded()
     }
     const end = this.#options.isolation === 'committed' ? lastStableOffset : highWatermark
     reader.isBehind = (reader.fetchOffset ?? end) < end
@@ -335,6 +348,9 @@ export class Fetcher {
   ): void {
     const { clock, entropy } = this.#cluster.ports
     const nowMs = clock.nowMs()
+    // Corruption on a follower never fails the partition, because the leader has the records too.
+    if (reader.replica.failed(why.code, nowMs) && why.code === 'CORRUPT_MESSAGE')
+      reader.failureCount = 0
     if (reader.failureCount === 0) reader.failingSinceMs = nowMs
     reader.retryAtMs = nowMs + retryBackoffMs(reader.failureCount, entropy.random())
     reader.failureCount += 1
@@ -392,21 +408,17 @@ export class Fetcher {
     if (reader.generation !== generation || fetchOffset === undefined) return
     if (start?.ok !== true || end?.ok !== true) return
     const startOffset = start.value.offset ?? offset(0)
-    const endOffset = end.value.offset ?? startOffset
-    const isGone = fetchOffset < startOffset
-    // A new leader may take a moment to learn the high watermark.
-    if (!isGone && (fetchOffset <= endOffset || reader.failureCount < beyondEndAttemptsMax)) return
-    const { outOfRange } = this.#options
-    if (outOfRange === 'fail' || (!isGone && outOfRange === 'earliest')) {
-      const message = `offset ${fetchOffset} is out of range: the log spans offsets ${startOffset} to ${endOffset}`
-      this.#fail(reader, 'OFFSET_OUT_OF_RANGE', message)
-      return
-    }
-    const to = outOfRange === 'earliest' ? startOffset : endOffset
-    const partitionName = `${topic}-${partition}`
-    const reason = isGone
-      ? `Offsets ${fetchOffset} to ${startOffset - 1} of ${partitionName} were deleted before they were consumed. Resuming at ${to}.`
-      : `Offset ${fetchOffset} of ${partitionName} is beyond the end offset ${endOffset}. Resuming at ${to}.`
+    const plan = planOffsetReset({
+      partitionName: `${topic}-${partition}`,
+      fetchOffset,
+      startOffset,
+      endOffset: end.value.offset ?? startOffset,
+      failureCount: reader.failureCount,
+      policy: this.#options.outOfRange,
+    })
+    if (plan.type === 'fail') this.#fail(reader, 'OFFSET_OUT_OF_RANGE', plan.message)
+    if (plan.type !== 'reset') return
+    const { to, reason } = plan
     const fields = { topic, partition, from: fetchOffset, to, reason }
     this.#cluster.ports.telemetry.log('warn', 'offset-out-of-range', fields)
     this.start(reader, { type: 'offset', offset: to })

@@ -35,6 +35,8 @@ interface FixtureOptions {
   readonly isSplit?: boolean
   /** Settings of every node, by key. */
   readonly settings?: Readonly<Record<string, string>>
+  /** The rack of each node, in the order of their IDs. */
+  readonly racks?: readonly string[]
   /** Log directories of every broker. */
   readonly directories?: readonly string[]
   /** Maximum wall clock skew between two nodes, in ms. Default: two minutes. */
@@ -52,6 +54,7 @@ export async function onCluster(
   {
     isSplit = false,
     settings = {},
+    racks = [],
     directories = ['/data'],
     wallSkewMsMax = 120_000,
     watch,
@@ -61,7 +64,7 @@ export async function onCluster(
   const violations: Violation[] = []
   const cluster = new SimCluster(
     scheduler,
-    shapeOf(nodeCount, { isSplit, settings, directories, wallSkewMsMax }),
+    shapeOf(nodeCount, { isSplit, settings, racks, directories, wallSkewMsMax }),
     {
       violate: (violation) => violations.push(violation),
       onResponse: () => undefined,
@@ -123,11 +126,12 @@ function fixtureOf(cluster: SimCluster): ClusterFixture {
 
 function shapeOf(
   nodeCount: number,
-  { isSplit, settings, directories, wallSkewMsMax }: Required<Omit<FixtureOptions, 'watch'>>,
+  { isSplit, settings, racks, directories, wallSkewMsMax }: Required<Omit<FixtureOptions, 'watch'>>,
 ): ConstructorParameters<typeof SimCluster>[1] {
   return {
     nodes: Array.from({ length: nodeCount + (isSplit ? 3 : 0) }, (_, index) => ({
       id: index + 1,
+      rack: racks[index],
       roles: isSplit ? [index < nodeCount ? 'broker' : 'controller'] : ['broker', 'controller'],
     })),
     settings: {

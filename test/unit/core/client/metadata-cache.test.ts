@@ -47,7 +47,7 @@ test('a response from a lagging broker never replaces a newer one', () => {
   const cache = new MetadataCache()
   expect(cache.update(response(10, 1))).toBe(true)
   expect(cache.update(response(5, 2))).toBe(true)
-  expect(cache.leaderOf('t', 0)).toEqual({ topicId: id, leader: 1, leaderEpoch: 10 })
+  expect(cache.leaderOf('t', 0)).toMatchObject({ topicId: id, leader: 1, leaderEpoch: 10 })
   cache.update(response(11, 3))
   expect(cache.leaderOf('t', 0)?.leader).toBe(3)
 })

@@ -86,3 +86,9 @@ test('no per-broker Kafka config is reported as unknown, and passwords are not s
   for (const key of ['zookeeper.ssl.keystore.password', 'password.encoder.secret'])
     expect(rejectionOf(key)).toContain('is a security setting')
 })
+
+test('a replica selector other than Kafka’s rack-aware one is ignored with a warning', () => {
+  const key = 'replica.selector.class'
+  expect(outcomeOf(key, 'org.apache.kafka.common.replica.RackAwareReplicaSelector')).toBe('applied')
+  expect(outcomeOf(key, 'com.example.NearestSelector')).toBe('ignored')
+})

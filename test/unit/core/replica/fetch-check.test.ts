@@ -130,6 +130,7 @@ test('an accepted position of an empty log is not rejected later', () => {
     brokerEpoch: firstBrokerEpoch(2),
     durableOffset: offset(60),
     logStartOffset: offset(60),
+    highWatermark: offset(60),
     nowMs: 0,
   })
   fixture.image({ leaderEpoch: 7, partitionEpoch: 2, isr: [1, 3] })

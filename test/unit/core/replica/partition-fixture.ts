@@ -159,6 +159,7 @@ export class PartitionFixture {
       brokerEpoch: epochOfBroker,
       durableOffset: offset(durable),
       logStartOffset: offset(start),
+      highWatermark: this.partition.highWatermark(),
       nowMs: this.nowMs,
     })
   }

@@ -138,6 +138,7 @@ export class ReplicaSet {
       brokerEpoch: brokerEpoch(follower.incarnation),
       durableOffset: position.durableOffset,
       logStartOffset: position.logStartOffset,
+      highWatermark: position.highWatermark,
       nowMs: this.nowMs,
     })
     const fetched = leading.log.records.slice(position.fetchOffset)

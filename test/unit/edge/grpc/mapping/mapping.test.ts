@@ -78,10 +78,12 @@ test('the hand-written codec agrees with proto-loader: fetch request', () => {
   compare('fetch', 'request', codec, (request) => ({
     ...request,
     isolation: names[request.isolation],
+    ...('rack' in request && { _rack: 'rack' }),
     partitions: request.partitions.map((entry) => ({
       ...entry,
       ...('leaderEpoch' in entry && { _leaderEpoch: 'leaderEpoch' }),
       ...('isSuspect' in entry && { _isSuspect: 'isSuspect' }),
+      ...('isLeaderOnly' in entry && { _isLeaderOnly: 'isLeaderOnly' }),
     })),
   }))
 })
@@ -91,6 +93,7 @@ test('the hand-written codec agrees with proto-loader: fetch response', () => {
   compare('fetch', 'response', codec, ({ partitions }) => ({
     partitions: partitions.map((fetched) => ({
       ...fetched,
+      ...('preferredReadReplica' in fetched && { _preferredReadReplica: 'preferredReadReplica' }),
       error: errorOf(fetched.error),
       records: Buffer.from(concatBytes(fetched.records)),
     })),
