@@ -5,7 +5,7 @@ import { runClusterSeed } from '../../src/sim/cluster/run-cluster-seed.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('8 cluster seeds lose no record, preserve order and converge after healing', async () => {
-  const verdict = await runSeeds(runClusterSeed, { firstSeed: 14, seedCount: 8 }, openSimHost())
+  const verdict = await runSeeds(runClusterSeed, { firstSeed: 7, seedCount: 8 }, openSimHost())
   expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['acknowledged']).toBeGreaterThan(1000)
   for (const fault of ['kill', 'power-loss', 'power-loss-all', 'isolate', 'pause', 'disk-full'])
@@ -21,6 +21,7 @@ test('8 cluster seeds lose no record, preserve order and converge after healing'
   ])
     expect(verdict.counts[change]).toBeGreaterThan(0)
   expect(verdict.counts['snapshots']).toBeGreaterThan(0)
+  expect(verdict.counts['follower reads']).toBeGreaterThan(0)
 })
 
 test('replicas are compared only after the node with bit rot has had time to scrub', async () => {

@@ -18,6 +18,7 @@ import { type ClusterShape, clusterShape } from './cluster-shape.ts'
 import { ClusterMonitor } from './cluster-monitor.ts'
 import { FaultSchedule } from './fault-schedule.ts'
 import { checkFinalState, partitionsOf, unconvergedReplica } from './final-state.ts'
+import { isFollowerResponse, withRacks } from './racks.ts'
 import { findOrphanedLog } from './reassignments.ts'
 import { runUntilViolation } from './run-until-violation.ts'
 import { type ScenarioWorkload } from './scenario-workload.ts'
@@ -57,7 +58,7 @@ interface ClusterRun extends WorkloadContext {
   readonly counts: ReadonlyMap<string, number>
 }
 
-export const runClusterSeed = clusterScenario({ name: 'cluster', shapeOf: clusterShape })
+export const runClusterSeed = clusterScenario({ name: 'cluster', shapeOf: withRacks(clusterShape) })
 
 /** Returns the function that runs one seed of a scenario. */
 export function clusterScenario<S extends ClusterShape>(scenario: ClusterScenario<S>): RunSeed {
@@ -119,6 +120,8 @@ function prepare<S extends ClusterShape>(
     portsOf: (_, process, ports) => extraWorkload?.portsOf?.(process, ports) ?? ports,
     onResponse: (served) => {
       monitor.onResponse(served)
+      if (shape.clientRack !== undefined && isFollowerResponse(served, monitor.image()))
+        count('follower reads')
     },
     onLog: ({ event, fields }) => {
       const name = countedEvents[event]

@@ -132,6 +132,7 @@ export async function startWorkload(
     new ClusterClient(cluster.clientPorts(), {
       bootstrap: cluster.bootstrap().map(({ host, port }) => `${host}:${port}`),
       clientId,
+      rack: shape.clientRack ?? '',
       requestTimeoutMs: 3000,
     })
   const topics = topicsOf(shape)

@@ -5,6 +5,7 @@
  */
 import { type Random } from '../../base/random.ts'
 import { type ClusterShape, clusterShape } from '../cluster/cluster-shape.ts'
+import { withRacks } from '../cluster/racks.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
 import { storeFaultKinds } from '../network/sim-object-store.ts'
 import { transactionsShape } from '../transactions/run-transactions-seed.ts'
@@ -16,9 +17,9 @@ interface TieredShape extends ClusterShape {
   readonly transactions?: TransactionPlan
 }
 
-export const runTieredSeed = clusterScenario({
+export const runTieredSeed = clusterScenario<TieredShape>({
   name: 'tiered',
-  shapeOf: tieredShape,
+  shapeOf: withRacks(tieredShape),
   scenarioWorkload: (context, { store, transactions }) =>
     new TieredWorkload(
       context,

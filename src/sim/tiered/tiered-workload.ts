@@ -72,7 +72,8 @@ export class TieredWorkload implements ScenarioWorkload {
         this.#checker.fetched(outcome.value as FetchResponse)
       return outcome
     })
-    this.#client = new ClusterClient({ ...ports, transport }, { bootstrap, requestTimeoutMs: 3000 })
+    const options = { bootstrap, rack: context.shape.clientRack ?? '', requestTimeoutMs: 3000 }
+    this.#client = new ClusterClient({ ...ports, transport }, options)
     this.#restore = plan.isRestored ? new RestoreCheck(context) : undefined
   }
 

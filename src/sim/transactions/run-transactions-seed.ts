@@ -4,6 +4,7 @@
  */
 import { type Random } from '../../base/random.ts'
 import { shapeWithoutDeletion, type ClusterShape } from '../cluster/cluster-shape.ts'
+import { withRacks } from '../cluster/racks.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
 import { type TransactionPlan, TransactionWorkload } from './transaction-workload.ts'
 
@@ -11,9 +12,9 @@ export interface TransactionsShape extends ClusterShape {
   readonly transactions: TransactionPlan
 }
 
-export const runTransactionsSeed = clusterScenario({
+export const runTransactionsSeed = clusterScenario<TransactionsShape>({
   name: 'transactions',
-  shapeOf: transactionsShape,
+  shapeOf: withRacks(transactionsShape),
   scenarioWorkload: (context, shape) => new TransactionWorkload(context, shape.transactions),
 })
 

@@ -79,7 +79,8 @@ export class TransactionWorkload implements ScenarioWorkload {
     const { ledger, copies, transactionTimeoutMs } = plan
     this.#writerContext = { cluster, ledger, copies, transactionTimeoutMs, record, monitor }
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.#client = new ClusterClient(cluster.clientPorts(), { bootstrap, requestTimeoutMs: 3000 })
+    const options = { bootstrap, rack: context.shape.clientRack ?? '', requestTimeoutMs: 3000 }
+    this.#client = new ClusterClient(cluster.clientPorts(), options)
     this.#reader = this.#newReader((partition, records) => {
       this.#checker.observe({ type: 'got', partition, records })
       for (const { value } of records) {

@@ -1,6 +1,7 @@
 /** The list of all simulator mutants, for `npm run sim -- --mutants` and `test/sim/mutants.test.ts`. */
 import { clockMutants } from './clocks.ts'
 import { controllerMutants } from './controller.ts'
+import { followerReadMutants } from './follower-reads.ts'
 import { groupMutants } from './groups.ts'
 import { idempotenceMutants } from './idempotence.ts'
 import { scheduledMutants } from './scheduled.ts'
@@ -30,6 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...controllerMutants,
   ...recoveryMutants,
   ...replicaMutants,
+  ...followerReadMutants,
   ...clusterMutants,
   ...logLifecycleMutants,
   ...idempotenceMutants,

@@ -1,0 +1,39 @@
+/** Mutants of fetch from follower (KIP-392). */
+import { type Mutant } from './mutant.ts'
+
+const rules = 'src/core/replica/follower-reads.ts'
+const fetch = 'src/engine/broker/handlers/fetch.ts'
+const followerPlan = 'const plan = planRead(deps, request, hosted, entry)'
+const staged = {
+  scenario: 'cluster',
+  seedCountMax: 1,
+  stagedIn: 'test/integration/engine/broker/follower-reads.test.ts',
+} as const
+
+export const followerReadMutants: readonly Mutant[] = [
+  {
+    name: 'follower reads: a follower serves records above its high watermark',
+    file: fetch,
+    find: followerPlan,
+    replacement: `const upTo = hosted.log.endOffset()
+    const plan = upTo > entry.fetchOffset ? { entry, hosted, upTo } : undefined`,
+    scenario: 'cluster',
+    seedCountMax: 20,
+  },
+  {
+    name: 'follower reads: a follower ignores read_committed',
+    file: fetch,
+    find: followerPlan,
+    replacement:
+      "const plan = planRead(deps, { ...request, isolation: 'uncommitted' }, hosted, entry)",
+    scenario: 'transactions',
+    seedCountMax: 20,
+  },
+  {
+    ...staged,
+    name: 'follower reads: a follower keeps its consumers although its high watermark is stale',
+    file: rules,
+    find: ' && !isStalled',
+    replacement: '',
+  },
+]
