@@ -34,6 +34,7 @@ import { partitions } from './suites/partitions.ts'
 import { processes } from './suites/processes.ts'
 import { endurance } from './suites/endurance.ts'
 import { queues } from './suites/with-kafka/queues.ts'
+import { racks } from './suites/racks.ts'
 import { recovery } from './suites/recovery.ts'
 import { kafkaTools } from './suites/with-kafka/kafka-tools.ts'
 import { startup } from './suites/startup.ts'
@@ -99,6 +100,7 @@ const suites: Readonly<Record<string, Suite>> = {
   partitions,
   processes,
   fanout,
+  racks,
   tiered,
   encryption,
   mirror,

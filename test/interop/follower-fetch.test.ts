@@ -1,0 +1,82 @@
+/** Runs Kafka's Java consumer and librdkafka with `client.rack` (KIP-392). Part of `npm run interop`. */
+import { spawn } from 'node:child_process'
+import { mkdtempDisposable } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { Client } from '../../src/app/sdk/index.ts'
+import { consumedBytes, startRackCluster } from '../processes/rack-cluster.ts'
+import { startJava } from './java-process.ts'
+import { confluentPython } from './registry/python-packages.ts'
+
+const isFullRun = process.env['INTEROP'] === 'all'
+const patiently = { timeout: 90_000, interval: 500 }
+const pathOf = (name: string): string => new URL(name, import.meta.url).pathname
+
+async function startPython(
+  args: readonly string[],
+): Promise<Disposable & { stdout: () => string }> {
+  const env = { ...process.env, PYTHONPATH: await confluentPython() }
+  const child = spawn('python3', args, { env, stdio: ['ignore', 'pipe', 'inherit'] })
+  let stdout = ''
+  child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString()))
+  return { stdout: () => stdout, [Symbol.dispose]: () => child.kill('SIGKILL') }
+}
+
+test.skipIf(!isFullRun)(
+  'consumers with client.rack read from their follower, and from the leader whenever it cannot serve them (only in `npm run interop`)',
+  async () => {
+    await using store = await mkdtempDisposable(join(tmpdir(), 'sluice-store-'))
+    await using running = await startRackCluster([
+      `remote.log.storage.url=file://${store.path}`,
+      'remote.log.manager.task.interval.ms=500',
+      'remote.log.upload.interval.ms=1000',
+      'log.retention.check.interval.ms=500',
+    ])
+    await using client = new Client({ bootstrap: running.bootstrap })
+    const { admin } = client
+    const config = { 'remote.storage.enable': 'true', 'local.retention.ms': '3000' }
+    await admin.createTopic('t', { assignments: [[1, 2, 3]], config })
+    const producer = client.producer()
+    let [expected, all] = ['', '']
+    const send = async (key = 'plain'): Promise<void> => {
+      const line = `${(await producer.send('t', { key, value: 'x'.repeat(1000) })).offset}\n`
+      all += line
+      expected += key === 'rewind' ? line + all : line
+    }
+    await send()
+    const args = [running.bootstrap, 't', 'rack-2']
+    using java = await startJava([pathOf('RackConsumer.java'), ...args])
+    using python = await startPython([pathOf('rack_consumer.py'), ...args])
+    const awaitConsumed = async (): Promise<void> => {
+      await expect
+        .poll(() => [java.stdout(), python.stdout()], patiently)
+        .toEqual([expected, expected])
+    }
+    /** Sends a record, and returns how many records brokers 1 and 2 deliver until both consumers have caught up. */
+    const deliver = async (key?: string): Promise<readonly number[]> => {
+      const counts = async (): Promise<number[]> =>
+        Promise.all([1, 2].map(async (id) => consumedBytes(running, id)))
+      await awaitConsumed()
+      const before = await counts()
+      await send(key)
+      await awaitConsumed()
+      return (await counts()).map((bytes, at) => Math.floor((bytes - (before[at] ?? 0)) / 1000))
+    }
+    await expect.poll(async () => deliver(), patiently).toEqual([0, 2])
+
+    // Once offset 0 is only in the object store, the follower sends both consumers back, and neither may reset.
+    await expect.poll(async () => (await deliver('rewind'))[0], patiently).toBeGreaterThan(1)
+    await expect.poll(async () => deliver(), patiently).toEqual([0, 2])
+
+    await admin.reassignments.start([{ topic: 't', partition: 0, replicas: [1, 3] }])
+    await expect.poll(async () => deliver(), patiently).toEqual([2, 0])
+    await admin.reassignments.start([{ topic: 't', partition: 0, replicas: [1, 2, 3] }])
+    await expect.poll(async () => deliver(), patiently).toEqual([0, 2])
+
+    await running.cluster.kill(2)
+    await send()
+    await awaitConsumed()
+  },
+  400_000,
+)
