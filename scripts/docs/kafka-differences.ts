@@ -79,7 +79,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
   [
     '392',
     'Fetch from follower',
-    'Not supported. Consumers always read from the leader, and `replica.selector.class` is ignored.',
+    'Supported with `RackAwareReplicaSelector`. Other selector classes are ignored. A follower that cannot serve a consumer sends it back to the leader: see [Fetch from follower](../operations/fetch-from-follower.md).',
   ],
   [
     '405, 950',
