@@ -6,6 +6,7 @@
 import { type Clock } from '../../ports/clock.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { type SluiceError } from '../errors.ts'
+import { isOutage } from '../handler/error-classification.ts'
 
 /** How long an operation may keep failing before it is logged. */
 const warnAfterMs = 2000
@@ -47,7 +48,7 @@ export class LongWaits {
   failed({ what, why, sinceMs, isOfHandler = false }: FailedAttempt): void {
     const nowMs = this.#clock.nowMs()
     this.#latest = { why, atMs: nowMs }
-    if (!isOfHandler) this.#latestOfCluster = this.#latest
+    if (!isOfHandler && isOutage(why)) this.#latestOfCluster = this.#latest
     if (nowMs - sinceMs < warnAfterMs) return
     // Strips the partition prefix that brokers add and the system error suffix that sockets add, so that equal reasons
     // match.
@@ -67,7 +68,10 @@ export class LongWaits {
     return this.#ifRecent(this.#latest, sinceMs)
   }
 
-  /** As `reason`, without the errors of handlers. Otherwise handlers that time out would excuse each other forever. */
+  /**
+   * As `reason`, for outages only. Errors of handlers do not count: handlers that time out would excuse each other
+   * forever.
+   */
   clusterReason(sinceMs: number): SluiceError | undefined {
     return this.#ifRecent(this.#latestOfCluster, sinceMs)
   }

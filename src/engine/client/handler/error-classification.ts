@@ -41,6 +41,14 @@ export function classifyError(error: unknown): ErrorClass {
   return known[cause.code] ?? (cause.isRetriable ? 'transient' : 'record')
 }
 
+/** A deleted topic is reported with these codes to a client that still knows its ID. */
+const deletedTopicCodes: readonly SluiceErrorCode[] = ['UNKNOWN_TOPIC_ID', 'INCONSISTENT_TOPIC_ID']
+
+/** Whether an error shows that the cluster is unavailable. A missing topic or ACL concerns only the call that needs it. */
+export function isOutage(error: SluiceError): boolean {
+  return classifyError(error) === 'transient' && !deletedTopicCodes.includes(error.code)
+}
+
 /** The first `SluiceError` among an error and its causes. */
 export function sluiceCauseOf(error: unknown): SluiceError | undefined {
   return causeChainOf(error).find((cause) => cause instanceof SluiceError)

@@ -18,16 +18,22 @@ const known = [
   'ifPending',
 ]
 
+const repeatHint = 'use client.admin.schedules.upsert for a repeating job'
+
 /** Hints for the field names of kafkajs and BullMQ. */
 const hints: ReadonlyMap<string, string> = new Map([
   ['timestamp', 'use timestampMs, a number'],
   ['delay', 'use delayMs'],
   ['jobId', 'use deduplicationId'],
   ['deduplication', 'use deduplicationId and ifPending'],
+  ['repeat', repeatHint],
   ['topic', 'the topic is the first argument of send'],
 ])
 
-const optionHints = Object.fromEntries(known.map((name) => [name, 'it is a field of the record']))
+const optionHints = {
+  ...Object.fromEntries(known.map((name) => [name, 'it is a field of the record'])),
+  repeat: repeatHint,
+}
 
 /** The record field that each name of a delay stands for. */
 const delayFields: ReadonlyMap<string, string> = new Map([

@@ -76,6 +76,13 @@ test.each(Object.entries(calls))('%s: an unknown option gets one warning', async
   expect(warnings).toEqual([expect.stringContaining('jobId')])
 })
 
+test.each(Object.entries(sends))('%s: the warning for repeat names schedules', async (_, call) => {
+  const { client, warnings } = newClient()
+  await call(client, { repeat: { every: 1000 } })
+  await client.close()
+  expect(warnings).toEqual([expect.stringContaining('client.admin.schedules.upsert')])
+})
+
 test.each(Object.entries(sends))(
   '%s: a delay that would be lost is rejected',
   async (name, call) => {

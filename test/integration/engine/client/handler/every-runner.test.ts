@@ -235,6 +235,27 @@ describe.each(Object.entries(runners))('%s', (runner, run) => {
     expect([isTransient, await fixture.deadReasons()]).toEqual([true, []])
   })
 
+  test('a handler that times out uses an attempt while another consumer waits for a deleted topic', async () => {
+    await using fixture = await start(['a'])
+    const { client, cluster, producer } = fixture
+    await producer.send('out', { value: 'x' })
+    let hasRead = false
+    const unrelated = client.consumer({ from: 'earliest' }).subscribe('out')
+    const reading = (async () => {
+      for await (const _ of unrelated) hasRead = true
+    })().catch(() => undefined)
+    await cluster.waitUntil(() => hasRead)
+    const attempts: number[] = []
+    const handler: Handler = async (_, { attempt, signal }) => {
+      if (attempts.push(attempt) === 1) await client.admin.deleteTopic('out')
+      await once(signal, 'abort')
+    }
+    const options = { handlerTimeoutMs: 1000, retry: { attempts: 3, backoff }, deadLetter: 'dead' }
+    await fixture.finish(run(client, handler, options), () => attempts.length === 3)
+    await reading
+    expect(attempts).toEqual([1, 2, 3])
+  })
+
   test('onAttemptFailed sees every failed attempt, and its own errors are only logged', async () => {
     await using fixture = await start(['bad'])
     const calls: unknown[] = []
