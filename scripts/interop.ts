@@ -1,0 +1,25 @@
+/**
+ * `npm run interop`: runs the interoperability tests, and passes any arguments on to Vitest.
+ * `npm run interop -- apps [NAME...]` instead runs whole applications through broker kills: all, or the named ones.
+ */
+import { spawnSync } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+
+const args = process.argv.slice(2)
+
+if (args[0] === 'apps') {
+  const { runApplications } = await import('../test/interop/apps/run-applications.ts')
+  process.exitCode = await runApplications(args.slice(1))
+} else {
+  const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test/vitest.config.ts']
+  const { status } = spawnSync(
+    process.execPath,
+    [...vitest, 'test/interop', 'test/e2e/installed', ...args],
+    {
+      cwd: fileURLToPath(new URL('..', import.meta.url)),
+      env: { ...process.env, INTEROP: 'all' },
+      stdio: 'inherit',
+    },
+  )
+  process.exitCode = status ?? 1
+}
