@@ -120,9 +120,15 @@ export const testedClients: readonly (readonly [string, string, string])[] = [
     '2.16.2, 1.10.1, 4.1.0',
     '`npm run interop`',
   ],
-  ['Flink, with exactly-once', '2.2.1', 'Once, against Sluice 0.1.0. Not automated.'],
-  ['Spark, batch and Structured Streaming', '4.3.0', 'Once, against Sluice 0.1.0. Not automated.'],
-  ['Debezium for PostgreSQL', '3.7.1', 'Once, against Sluice 0.1.0. Not automated.'],
+  ['Flink, with exactly-once', '2.2.1', '`npm run interop -- apps`'],
+  ['Spark Structured Streaming', '4.3.0', '`npm run interop -- apps`'],
+  ['Spark batch queries', '4.3.0', 'Once, against Sluice 0.1.0. Not automated.'],
+  ['Debezium for PostgreSQL', '3.7.1', '`npm run interop -- apps`'],
+  [
+    'Spring for Apache Kafka, with transactions and retry topics',
+    '4.2.0',
+    '`npm run interop -- apps`',
+  ],
   ['NestJS microservices', '12.1.1', 'Once, against Sluice 0.1.0. Not automated.'],
 ]
 

@@ -18,6 +18,8 @@ export const spark: Application = {
       args: [environment.bootstrap, environment.dir],
       opens: ['java.lang', 'java.lang.invoke', 'java.nio', 'java.util', 'sun.nio.ch'],
     }),
-  expected: (order) => [{ topic: 'prices', key: customerOf(order), value: `${order} ${order * 3}` }],
+  expected: (order) => [
+    { topic: 'prices', key: customerOf(order), value: `${order} ${order * 3}` },
+  ],
   verify: async (environment) => assertPrinted(environment, 'resuming from the checkpoint'),
 }
