@@ -120,6 +120,7 @@ const withoutRow = Object.values({
       'queue purge',
     ],
     ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],
+    ...['apply', 'export'],
     ...['schedule set', 'schedule pause', 'schedule resume', 'schedule remove'],
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],

@@ -30,6 +30,14 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'Show and change settings',
     load: async () => import('./commands/cluster/config.ts'),
   },
+  apply: {
+    summary: 'Make the cluster match a YAML file',
+    load: async () => import('./commands/cluster/apply.ts'),
+  },
+  export: {
+    summary: 'Print the YAML file that apply reads',
+    load: async () => import('./commands/cluster/export.ts'),
+  },
   cluster: {
     summary: 'Run a local cluster of background processes',
     load: async () => import('./commands/node/cluster.ts'),

@@ -51,6 +51,7 @@ import {
   removeVoter,
   vote,
 } from './quorum.ts'
+import { describeResources } from './describe-resources.ts'
 import { alterReassignments, listReassignments } from './reassignments.ts'
 import { registerBroker, unregisterBroker } from './register-broker.ts'
 import { replicaFetch } from './replica-fetch.ts'
@@ -147,6 +148,7 @@ export const apis = {
   'describe-acls': describeAcls,
   'create-acls': createAcls,
   'delete-acls': deleteAcls,
+  'describe-resources': describeResources,
   'describe-users': describeUsers,
   'alter-users': alterUsers,
   'start-mirror': startMirror,

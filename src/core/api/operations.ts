@@ -181,6 +181,12 @@ const operations = {
     isIdempotent: true,
   },
   'delete-acls': { service: 'Cluster', handledBy: 'active-controller', viaBrokers: true },
+  'describe-resources': {
+    service: 'Cluster',
+    handledBy: 'active-controller',
+    viaBrokers: true,
+    isRead: true,
+  },
   'describe-users': {
     service: 'Cluster',
     handledBy: 'active-controller',

@@ -26,6 +26,7 @@ import { decideSyncMirror } from './mirrors/sync.ts'
 import { decideAlterReassignments, decideListReassignments } from './reassignment/reassign.ts'
 import { decideAlterPartition } from './replication/alter-partition.ts'
 import { decideCreateAcls, decideDeleteAcls, decideDescribeAcls } from './security/acls.ts'
+import { decideDescribeResources } from './config/describe-resources.ts'
 import { decideAlterUsers, decideDescribeUsers } from './security/users.ts'
 import { type SoftState } from './soft-state.ts'
 import { decideCreatePartitions, decideDeleteTopics } from './topics/delete-and-grow.ts'
@@ -63,6 +64,7 @@ const deciders: Deciders = {
   'describe-acls': decideDescribeAcls,
   'create-acls': decideCreateAcls,
   'delete-acls': decideDeleteAcls,
+  'describe-resources': decideDescribeResources,
   'describe-users': decideDescribeUsers,
   'alter-users': decideAlterUsers,
   'alter-mirror': decideAlterMirror,

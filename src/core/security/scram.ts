@@ -227,6 +227,6 @@ function xor(left: Uint8Array, right: Uint8Array): Uint8Array | undefined {
 }
 
 /** Compares in constant time, so that timing does not reveal how many bytes match. */
-function constantTimeEqual(left: Uint8Array, right: Uint8Array): boolean {
+export function constantTimeEqual(left: Uint8Array, right: Uint8Array): boolean {
   return xor(left, right)?.reduce((sum, byte) => sum | byte, 0) === 0
 }

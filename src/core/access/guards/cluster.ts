@@ -156,6 +156,26 @@ export const describeConfigs: Guard<'describe-configs'> = (access, request) => {
   }
 }
 
+/** Checking a credential confirms a password, so it needs the permission that could also replace the password. */
+export const describeResources: Guard<'describe-resources'> = (access, request) => {
+  const denial =
+    needsCluster('describe-configs')(access) ??
+    (request.checks.length > 0 ? needsCluster('alter')(access) : undefined)
+  if (denial !== undefined) return denial
+  const isVisible = (resource: ConfigResource): boolean =>
+    configsNeed(access, 'describe-configs')(resource) === undefined &&
+    (resource.type !== 'topic' || topicsNeed(access, 'describe')(resource) === undefined)
+  return {
+    request,
+    complete: (response) => {
+      const all = requireResponse(response)
+      const topics = all.topics.filter(({ name }) => isVisible({ type: 'topic', name }))
+      const configs = all.configs.filter(({ resource }) => isVisible(resource))
+      return { ...all, topics, configs, caller: access.caller }
+    },
+  }
+}
+
 /** Reading the history of a resource requires Describe on that resource. */
 export const explain: Guard<'explain'> = (access, { type, name }) => {
   if (type === 'topic' || type === 'group') return access.denial('describe', { type, name })

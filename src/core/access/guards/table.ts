@@ -83,6 +83,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'describe-acls': describesCluster,
   'create-acls': altersCluster,
   'delete-acls': altersCluster,
+  'describe-resources': cluster.describeResources,
   'describe-users': describesCluster,
   'alter-users': altersCluster,
 

@@ -1,0 +1,248 @@
+/** Computes the changes that make a cluster match a `Spec`. Pure: it reads neither files nor the cluster. */
+import { formatAcl } from '../../core/access/changes.ts'
+import { type ConfigResource } from '../../core/api/cluster-admin.ts'
+import { type DescribeResourcesResponse } from '../../core/api/describe-resources.ts'
+import { topicMarkerSetting } from '../../core/config/settings/remote-settings.ts'
+import { validateAcl } from '../../core/controller/security/validate-acl.ts'
+import { AclIndex } from '../../core/security/acl-index.ts'
+import { type Acl, aclKey, requestOperations } from '../../core/security/acl.ts'
+import { type ConfigSpec, labelOf, sectionOf, type Spec } from './spec.ts'
+import { lineError } from './yaml-tree.ts'
+
+export interface State extends DescribeResourcesResponse {
+  /** `isCurrent`: the user has the password that the file refers to. */
+  readonly users: readonly { readonly name: string; readonly isCurrent: boolean }[]
+  readonly acls: readonly Acl[]
+}
+
+type Action =
+  | { readonly type: 'create-topic' | 'add-partitions'; readonly topic: ConfigSpec }
+  | {
+      readonly type: 'configure'
+      readonly resource: ConfigResource
+      readonly changes: readonly { readonly key: string; readonly value?: string }[]
+    }
+  | { readonly type: 'delete-topic' | 'set-user' | 'delete-user'; readonly name: string }
+  | { readonly type: 'add-acl' | 'delete-acl'; readonly acl: Acl }
+
+/** `text` has one line per difference, which starts with `+`, `~` or `-`. */
+export type Change = Action & { readonly line: number; readonly text: readonly string[] }
+
+export const deadLetterKey = 'errors.deadletterqueue.topic.name'
+
+/** Settings that reassignments, drains and the controller maintain. They are neither exported nor pruned. */
+export function isOperationalKey(key: string): boolean {
+  return (
+    /\.replication\.throttled\.|^cordoned\.log\.dirs$|^remote\.log\.storage\.required$/.test(key) ||
+    topicMarkerSetting(key) !== undefined
+  )
+}
+
+/** The topics that brokers, mirrors, queues and Streams applications create. They are neither exported nor pruned. */
+export function ownedTopics({ topics }: State): ReadonlySet<string> {
+  const names = new Set(topics.map(({ name }) => name))
+  const owned = topics.filter(({ name, isMirror }) => {
+    // A foreign-key join has a pair of topics.
+    const join = /^(.+)-(subscriptions|answers)$/.exec(name)?.[1]
+    if (join !== undefined && names.has(`${join}-subscriptions`) && names.has(`${join}-answers`))
+      return true
+    return (
+      isMirror ||
+      /^__|^_schemas$|\..+\.retry$|\.settled$|-(changelog|repartition|subscription-(registration|response)-topic)$/.test(
+        name,
+      )
+    )
+  })
+  return new Set(owned.map(({ name }) => name))
+}
+
+/** Throws for a difference that no change can remove. */
+export function planChanges(spec: Spec, state: State, prunes: boolean): readonly Change[] {
+  const changes = [
+    ...planTopics(spec, state),
+    ...planConfigs(spec, state, prunes),
+    ...planAccess(spec, state),
+  ]
+  return prunes ? [...changes, ...planDeletions(spec, state)] : changes
+}
+
+function planTopics(spec: Spec, state: State): readonly Change[] {
+  const existing = new Map(state.topics.map((topic) => [topic.name, topic]))
+  return spec.configs
+    .filter(({ resource }) => resource.type === 'topic')
+    .flatMap((topic): Change[] => {
+      const {
+        line,
+        resource: { name },
+        partitionCount,
+        replicationFactor,
+      } = topic
+      const now = existing.get(name)
+      if (now === undefined) {
+        const size = `${partitionCount ?? 'default'} partitions, replication factor ${replicationFactor ?? 'default'}`
+        const values = Object.entries(topic.values).map(([key, value]) => `, ${key}=${value}`)
+        return [
+          {
+            type: 'create-topic',
+            topic,
+            line,
+            text: [`+ topic ${name}: ${size}${values.join('')}`],
+          },
+        ]
+      }
+      if (replicationFactor !== undefined && replicationFactor !== now.replicationFactor)
+        throw lineError(
+          line,
+          `topic ${name} has replication factor ${now.replicationFactor}, not ${replicationFactor}. Change it first: sluice reassign --help`,
+        )
+      if (partitionCount === undefined || partitionCount === now.partitionCount) return []
+      if (partitionCount < now.partitionCount)
+        throw lineError(
+          line,
+          `topic ${name} has ${now.partitionCount} partitions, which cannot be reduced to ${partitionCount}.`,
+        )
+      return [
+        {
+          type: 'add-partitions',
+          topic,
+          line,
+          text: [
+            `~ topic ${name}: ${now.partitionCount} -> ${partitionCount} partitions (keys may move)`,
+          ],
+        },
+      ]
+    })
+}
+
+function planConfigs(spec: Spec, state: State, prunes: boolean): readonly Change[] {
+  const stored = new Map(state.configs.map(({ resource, values }) => [labelOf(resource), values]))
+  const declared = new Set(spec.configs.map(({ resource }) => labelOf(resource)))
+  const topics = new Set(state.topics.map(({ name }) => name))
+  const undeclared = state.configs.flatMap(({ resource }): ConfigSpec[] => {
+    const line = spec.sections.get(sectionOf[resource.type])?.line
+    return line === undefined || resource.type === 'topic' || declared.has(labelOf(resource))
+      ? []
+      : [{ line, resource, values: {} }]
+  })
+  return [...spec.configs, ...undeclared].flatMap(({ line, resource, values }): Change[] => {
+    if (resource.type === 'topic' && !topics.has(resource.name)) return []
+    const label = labelOf(resource)
+    const now = stored.get(label) ?? {}
+    const set = Object.entries(values).filter(([key, value]) => now[key] !== value)
+    const unset = Object.keys(now).filter(
+      (key) => prunes && !(key in values) && !isOperationalKey(key),
+    )
+    const changes = [
+      ...set.map(([key, value]) => ({ key, value })),
+      ...unset.map((key) => ({ key })),
+    ]
+    const text = [
+      ...set.map(([key, value]) => `~ ${label}: ${key} ${now[key] ?? '(unset)'} -> ${value}`),
+      ...unset.map((key) => `- ${label}: ${key}=${now[key] ?? ''}`),
+    ]
+    return changes.length === 0 ? [] : [{ type: 'configure', resource, changes, line, text }]
+  })
+}
+
+function planAccess(spec: Spec, state: State): readonly Change[] {
+  const changes: Change[] = []
+  const users = new Map(state.users.map((user) => [user.name, user]))
+  for (const { name, line, isInitial } of spec.users) {
+    const now = users.get(name)
+    if (now === undefined || !(isInitial || now.isCurrent))
+      changes.push({
+        type: 'set-user',
+        name,
+        line,
+        text: [now ? `~ user ${name}: password` : `+ user ${name}`],
+      })
+  }
+  const keys = new Set(state.acls.map(aclKey))
+  for (const { acl, line } of spec.acls) {
+    if (keys.has(aclKey(acl))) continue
+    keys.add(aclKey(acl))
+    const rejection = validateAcl(acl)
+    if (rejection !== undefined) throw lineError(line, rejection.message)
+    changes.push({ type: 'add-acl', acl, line, text: [`+ acl ${formatAcl(acl)}`] })
+  }
+  return changes
+}
+
+function planDeletions(spec: Spec, state: State): readonly Change[] {
+  const changes: Change[] = []
+  const add = (section: string, action: Action, what: string): void => {
+    const line = spec.sections.get(section)?.line
+    if (line !== undefined) changes.push({ ...action, line, text: [`- ${what}`] })
+  }
+  const kept = new Set([
+    ...ownedTopics(state),
+    state.auditTopic,
+    ...spec.configs.flatMap(({ resource }) => (resource.type === 'topic' ? resource.name : [])),
+    ...(spec.sections.has('groups') ? spec.configs : state.configs).map(
+      ({ values }) => values[deadLetterKey],
+    ),
+  ])
+  const isKept = (name: string): boolean =>
+    kept.has(name) ||
+    ['_*', ...spec.keepTopics].some((one) =>
+      one.endsWith('*') ? name.startsWith(one.slice(0, -1)) : one === name,
+    )
+  for (const { name, id } of state.topics)
+    if (!isKept(name))
+      add('topics', { type: 'delete-topic', name }, `topic ${name} and its records (ID ${id})`)
+  const users = new Set(spec.users.map(({ name }) => name))
+  for (const { name } of state.users)
+    if (!users.has(name) && !state.reservedPrincipals.includes(`User:${name}`))
+      add('users', { type: 'delete-user', name }, `user ${name}`)
+  const acls = new Set(spec.acls.map(({ acl }) => aclKey(acl)))
+  for (const acl of state.acls)
+    if (
+      !acls.has(aclKey(acl)) &&
+      acl.operation !== 'cluster-action' &&
+      !state.reservedPrincipals.includes(acl.principal)
+    )
+      add('acls', { type: 'delete-acl', acl }, `acl ${formatAcl(acl)}`)
+  return changes
+}
+
+/** Describes the access that the caller, a super user or the nodes would lose. `login` is the caller's SCRAM user. */
+export function lockoutsOf(
+  changes: readonly Change[],
+  state: State,
+  login: string | undefined,
+): readonly string[] {
+  const found = new Set<string>()
+  const after = new Map(state.acls.map((acl) => [aclKey(acl), acl]))
+  for (const change of changes) {
+    if (change.type === 'add-acl') after.set(aclKey(change.acl), change.acl)
+    if (change.type === 'delete-acl') after.delete(aclKey(change.acl))
+    if (change.type === 'delete-user' && change.name === login)
+      found.add(`Your user ${login} is deleted.`)
+    if (
+      change.type === 'set-user' &&
+      state.users.some(({ name }) => name === change.name) &&
+      (change.name === login || state.reservedPrincipals.includes(`User:${change.name}`))
+    )
+      found.add(`The password of ${change.name} changes, which you or the nodes may use.`)
+  }
+  const { caller } = state
+  if (caller === undefined) return [...found]
+  // If the caller's host is unknown, any deny ACL may apply to it.
+  const later = new AclIndex(
+    [...after.values()].map((acl) =>
+      caller.host === '' && acl.permission === 'deny' ? { ...acl, host: '*' } : acl,
+    ),
+  )
+  const now = new AclIndex(state.acls)
+  const allowed = state.allowsIfNoAcl ? ['allowed', 'none'] : ['allowed']
+  for (const { resourceType: type, name } of [...state.acls, ...after.values()]) {
+    const lost = requestOperations.filter(
+      (one) =>
+        allowed.includes(now.decide(caller, one, { type, name })) &&
+        !allowed.includes(later.decide(caller, one, { type, name })),
+    )
+    if (lost.length > 0)
+      found.add(`You (${caller.principal}) lose ${lost.join(', ')} on ${type} ${name}.`)
+  }
+  return [...found]
+}

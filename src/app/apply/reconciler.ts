@@ -1,0 +1,181 @@
+/** Reads a cluster's state, validates planned changes against the cluster, and executes them. */
+import { present } from '../../base/assert.ts'
+import { type Apis } from '../../core/api/apis.ts'
+import { type ItemError } from '../../core/api/error-code.ts'
+import { type AnyBrokerApi } from '../../core/api/operations.ts'
+import { clusterName } from '../../core/security/acl.ts'
+import { credentialOf, scramMechanisms } from '../../core/security/scram.ts'
+import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
+import { deadlineOf } from '../../engine/client/cluster/deadline.ts'
+import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
+import { CommandError, describeFailure } from '../operations/failure.ts'
+import { type Client } from '../sdk/client.ts'
+import { type Change, deadLetterKey, type State } from './plan.ts'
+import { type Spec, type UserSpec } from './spec.ts'
+import { lineError } from './yaml-tree.ts'
+
+export class Reconciler {
+  readonly #client: Client
+  readonly #timeoutMs: number
+  readonly #passwords = new Map<string, string>()
+
+  constructor(client: Client, timeoutMs = 15_000) {
+    this.#client = client
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** Without `file`, reads everything. Otherwise reads its sections, and the passwords that are needed. */
+  async read(file?: {
+    readonly spec: Spec
+    readonly passwordOf: (user: UserSpec) => string
+  }): Promise<State> {
+    const { admin } = this.#client
+    const wants = (section: string): boolean => file?.spec.sections.has(section) ?? true
+    const existing = new Set(
+      (wants('users') ? await admin.users.list() : []).map(({ name }) => name),
+    )
+    for (const user of file?.spec.users ?? [])
+      if (file !== undefined && !(user.isInitial && existing.has(user.name)))
+        this.#passwords.set(user.name, file.passwordOf(user))
+    const checks = [...this.#passwords.keys()].flatMap((name) =>
+      scramMechanisms.map((mechanism) => ({ name, mechanism, storedKey: new Uint8Array(0) })),
+    )
+    let described = await this.#request('describe-resources', { checks })
+    const keyed = await Promise.all(
+      described.credentials.map(async ({ name, mechanism, salt, iterations }) => {
+        const saltedPassword = await systemPasswords.salted(mechanism, this.#passwordOf(name), {
+          salt,
+          iterations,
+        })
+        return {
+          name,
+          mechanism,
+          storedKey: credentialOf(systemPasswords, mechanism, { salt, iterations, saltedPassword })
+            .storedKey,
+        }
+      }),
+    )
+    if (keyed.length > 0) described = await this.#request('describe-resources', { checks: keyed })
+    const outdated = new Set(
+      described.credentials.filter(({ matches }) => !matches).map(({ name }) => name),
+    )
+    const users = [...existing].map((name) => ({ name, isCurrent: !outdated.has(name) }))
+    return {
+      ...described,
+      users,
+      acls: wants('acls') && described.hasAuthorizer ? await admin.acls.list() : [],
+    }
+  }
+
+  /** Throws if the cluster would reject a change. Changes nothing. */
+  async validate(changes: readonly Change[], state: State, spec: Spec): Promise<void> {
+    const enabled = new Set(
+      spec.configs
+        .filter(({ values }) => values['errors.deadletterqueue.group.enable'] === 'true')
+        .map(({ resource }) => resource.name),
+    )
+    for (const change of changes) {
+      if (change.type === 'delete-topic' && !state.canDeleteTopics)
+        throw lineError(change.line, `cannot delete ${change.name}: delete.topic.enable is false.`)
+      if (change.type === 'add-acl' && !state.hasAuthorizer)
+        throw lineError(change.line, 'ACLs require authorizer.class.name on every node.')
+      // The controller cannot yet see a dead-letter topic that this file sets up.
+      const checked =
+        change.type === 'configure'
+          ? {
+              ...change,
+              changes: change.changes.filter(
+                ({ key, value = '' }) => key !== deadLetterKey || !enabled.has(value),
+              ),
+            }
+          : change
+      const error =
+        (/-(user|acl)$/.test(change.type) ? state.securityError : undefined) ??
+        (await this.#send(checked, true))
+      if (error !== undefined) throw lineError(change.line, error.message)
+    }
+  }
+
+  /** Changes that can take away the caller's access come last. */
+  async execute(changes: readonly Change[], login: string | undefined): Promise<void> {
+    const rankOf = (change: Change): number => {
+      if (change.type === 'configure') return change.resource.type === 'group' ? 2 : 0
+      if (change.type === 'add-acl') return 4
+      if (change.type === 'delete-acl') return change.acl.resourceType === 'cluster' ? 6 : 5
+      if (change.type === 'delete-topic') return 3
+      return 'name' in change && change.name === login ? 7 : 1
+    }
+    for (const [doneCount, change] of changes
+      .toSorted((left, right) => rankOf(left) - rankOf(right))
+      .entries()) {
+      const error = await this.#send(change, false).catch(describeFailure)
+      if (error !== undefined)
+        throw new CommandError(
+          'FAILED',
+          `Stopped after ${doneCount} of ${changes.length} changes, at ${change.text.join(', ')} (line ${change.line}): ${error.message} Apply the file again to resume.`,
+        )
+    }
+  }
+
+  async #send(change: Change, validateOnly: boolean): Promise<ItemError | undefined> {
+    if (change.type === 'configure') {
+      const resources = [{ resource: change.resource, changes: change.changes }]
+      return (await this.#request('alter-configs', { resources, validateOnly })).resources[0]?.error
+    }
+    if ('topic' in change) {
+      const {
+        resource: { name },
+        values,
+        partitionCount,
+        replicationFactor,
+      } = change.topic
+      const topic = {
+        name,
+        configs: values,
+        ...(partitionCount !== undefined && { partitionCount }),
+        ...(replicationFactor !== undefined && { replicationFactor }),
+      }
+      const response =
+        change.type === 'create-topic'
+          ? await this.#request('create-topics', { topics: [topic], validateOnly })
+          : await this.#request('create-partitions', {
+              topics: [{ name, partitionCount: present(partitionCount, 'the new count') }],
+              validateOnly,
+            })
+      return response.topics[0]?.error
+    }
+    if (validateOnly) {
+      const needed =
+        change.type === 'delete-topic'
+          ? ({ operation: 'delete', resourceType: 'topic', name: change.name } as const)
+          : ({ operation: 'alter', resourceType: 'cluster', name: clusterName } as const)
+      return (await this.#request('check-rights', { rights: [needed] })).results[0]?.error
+    }
+    const { admin } = this.#client
+    if ('acl' in change)
+      await (change.type === 'add-acl'
+        ? admin.acls.add([change.acl])
+        : admin.acls.remove(change.acl))
+    else if (change.type === 'set-user')
+      await admin.users.set(change.name, this.#passwordOf(change.name))
+    else
+      await (change.type === 'delete-user'
+        ? admin.users.remove(change.name)
+        : admin.deleteTopic(change.name))
+    return undefined
+  }
+
+  #passwordOf(name: string): string {
+    return present(this.#passwords.get(name), 'a password that read has resolved')
+  }
+
+  async #request<A extends AnyBrokerApi>(
+    api: A,
+    request: Apis[A]['request'],
+  ): Promise<Apis[A]['response']> {
+    const cluster = this.#client.connection()
+    return requestAnyBroker(cluster, api, request, {
+      deadline: deadlineOf(cluster.ports.clock, {}, this.#timeoutMs),
+    })
+  }
+}

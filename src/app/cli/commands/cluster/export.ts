@@ -1,0 +1,27 @@
+/** `sluice export`: prints the file that `sluice apply` reads. */
+import { type Command } from 'commander'
+import { exportState } from '../../../apply/export.ts'
+import { ownedTopics } from '../../../apply/plan.ts'
+import { Reconciler } from '../../../apply/reconciler.ts'
+import { withClient } from '../../connect.ts'
+import { Shell } from '../../shell.ts'
+
+export function addCommand(program: Command): void {
+  program
+    .command('export')
+    .description('Print topics, configuration, users, ACLs and quotas as YAML.')
+    .addHelpText('after', '\nExamples:\n  sluice export > cluster.yaml')
+    .action(run)
+}
+
+async function run(_: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const state = await withClient(shell, async (client) =>
+    new Reconciler(client, shell.options.timeoutMs).read(),
+  )
+  const { stringify } = await import('yaml')
+  const file = exportState(state)
+  shell.printResult(file, stringify(file, { lineWidth: 0 }).trimEnd())
+  const owned = [...ownedTopics(state)].filter((name) => !name.startsWith('__'))
+  if (owned.length > 0) shell.note(`Omitted topics that features create: ${owned.join(', ')}.`)
+}
