@@ -1,5 +1,6 @@
 /** `sluice export`: prints the file that `sluice apply` reads. */
 import { type Command } from 'commander'
+import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
 import { exportState } from '../../../apply/export.ts'
 import { ownedTopics } from '../../../apply/plan.ts'
 import { Reconciler } from '../../../apply/reconciler.ts'
@@ -22,6 +23,6 @@ async function run(_: object, command: Command): Promise<void> {
   const { stringify } = await import('yaml')
   const file = exportState(state)
   shell.printResult(file, stringify(file, { lineWidth: 0 }).trimEnd())
-  const owned = [...ownedTopics(state)].filter((name) => !name.startsWith('__'))
+  const owned = [...ownedTopics(state)].filter((name) => !isInternalTopic(name))
   if (owned.length > 0) shell.note(`Omitted topics that features create: ${owned.join(', ')}.`)
 }
