@@ -77,13 +77,20 @@ export function offset(value: MaybeNumber): string {
   return String(value ?? '–')
 }
 
+/** Removes the digit separators with which tables and other locales print an offset: `1,031` is `1031`. */
+export function plainOffset(text: string): string {
+  const offset = text.trim()
+  return /^[+-]?\d{1,3}(?:[,._'’\s]\d{3})+$/.test(offset)
+    ? offset.replaceAll(/[^\d+-]/g, '')
+    : offset
+}
+
 /**
  * Converts a typed offset or time to the API's form. It accepts what the pages show, and a time without a zone is local,
  * like the times on the pages. Other text is left for the API to validate.
  */
 export function positionOf(typed: string): string {
-  const text = typed.trim()
-  if (/^[+-]?\d{1,3}(,\d{3})+$/.test(text)) return text.replaceAll(',', '')
+  const text = plainOffset(typed)
   const [, date, ofDay = '00:00', named] =
     /^(\d{4}-\d\d-\d\d)(?:[T ]([\d:.]+))?( UTC(?:[+-]\d\d:\d\d)?)?$/.exec(text) ?? []
   const localMs = Date.parse(`${date ?? ''}T${ofDay}`)

@@ -145,9 +145,3 @@ export function csvOf(records: readonly RecordView[]): string {
   // Without a byte-order mark, Excel decodes the file with the system code page.
   return `\uFEFFpartition,offset,time,key,value,headers\r\n${rows.map((row) => `${row}\r\n`).join('')}`
 }
-
-/** Removes the digit separators with which tables and other locales print an offset: `1,031` is `1031`. */
-export function plainOffset(text: string): string {
-  const offset = text.trim()
-  return /^-?\d{1,3}(?:[,._'’\s]\d{3})+$/.test(offset) ? offset.replaceAll(/[^\d-]/g, '') : offset
-}

@@ -3,9 +3,9 @@ import type { VNode } from 'preact'
 import type { RecordView, TopicView } from '../../core/web/views.ts'
 import { Meter, Note, Message, Toggle } from '../components/basics.tsx'
 import { updateQuery, route, type Route } from '../route.ts'
-import { count, counted, escapeControls, zone } from '../format.ts'
+import { count, counted, escapeControls, plainOffset, zone } from '../format.ts'
 import { RecordTable } from './record-table.tsx'
-import { csvOf, lineOf, plainOffset, rawLineOf } from './record-text.ts'
+import { csvOf, lineOf, rawLineOf } from './record-text.ts'
 import { type SearchInput, liveCountMax, type Records, useRecords } from './use-records.ts'
 
 const starts = {

@@ -1,12 +1,8 @@
 /** The console's pure text functions: CSV cells, offsets, fields as columns and the line diff. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import {
-  csvOf,
-  indentJson,
-  jsonFields,
-  plainOffset,
-} from '../../../src/console/records/record-text.ts'
+import { plainOffset } from '../../../src/console/format.ts'
+import { csvOf, indentJson, jsonFields } from '../../../src/console/records/record-text.ts'
 import { diffLines } from '../../../src/console/schemas/line-diff.ts'
 
 test.each([
