@@ -88,11 +88,14 @@ export class ReadableRecords {
   }
 
   /** Serializes a value. Rejects with `INVALID_RECORD`, which names the invalid field, or with the registry's error. */
-  async write({ schemaId, json, message, rawDecimals }: ReadableValue): Promise<Uint8Array> {
+  async write(
+    { schemaId, json, message, rawDecimals }: ReadableValue,
+    side: 'key' | 'value' = 'value',
+  ): Promise<Uint8Array> {
     const converter = this.#converters.get(schemaId) ?? (await this.#loadConverter(schemaId))
     if (typeof converter === 'string') throw new SluiceError('INVALID_RECORD', converter)
     try {
-      return converter.write(json, message, rawDecimals)
+      return converter.write(json, message, rawDecimals, side === 'key')
     } catch (cause) {
       throw new SluiceError(
         'INVALID_RECORD',

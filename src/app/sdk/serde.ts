@@ -47,8 +47,9 @@ export interface ProtobufOptions extends SchemaOptions {
    */
   readonly logicalTypes?: boolean
   /**
-   * Whether the topic's producers skip or count map entries in message indexes. It is needed only if reading a nested
-   * message fails with an error that names this option. Sluice skips them, and Confluent's Python client counts them.
+   * Whether the topic's producers skip or count map entries in message indexes. It matters only for a nested message
+   * that is declared after a map. Sluice skips them, and Confluent's Python client counts them. By default, a record
+   * that fits both rules is read if this serde would have written it, and is rejected otherwise.
    */
   readonly mapEntries?: 'skip' | 'count'
 }

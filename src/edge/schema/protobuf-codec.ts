@@ -82,7 +82,7 @@ function codecOf<T>(
   return {
     type: 'PROTOBUF',
     file,
-    write: (given, id) => {
+    write: (given, id, isValue = false) => {
       const value = logicalTypes ? withoutLogicalTexts(message, given) : given
       if (typeof value !== 'object' || value === null)
         throw new Error(
@@ -91,7 +91,7 @@ function codecOf<T>(
       const mismatch = messageMismatch(message, value)
       if (mismatch !== undefined) throw new Error(formatMismatch(mismatch))
       const body = toBinary(message, create(message, value as Record<string, unknown>))
-      const indexBytes = indexBytesOf(body)
+      const indexBytes = indexBytesOf(body, isValue)
       const bodyAt = schemaHeaderBytes + indexBytes.length
       // Not allocated from a `RecordMemory`: in combination with this library's own arrays, that measured 15% slower.
       const record = new Uint8Array(bodyAt + body.length)
@@ -105,7 +105,10 @@ function codecOf<T>(
       const written = writer === undefined ? message.file : writerFile(writer).file
       const decoders = new Map<DescMessage, (body: Uint8Array) => unknown>()
       return (bytes) => {
-        const { message: type, at } = messageOfRecord(written, bytes, mapEntries)
+        const { message: type, at } = messageOfRecord(written, bytes, {
+          mapEntries,
+          reader: message,
+        })
         let decode = decoders.get(type)
         if (decode === undefined) decoders.set(type, (decode = decoderOf(message, type)))
         const value = decode(bytes.subarray(at))

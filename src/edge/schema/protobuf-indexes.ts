@@ -1,7 +1,7 @@
 /**
  * Maps between a record's message indexes and its message type. Serializers disagree on whether map entries have an
  * index, so the indexes of a message that is nested behind a map can mean several types. The record's fields then
- * decide, and a record that fits more than one type is rejected. `core/schema/README.md` has the whole rule.
+ * decide, and a record that fits several types needs a serde to choose. `core/schema/README.md` has the whole rule.
  */
 import type { DescFile, DescMessage } from '@bufbuild/protobuf'
 import { indexOptionNumbers } from '../../core/schema/protobuf/map-entries.ts'
@@ -35,11 +35,17 @@ const rules = {
   either: ({ declared, mapsBefore }, index) => index >= declared && index <= declared + mapsBefore,
 } as const satisfies Record<string, IndexRule>
 
-/** Returns a record's message type and the position of its fields. Throws if the type cannot be determined. */
+/**
+ * Returns a record's message type and the position of its fields. Throws if the type cannot be determined. An ambiguous
+ * record has the type of `reader` if that serde writes the same indexes, so that a serde always reads its own records.
+ */
 export function messageOfRecord(
   file: DescFile,
   bytes: Uint8Array,
-  mapEntries?: MapEntries,
+  {
+    mapEntries,
+    reader,
+  }: { readonly mapEntries?: MapEntries | undefined; readonly reader?: DescMessage } = {},
 ): { readonly message: DescMessage; readonly at: number } {
   const [first] = file.messages
   if (first === undefined) throw new Error('the schema has no message')
@@ -50,11 +56,15 @@ export function messageOfRecord(
     how: isExact ? 'declared' : mapEntries,
   })
   const [message] = found
-  if (found.length > 1)
+  if (found.length > 1) {
+    const [declared] = candidates(file, indexes, { body: bytes.subarray(at), how: 'declared' })
+    if (declared !== undefined && declared.name === reader?.name && found.includes(declared))
+      return { message: declared, at }
     throw new Error(
       `the record’s message indexes [${indexes.join(', ')}] can mean ${found.map((one) => one.typeName).join(' or ')}, ` +
         'depending on whether its producer counted map entries: read it with serde.protobuf and the option mapEntries',
     )
+  }
   if (message !== undefined) return { message, at }
   // The KafkaJS registry client writes no indexes. Its records start with the tag of a field, which is at least 8.
   if (!isExact && (bytes[schemaHeaderBytes] ?? 8) >= 8)
@@ -64,16 +74,20 @@ export function messageOfRecord(
   )
 }
 
-/** Returns a function that gives an encoded message the index bytes that `messageOfRecord` resolves to its type. */
+/**
+ * Returns a function that gives an encoded message its index bytes. They are padded where they would be ambiguous, but
+ * not in a key, whose partition would change. With `count`, the serde needs the padding to read its own keys.
+ */
 export function indexWriter(
   message: DescMessage,
   mapEntries?: MapEntries,
-): (body: Uint8Array) => Uint8Array {
+): (body: Uint8Array, isValue: boolean) => Uint8Array {
   const path = pathOf(message)
   const indexes = path.map((one) => (one.parent?.nestedMessages ?? one.file.messages).indexOf(one))
   const [plain, exact] = [messageIndexBytes(indexes), messageIndexBytes(indexes, true)]
   if (!path.slice(0, -1).some((parent) => mapCountOf(parent) > 0)) return () => plain
-  return (body) => {
+  return (body, isValue) => {
+    if (!isValue && mapEntries !== 'count') return plain
     // The registered text may be another one than the writer's, with its maps in other places.
     const found = candidates(message.file, indexes, { body, how: mapEntries, areMapsFirst: true })
     return found.length === 1 && found[0] === message ? plain : exact

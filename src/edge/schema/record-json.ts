@@ -30,7 +30,12 @@ export interface RecordJson {
     budget?: StepBudget,
   ) => { readonly json: string; readonly message?: string; readonly rawDecimals?: boolean }
   /** Takes what `read` returned. `rawDecimals` allows the bytes of an Avro decimal to look like a number. */
-  readonly write: (json: string, message: string | undefined, rawDecimals?: boolean) => Uint8Array
+  readonly write: (
+    json: string,
+    message: string | undefined,
+    rawDecimals?: boolean,
+    isKey?: boolean,
+  ) => Uint8Array
 }
 
 export interface RecordJsonOptions {
@@ -96,10 +101,10 @@ function protobufJson(writer: WriterSchema, options: RecordJsonOptions): RecordJ
       })
       return message === file.messages[0] ? { json } : { json, message: message.typeName }
     },
-    write: (json, name) => {
+    write: (json, name, _, isKey = false) => {
       const message = messageIn(linked, name)
       const body = protobufFromJson(message, json, registry)
-      return concatBytes([indexWriter(message)(body), body])
+      return concatBytes([indexWriter(message)(body, !isKey), body])
     },
   }
 }

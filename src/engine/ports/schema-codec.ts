@@ -23,8 +23,11 @@ export interface WriterSchema {
 export interface SchemaCodec<T> {
   readonly type: SchemaType
   readonly file: SchemaFile
-  /** Encodes a value, preceded by a header with this schema ID. */
-  readonly write: (value: T, id: number) => Uint8Array
+  /**
+   * Encodes a value, preceded by a header with this schema ID. The bytes of a key must never change between releases,
+   * because they select its partition and its entry in a store. `isValue` states that the result is not used as a key.
+   */
+  readonly write: (value: T, id: number, isValue?: boolean) => Uint8Array
   /**
    * Creates a decoder for data, including its header, that was written with another schema of the same format. Without
    * `writer`, it decodes data written with this schema.

@@ -2,7 +2,7 @@
 import { create, toBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type Client, serde } from '../../../src/app/sdk/index.ts'
+import { type Client, serde, topic } from '../../../src/app/sdk/index.ts'
 import { ReadableRecords } from '../../../src/app/sdk/readable-records.ts'
 import { type TestCluster } from '../../../src/app/testkit/index.ts'
 import { startCluster } from '../../integration/engine/client/start-cluster.ts'
@@ -103,10 +103,10 @@ describe('a message that is nested behind a map', () => {
 
   test('is rejected if its indexes are ambiguous, until mapEntries says how to read them', async () => {
     const bytes = nested((await register(text)).id, 1, aString)
-    for (const name of ['Placed', 'Cancelled'])
-      await expect(readWith(client, serdeFor(name), bytes)).rejects.toThrow(
-        'can mean M.Placed or M.Cancelled',
-      )
+    expect(await shown(bytes)).toBeUndefined()
+    await expect(readWith(client, serdeFor('Placed'), bytes)).rejects.toThrow(
+      'can mean M.Placed or M.Cancelled',
+    )
     const skipping = serdeFor('Cancelled', { mapEntries: 'skip' })
     expect(await readWith(client, skipping, bytes)).toMatchObject({ reason: 'a' })
     expect((await writerOf(client, skipping, newSubject())).write({ reason: 'a' })).toEqual(bytes)
@@ -115,7 +115,33 @@ describe('a message that is nested behind a map', () => {
     ).toMatchObject({ item: 'a' })
   })
 
-  test('is never ambiguous when Sluice writes it, and is padded only where it would be', async () => {
+  test('is read without an option by the serde that wrote it unpadded', async () => {
+    const bytes = nested((await register(text)).id, 1, aString)
+    expect(await readWith(client, serdeFor('Cancelled'), bytes)).toMatchObject({ reason: 'a' })
+  })
+
+  test('is not padded in a key, so that the key keeps its partition', async () => {
+    const { id } = await register(text)
+    await client.admin.createTopic('cancellations', { partitions: 1 })
+    const serdes = { key: serdeFor('Cancelled'), value: serdeFor('Cancelled') }
+    const producer = client.producer()
+    await producer.send(topic('cancellations', serdes), {
+      key: { reason: 'a' },
+      value: { reason: 'a' },
+    })
+    const key = nested(id, 1, aString)
+    const value = recordOf(id, 0x84, 0, 0, 2, ...aString)
+    const raw = topic('cancellations', { key: serde.bytes, value: serde.bytes })
+    for await (const record of client.consumer({ from: 'earliest' }).subscribe(raw)) {
+      expect([[...(record.key ?? [])], [...record.value]]).toEqual([[...key], [...value]])
+      break
+    }
+    const typed = { schemaId: id, json: '{"reason":"a"}', message: 'M.Cancelled' }
+    expect(await new ReadableRecords(client).write(typed, 'key')).toEqual(key)
+    expect(await new ReadableRecords(client).write(typed, 'value')).toEqual(value)
+  })
+
+  test('is never ambiguous in a value that Sluice writes, and is padded only where it would be', async () => {
     const { write, schemaId } = await writerOf(client, serdeFor('Cancelled'), newSubject())
     expect(write({ reason: 'a' })).toEqual(recordOf(schemaId, 0x84, 0, 0, 2, ...aString))
     expect((await shown(write({ reason: 'a' })))?.message).toBe('M.Cancelled')

@@ -16,7 +16,7 @@ export async function writerOf(
   const { codec } = present(bindingOf(serde), 'a schema serde')
   const options = { subject, registers: true, deadline: deadlineOf(client) }
   const schemaId = await schemaCacheOf(client.connection()).idOf(codec, options)
-  return { schemaId, write: (value: unknown) => codec.write(value, schemaId) }
+  return { schemaId, write: (value: unknown) => codec.write(value, schemaId, true) }
 }
 
 export async function readWith(

@@ -106,12 +106,15 @@ export class SchemaLines {
         if (json === undefined || schemaId === undefined) continue
         const named = typeof message === 'string' && { message }
         const rawDecimals = fields.get(`${side}RawDecimals`) === true
-        encoded[side] = await this.#records.write({
-          schemaId,
-          json: printJson(json),
-          rawDecimals,
-          ...named,
-        })
+        encoded[side] = await this.#records.write(
+          {
+            schemaId,
+            json: printJson(json),
+            rawDecimals,
+            ...named,
+          },
+          side,
+        )
       } catch (cause) {
         const error = sluiceErrorOf(cause, 'querying the schema registry')
         if (error.code !== 'INVALID_RECORD') throw error

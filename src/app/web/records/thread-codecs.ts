@@ -22,9 +22,11 @@ export interface ThreadSchemas {
   readonly logicalTypes: boolean
 }
 
+type RecordField = ReadableValue & { readonly side: 'key' | 'value' }
+
 export interface EncodeRequest {
   readonly schemas: ThreadSchemas
-  readonly values: readonly ReadableValue[]
+  readonly values: readonly RecordField[]
 }
 
 /** The bytes of each value, up to the first that does not match its schema. */
@@ -65,14 +67,16 @@ export class ThreadCodecs {
     }
   }
 
-  encode(values: readonly ReadableValue[]): EncodeResult {
+  encode(values: readonly RecordField[]): EncodeResult {
     const encoded: Uint8Array[] = []
-    for (const { schemaId, json, message } of values) {
+    for (const { schemaId, json, message, side } of values) {
       const codec = this.#codecOf(schemaId)
       if (typeof codec === 'string') return { encoded, mismatch: codec }
       try {
         // The copy keeps a shared buffer from being cloned for every value.
-        encoded.push(new Uint8Array(codec.write(printJson(parseJson(json)), message)))
+        encoded.push(
+          new Uint8Array(codec.write(printJson(parseJson(json)), message, false, side === 'key')),
+        )
       } catch (cause) {
         return { encoded, mismatch: `does not match schema ${schemaId}: ${messageOf(cause)}` }
       }

@@ -86,7 +86,9 @@ export class ProducerSchemas {
     const pendingIds: PendingIds = {}
     const known = schemaCacheOf(this.#cluster)
     const bind = (side: Side): Serde<unknown> =>
-      boundSerde(topic[side], (binding) => binding.bound(() => pendingIds[side] ?? noId, [known]))
+      boundSerde(topic[side], (binding) =>
+        binding.bound(() => pendingIds[side] ?? noId, [known], side === 'value'),
+      )
     const bound = { name, key: bind('key'), value: bind('value') }
     const waiting = { ...bound, pendingIds }
     byName.set(name, waiting)

@@ -107,11 +107,11 @@ export class SchemaBinding<T> {
   /**
    * Returns a serde that writes the current result of `idOf` as its schema ID, and reads with the schemas in `known`.
    */
-  bound(idOf: () => number, known: readonly SchemaCache[]): Serde<T> {
+  bound(idOf: () => number, known: readonly SchemaCache[], isValue = false): Serde<T> {
     const { codec } = this
     const readers = new Map<number, (bytes: Uint8Array) => T>()
     return {
-      serialize: (value) => codec.write(value, idOf()),
+      serialize: (value) => codec.write(value, idOf(), isValue),
       deserialize: (bytes) => {
         if (bytes === undefined)
           throw unreadable('the key or value is null: read it with serde.nullable(…)')

@@ -161,7 +161,7 @@ async function encodeField(
   const { ReadableRecords } = await import('../../../sdk/readable-records.ts')
   const records = new ReadableRecords(client, { logicalTypes: options.logicalTypes })
   try {
-    return await records.write({ schemaId, json, ...(message !== undefined && { message }) })
+    return await records.write({ schemaId, json, ...(message !== undefined && { message }) }, side)
   } catch (cause) {
     if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_RECORD') throw cause
     const hint = 'Pass JSON that matches the schema, or add --no-schemas.'
