@@ -8,11 +8,12 @@ import { cases, type Case, standaloneRates } from './cases/cases.ts'
 import { startReleased } from './cases/released-side.ts'
 import { versus } from './cases/versus.ts'
 import { setup } from '../processes/bundled.ts'
-import { lastRelease, releases } from '../rolling/releases.ts'
+import { lastRelease, type Release, releases } from '../rolling/releases.ts'
 import { cleanUpOnSignals, runCleanups } from './cleanup.ts'
 import { terminalTable, markdownTable } from './report.ts'
 import { plot } from './plot.ts'
 import { type Row, type Suite } from './row.ts'
+import { workloads } from './same-client/workloads.ts'
 import { append } from './suites/append.ts'
 import { clientImport } from './suites/client-import.ts'
 import { clients } from './suites/with-kafka/clients.ts'
@@ -68,9 +69,16 @@ const produceCases = (nodeCount: number): readonly Case[] =>
 const suiteCases = (name: Case['suite']): readonly Case[] =>
   cases.filter(({ suite }) => suite === name)
 
+const workloadNames = workloads.map(({ name }) => name)
+
 /** Suites that start Kafka themselves and measure both systems in one run. */
 const kafkaSuites: Readonly<Record<string, Suite>> = {
-  'kafka-tools': kafkaTools,
+  'kafka-tools': async (options) =>
+    kafkaTools({
+      release: (values.against ?? 'kafka') === 'kafka' ? undefined : baselineRelease(),
+      names: values.case.map((name) => (workloadNames.includes(name) ? name : usage(`unknown case ${name}`))),
+      roundCount: positiveNumber(values.pairs, values.quick ? 1 : 4),
+    })(options),
   connections,
   transactions,
   clients,
@@ -123,6 +131,7 @@ const help = `npm run bench -- [suite…] [options]
 
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those with Kafka
   with Kafka         ${Object.keys(kafkaSuites).join(', ')}: always measure both brokers, except large, which needs --against for that
+  kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK
   --case NAME        with --against: run only this case (repeatable): ${cases.map(({ name }) => name).join(', ')}
@@ -161,6 +170,14 @@ function selectedCases(): readonly Case[] {
   return cases.filter(({ suite }) => positionals.length === 0 || positionals.includes(suite))
 }
 
+function baselineRelease(): Release {
+  const names = releases.map(({ name }) => name).join(', ')
+  return (
+    releases.find(({ name }) => name === values.against) ??
+    usage(`--against must be kafka or one of ${names}, not ${values.against ?? ''}`)
+  )
+}
+
 async function runComparison(): Promise<readonly Row[]> {
   const isQuick = values.quick
   const runs = {
@@ -175,10 +192,7 @@ async function runComparison(): Promise<readonly Row[]> {
     const forJvm = { brokerWarmUpSeconds: isQuick ? 0 : 40, floorSeconds: isQuick ? 0.5 : 4 }
     return versus(selectedCases(), { ...runs, ...forJvm })
   }
-  const names = releases.map(({ name }) => name).join(', ')
-  const release =
-    releases.find(({ name }) => name === values.against) ??
-    usage(`--against must be kafka or one of ${names}, not ${values.against ?? ''}`)
+  const release = baselineRelease()
   const rows = await versus(selectedCases(), {
     ...runs,
     brokerWarmUpSeconds: 8,

@@ -9,7 +9,7 @@ export interface RunningServer extends KafkaServer {
   readonly close: () => Promise<void>
 }
 
-/** `ours` is Sluice and `theirs` is Kafka. */
+/** `ours` is Sluice and `theirs` is the baseline, by default Kafka. */
 export interface ClusterPair {
   readonly ours: KafkaServer
   readonly theirs: KafkaServer
@@ -17,9 +17,9 @@ export interface ClusterPair {
 }
 
 /** Starts both clusters. The one that is not being measured stays up and idle. */
-export async function startClusterPair(nodeCount: number): Promise<ClusterPair> {
+export async function startClusterPair(nodeCount: number, startTheirs: (nodeCount: number) => Promise<RunningServer> = async (count) => KafkaCluster.start(count)): Promise<ClusterPair> {
   const ours = await startSluiceServer(nodeCount)
-  const theirs = await KafkaCluster.start(nodeCount)
+  const theirs = await startTheirs(nodeCount)
   const close = async (): Promise<void> => {
     await ours.close()
     await theirs.close()
@@ -27,8 +27,8 @@ export async function startClusterPair(nodeCount: number): Promise<ClusterPair> 
   return { ours, theirs, [Symbol.asyncDispose]: close }
 }
 
-export async function startSluiceServer(nodeCount: number): Promise<RunningServer> {
-  const running = await startTemporaryCluster({ nodeCount })
+export async function startSluiceServer(nodeCount: number, start = startTemporaryCluster): Promise<RunningServer> {
+  const running = await start({ nodeCount })
   return {
     bootstrap: running.bootstrap,
     pids: running.status.nodes.flatMap(({ pid }) => pid ?? []),

@@ -1,5 +1,5 @@
 /** Reads the CPU time and the memory of a process from Linux's /proc. */
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 
 const clockTicksPerSecond = 100
 
@@ -21,6 +21,14 @@ export function mainThreadSeconds(pid: number): number {
 export function residentMiB(pid: number): number {
   const text = readFileSync(`/proc/${pid}/status`, 'utf8')
   return Number(/VmRSS:\s+(\d+) kB/.exec(text)?.[1]) / 1024
+}
+
+/** Resets the peak RSS of the processes. The returned function reads the highest peak since then. */
+export function peakResidentMiB(pids: readonly number[]): () => number {
+  for (const pid of pids) writeFileSync(`/proc/${pid}/clear_refs`, '5')
+  const peakOf = (pid: number): number =>
+    Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
+  return () => Math.max(...pids.map(peakOf))
 }
 
 /** The RSS of a process without mapped files, whose pages the kernel can reclaim at any time. */

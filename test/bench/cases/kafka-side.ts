@@ -1,9 +1,5 @@
-/**
- * The Kafka side of a comparison: a broker with default settings, driven by Kafka's performance tools. The same tools
- * can drive Sluice over the Kafka protocol.
- */
+/** The Kafka side of a comparison: a broker with default settings, driven by Kafka's performance tools. */
 import { setTimeout as pause } from 'node:timers/promises'
-import { type KafkaServer } from '../kafka/java.ts'
 import { KafkaCluster } from '../kafka/kafka-cluster.ts'
 import {
   consumerPerformance,
@@ -13,7 +9,6 @@ import {
 } from '../kafka/kafka-load.ts'
 import { type LoadResult } from '../load/spec.ts'
 import { createTopic, deleteTopic, type TopicSpec, topicSettings } from '../kafka/topics.ts'
-import { startSluiceServer } from '../cluster-pair.ts'
 import { type Case } from './cases.ts'
 import { scaledCount, formatSettings, type Side, type Timing } from './side.ts'
 
@@ -43,16 +38,10 @@ interface Calibration {
 
 export async function startKafka(nodeCount: number): Promise<Side> {
   const kafka = await KafkaCluster.start(nodeCount)
-  return sideOf('Kafka', kafka, kafka.close)
+  return sideOf(kafka)
 }
 
-/** Starts Sluice in place of Kafka, driven by the same tools with the same arguments. */
-export async function startSluiceForKafka(nodeCount: number): Promise<Side> {
-  const sluice = await startSluiceServer(nodeCount)
-  return sideOf('Sluice', sluice, sluice.close)
-}
-
-function sideOf(name: string, kafka: KafkaServer, close: () => Promise<void>): Side {
+function sideOf(kafka: KafkaCluster): Side {
   const calibrations = new Map<string, Calibration>()
   let topicCount = 0
   const produce = async (
@@ -101,7 +90,7 @@ function sideOf(name: string, kafka: KafkaServer, close: () => Promise<void>): S
     calibrations.set(load.name, best)
   }
   return {
-    name,
+    name: 'Kafka',
     pids: kafka.pids,
     settings: (load) =>
       `topic ${formatSettings(topicSettings(topicSpecOf(load)))} producer ${kafkaProducerProperties(load).join(' ')}`,
@@ -147,6 +136,6 @@ function sideOf(name: string, kafka: KafkaServer, close: () => Promise<void>): S
     finish: async (load) => {
       if (load.work.type === 'consume') await deleteTopic(kafka, load.name)
     },
-    close,
+    close: kafka.close,
   }
 }

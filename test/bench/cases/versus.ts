@@ -26,8 +26,6 @@ export interface VersusOptions {
   readonly brokerWarmUpSeconds: number
   /** The duration of a floor measurement. If absent, floors are not measured. */
   readonly floorSeconds?: number
-  /** Starts the side under test. Default: Sluice, driven by its SDK. */
-  readonly startOurs?: (nodeCount: number) => Promise<Side>
   /** Starts the baseline. Default: Kafka. */
   readonly startTheirs?: (nodeCount: number) => Promise<Side>
 }
@@ -48,7 +46,7 @@ export async function versus(
     const clusterCases = selected.filter((load) => load.nodeCount === nodeCount)
     if (clusterCases.length === 0) continue
     if (options.startTheirs === undefined) printSetup(nodeCount)
-    const ours = await (options.startOurs ?? startSluice)(nodeCount)
+    const ours = await startSluice(nodeCount)
     const theirs = await (options.startTheirs ?? startKafka)(nodeCount)
     try {
       await warmUp([ours, theirs], clusterCases, options)

@@ -38,13 +38,11 @@ async function java(
   limitSeconds: number,
   what: string,
 ): Promise<ChildResult> {
+  return run('java', ['-Xmx512M', ...(await javaArguments()), ...args], { limitSeconds, what })
+}
+
+/** The JVM options and class path of a Kafka client. */
+export async function javaArguments(): Promise<readonly string[]> {
   const { classPath, clientLogging } = await fetchKafka()
-  return run(
-    'java',
-    ['-Xmx512M', ...jvmOptions, `-Dlog4j2.configurationFile=${clientLogging}`].concat(
-      ['-cp', classPath],
-      args,
-    ),
-    { limitSeconds, what },
-  )
+  return [...jvmOptions, `-Dlog4j2.configurationFile=${clientLogging}`, '-cp', classPath]
 }

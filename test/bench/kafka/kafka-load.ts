@@ -51,24 +51,35 @@ export async function producerPerformance(
     ),
   )
   // The last line reports the steady state, which excludes the warm-up records.
-  const line = result.stdout.trimEnd().split('\n').at(-1) ?? ''
-  const numbers = [...line.matchAll(/([\d.]+) (records\/sec|ms (?:avg|max|\d+\w*))/g)]
+  const { recordsPerSecond, ...latency } = parseProducerLine(lastLineOf(result))
+  return {
+    ...costs(result, options.recordCount / recordsPerSecond),
+    recordsPerSecond,
+    latency: { count: options.recordCount, ...latency },
+  }
+}
+
+/** Parses a summary line of `ProducerPerformance`. */
+export function parseProducerLine(
+  line: string,
+): Omit<Percentiles, 'count'> & { readonly recordsPerSecond: number } {
+  const numbers = [...line.matchAll(/([\d.]+) (records\/sec|ms (?:avg|max|[\d.]+th))/g)]
   const value = (unit: string): number =>
     Number(numbers.find(([, , name]) => name === unit)?.[1] ?? Number.NaN)
   const recordsPerSecond = value('records/sec')
   if (!Number.isFinite(recordsPerSecond)) throw new Error(`ProducerPerformance printed ${line}`)
   return {
-    ...costs(result, options.recordCount / recordsPerSecond),
     recordsPerSecond,
-    latency: {
-      count: options.recordCount,
-      meanMs: value('ms avg'),
-      p50Ms: value('ms 50th'),
-      p99Ms: value('ms 99th'),
-      p999Ms: value('ms 99.9th'),
-      maxMs: value('ms max'),
-    },
+    meanMs: value('ms avg'),
+    p50Ms: value('ms 50th'),
+    p99Ms: value('ms 99th'),
+    p999Ms: value('ms 99.9th'),
+    maxMs: value('ms max'),
   }
+}
+
+function lastLineOf({ stdout }: ChildResult): string {
+  return stdout.trimEnd().split('\n').at(-1) ?? ''
 }
 
 /** Runs `ConsumerPerformance`. The rate covers fetching only, and excludes the time to join the group. */
@@ -87,7 +98,15 @@ export async function consumerPerformance(
       120,
     ),
   )
-  const line = result.stdout.trimEnd().split('\n').at(-1) ?? ''
+  const { fetchMs, recordsPerSecond } = parseConsumerLine(lastLineOf(result), recordCount)
+  return { ...costs(result, fetchMs / 1000), recordsPerSecond }
+}
+
+/** Parses the summary line of `ConsumerPerformance`. Throws if it read fewer than `recordCount` records. */
+export function parseConsumerLine(
+  line: string,
+  recordCount: number,
+): { readonly fetchMs: number; readonly recordsPerSecond: number } {
   const fields = line.split(',').map((field) => Number(field.trim()))
   const [count, fetchMs, recordsPerSecond] = [fields[4], fields[7], fields[9]]
   if (
@@ -97,7 +116,7 @@ export async function consumerPerformance(
     recordsPerSecond === undefined
   )
     throw new Error(`ConsumerPerformance printed ${line}`)
-  return { ...costs(result, fetchMs / 1000), recordsPerSecond }
+  return { fetchMs, recordsPerSecond }
 }
 
 /** Runs `EndToEndLatency`, which sends one record at a time. */
@@ -160,7 +179,7 @@ function costs(result: Measured, seconds: number): Omit<LoadResult, 'recordsPerS
 const files = new Map<number, string>()
 
 /** Writes the same kind of values that Sluice's load generator sends, one per line. The file is removed on exit. */
-async function payloadFile(recordBytes: number): Promise<string> {
+export async function payloadFile(recordBytes: number): Promise<string> {
   const cached = files.get(recordBytes)
   if (cached !== undefined) return cached
   const path = join(tmpdir(), `sluice-bench-payload-${process.pid}-${recordBytes}`)

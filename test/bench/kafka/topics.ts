@@ -3,8 +3,8 @@ import { Admin } from '@platformatic/kafka'
 import { type KafkaServer } from './java.ts'
 
 export interface TopicSpec {
-  /** `ack` syncs every record before acknowledging it. `interval` leaves records in the page cache for a while. */
-  readonly flush: 'ack' | 'interval'
+  /** `ack` syncs every record before acknowledging it. `interval` leaves records in the page cache for a while. Default: the broker's own. */
+  readonly flush?: 'ack' | 'interval'
   /** Default 6. */
   readonly partitions?: number
   /** Default 1. With three replicas, `min.insync.replicas` is 2. */
@@ -17,7 +17,7 @@ const flushNever = '9223372036854775807'
 
 export function topicSettings(spec: TopicSpec): Readonly<Record<string, string>> {
   return {
-    'flush.messages': spec.flush === 'ack' ? '1' : flushNever,
+    ...(spec.flush && { 'flush.messages': spec.flush === 'ack' ? '1' : flushNever }),
     ...(spec.replicas === 3 && { 'min.insync.replicas': '2' }),
     ...spec.extraConfig,
   }

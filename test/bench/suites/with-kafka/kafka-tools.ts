@@ -1,55 +1,109 @@
-/** Runs Kafka's performance tools alternately against Sluice and Kafka, with the same arguments. */
-import { type Case } from '../../cases/cases.ts'
-import { startSluiceForKafka } from '../../cases/kafka-side.ts'
-import { versus } from '../../cases/versus.ts'
-import { type Suite } from '../../row.ts'
+/** Compares broker with broker: the same Kafka clients drive Sluice and a baseline in turns, after both are warm. */
+import { present } from '../../../../src/base/assert.ts'
+import { type Release } from '../../../rolling/releases.ts'
+import { type Metric, rowOf } from '../../alternate.ts'
+import { startReleasedServer } from '../../cases/released-side.ts'
+import { startClusterPair } from '../../cluster-pair.ts'
+import { type KafkaServer } from '../../kafka/java.ts'
+import { type Row, type Suite } from '../../row.ts'
+import { JavaTools } from '../../same-client/clients.ts'
+import { measure, type Sample, type Workload, workloads } from '../../same-client/workloads.ts'
 
-const kib = 1024
-const topology = { nodeCount: 1, partitionCount: 6 } as const
+export interface KafkaToolsOptions {
+  /** The baseline. Default: Apache Kafka. */
+  readonly release: Release | undefined
+  /** The names of the workloads to run, or none for all. */
+  readonly names: readonly string[]
+  readonly roundCount: number
+}
 
-function produce(recordBytes: number, flush: Case['flush'], goal: number): Case {
-  const title = `${flush === 'ack' ? 'fsync' : 'page cache'}, ${recordBytes} B`
-  return {
-    name: `tools-${flush}-${recordBytes}`,
-    suite: 'produce',
-    title: `ProducerPerformance, ${title}`,
-    ...topology,
-    flush,
-    work: { type: 'produce', recordBytes, call: 'send' },
-    goals: { rate: goal },
-    guess: (flush === 'ack' ? 10_000_000 : 100_000_000) / recordBytes,
+/** A broker is warm when a round costs at least this share of the CPU time of its cheapest earlier round. */
+const steadyShare = 0.95
+const warmUpRoundsMax = 8
+const goal = 1.5
+
+export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): Suite {
+  return async ({ isQuick }) => {
+    const selected = workloads
+      .filter(({ name }) => names.length === 0 || names.includes(name))
+      .map((each) => (isQuick ? scaled(each, 0.1) : each))
+    await using pair = await startClusterPair(
+      3,
+      release && (async (nodeCount) => startReleasedServer(release, nodeCount)),
+    )
+    await using tools = await JavaTools.start()
+    if (!isQuick) {
+      await warmUp('Sluice', pair.ours, selected, tools)
+      await warmUp(release?.name ?? 'Kafka', pair.theirs, selected, tools)
+    }
+    const rows: Row[] = []
+    for (const workload of selected) {
+      const rounds: Round[] = []
+      for (let round = 0; round < roundCount; round++) {
+        const samples: Partial<Record<keyof Round, Sample>> = {}
+        for (const side of round % 2 === 0 ? sides : sides.toReversed())
+          samples[side] = await measure(pair[side], workload, tools)
+        process.stderr.write(`  ${workload.name}: ${JSON.stringify(samples, oneDecimal)}\n`)
+        rounds.push({
+          ours: present(samples.ours, 'a sample'),
+          theirs: present(samples.theirs, 'a sample'),
+        })
+      }
+      rows.push(...rowsOf(workload, rounds))
+    }
+    return rows
   }
 }
 
-function consume(recordBytes: number, recordCount: number): Case {
-  return {
-    name: `tools-consume-${recordBytes}`,
-    suite: 'consume',
-    title: `ConsumerPerformance, ${recordBytes} B`,
-    ...topology,
-    flush: 'interval',
-    work: { type: 'consume', recordBytes, recordCount },
-    goals: { rate: 1 },
-    guess: 100_000_000 / recordBytes,
-  }
+const sides = ['ours', 'theirs'] as const
+type Round = Readonly<Record<(typeof sides)[number], Sample>>
+
+function scaled(workload: Workload, share: number): Workload {
+  return { ...workload, recordCount: workload.recordCount * share }
 }
 
-const toolCases: readonly Case[] = [
-  produce(100, 'interval', 1),
-  produce(kib, 'interval', 1),
-  produce(100, 'ack', 2),
-  produce(kib, 'ack', 2),
-  consume(100, 20_000_000),
-  consume(kib, 3_000_000),
-]
+/** Repeats shorter runs of the Java workloads until the broker's CPU time stops falling. */
+async function warmUp(
+  name: string,
+  server: KafkaServer,
+  selected: readonly Workload[],
+  tools: JavaTools,
+): Promise<void> {
+  const java = selected.filter(({ client }) => client === 'java')
+  let cheapest = Infinity
+  for (let round = 1; round <= warmUpRoundsMax; round++) {
+    // The geometric mean gives each workload the same weight.
+    let cost = 1
+    for (const workload of java.length > 0 ? java : selected)
+      cost *= (await measure(server, scaled(workload, 0.4), tools)).cpuSecondsPerGB
+    cost **= 1 / (java.length || selected.length)
+    process.stderr.write(`  warm-up ${round} of ${name}: ${cost.toFixed(1)} CPU s/GB\n`)
+    if (cost >= cheapest * steadyShare) return
+    cheapest = cost
+  }
+  process.stderr.write(`  ${name} was still getting faster after ${warmUpRoundsMax} rounds\n`)
+}
 
-/** Runs `ProducerPerformance` and `ConsumerPerformance` with their default settings. */
-export const kafkaTools: Suite = async ({ isQuick }) =>
-  versus(toolCases, {
-    startOurs: startSluiceForKafka,
-    pairs: isQuick ? 1 : 3,
-    timing: isQuick
-      ? { warmUpSeconds: 0, seconds: 1, countShare: 0.02 }
-      : { warmUpSeconds: 4, seconds: 8, countShare: 1 },
-    brokerWarmUpSeconds: isQuick ? 0 : 20,
-  })
+function rowsOf({ title, recordsPerSecond }: Workload, rounds: readonly Round[]): readonly Row[] {
+  const row = (field: keyof Sample, metric: Metric): readonly Row[] => {
+    const pairs = rounds.map(({ ours, theirs }) => ({
+      ours: ours[field] ?? NaN,
+      theirs: theirs[field] ?? NaN,
+    }))
+    const named = { ...metric, name: `${title}: ${metric.name}` }
+    return pairs.some(({ ours }) => Number.isNaN(ours)) ? [] : [rowOf(named, pairs)]
+  }
+  const cost = { isLowerBetter: true, goal }
+  const isFullSpeed = recordsPerSecond === undefined
+  return [
+    ...(isFullSpeed ? row('recordsPerSecond', { name: 'rate', unit: 'records/s', goal }) : []),
+    ...row('p50Ms', { name: 'p50', unit: 'ms', ...cost }),
+    ...row('p99Ms', { name: 'p99', unit: 'ms', ...cost }),
+    ...row('cpuSecondsPerGB', { name: 'broker CPU', unit: 's/GB', ...cost }),
+    ...(isFullSpeed ? [] : row('residentMiB', { name: 'memory', unit: 'MiB', isLowerBetter: true })),
+  ]
+}
+
+function oneDecimal(_: string, value: unknown): unknown {
+  return typeof value === 'number' ? Number(value.toFixed(1)) : value
+}

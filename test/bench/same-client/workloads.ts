@@ -1,0 +1,71 @@
+/** The workloads of the broker-against-broker comparison, and how one of them is measured. */
+import { setTimeout as pause } from 'node:timers/promises'
+import { run } from '../child.ts'
+import { type KafkaServer } from '../kafka/java.ts'
+import { createTopic, deleteTopic } from '../kafka/topics.ts'
+import { cpuSeconds, peakResidentMiB } from '../proc.ts'
+import { type ClientResult, type JavaTools, produceWithLibrdkafka, recordBytes } from './clients.ts'
+
+export interface Workload {
+  readonly name: string
+  readonly title: string
+  readonly client: 'java' | 'librdkafka'
+  readonly producerCount: number
+  readonly recordCount: number
+  /** Absent for full speed. */
+  readonly recordsPerSecond?: number
+  /** Measures a consumer of the produced records instead of the producer. */
+  readonly isConsume?: boolean
+}
+
+const java = { client: 'java', producerCount: 1 } as const
+const many = { client: 'java', producerCount: 50 } as const
+const librdkafka = { client: 'librdkafka', producerCount: 1 } as const
+const fullSpeed = { recordCount: 400_000 }
+const fixedRate = { recordCount: 100_000, recordsPerSecond: 10_000 }
+const lowRate = { recordCount: 6000, recordsPerSecond: 1000 }
+
+export const workloads: readonly Workload[] = [
+  { name: 'full', title: 'Java producer, full speed', ...java, ...fullSpeed },
+  { name: 'rate', title: 'Java producer, 10,000 records/s', ...java, ...fixedRate },
+  { name: 'low-rate', title: 'Java producer, 1,000 records/s', ...java, ...lowRate },
+  { name: 'many-full', title: '50 Java producers, full speed', ...many, ...fullSpeed },
+  { name: 'many-rate', title: '50 Java producers, 10,000 records/s', ...many, ...fixedRate },
+  { name: 'consume', title: 'Java consumer', ...java, ...fullSpeed, isConsume: true },
+  { name: 'rdkafka-full', title: 'librdkafka, full speed', ...librdkafka, ...fullSpeed },
+  { name: 'rdkafka-rate', title: 'librdkafka, 10,000 records/s', ...librdkafka, ...fixedRate },
+]
+
+export interface Sample extends ClientResult {
+  /** The CPU time of all brokers together. */
+  readonly cpuSecondsPerGB: number
+  /** The peak of the largest broker. */
+  readonly residentMiB: number
+}
+
+/** Long enough for both brokers to remove the files of a deleted topic. */
+const deletionMs = 1500
+let topicCount = 0
+
+/** Runs a workload on a new topic with 6 partitions and 3 replicas. Each broker keeps its default durability. */
+export async function measure(
+  server: KafkaServer,
+  workload: Workload,
+  tools: JavaTools,
+): Promise<Sample> {
+  const load = { ...workload, topic: `${workload.name}-${(topicCount += 1)}` }
+  const { topic, recordCount, isConsume = false } = load
+  const produce = async (): Promise<ClientResult> =>
+    load.client === 'java' ? tools.produce(server, load) : produceWithLibrdkafka(server, load)
+  await createTopic(server, topic, { replicas: 3, extraConfig: { 'file.delete.delay.ms': '1000' } })
+  if (isConsume) await produce()
+  await run('sync', [], { limitSeconds: 120, what: 'sync' })
+  const peakMiB = peakResidentMiB(server.pids)
+  const before = cpuSeconds(server.pids)
+  const result = await (isConsume ? tools.consume(server, topic, recordCount) : produce())
+  const cpuSecondsPerGB = (cpuSeconds(server.pids) - before) / ((recordCount * recordBytes) / 1e9)
+  const sample = { ...result, cpuSecondsPerGB, residentMiB: peakMiB() }
+  await deleteTopic(server, topic)
+  await pause(deletionMs)
+  return sample
+}
