@@ -34,34 +34,42 @@ function isCount(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0
 }
 
+function isInt32Count(value: number): boolean {
+  return isCount(value) && value <= 0x7fffffff
+}
+
+/** Numbers are validated for every request or record, so the message is built only on failure. */
+function invalid(kind: string, value: number): void {
+  assert(false, `not ${kind}: ${String(value)}`)
+}
+
 export function nodeId(value: number): NodeId {
-  assert(isCount(value) && value <= 0x7fffffff, `not a node ID: ${String(value)}`)
+  if (!isInt32Count(value)) invalid('a node ID', value)
   return value as NodeId
 }
 
 export function brokerEpoch(value: number): BrokerEpoch {
-  assert(isCount(value), `not a broker epoch: ${String(value)}`)
+  if (!isCount(value)) invalid('a broker epoch', value)
   return value as BrokerEpoch
 }
 
 export function offset(value: number): Offset {
-  // This runs once per record, so the message is built only on failure.
-  if (!isCount(value)) assert(false, `not an offset: ${String(value)}`)
+  if (!isCount(value)) invalid('an offset', value)
   return value as Offset
 }
 
 export function epoch(value: number): Epoch {
-  assert(isCount(value) && value <= 0x7fffffff, `not an epoch: ${String(value)}`)
+  if (!isInt32Count(value)) invalid('an epoch', value)
   return value as Epoch
 }
 
 export function partitionEpoch(value: number): PartitionEpoch {
-  assert(isCount(value) && value <= 0x7fffffff, `not a partition epoch: ${String(value)}`)
+  if (!isInt32Count(value)) invalid('a partition epoch', value)
   return value as PartitionEpoch
 }
 
 export function partitionIndex(value: number): PartitionIndex {
-  assert(isCount(value) && value <= 0x7fffffff, `not a partition index: ${String(value)}`)
+  if (!isInt32Count(value)) invalid('a partition index', value)
   return value as PartitionIndex
 }
 

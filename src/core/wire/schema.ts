@@ -145,6 +145,6 @@ export type Written<S extends Fields> = {
 
 /** Returns true if `version` is in the range. */
 export function hasVersion(versions: Versions, version: number): boolean {
-  const [from = '', to = from] = versions.replace('+', '-32767').split('-')
-  return version >= Number(from) && version <= Number(to)
+  if (version < Number.parseInt(versions)) return false
+  return versions.endsWith('+') || version <= Number(versions.slice(versions.indexOf('-') + 1))
 }

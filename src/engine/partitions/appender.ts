@@ -90,7 +90,7 @@ export class Appender {
    * must notify the `Announcer`.
    */
   append(hosted: HostedPartition, leader: Leader, records: Uint8Array): AppendInfo {
-    const { clock, background } = this.#deps
+    const { clock } = this.#deps
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()
     let endOffset = baseOffset
@@ -99,7 +99,7 @@ export class Appender {
       endOffset = nextOffset(records, at)
     })
     const durable = hosted.appendAsLeader(records, clock.nowMs())
-    background.spawn('append', async () => this.#awaitDurable(hosted, durable))
+    this.#announceWhenDurable(hosted, durable)
     return { leaderEpoch, baseOffset, endOffset }
   }
 
@@ -108,7 +108,7 @@ export class Appender {
    * that their CRC covers. Only the leader epoch is replaced.
    */
   appendImported(hosted: HostedPartition, leader: Leader, batches: Uint8Array): AppendInfo {
-    const { clock, background } = this.#deps
+    const { clock } = this.#deps
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()
     let endOffset = baseOffset
@@ -117,7 +117,7 @@ export class Appender {
       endOffset = nextOffset(batches, at)
     })
     const durable = hosted.appendAsLeader(batches, clock.nowMs(), true)
-    background.spawn('append', async () => this.#awaitDurable(hosted, durable))
+    this.#announceWhenDurable(hosted, durable)
     return { leaderEpoch, baseOffset, endOffset }
   }
 
@@ -268,20 +268,22 @@ export class Appender {
     return { ok: true, baseOffset, committed }
   }
 
-  async #awaitDurable(hosted: HostedPartition, durable: Promise<Offset>): Promise<void> {
-    const { storage, producerMaintenance: maintenance, announcer } = this.#deps
-    try {
-      await durable
-    } catch (cause) {
-      storage.failed(hosted, cause)
-      maintenance.load(hosted)
-      return
-    }
-    const leader = hosted.state.leader()
-    if (leader === undefined) announcer.refresh(hosted)
-    else leader.advanceHighWatermark()
-    announcer.partitionChanged(hosted)
-    announcer.flush()
+  #announceWhenDurable(hosted: HostedPartition, durable: Promise<Offset>): void {
+    const { background, storage, producerMaintenance: maintenance, announcer } = this.#deps
+    background.spawn('append', async () => {
+      try {
+        await durable
+      } catch (cause) {
+        storage.failed(hosted, cause)
+        maintenance.load(hosted)
+        return
+      }
+      const leader = hosted.state.leader()
+      if (leader === undefined) announcer.refresh(hosted)
+      else leader.advanceHighWatermark()
+      announcer.partitionChanged(hosted)
+      announcer.flush()
+    })
   }
 }
 

@@ -3,6 +3,7 @@
  * the running tasks and waits for them. Every promise that no caller awaits is started here.
  */
 import { type Telemetry } from '../ports/telemetry.ts'
+import { Notifier } from './notifier.ts'
 
 /** Called when background work fails. */
 export type FailureHandler = (name: string, cause: unknown) => void
@@ -11,7 +12,10 @@ export class Lifecycle {
   readonly #telemetry: Telemetry
   readonly #onFailure: FailureHandler
   readonly #abort = new AbortController()
-  readonly #running = new Set<Promise<void>>()
+  readonly #signal = this.#abort.signal
+  readonly #idle = new Notifier()
+  #runningCount = 0
+  #isClosing = false
 
   /** A failed task is always logged, and then passed to `onFailure`. */
   constructor(telemetry: Telemetry, onFailure: FailureHandler = () => undefined) {
@@ -21,36 +25,37 @@ export class Lifecycle {
 
   /** Aborted by `close`. */
   get signal(): AbortSignal {
-    return this.#abort.signal
+    return this.#signal
   }
 
   /** True once `close` was called. */
   get isClosing(): boolean {
-    return this.#abort.signal.aborted
+    return this.#isClosing
   }
 
   /** Starts a background task. Does nothing after `close`. */
   spawn(name: string, work: (signal: AbortSignal) => Promise<void>): void {
-    if (this.isClosing) return
-    const running: Promise<void> = this.#guard(name, work).finally(() =>
-      this.#running.delete(running),
-    )
-    this.#running.add(running)
+    if (!this.#isClosing) void this.#guard(name, work)
   }
 
   /** Aborts the signal and waits for all tasks. A second call also waits. */
   async close(): Promise<void> {
+    this.#isClosing = true
     this.#abort.abort()
-    while (this.#running.size > 0) await Promise.all(this.#running)
+    while (this.#runningCount > 0) await this.#idle.wait()
   }
 
   async #guard(name: string, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    this.#runningCount += 1
     try {
-      await work(this.#abort.signal)
+      await work(this.#signal)
     } catch (cause) {
       if (this.isClosing) return
       this.#telemetry.log('error', 'background-work-failed', { name, cause })
       this.#onFailure(name, cause)
+    } finally {
+      this.#runningCount -= 1
+      if (this.#runningCount === 0) this.#idle.notify()
     }
   }
 }

@@ -33,7 +33,8 @@ export class TimerWheel {
       this.#order.push(slot)
     }
     const id = callbacks.add(work)
-    this.#arm()
+    // A timer whose deadlines were all cancelled is left to fire, which costs less than replacing it on every call.
+    if (slot < (this.#armed?.slot ?? Infinity)) this.#arm()
     return { cancel: () => callbacks.take(id) }
   }
 

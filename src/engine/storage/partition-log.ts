@@ -134,7 +134,8 @@ export class PartitionLog {
    * Like `append`, for batches fetched from a leader. Offset gaps are allowed, because the leader's log may be
    * compacted.
    */
-  async appendFetched(bytes: Uint8Array): Promise<Offset> {
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- one promise a batch: async would add two
+  appendFetched(bytes: Uint8Array): Promise<Offset> {
     return this.#log.append(bytes, true)
   }
 

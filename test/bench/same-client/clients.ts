@@ -29,7 +29,7 @@ export interface ClientResult {
 }
 
 export class JavaTools {
-  readonly [Symbol.asyncDispose]: () => Promise<void>
+  readonly #close: () => Promise<void>
   readonly #child: ChildProcessWithoutNullStreams
   readonly #lines: AsyncIterator<string, undefined>
   #stderr = ''
@@ -40,7 +40,7 @@ export class JavaTools {
     child.stderr.on('data', (chunk: Buffer) => {
       this.#stderr = (this.#stderr + chunk.toString()).slice(-2000)
     })
-    this[Symbol.asyncDispose] = registerCleanup(async () => stopChild(child))
+    this.#close = registerCleanup(async () => stopChild(child))
   }
 
   static async start(): Promise<JavaTools> {
@@ -78,6 +78,10 @@ export class JavaTools {
       ...['--timeout', '30000', '--hide-header'],
     ])
     return { recordsPerSecond: parseConsumerLine(line, count).recordsPerSecond }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#close()
   }
 
   async #run(threadCount: number, tool: string, args: readonly string[]): Promise<string[]> {

@@ -87,7 +87,7 @@ export class ClientStream<A extends ApiName> {
     }
     if (!this.#hasCapacity(frame.length)) throw this.#overloaded()
     this.#lastId = correlationId
-    return new Promise((resolve, reject) => {
+    return await new Promise((resolve, reject) => {
       const abort = (): void => {
         this.#abort(correlationId)
       }

@@ -126,7 +126,8 @@ export class Connection {
   }
 
   /** Sends a request on the API's stream or as a unary call, and authenticates first if necessary. */
-  async request<A extends ApiName>(
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
+  request<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
@@ -163,18 +164,27 @@ export class Connection {
     })
   }
 
-  async #send<A extends ApiName>(
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
+  #send<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
-    if (options.signal?.aborted === true) {
-      throw new TransportFault('cancelled', 'The request was cancelled.')
-    }
+    if (options.signal?.aborted === true)
+      return Promise.reject(new TransportFault('cancelled', 'The request was cancelled.'))
     const mapping: Mapping<A> = mappings[api]
     if (mapping.kind === 'stream') return this.#streamOf(api).request(request, options)
     if (mapping.streamMethod === undefined || this.#unsupportedStreams.has(api))
       return this.#unary(mapping, request, options)
+    return this.#sendOnOptionalStream(api, request, options)
+  }
+
+  /** Falls back to a unary call if the peer's release has no streaming method for the API. */
+  async #sendOnOptionalStream<A extends ApiName>(
+    api: A,
+    request: Apis[A]['request'],
+    options: RequestOptions,
+  ): Promise<Outcome<Apis[A]['response']>> {
     const keepAliveTimer = keepAlive(this.#options.clock) // Keeps the process alive, as a unary call does.
     try {
       const outcome = await this.#streamOf(api).request(request, options)

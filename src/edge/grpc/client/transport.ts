@@ -122,7 +122,7 @@ class GrpcChannel implements Channel {
     if (this.#connection?.isClosedByServer === true)
       this.#connection.close(new TransportFault('disconnected', 'The connection was idle.'))
     this.#connection ??= this.#connect()
-    return this.#connection.request(api, request, options)
+    return await this.#connection.request(api, request, options)
   }
 
   peer(): HelloAnswer | undefined {

@@ -100,7 +100,7 @@ export function readFetched(
   return {
     topicId: readTopicId(id),
     partition: readPartition(partition),
-    ...(error && { error }),
     records,
+    ...(error && { error }),
   }
 }

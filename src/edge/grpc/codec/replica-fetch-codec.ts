@@ -198,10 +198,10 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
     partition: readPartition(partition),
     leaderEpoch: readEpoch(leaderEpoch),
     fetchOffset: readOffset(fetchOffset),
-    ...(lastFetchedEpoch !== undefined && { lastFetchedEpoch: readEpoch(lastFetchedEpoch) }),
     durableOffset: readOffset(durableOffset),
     highWatermark: readOffset(highWatermark),
     logStartOffset: readOffset(logStartOffset),
+    ...(lastFetchedEpoch !== undefined && { lastFetchedEpoch: readEpoch(lastFetchedEpoch) }),
     ...(isDamaged && { isDamaged }),
     ...(isFull && { isFull }),
   }
@@ -232,11 +232,11 @@ function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
     return true
   })
   return {
+    highWatermark: readOffset(highWatermark),
+    logStartOffset: readOffset(logStartOffset),
     ...fetched,
     ...(diverging && { diverging }),
     ...(mayRebuild && { mayRebuild }),
-    highWatermark: readOffset(highWatermark),
-    logStartOffset: readOffset(logStartOffset),
   }
 }
 

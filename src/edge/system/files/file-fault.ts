@@ -23,7 +23,7 @@ export function systemCodeOf(cause: unknown): string {
 }
 
 /** Codes that are not in the table are I/O faults. */
-function toStorageFault(cause: unknown, operation: string): StorageFault {
+export function toStorageFault(cause: unknown, operation: string): StorageFault {
   if (cause instanceof StorageFault) return cause
   const message = cause instanceof Error ? cause.message : String(cause)
   return new StorageFault(codes[systemCodeOf(cause)] ?? 'io', `${operation}: ${message}`, { cause })

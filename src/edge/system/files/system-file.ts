@@ -7,7 +7,7 @@ import { performance } from 'node:perf_hooks'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type File } from '../../../engine/ports/file-store.ts'
 import { type Histogram } from '../../../engine/runtime/histogram.ts'
-import { withStorageFault } from './file-fault.ts'
+import { toStorageFault, withStorageFault } from './file-fault.ts'
 
 /** Linux's limit on the buffers of one `writev` call. */
 const slicesMax = 1024
@@ -55,16 +55,24 @@ export class SystemFile implements File {
   }
 
   async write(position: number, slices: readonly Uint8Array[]): Promise<void> {
-    return this.#run('write', async () => {
+    // Every acknowledgement waits for a write, so this method does without the promises of `#run` and `#writeAll`.
+    const { isDurable, syncsWrites, syncLatency } = this.#options
+    const startMs = performance.now()
+    try {
+      this.#assertOpen('write')
       this.#assertWritable()
-      const { isDurable, syncsWrites, syncLatency } = this.#options
-      const startMs = performance.now()
       let at = position
-      for (const group of splitIntoWrites(mergeAdjacent(slices)))
-        at += await this.#writeAll(at, group)
+      for (const group of splitIntoWrites(mergeAdjacent(slices))) {
+        const { bytesWritten } = await this.#handle.writev(group, at)
+        at += bytesWritten
+        const rest = skipBytes(group, bytesWritten)
+        if (rest.length > 0) at += await this.#writeAll(at, rest)
+      }
       if (syncsWrites) await this.#handle.datasync()
       if (isDurable) syncLatency?.record(performance.now() - startMs)
-    })
+    } catch (cause) {
+      throw toStorageFault(cause, `write ${this.#path}`)
+    }
   }
 
   async sync(): Promise<void> {
@@ -108,13 +116,17 @@ export class SystemFile implements File {
     return at - position
   }
 
+  #assertOpen(operation: string): void {
+    if (this.#isClosed) throw new StorageFault('closed', `${operation} ${this.#path}: it is closed`)
+  }
+
   #assertWritable(): void {
     if (!this.#options.canWrite)
       throw new StorageFault('denied', `${this.#path} was opened read-only`)
   }
 
   async #run<T>(operation: string, work: () => Promise<T>): Promise<T> {
-    if (this.#isClosed) throw new StorageFault('closed', `${operation} ${this.#path}: it is closed`)
+    this.#assertOpen(operation)
     return withStorageFault(`${operation} ${this.#path}`, work)
   }
 }

@@ -147,7 +147,7 @@ export async function dispatch<A extends ApiName>(
   context: RequestContext,
 ): Promise<HandlerOutcome<A>> {
   const handler: (typeof handlerOf)[A] = handlerOf[api]
-  if (handler !== undefined) return handler(deps, request, context)
+  if (handler !== undefined) return await handler(deps, request, context)
   if (operationOf(api).viaBrokers === true) return forward(deps, api, request, context)
   return reject('INVALID_REQUEST', `brokers do not serve ${api}`)
 }

@@ -82,9 +82,12 @@ export async function produce(
       return appendAfterRecompression(call, entry, hosted)
     return appendOrReject(call, entry)
   })
-  const immediate = entries.flatMap((entry) => (entry instanceof Promise ? [] : [entry]))
-  const [, ...result] = await Promise.all([awaitAcks(call, immediate), ...entries])
-  return { ok: true, value: { partitions: result.map(({ response }) => response) } }
+  const immediate = entries.filter((entry): entry is EntryResult => !(entry instanceof Promise))
+  const acked = awaitAcks(call, immediate)
+  let results: readonly EntryResult[] = immediate
+  if (immediate.length === entries.length) await acked
+  else [, ...results] = await Promise.all([acked, ...entries])
+  return { ok: true, value: { partitions: results.map(({ response }) => response) } }
 }
 
 function needsRecompression(
@@ -182,15 +185,18 @@ async function appendAfterRecompression(
 /** Wakes followers and consumers, waits according to `acks`, and replaces the responses of appends that fail. */
 async function awaitAcks(call: ProduceCall, entries: readonly EntryResult[]): Promise<void> {
   const { deps, acks, deadlineAtMs } = call
-  const appends = entries.flatMap((result) =>
-    result.append === undefined ? [] : [{ placed: result, append: result.append }],
-  )
-  for (const { append } of appends) deps.announcer.partitionChanged(append.hosted)
+  let pendingCount = 0
+  for (const { append } of entries) {
+    if (append === undefined) continue
+    deps.announcer.partitionChanged(append.hosted)
+    pendingCount += 1
+  }
   deps.announcer.flush()
-  if (acks === 0 || appends.length === 0) return
+  if (acks === 0 || pendingCount === 0) return
   await new Promise<void>((resolve) => {
-    let pendingCount = appends.length
-    for (const { placed: result, append } of appends) {
+    for (const result of entries) {
+      const { append } = result
+      if (append === undefined) continue
       deps.purgatory.delayProduce(append.hosted, {
         leaderEpoch: append.leaderEpoch,
         endOffset: append.endOffset,
@@ -295,7 +301,8 @@ function append(
   if (logAppendTimeMs !== undefined) stampAppendTime(records, logAppendTimeMs)
   const result = deps.appender.append(hosted, leader, records)
   if (acks !== 'all') leader.ackedWithoutReplication(result.endOffset)
-  return { hosted, logAppendTimeMs, ...result }
+  const { leaderEpoch, baseOffset, endOffset } = result
+  return { hosted, leaderEpoch, baseOffset, endOffset, logAppendTimeMs }
 }
 
 function responseOf(

@@ -28,5 +28,5 @@ export async function replicaFetch(
       `broker ${replicaId} has registered again with a newer epoch`,
     )
   }
-  return deps.sessions.fetch(request, context)
+  return await deps.sessions.fetch(request, context)
 }

@@ -3,7 +3,7 @@
  * next is sent after the response has been written, so each request reports what is really on disk. Adding a partition
  * makes the leader complete the delayed fetch early. An outside change to a log cancels that fetch.
  */
-import { offset, type NodeId, type Offset } from '../../../base/id.ts'
+import { type BrokerEpoch, offset, type NodeId, type Offset } from '../../../base/id.ts'
 import {
   type ReplicaFetched,
   type ReplicaFetchRequest,
@@ -17,6 +17,7 @@ import { StorageFault, TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type Channel } from '../../ports/transport.ts'
 import { Notifier } from '../../runtime/notifier.ts'
+import { onAbort } from '../../runtime/on-abort.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { RejectionMonitor } from '../../runtime/rejection-monitor.ts'
 import { Backoff } from '../../runtime/backoff.ts'
@@ -57,6 +58,14 @@ export interface FetcherId {
   readonly kind: 'synced' | 'catching-up' | 'written'
 }
 
+/** A channel is valid for one endpoint of the leader and one registration of this broker. */
+interface OpenChannel {
+  readonly host: string
+  readonly port: number
+  readonly brokerEpoch: BrokerEpoch | undefined
+  readonly channel: Channel
+}
+
 /** The fetch session ID of each kind of fetcher. */
 const sessionIds = { synced: 1, 'catching-up': 2, written: 3 } as const
 
@@ -73,10 +82,12 @@ export class ReplicaFetcher {
   readonly #changed = new Notifier()
   readonly #rejections: RejectionMonitor
   readonly #switchFetcher: (hosted: HostedPartition) => void
-  #inFlight: AbortController | undefined
+  /** Cancels the fetch in flight. It is replaced only after an abort, because creating one is expensive. */
+  #cancel = new AbortController()
+  #isFetching = false
   /** Makes the leader complete the fetch in flight. Undefined if there is none or this was already requested. */
   #wakeLeader: (() => void) | undefined
-  #open: { readonly key: string; readonly channel: Channel } | undefined
+  #open: OpenChannel | undefined
 
   /**
    * `switchFetcher` is called for a partition that has caught up or fallen behind, and so belongs to another fetcher.
@@ -137,6 +148,9 @@ export class ReplicaFetcher {
   async run(signal: AbortSignal): Promise<void> {
     const { clock, entropy } = this.#deps.ports
     const backoff = new Backoff({ initialMs: 25, maxMs: 500 }, entropy)
+    onAbort(signal, () => {
+      this.#interrupt()
+    })
     while (!signal.aborted) {
       if (this.#partitions.size === 0) {
         await this.#changed.wait({ signal })
@@ -148,7 +162,7 @@ export class ReplicaFetcher {
         await this.#changed.wait({ signal, timeout: { clock, ms: retryMs } })
         continue
       }
-      const result = await this.#fetchOnce(signal)
+      const result = await this.#fetchOnce()
       if (result === 'well') {
         backoff.reset()
         continue
@@ -169,32 +183,28 @@ export class ReplicaFetcher {
 
   #interrupt(): void {
     // Pass a reason, because the default one allocates an exception with a stack trace on each call.
-    this.#inFlight?.abort('interrupted')
+    if (this.#isFetching) this.#cancel.abort('interrupted')
     this.#changed.notify()
   }
 
-  async #fetchOnce(signal: AbortSignal): Promise<'well' | 'badly' | 'interrupted'> {
+  async #fetchOnce(): Promise<'well' | 'badly' | 'interrupted'> {
     const channel = this.#channel()
     const request = this.#plan()
     if (channel === undefined || request === undefined) return 'badly'
-    const inFlight = new AbortController()
-    const stop = (): void => {
-      inFlight.abort()
-    }
-    signal.addEventListener('abort', stop, { once: true })
-    this.#inFlight = inFlight
+    if (this.#cancel.signal.aborted) this.#cancel = new AbortController()
+    this.#isFetching = true
     this.#wakeLeader = () => {
       this.#wakeLeader = undefined
       const empty = { ...request, ...this.#session.planEmpty(), waitMsMax: 0, bytesMax: 0 }
-      this.#deps.background.spawn('end-fetch', async () => this.#endFetch(channel, empty, inFlight))
+      this.#deps.background.spawn('end-fetch', async () => this.#endFetch(channel, empty))
     }
     try {
       const timeoutMs = this.#deps.waitMsMax + responseGraceMs
       const outcome = await channel.request('replica-fetch', request, {
         timeoutMs,
-        signal: inFlight.signal,
+        signal: this.#cancel.signal,
       })
-      this.#inFlight = undefined
+      this.#isFetching = false
       this.#wakeLeader = undefined
       if (!outcome.ok) {
         this.#log('replica-fetch-refused', { code: outcome.code, message: outcome.message })
@@ -210,9 +220,8 @@ export class ReplicaFetcher {
       this.#log('replica-fetch-failed', { code: cause.code, message: cause.message })
       return 'badly'
     } finally {
-      this.#inFlight = undefined
+      this.#isFetching = false
       this.#wakeLeader = undefined
-      signal.removeEventListener('abort', stop)
     }
   }
 
@@ -223,7 +232,6 @@ export class ReplicaFetcher {
   async #endFetch(
     channel: Channel,
     empty: ReplicaFetchRequest,
-    inFlight: AbortController,
   ): Promise<void> {
     try {
       const options = { timeoutMs: responseGraceMs, signal: this.#deps.background.signal }
@@ -231,18 +239,21 @@ export class ReplicaFetcher {
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
     }
-    inFlight.abort()
+    this.#interrupt()
   }
 
   #channel(): Channel | undefined {
     const endpoint = this.#deps.peers.endpoint(this.#id.leaderId)
     if (endpoint === undefined) return undefined
+    const { host, port } = endpoint
+    const brokerEpoch = this.#deps.registrationState.brokerEpoch()
+    const open = this.#open
+    if (open?.host === host && open.port === port && open.brokerEpoch === brokerEpoch)
+      return open.channel
+    const previous = open?.channel
     const hello = this.#deps.hello()
-    const key = `${endpoint.host}:${endpoint.port}/${hello.broker?.brokerEpoch ?? ''}`
-    if (this.#open?.key === key) return this.#open.channel
-    const previous = this.#open?.channel
     const channel = this.#deps.ports.transport.connect({ ...endpoint, hello, role: 'broker' })
-    this.#open = { key, channel }
+    this.#open = { host, port, brokerEpoch, channel }
     this.#session.restart()
     if (previous !== undefined)
       this.#deps.background.spawn('close-stream', async () => previous.close())
@@ -285,7 +296,7 @@ export class ReplicaFetcher {
       if (sent === undefined || hosted.followedEpoch() !== sent.leaderEpoch) continue
       writes.push(this.#orRetry(hosted, this.#applyOne(hosted, fetched, sent)))
     }
-    await Promise.all(writes)
+    await allOf(writes)
   }
 
   async #applyOne(
@@ -364,12 +375,12 @@ export class ReplicaFetcher {
     // The leader may have compacted records away in favour of newer committed ones that this log does not have yet.
     if (isCompacted(hosted.config()) && fetched.highWatermark > log.endOffset())
       log.raiseSuperseded(fetched.highWatermark)
-    const appends = planned.runs.map(async (run) => hosted.appendAsFollower(run))
+    const appends = planned.runs.map(async (run) => await hosted.appendAsFollower(run))
     // This may commit records that this broker appended when it was the leader.
     if (state.updateFollowerHighWatermark(fetched.highWatermark))
       this.#deps.purgatory.checkAndComplete(hosted)
     const isBehind = planned.endOffset < fetched.highWatermark
-    await Promise.all(appends)
+    await allOf(appends)
     // This replica may have become leader meanwhile, with its high watermark waiting only for this write.
     if (state.leader()?.advanceHighWatermark() === true) {
       this.#deps.announcer.partitionChanged(hosted)
@@ -473,6 +484,11 @@ async function truncateBefore(log: PartitionLog, from: Offset): Promise<void> {
     if (!(cause instanceof StorageFault) || cause.code !== 'corrupt') throw cause
     await log.restartAt(log.startOffset())
   }
+}
+
+/** Like `Promise.all`, but cheaper for the usual single promise. */
+function allOf(promises: readonly Promise<unknown>[]): Promise<unknown> | undefined {
+  return promises.length > 1 ? Promise.all(promises) : promises[0]
 }
 
 function logFieldsOf(hosted: HostedPartition): Readonly<Record<string, unknown>> {

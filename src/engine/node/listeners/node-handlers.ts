@@ -47,8 +47,9 @@ export function brokerService(targets: RequestTargets): ListenerService {
   return {
     apis: apisOfBrokers(),
     handler: {
-      handle: async (api, request, context) =>
-        targets.broker()?.handle(api, request, context) ?? notReady,
+      // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
+      handle: (api, request, context) =>
+        targets.broker()?.handle(api, request, context) ?? Promise.resolve(notReady),
     },
   }
 }

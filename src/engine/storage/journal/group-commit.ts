@@ -130,7 +130,9 @@ export class GroupCommit {
       return
     }
     this.#isRunning = true
-    lifecycle.spawn('group-commit', async (signal) => this.#run(signal))
+    lifecycle.spawn('group-commit', async (signal) => {
+      await this.#run(signal)
+    })
   }
 
   async #run(signal: AbortSignal): Promise<void> {
@@ -318,13 +320,15 @@ export class GroupCommit {
   async #write(group: WriteGroup): Promise<void> {
     this.#inFlight = group
     const { location, direct, journaled } = group
-    const writes = this.#writeDirect(direct)
-    writes.push(location.generation.file.file.write(location.position, group.slices))
+    const directWrites = direct.length === 0 ? undefined : this.#writeDirect(direct)
+    const journalWrite = location.generation.file.file.write(location.position, group.slices)
     // While the disk is busy, copy small appends out of the large network frames that they arrived in.
     for (const { entry } of journaled) if (entry !== undefined) entry.tail.detach(entry)
-    const failed = (await Promise.allSettled(writes)).find(({ status }) => status === 'rejected')
-    if (failed?.status === 'rejected') throw failed.reason
-    if (this.ring.mode === 'ack') await this.#updateMark(group)
+    await (directWrites === undefined ? journalWrite : allSettled([...directWrites, journalWrite]))
+    if (this.ring.mode === 'ack') {
+      this.#deps.mark.recordRing('ack', { acknowledged: location.header.number })
+      if (this.#deps.markEachGroup) await this.#writeMark(group)
+    }
     if (this.#inFlight !== group) return // Another write failed, and this group was already rejected.
     this.#inFlight = undefined
     this.#complete(group)
@@ -350,14 +354,9 @@ export class GroupCommit {
     })
   }
 
-  /**
-   * Records the group as acknowledged in the commit mark. For the metadata log, the acknowledgement waits until the
-   * mark is written.
-   */
-  async #updateMark({ location, journaled, direct }: WriteGroup): Promise<void> {
+  /** Writes the commit mark. The acknowledgements of the metadata log wait for this. */
+  async #writeMark({ journaled, direct }: WriteGroup): Promise<void> {
     const { mark } = this.#deps
-    mark.recordRing('ack', { acknowledged: location.header.number })
-    if (!this.#deps.markEachGroup) return
     const items = [...journaled, ...direct.flatMap((each) => each.items)]
     const last = items.findLast(({ entry }) => entry !== undefined)?.entry
     if (last === undefined) return
@@ -426,6 +425,12 @@ export class GroupCommit {
     interval.addExtents(handle, [placed], this.ring.mode === 'ack')
     return absorbedBytes
   }
+}
+
+/** Waits for all writes, and then throws the first failure. */
+async function allSettled(writes: readonly Promise<void>[]): Promise<void> {
+  const failed = (await Promise.allSettled(writes)).find(({ status }) => status === 'rejected')
+  if (failed?.status === 'rejected') throw failed.reason
 }
 
 /** Returns the appends that precede a log's first truncation entry. */
