@@ -76,7 +76,9 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
   'kafka-tools': async (options) =>
     kafkaTools({
       release: (values.against ?? 'kafka') === 'kafka' ? undefined : baselineRelease(),
-      names: values.case.map((name) => (workloadNames.includes(name) ? name : usage(`unknown case ${name}`))),
+      names: values.case.map((name) =>
+        workloadNames.includes(name) ? name : usage(`unknown case ${name}`),
+      ),
       roundCount: positiveNumber(values.pairs, values.quick ? 1 : 4),
     })(options),
   connections,

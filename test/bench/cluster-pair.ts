@@ -17,7 +17,11 @@ export interface ClusterPair {
 }
 
 /** Starts both clusters. The one that is not being measured stays up and idle. */
-export async function startClusterPair(nodeCount: number, startTheirs: (nodeCount: number) => Promise<RunningServer> = async (count) => KafkaCluster.start(count)): Promise<ClusterPair> {
+export async function startClusterPair(
+  nodeCount: number,
+  startTheirs: (nodeCount: number) => Promise<RunningServer> = async (count) =>
+    KafkaCluster.start(count),
+): Promise<ClusterPair> {
   const ours = await startSluiceServer(nodeCount)
   const theirs = await startTheirs(nodeCount)
   const close = async (): Promise<void> => {
@@ -27,7 +31,10 @@ export async function startClusterPair(nodeCount: number, startTheirs: (nodeCoun
   return { ours, theirs, [Symbol.asyncDispose]: close }
 }
 
-export async function startSluiceServer(nodeCount: number, start = startTemporaryCluster): Promise<RunningServer> {
+export async function startSluiceServer(
+  nodeCount: number,
+  start = startTemporaryCluster,
+): Promise<RunningServer> {
   const running = await start({ nodeCount })
   return {
     bootstrap: running.bootstrap,

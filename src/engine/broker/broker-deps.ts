@@ -7,6 +7,7 @@ import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { supportsExtensions } from '../../core/metadata/features.ts'
+import { rackAwareSelector } from '../../core/config/settings/replication-settings.ts'
 import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
@@ -284,6 +285,7 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
     isr,
     storage,
     throttle: base.throttle,
+    hasFollowerReads: base.viewer.settings['replica.selector.class'] === rackAwareSelector,
   })
   announcer.addFollowers(sessions)
   return { isr, storage, producerMaintenance, appender, sessions }

@@ -170,7 +170,8 @@ export class Broker {
     request: Apis[A]['request'],
     context: RequestContext,
   ): Promise<Outcome<Apis[A]['response']>> {
-    if (this.#deps.background.isClosing) return Promise.resolve(reject('NOT_READY', 'this broker is stopping'))
+    if (this.#deps.background.isClosing)
+      return Promise.resolve(reject('NOT_READY', 'this broker is stopping'))
     return dispatch(this.#deps, api, request, context)
   }
 

@@ -20,7 +20,10 @@ export async function startReleased(release: Release, nodeCount: number): Promis
 }
 
 /** Starts a cluster of the release for Kafka clients. */
-export async function startReleasedServer(release: Release, nodeCount: number): Promise<RunningServer> {
+export async function startReleasedServer(
+  release: Release,
+  nodeCount: number,
+): Promise<RunningServer> {
   const released = (await importFrom(release, 'test/processes/temporary-cluster.ts')) as {
     readonly startTemporaryCluster: typeof startTemporaryCluster
   }

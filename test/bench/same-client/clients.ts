@@ -56,7 +56,8 @@ export class JavaTools {
     const { topic, producerCount, recordCount, recordsPerSecond } = load
     const share = (total: number): string => String(Math.ceil(total / producerCount))
     // The first records wait for connections and a producer ID.
-    const warmUp = recordsPerSecond === undefined ? [] : ['--warmup-records', share(recordCount / 5)]
+    const warmUp =
+      recordsPerSecond === undefined ? [] : ['--warmup-records', share(recordCount / 5)]
     const lines = await this.#run(producerCount, 'ProducerPerformance', [
       ...['--bootstrap-server', bootstrap, '--topic', topic, '--num-records', share(recordCount)],
       ...['--throughput', recordsPerSecond === undefined ? '-1' : share(recordsPerSecond)],

@@ -162,7 +162,7 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader whose own log is corrupt lets a follower truncate',
-    file: 'src/engine/broker/replication/replica-fetch-sessions.ts',
+    file: 'src/engine/broker/replication/partition-update.ts',
     find: `    log.corruptFrom() === undefined &&
 `,
     replacement: '',

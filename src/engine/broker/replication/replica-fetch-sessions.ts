@@ -20,29 +20,35 @@ import {
 } from '../../../core/api/replica-fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type Confirmations } from '../../../core/replica/confirmations.ts'
-import { checkReplicaFetch, type FetchVerdict } from '../../../core/replica/fetch-check.ts'
+import { checkReplicaFetch } from '../../../core/replica/fetch-check.ts'
 import { LeaderSession, partitionKey } from '../../../core/replica/fetch-session.ts'
-import { StorageFault } from '../../ports/fault.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type TimerWheel, type WheelEntry } from '../../runtime/timer-wheel.ts'
-import { type LogRead } from '../../storage/log-query.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type Partitions } from '../../partitions/partitions.ts'
 import { type Purgatory } from '../../partitions/purgatory.ts'
-import { type StorageFailureHandler } from '../../partitions/storage-failure-handler.ts'
-import { type ReplicationQuotaManager } from './replication-quota-manager.ts'
+import {
+  fetchedOf,
+  hasOnlyOffsets,
+  hasPendingRound,
+  isCorruptBeforeDivergence,
+  isUrgentFor,
+  mayRebuild,
+  readUpdate,
+  type UpdateDeps,
+} from './partition-update.ts'
 import { type AlterPartitionManager } from './alter-partition-manager.ts'
 
-export interface ReplicaFetchSessionsDeps {
+export interface ReplicaFetchSessionsDeps extends UpdateDeps {
   readonly clock: Clock
   readonly wheel: TimerWheel
   readonly purgatory: Purgatory
   readonly background: Lifecycle
   readonly partitions: Partitions
   readonly isr: AlterPartitionManager
-  readonly storage: StorageFailureHandler
-  readonly throttle: ReplicationQuotaManager
+  /** True if consumers may fetch from followers, and so wait for their high watermarks. */
+  readonly hasFollowerReads: boolean
 }
 
 interface DelayedFetch {
@@ -51,6 +57,8 @@ interface DelayedFetch {
   readonly acceptsAtMs: number
   readonly respond: (response: ReplicaFetchResponse) => void
   readonly timer: WheelEntry
+  /** Its signal is read only for `contact`, because creating one for every fetch is expensive. */
+  readonly context: RequestContext
 }
 
 /** A confirmation round that was pending when a response included its partition. */
@@ -62,6 +70,8 @@ interface PendingRound {
 interface CollectedUpdates {
   readonly updates: readonly ReplicaFetched[]
   readonly reading?: Promise<ReplicaFetched>
+  /** Whether anything waits for the updates, even if they have only offsets. */
+  readonly isUrgent: boolean
   readonly pendingRounds: readonly (readonly [string, PendingRound])[]
 }
 
@@ -71,7 +81,7 @@ interface SessionState {
   readonly pendingRounds: Map<string, PendingRound>
   delayed: DelayedFetch | undefined
   /** Sends an advanced high watermark, unless records are sent first. */
-  watermarkTimer: WheelEntry | undefined
+  watermarkTimer: { readonly atMs: number; readonly entry: WheelEntry } | undefined
   /** The throttled partitions, and the timer that rechecks them. */
   readonly throttled: Set<string>
   throttleTimer: WheelEntry | undefined
@@ -79,10 +89,10 @@ interface SessionState {
 }
 
 /**
- * How long a high watermark update waits for records to travel with. Without this delay every commit made each follower
- * fetch twice (measured with replication factor 3, fsync and 20,000 records/s).
+ * How long a high watermark update waits for records to travel with. Each update that travels alone costs as much as one
+ * with records, so it waits much longer when nothing depends on it.
  */
-const watermarkDelayMs = 10
+const watermarkDelayMs = { urgent: 10, relaxed: 200 } as const
 
 /** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
 const throttleRecheckMs = 1000
@@ -155,7 +165,9 @@ export class ReplicaFetchSessions {
     for (const { session, delayed, seenAtMs } of this.#sessions.values()) {
       if (session.replicaId !== replicaId) continue
       contact = {
-        isWaiting: delayed !== undefined || contact?.isWaiting === true,
+        isWaiting:
+          (delayed !== undefined && delayed.context.signal?.aborted !== true) ||
+          contact?.isWaiting === true,
         seenAtMs: Math.max(seenAtMs, contact?.seenAtMs ?? 0),
       }
     }
@@ -201,10 +213,9 @@ export class ReplicaFetchSessions {
   ): Promise<ReplicaFetchResponse> {
     const { clock, wheel } = this.#deps
     const expiresAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
-    return new Promise((resolve) => {
+    return await new Promise((resolve) => {
       const respond = (response: ReplicaFetchResponse): void => {
         delayed.timer.cancel()
-        context.signal?.removeEventListener('abort', expire)
         if (state.delayed === delayed) state.delayed = undefined
         resolve(response)
       }
@@ -214,10 +225,8 @@ export class ReplicaFetchSessions {
       const { copyAfterMs } = request
       const acceptsAtMs = copyAfterMs === 0 ? 0 : clock.nowMs() + copyAfterMs
       const timer = wheel.at(expiresAtMs, expire)
-      const delayed = { bytesMax: request.bytesMax, acceptsAtMs, respond, timer }
+      const delayed = { bytesMax: request.bytesMax, acceptsAtMs, respond, timer, context }
       state.delayed = delayed
-      if (context.signal?.aborted === true) expire()
-      else context.signal?.addEventListener('abort', expire, { once: true })
     })
   }
 
@@ -258,7 +267,7 @@ export class ReplicaFetchSessions {
   #tryComplete(state: SessionState, isForced = false): void {
     const { delayed } = state
     if (delayed === undefined) return
-    const { updates, reading, pendingRounds: pending } = this.#collect(state, delayed)
+    const { updates, reading, isUrgent, pendingRounds: pending } = this.#collect(state, delayed)
     if (updates.length === 0 && reading === undefined) return
     if (
       reading === undefined &&
@@ -267,13 +276,13 @@ export class ReplicaFetchSessions {
       updates.every(hasOnlyOffsets)
     ) {
       for (const partition of updates) state.session.mark(partitionKey(partition))
-      this.#scheduleWatermarkUpdate(state)
+      this.#scheduleWatermarkUpdate(state, isUrgent)
       return
     }
     state.delayed = undefined
     for (const [key, round] of pending) state.pendingRounds.set(key, round)
     // This response carries the current high watermark. A later advance starts a new delay.
-    state.watermarkTimer?.cancel()
+    state.watermarkTimer?.entry.cancel()
     state.watermarkTimer = undefined
     if (reading === undefined) {
       delayed.respond({ partitions: updates })
@@ -286,12 +295,16 @@ export class ReplicaFetchSessions {
     })
   }
 
-  #scheduleWatermarkUpdate(state: SessionState): void {
+  #scheduleWatermarkUpdate(state: SessionState, isUrgent: boolean): void {
     const { clock, wheel } = this.#deps
-    state.watermarkTimer ??= wheel.at(clock.nowMs() + watermarkDelayMs, () => {
+    const atMs = clock.nowMs() + watermarkDelayMs[isUrgent ? 'urgent' : 'relaxed']
+    if (state.watermarkTimer !== undefined && state.watermarkTimer.atMs <= atMs) return
+    state.watermarkTimer?.entry.cancel()
+    const entry = wheel.at(atMs, () => {
       state.watermarkTimer = undefined
       this.#tryComplete(state, true)
     })
+    state.watermarkTimer = { atMs, entry }
   }
 
   /** Collects the updates for a response. Stops at the first disk read, because its size is not known yet. */
@@ -299,6 +312,7 @@ export class ReplicaFetchSessions {
     const updates: ReplicaFetched[] = []
     const pending: [string, PendingRound][] = []
     let bytesLeft = bytesMax
+    let isUrgent = this.#deps.hasFollowerReads
     for (const [key, position] of state.session.candidates()) {
       if (bytesLeft <= 0) break
       const hosted = this.#deps.partitions.withKey(key)
@@ -310,15 +324,17 @@ export class ReplicaFetchSessions {
           ? undefined
           : this.#fetchPartition(state, hosted, { position, bytesMax: bytesLeft })
       state.session.unmark(key)
-      if (update === undefined) continue
-      const confirmations = hosted?.state.leader()?.confirmations
+      if (update === undefined || hosted === undefined) continue
+      isUrgent ||= isUrgentFor(hosted, position)
+      const confirmations = hosted.state.leader()?.confirmations
       const round = confirmations?.pendingRound(state.session.replicaId)
       if (confirmations && round !== undefined) pending.push([key, { confirmations, round }])
-      if (update instanceof Promise) return { updates, reading: update, pendingRounds: pending }
+      if (update instanceof Promise)
+        return { updates, reading: update, isUrgent, pendingRounds: pending }
       updates.push(update)
       for (const slice of update.records) bytesLeft -= slice.length
     }
-    return { updates, pendingRounds: pending }
+    return { updates, isUrgent, pendingRounds: pending }
   }
 
   /** Postpones a throttled partition. Returns true if it did. */
@@ -367,7 +383,7 @@ export class ReplicaFetchSessions {
       case 'serve':
         this.#acknowledgeEarlyPosition(state, position, hosted)
         if (mayRebuild(hosted, replicaId, position)) return fetchedOf(hosted, { mayRebuild: true })
-        return this.#readUpdate(hosted, { position, bytesMax, followerId: replicaId })
+        return readUpdate(this.#deps, hosted, { position, bytesMax, followerId: replicaId })
       default:
         return unreachable(verdict)
     }
@@ -383,116 +399,5 @@ export class ReplicaFetchSessions {
     if (known?.durableOffset === undefined || known.brokerEpoch !== state.session.brokerEpoch) {
       this.#acknowledge(state, position)
     }
-  }
-
-  #readUpdate(
-    hosted: HostedPartition,
-    target: {
-      readonly position: ReplicaPosition
-      readonly bytesMax: number
-      readonly followerId: NodeId
-    },
-  ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
-    const { fetchOffset, highWatermark, logStartOffset } = target.position
-    if (hosted.log.endOffset() <= fetchOffset) {
-      const hasMoved =
-        hosted.state.highWatermark() > highWatermark || hosted.log.startOffset() > logStartOffset
-      return hasMoved || hasPendingRound(hosted, target.followerId)
-        ? fetchedOf(hosted, {})
-        : undefined
-    }
-    try {
-      // Verify the CRCs of batches read from disk, so that corruption is not replicated.
-      const query = { from: fetchOffset, bytesMax: target.bytesMax, verifiesBodies: true }
-      const read = hosted.log.read(query)
-      if (read instanceof Promise) return this.#awaitRead(hosted, read, target)
-      return this.#withRecords(hosted, target.followerId, read)
-    } catch (cause) {
-      return this.#readError(hosted, cause)
-    }
-  }
-
-  async #awaitRead(
-    hosted: HostedPartition,
-    reading: Promise<LogRead>,
-    {
-      position: { leaderEpoch },
-      followerId,
-    }: { readonly position: ReplicaPosition; readonly followerId: NodeId },
-  ): Promise<ReplicaFetched> {
-    try {
-      const read = await reading
-      if (hosted.state.checkEpoch(leaderEpoch) === 'right')
-        return this.#withRecords(hosted, followerId, read)
-      const message = `leader epoch ${leaderEpoch} ended`
-      return fetchedOf(hosted, { error: { code: 'NOT_LEADER_OR_FOLLOWER', message } })
-    } catch (cause) {
-      return this.#readError(hosted, cause)
-    }
-  }
-
-  #withRecords(hosted: HostedPartition, followerId: NodeId, read: LogRead): ReplicaFetched {
-    this.#deps.throttle.count('leader', hosted, { followerId, bytes: read.bytes })
-    return fetchedOf(hosted, { records: read.slices })
-  }
-
-  #readError(hosted: HostedPartition, cause: unknown): ReplicaFetched {
-    if (!(cause instanceof StorageFault)) throw cause
-    this.#deps.storage.readFailed(hosted, cause)
-    return fetchedOf(hosted, { error: { code: 'KAFKA_STORAGE_ERROR', message: cause.message } })
-  }
-}
-
-/** Whether an update has only a high watermark and a log start offset. */
-function hasOnlyOffsets({
-  error,
-  diverging,
-  mayRebuild: rebuilds,
-  records,
-}: ReplicaFetched): boolean {
-  return error === undefined && diverging === undefined && rebuilds !== true && records.length === 0
-}
-
-/** Whether the follower's log is corrupt below any point of divergence, so that truncation would not repair it. */
-function isCorruptBeforeDivergence(verdict: FetchVerdict, position: ReplicaPosition): boolean {
-  if (position.isDamaged !== true) return false
-  if (verdict.type === 'diverging') return position.durableOffset < verdict.endOffset
-  return verdict.type === 'serve'
-}
-
-/**
- * Whether to let a follower rebuild its log. A durable offset below the fetch offset means that its log is corrupt or
- * that its writes are still in flight. A leader with a corrupt log never allows it, because it cannot resend every
- * record and the follower may have the only intact copy.
- */
-function mayRebuild(
-  { state, log }: HostedPartition,
-  replicaId: NodeId,
-  { durableOffset, fetchOffset }: ReplicaPosition,
-): boolean {
-  return (
-    durableOffset < fetchOffset &&
-    log.corruptFrom() === undefined &&
-    state.leader()?.mayRebuild(replicaId, durableOffset) === true
-  )
-}
-
-function hasPendingRound(hosted: HostedPartition, followerId: NodeId): boolean {
-  return hosted.state.leader()?.confirmations.pendingRound(followerId) !== undefined
-}
-
-function fetchedOf(
-  hosted: HostedPartition,
-  update: Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild'> & {
-    readonly records?: readonly Uint8Array[]
-  },
-): ReplicaFetched {
-  return {
-    topicId: hosted.topicId,
-    partition: hosted.partition,
-    highWatermark: hosted.state.highWatermark(),
-    logStartOffset: hosted.log.startOffset(),
-    ...update,
-    records: update.records ?? [],
   }
 }

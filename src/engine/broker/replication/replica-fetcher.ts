@@ -229,10 +229,7 @@ export class ReplicaFetcher {
    * Completes the delayed fetch by sending an empty request, since a newer request of a session completes the older
    * one. Cancelling the fetch instead would restart the session, so every new topic would cost a full fetch.
    */
-  async #endFetch(
-    channel: Channel,
-    empty: ReplicaFetchRequest,
-  ): Promise<void> {
+  async #endFetch(channel: Channel, empty: ReplicaFetchRequest): Promise<void> {
     try {
       const options = { timeoutMs: responseGraceMs, signal: this.#deps.background.signal }
       if ((await channel.request('replica-fetch', empty, options)).ok) return

@@ -100,7 +100,9 @@ function rowsOf({ title, recordsPerSecond }: Workload, rounds: readonly Round[])
     ...row('p50Ms', { name: 'p50', unit: 'ms', ...cost }),
     ...row('p99Ms', { name: 'p99', unit: 'ms', ...cost }),
     ...row('cpuSecondsPerGB', { name: 'broker CPU', unit: 's/GB', ...cost }),
-    ...(isFullSpeed ? [] : row('residentMiB', { name: 'memory', unit: 'MiB', isLowerBetter: true })),
+    ...(isFullSpeed
+      ? []
+      : row('residentMiB', { name: 'memory', unit: 'MiB', isLowerBetter: true })),
   ]
 }
 

@@ -1,0 +1,145 @@
+/** Builds the part of a follower's fetch response that concerns one partition. */
+import { type NodeId } from '../../../base/id.ts'
+import { type ReplicaFetched, type ReplicaPosition } from '../../../core/api/replica-fetch.ts'
+import { type FetchVerdict } from '../../../core/replica/fetch-check.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { type StorageFailureHandler } from '../../partitions/storage-failure-handler.ts'
+import { StorageFault } from '../../ports/fault.ts'
+import { type LogRead } from '../../storage/log-query.ts'
+import { type ReplicationQuotaManager } from './replication-quota-manager.ts'
+
+export interface UpdateDeps {
+  readonly storage: StorageFailureHandler
+  readonly throttle: ReplicationQuotaManager
+}
+
+/** Returns the records or offsets that a follower lacks, or undefined if it has everything. */
+export function readUpdate(
+  deps: UpdateDeps,
+  hosted: HostedPartition,
+  target: {
+    readonly position: ReplicaPosition
+    readonly bytesMax: number
+    readonly followerId: NodeId
+  },
+): ReplicaFetched | Promise<ReplicaFetched> | undefined {
+  const { fetchOffset, highWatermark, logStartOffset } = target.position
+  if (hosted.log.endOffset() <= fetchOffset) {
+    const hasMoved =
+      hosted.state.highWatermark() > highWatermark || hosted.log.startOffset() > logStartOffset
+    return hasMoved || hasPendingRound(hosted, target.followerId)
+      ? fetchedOf(hosted, {})
+      : undefined
+  }
+  try {
+    // Verify the CRCs of batches read from disk, so that corruption is not replicated.
+    const query = { from: fetchOffset, bytesMax: target.bytesMax, verifiesBodies: true }
+    const read = hosted.log.read(query)
+    if (read instanceof Promise) return awaitRead(deps, hosted, read, target)
+    return withRecords(deps, hosted, target.followerId, read)
+  } catch (cause) {
+    return readError(deps, hosted, cause)
+  }
+}
+
+async function awaitRead(
+  deps: UpdateDeps,
+  hosted: HostedPartition,
+  reading: Promise<LogRead>,
+  {
+    position: { leaderEpoch },
+    followerId,
+  }: { readonly position: ReplicaPosition; readonly followerId: NodeId },
+): Promise<ReplicaFetched> {
+  try {
+    const read = await reading
+    if (hosted.state.checkEpoch(leaderEpoch) === 'right')
+      return withRecords(deps, hosted, followerId, read)
+    const message = `leader epoch ${leaderEpoch} ended`
+    return fetchedOf(hosted, { error: { code: 'NOT_LEADER_OR_FOLLOWER', message } })
+  } catch (cause) {
+    return readError(deps, hosted, cause)
+  }
+}
+
+function withRecords(
+  deps: UpdateDeps,
+  hosted: HostedPartition,
+  followerId: NodeId,
+  read: LogRead,
+): ReplicaFetched {
+  deps.throttle.count('leader', hosted, { followerId, bytes: read.bytes })
+  return fetchedOf(hosted, { records: read.slices })
+}
+
+function readError(deps: UpdateDeps, hosted: HostedPartition, cause: unknown): ReplicaFetched {
+  if (!(cause instanceof StorageFault)) throw cause
+  deps.storage.readFailed(hosted, cause)
+  return fetchedOf(hosted, { error: { code: 'KAFKA_STORAGE_ERROR', message: cause.message } })
+}
+
+/**
+ * Whether the follower needs an update without records immediately. DeleteRecords waits for the followers' log start
+ * offsets, and a former leader waits for the first commit of the new epoch to learn the outcome of its last appends.
+ */
+export function isUrgentFor(hosted: HostedPartition, position: ReplicaPosition): boolean {
+  if (hosted.log.startOffset() > position.logStartOffset) return true
+  return position.highWatermark < (hosted.state.leader()?.epochStartOffset ?? 0)
+}
+
+/** Whether an update has only a high watermark and a log start offset. */
+export function hasOnlyOffsets({
+  error,
+  diverging,
+  mayRebuild: rebuilds,
+  records,
+}: ReplicaFetched): boolean {
+  return error === undefined && diverging === undefined && rebuilds !== true && records.length === 0
+}
+
+/** Whether the follower's log is corrupt below any point of divergence, so that truncation would not repair it. */
+export function isCorruptBeforeDivergence(
+  verdict: FetchVerdict,
+  position: ReplicaPosition,
+): boolean {
+  if (position.isDamaged !== true) return false
+  if (verdict.type === 'diverging') return position.durableOffset < verdict.endOffset
+  return verdict.type === 'serve'
+}
+
+/**
+ * Whether to let a follower rebuild its log. A durable offset below the fetch offset means that its log is corrupt or
+ * that its writes are still in flight. A leader with a corrupt log never allows it, because it cannot resend every
+ * record and the follower may have the only intact copy.
+ */
+export function mayRebuild(
+  { state, log }: HostedPartition,
+  replicaId: NodeId,
+  { durableOffset, fetchOffset }: ReplicaPosition,
+): boolean {
+  return (
+    durableOffset < fetchOffset &&
+    log.corruptFrom() === undefined &&
+    state.leader()?.mayRebuild(replicaId, durableOffset) === true
+  )
+}
+
+export function hasPendingRound(hosted: HostedPartition, followerId: NodeId): boolean {
+  return hosted.state.leader()?.confirmations.pendingRound(followerId) !== undefined
+}
+
+export function fetchedOf(
+  hosted: HostedPartition,
+  update: Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild'> & {
+    readonly records?: readonly Uint8Array[]
+  },
+): ReplicaFetched {
+  return {
+    topicId: hosted.topicId,
+    partition: hosted.partition,
+    highWatermark: hosted.state.highWatermark(),
+    logStartOffset: hosted.log.startOffset(),
+    ...update,
+    records: update.records ?? [],
+  }
+}
