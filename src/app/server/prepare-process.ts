@@ -9,13 +9,15 @@ import { runInNewContext } from 'node:vm'
  *   collects too eagerly when there are many Buffers.
  * - The heap may grow to three times the live memory. With 1 MiB frames passing through a small heap, a full collection
  *   then runs once per 150 MB instead of once per 40 MB (produce at 1 KiB: 2.0 CPU s/GB instead of 2.7).
- * - The young generation grows faster.
+ * - The young generation grows faster, but is collected when a quarter full. Under load it grows to 2 × 64 MiB, and the
+ *   pages that are never touched do not become resident.
  * - The thread pool is large enough for file I/O to run alongside compression.
  */
 export function prepareProcess(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
   setFlagsFromString('--heap-growing-percent=200')
   setFlagsFromString('--semi-space-growth-factor=4')
+  setFlagsFromString('--minor-gc-task-trigger=25')
   process.env['UV_THREADPOOL_SIZE'] ??= '16'
   enableCompileCache()
 }
