@@ -35,7 +35,8 @@ export class Lifecycle {
 
   /** Starts a background task. Does nothing after `close`. */
   spawn(name: string, work: (signal: AbortSignal) => Promise<void>): void {
-    if (!this.#isClosing) void this.#guard(name, work)
+    // eslint-disable-next-line @typescript-eslint/no-floating-promises -- `#guard` handles failures, and `close` waits for it
+    if (!this.#isClosing) this.#guard(name, work)
   }
 
   /** Aborts the signal and waits for all tasks. A second call also waits. */

@@ -17,7 +17,7 @@ const flushNever = '9223372036854775807'
 
 export function topicSettings(spec: TopicSpec): Readonly<Record<string, string>> {
   return {
-    ...(spec.flush && { 'flush.messages': spec.flush === 'ack' ? '1' : flushNever }),
+    ...(spec.flush !== undefined && { 'flush.messages': spec.flush === 'ack' ? '1' : flushNever }),
     ...(spec.replicas === 3 && { 'min.insync.replicas': '2' }),
     ...spec.extraConfig,
   }

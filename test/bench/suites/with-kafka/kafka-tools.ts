@@ -70,13 +70,14 @@ async function warmUp(
   tools: JavaTools,
 ): Promise<void> {
   const java = selected.filter(({ client }) => client === 'java')
+  const warming = java.length > 0 ? java : selected
   let cheapest = Infinity
   for (let round = 1; round <= warmUpRoundsMax; round++) {
     // The geometric mean gives each workload the same weight.
     let cost = 1
-    for (const workload of java.length > 0 ? java : selected)
+    for (const workload of warming)
       cost *= (await measure(server, scaled(workload, 0.4), tools)).cpuSecondsPerGB
-    cost **= 1 / (java.length || selected.length)
+    cost **= 1 / warming.length
     process.stderr.write(`  warm-up ${round} of ${name}: ${cost.toFixed(1)} CPU s/GB\n`)
     if (cost >= cheapest * steadyShare) return
     cheapest = cost
