@@ -11,6 +11,7 @@ import { memorySettings } from '../../src/core/config/settings/memory-settings.t
 import { mirrorNodeSettings } from '../../src/core/config/settings/mirror-settings.ts'
 import { nodeSettings } from '../../src/core/config/settings/node-settings.ts'
 import { quorumSettings } from '../../src/core/config/settings/quorum-settings.ts'
+import { backupSettings } from '../../src/core/config/settings/backup-settings.ts'
 import { remoteSettings } from '../../src/core/config/settings/remote-settings.ts'
 import { replicationSettings } from '../../src/core/config/settings/replication-settings.ts'
 import { scheduleSettings } from '../../src/core/config/settings/schedule-settings.ts'
@@ -38,6 +39,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, Setting>>>> = {
   'Consumer groups and transactions': coordinatorSettings,
   'Share groups and scheduled records': { ...shareSettings, ...scheduleSettings },
   'Tiered storage': remoteSettings,
+  Backup: backupSettings,
   Mirroring: mirrorNodeSettings,
   'Schema validation': schemaSettings,
   TLS: securitySettings,

@@ -12,6 +12,7 @@ export const scenarios = {
   transactions: async () =>
     (await import('./transactions/run-transactions-seed.ts')).runTransactionsSeed,
   tiered: async () => (await import('./tiered/run-tiered-seed.ts')).runTieredSeed,
+  backup: async () => (await import('./backup/run-backup-seed.ts')).runBackupSeed,
   mirror: async () => (await import('./mirror/run-mirror-seed.ts')).runMirrorSeed,
   streams: async () => (await import('./streams/run-streams-seed.ts')).runStreamsSeed,
   later: async () => (await import('./scheduled/run-scheduled-seed.ts')).runScheduledSeed,

@@ -40,6 +40,7 @@ import { recovery } from './suites/recovery.ts'
 import { kafkaTools } from './suites/with-kafka/kafka-tools.ts'
 import { startup } from './suites/startup.ts'
 import { streams } from './suites/with-kafka/streams.ts'
+import { restore } from './suites/restore.ts'
 import { tiered } from './suites/tiered.ts'
 import { transactions } from './suites/with-kafka/transactions.ts'
 import { schemas } from './suites/schemas.ts'
@@ -112,6 +113,7 @@ const suites: Readonly<Record<string, Suite>> = {
   fanout,
   racks,
   tiered,
+  restore,
   encryption,
   mirror,
   recovery,

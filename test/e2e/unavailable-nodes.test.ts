@@ -102,6 +102,8 @@ const withoutRow = Object.values({
     'cert',
     'log',
     'backup list',
+    'backup status',
+    'backup verify',
     'quorum recover',
   ],
   'they contact each address directly, and report those that fail': [

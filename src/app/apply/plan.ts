@@ -1,4 +1,5 @@
 /** Computes the changes that make a cluster match a `Spec`. Pure: it reads neither files nor the cluster. */
+import { isBackupStateKey } from '../../core/config/settings/backup-settings.ts'
 import { formatAcl } from '../../core/access/changes.ts'
 import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { type DescribeResourcesResponse } from '../../core/api/describe-resources.ts'
@@ -34,6 +35,7 @@ export const deadLetterKey = 'errors.deadletterqueue.topic.name'
 export function isOperationalKey(key: string): boolean {
   return (
     /\.replication\.throttled\.|^cordoned\.log\.dirs$|^remote\.log\.storage\.required$/.test(key) ||
+    isBackupStateKey(key) ||
     topicMarkerSetting(key) !== undefined
   )
 }

@@ -139,7 +139,7 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     load: async () => import('./commands/cluster/logdirs.ts'),
   },
   backup: {
-    summary: 'List and restore topic backups in an object store',
+    summary: 'Check and restore the backups in an object store',
     load: async () => import('./commands/migration/backup.ts'),
   },
   doctor: {

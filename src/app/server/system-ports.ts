@@ -14,6 +14,7 @@ import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
 import { type ServerTls } from '../../edge/tls/tls-acceptor.ts'
 import { openNodeTls } from '../../edge/tls/node-tls.ts'
 import { JwtValidator } from '../../edge/system/security/jwt-validator.ts'
+import { systemCipher } from '../../edge/system/security/system-cipher.ts'
 import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
 import { systemSecrets } from '../../edge/system/security/system-secrets.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
@@ -94,6 +95,7 @@ export function systemPorts(
     kafka: kafkaConnector(clock),
     secrets: systemSecrets(nodeSettings),
     passwords: systemPasswords,
+    cipher: systemCipher,
     openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
     schemaChecker: threadSchemaChecker(schemaProgram),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),

@@ -155,6 +155,10 @@ export class Access {
     return decided[operation]
   }
 
+  isScheduledTopic(id: TopicId): boolean {
+    return this.#options.image().topics.get(id)?.name === scheduledTopic
+  }
+
   /** Whether the caller may perform the operation on at least one resource of this type. */
   mayOnAny(operation: RequestOperation, type: ResourceType): boolean {
     return this.#options.allowsIfNoAcl || this.#index.allowsAny(this.caller, operation, type)

@@ -276,6 +276,7 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   ],
   'sync-mirror': interNode,
   'note-copies': interNode,
+  'backup-step': interNode,
 
   'add-voter': ({ request }) => [onCluster('alter', `voter ${request.nodeId} added`)],
   'remove-voter': ({ request }) => [onCluster('alter', `voter ${request.nodeId} removed`)],

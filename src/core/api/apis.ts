@@ -21,6 +21,7 @@ import {
   listGroups,
 } from './consumer-groups.ts'
 import { deleteRecords } from './delete-records.ts'
+import { backupStep } from './backup.ts'
 import { restoreRecords } from './restore-records.ts'
 import { describeProducers } from './describe-producers.ts'
 import { explain } from './explain.ts'
@@ -145,6 +146,7 @@ export const apis = {
   'alter-replica-log-dirs': alterReplicaLogDirs,
   explain,
   'check-rights': checkRights,
+  'backup-step': backupStep,
   'describe-acls': describeAcls,
   'create-acls': createAcls,
   'delete-acls': deleteAcls,

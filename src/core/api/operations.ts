@@ -119,6 +119,7 @@ const operations = {
   'alter-replica-log-dirs': { service: 'Cluster', handledBy: 'any-broker', isIdempotent: true },
   explain: { service: 'Cluster', handledBy: 'any-broker', isRead: true },
   'check-rights': { service: 'Cluster', handledBy: 'any-broker', isRead: true },
+  'backup-step': { service: 'Cluster', handledBy: 'any-broker' },
   'create-topics': {
     service: 'Cluster',
     handledBy: 'active-controller',

@@ -168,7 +168,13 @@ export type DescribeShareOffsetsRequest = Value<typeof describeShareOffsets.requ
 export type DescribeShareOffsetsResponse = Value<typeof describeShareOffsets.response>
 
 /** Without `startOffset`, the group's state for the partition is deleted. */
-const shareStart = shape({ topicId, partition, startOffset: optional(offset) })
+const shareStart = shape({
+  topicId,
+  partition,
+  startOffset: optional(offset),
+  /** A complete state from a backup, which replaces the empty state at `startOffset`. */
+  state: optional(copiedBytes),
+})
 export type ShareStart = Value<typeof shareStart>
 
 const partitionOutcome = shape({ topicId, partition, error: optional(error) })

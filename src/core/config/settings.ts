@@ -12,6 +12,7 @@ import { memorySettings } from './settings/memory-settings.ts'
 import { mirrorNodeSettings } from './settings/mirror-settings.ts'
 import { nodeSettings } from './settings/node-settings.ts'
 import { quorumSettings } from './settings/quorum-settings.ts'
+import { backupSettings } from './settings/backup-settings.ts'
 import { remoteSettings } from './settings/remote-settings.ts'
 import { replicationSettings } from './settings/replication-settings.ts'
 import { scheduleSettings } from './settings/schedule-settings.ts'
@@ -36,6 +37,7 @@ export const settings = {
   ...shareSettings,
   ...scheduleSettings,
   ...remoteSettings,
+  ...backupSettings,
   ...mirrorNodeSettings,
   ...schemaSettings,
 } as const

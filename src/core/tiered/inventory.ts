@@ -9,6 +9,7 @@ import {
   describeTopicConfig,
   topicConfig,
 } from '../config/effective-config.ts'
+import { isBackupStateKey } from '../config/settings/backup-settings.ts'
 import { groupResourcePrefix } from '../config/settings/group-settings.ts'
 import { topicMarkerSetting } from '../config/settings/remote-settings.ts'
 import { isCompacted } from '../config/settings/topic-settings.ts'
@@ -51,6 +52,7 @@ export function inventoryOf(image: MetadataImage, viewer: NodeConfigContext): In
       .filter(
         (key) => topicMarkerSetting(key) === undefined && key !== 'remote.log.storage.required',
       )
+      .filter((key) => !isBackupStateKey(key))
       .toSorted(),
     configuredGroups: [...image.configs.keys()]
       .filter((key) => key.startsWith(groupResourcePrefix))

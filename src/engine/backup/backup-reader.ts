@@ -40,10 +40,11 @@ import {
 import { type Clock } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
-import { sleep } from '../runtime/sleep.ts'
 import { sliceRun, maxOffset, indexOfBatch, minOffset } from '../storage/log/run.ts'
 import { type Bucket } from '../tiered/bucket.ts'
+import { withStoreRetries } from '../tiered/store-retries.ts'
 import { type StoredManifest, StoredPartition } from '../tiered/stored-partition.ts'
+import { type StoredSeries } from '../tiered/stored-series.ts'
 
 /** The backup of one topic. */
 export interface TopicBackup extends TopicLocation {
@@ -54,6 +55,13 @@ export interface TopicBackup extends TopicLocation {
   readonly deletedAtMs?: number
   /** The partitions whose manifest is corrupt, or missing although their objects exist. */
   readonly damaged: readonly BackupLoss[]
+  /** Present if the backup comes from a restore point instead of tiered storage. */
+  readonly point?: {
+    readonly id: string
+    readonly series: StoredSeries
+    readonly groupOffsets: readonly StoredOffset[]
+    readonly topicDefaults: Inventory['topicDefaults']
+  }
 }
 
 /** Data that is corrupt or missing in a backup. */
@@ -93,8 +101,6 @@ export interface UnreadableTopic extends TopicLocation {
 }
 
 const concurrencyMax = 8
-const attemptCountMax = 5
-const initialBackoffMs = 100
 
 export class BackupReader {
   readonly #bucket: Bucket
@@ -182,6 +188,7 @@ export class BackupReader {
     readonly groupOffsets: readonly StoredOffset[]
     readonly damaged: readonly BackupLoss[]
   }> {
+    if (backup.point !== undefined) return { groupOffsets: backup.point.groupOffsets, damaged: [] }
     const prefix = topicPrefix(backup) + groupsDirectory
     const names = await this.#withRetries(async () => this.#bucket.list(prefix))
     // A directory that was browsed or copied may also contain unrelated files.
@@ -220,6 +227,11 @@ export class BackupReader {
       )
     this.#inventories.set(clusterId, reading)
     return reading
+  }
+
+  /** Returns the configuration that a topic without overrides had in the source cluster, if it is known. */
+  async topicDefaults({ point, clusterId }: TopicBackup): Promise<Inventory['topicDefaults']> {
+    return (point ?? (await this.inventory(clusterId)))?.topicDefaults ?? {}
   }
 
   async shareGroups(clusterId: string): Promise<readonly string[]> {
@@ -373,8 +385,11 @@ export class BackupReader {
     return names.map((name) => name.slice(0, -1)).filter(isUuid)
   }
 
-  #partition(location: TopicLocation, partition: number): StoredPartition {
-    return new StoredPartition(this.#bucket, partitionPrefix(location, partition))
+  #partition(of: TopicLocation & Pick<TopicBackup, 'point'>, partition: number): StoredPartition {
+    return (
+      of.point?.series.partition({ topicId: of.topicId, partition }) ??
+      new StoredPartition(this.#bucket, partitionPrefix(of, partition))
+    )
   }
 
   /** Returns the result of `work`, or an error message that names the corrupt object if it hits one. */
@@ -388,13 +403,6 @@ export class BackupReader {
   }
 
   async #withRetries<T>(work: () => Promise<T>): Promise<T> {
-    for (let count = 1; ; count++)
-      try {
-        return await work()
-      } catch (cause) {
-        const isTransient = cause instanceof ObjectStoreFault && cause.code === 'failed'
-        if (!isTransient || count === attemptCountMax) throw cause
-        await sleep(this.#clock, initialBackoffMs * 2 ** (count - 1))
-      }
+    return withStoreRetries(this.#clock, work)
   }
 }

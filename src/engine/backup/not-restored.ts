@@ -50,7 +50,7 @@ export interface RestoredBackup {
 const countedNames = { users: 'Users', acls: 'ACLs', quotas: 'Quotas', mirrors: 'Mirrors' }
 
 /** Returns one entry that lists `names` after `prefix`, or no entry if there are no names. */
-function listing(
+export function listing(
   kind: NotRestored['kind'],
   prefix: string,
   names: readonly string[],
@@ -61,7 +61,7 @@ function listing(
 }
 
 /** Reports a failed check instead of throwing, because the restore itself has succeeded and cannot be run again. */
-async function orUnchecked(
+export async function orUnchecked(
   what: string,
   check: () => Promise<readonly NotRestored[]>,
 ): Promise<readonly NotRestored[]> {
@@ -120,11 +120,12 @@ async function dataDifferences(
   ]
 }
 
-async function configDifferences(
+export async function configDifferences(
   { admin, backups }: ComparisonDeps,
-  { backup: { clusterId, spec }, restored: { name } }: RestoredBackup,
+  { backup, restored: { name } }: RestoredBackup,
 ): Promise<readonly NotRestored[]> {
-  const { topicDefaults = {} } = (await backups.inventory(clusterId)) ?? {}
+  const { spec } = backup
+  const topicDefaults = await backups.topicDefaults(backup)
   const found: NotRestored[] = []
   for (const { key, value, source } of await admin.describeConfig({ type: 'topic', name })) {
     const before = topicDefaults[key] ?? value
@@ -263,7 +264,7 @@ function clusterState({
   ]
 }
 
-async function storeDifference(admin: Admin): Promise<readonly NotRestored[]> {
+export async function storeDifference(admin: Admin): Promise<readonly NotRestored[]> {
   const brokersWithoutStore: string[] = []
   const { brokers } = await admin.describeCluster()
   for (const { id } of brokers.filter(({ isFenced }) => !isFenced)) {

@@ -43,10 +43,16 @@ export interface RestoreOptions {
   readonly onCopied?: (bytes: number) => void
   /** If set, the restore skips corrupt or missing data. It is called for each loss before that loss is skipped. */
   readonly onSkipped?: (loss: BackupLoss) => void
+  /** Leaves `remote.restore.from` set, so that the caller can open several topics at once. */
+  readonly keepsLocked?: boolean
+  /** Changes each run of batches before it is sent. */
+  readonly rewrite?: (batches: Uint8Array) => Uint8Array
 }
 
 export interface RestoredTopic {
   readonly name: string
+  /** The topic's new ID. */
+  readonly id: TopicId
   /** The offset range restored in each partition. */
   readonly partitions: readonly { readonly start: Offset; readonly end: Offset }[]
   readonly groups: readonly string[]
@@ -114,7 +120,8 @@ class Restore {
 
   constructor(deps: RestoreDeps) {
     this.#deps = deps
-    this.#source = `${deps.backup.clusterId}/${deps.backup.topicId}`
+    const { clusterId, topicId, point } = deps.backup
+    this.#source = `${point?.id ?? clusterId}/${topicId}`
   }
 
   async run(): Promise<RestoredTopic> {
@@ -149,7 +156,8 @@ class Restore {
       this.#finalize(index),
     )
     const groups = await this.#commitAll(id, groupOffsets, partitions)
-    await admin.alterConfig(resource, { [restoreKey]: undefined })
+    if (this.#deps.options.keepsLocked !== true)
+      await admin.alterConfig(resource, { [restoreKey]: undefined })
     const { config: given = {} } = this.#deps.options
     const settingsLeftOut = Object.entries(backup.spec.configs)
       .filter(
@@ -157,7 +165,7 @@ class Restore {
       )
       .map(([key]) => key)
       .toSorted()
-    return { name, partitions, ...groups, settingsLeftOut, skipped }
+    return { name, id, partitions, ...groups, settingsLeftOut, skipped }
   }
 
   /** Records a loss. Returns true if the restore skips it and continues. */
@@ -184,19 +192,20 @@ class Restore {
 
   /**
    * Applies `options.config`, which may have changed since the run that created the topic. If the topic inherited a
-   * longer retention than this cluster's default, that retention becomes an override. Otherwise the cluster would
+   * longer retention or another cleanup policy than this cluster's default, it becomes an override. Otherwise the cluster would
    * delete what was just restored.
    */
   async #configure(config: readonly ConfigEntry[]): Promise<void> {
     const { admin, backups, backup, name, options } = this.#deps
     const resource = { type: 'topic', name } as const
-    const { topicDefaults = {} } = (await backups.inventory(backup.clusterId)) ?? {}
+    const topicDefaults = await backups.topicDefaults(backup)
     const limitOf = (value: string): number => (Number(value) < 0 ? Infinity : Number(value))
     const inherited = config.flatMap(({ key, value, source }) => {
       const before = topicDefaults[key] ?? value
       const isRetention = key === 'retention.ms' || key === 'retention.bytes'
       const isShorter = isRetention && source !== 'topic' && limitOf(value) < limitOf(before)
-      return isShorter ? [[key, before] as const] : []
+      const isOtherPolicy = key === 'cleanup.policy' && source !== 'topic' && value !== before
+      return isShorter || isOtherPolicy ? [[key, before] as const] : []
     })
     const changes: Readonly<Record<string, string>> = {
       ...Object.fromEntries(inherited),
@@ -228,7 +237,10 @@ class Restore {
     const from = offset(Math.max(start, reached))
     for await (const { bytes, loss } of backups.batches(backup, partition, from)) {
       if (loss !== undefined && !this.#recordLoss(loss)) return
-      reached = await this.#send(partition, { reached, records: [bytes] })
+      reached = await this.#send(partition, {
+        reached,
+        records: [options.rewrite?.(bytes) ?? bytes],
+      })
       options.onCopied?.(bytes.length)
     }
     // All records of the partition were deleted, and new records must not reuse their offsets.

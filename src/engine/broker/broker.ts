@@ -20,6 +20,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { sweep } from '../runtime/sweep.ts'
 import { CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
+import { createBackups } from './backup-wiring.ts'
 import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.ts'
 import { createBrokerDeps, type BrokerDeps, type BrokerOptions } from './broker-deps.ts'
 import { detectFollowerCrashes } from './replication/follower-crash-detector.ts'
@@ -101,7 +102,8 @@ export class Broker {
       forward(deps, api, request, { deadlineAtMs, signal: background.signal }),
     )
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
-    const services = { shares, mirrors, groups, transactions, transactionTimeoutMsMax }
+    const backups = createBackups(deps, { groups, transactions, shares: shares.coordinator })
+    const services = { shares, mirrors, backups, groups, transactions, transactionTimeoutMsMax }
     this.#deps = { ...deps, ...services, missingTopics: new MissingTopicLog(ports) }
     deps.peerConnections.setLocalHandler(async (...call) => this.handle(...call))
     const { replicas, registrationState, heartbeatConnection, controllerChanged } = this.#deps
@@ -143,6 +145,7 @@ export class Broker {
     background.spawn('share-states', async (signal) => this.#deps.shares.coordinator.run(signal))
     background.spawn('mirrors', async (signal) => this.#deps.mirrors.run(signal))
     background.spawn('schemas', async (signal) => this.#deps.schemas.run(signal))
+    background.spawn('backups', async (signal) => this.#deps.backups.run(signal))
     background.spawn('unclean-logs', async (signal) => this.#clearUncleanReport(signal))
     this.#deps.tiers?.start(
       createTierTasks(
@@ -214,6 +217,11 @@ export class Broker {
     return this.#deps.mirrors.metrics()
   }
 
+  /** Metrics of whole-cluster backups. */
+  backupMetrics(): readonly Metric[] {
+    return this.#deps.backups.metrics()
+  }
+
   /** The local replicas, for the simulator's checkers and for tools. */
   hosted(): Iterable<HostedPartition> {
     return this.#deps.partitions.all()
@@ -267,6 +275,7 @@ export class Broker {
       layers: () => metadata.current(),
       hosted: () => partitions.all(),
       isMoving: ({ key }) => moves.isMoving(key),
+      isPaused: (hosted) => this.#deps.backups.participant.pausesCompaction(hosted),
     })
   }
 

@@ -87,16 +87,23 @@ export function createTierTasks(
       const listed = await groups.handle('list-groups', request, context)
       return listed.ok ? listed.value.groups.map(({ groupId }) => groupId) : undefined
     },
-    alterCluster: async (key, value) => {
-      const changes = [{ key, ...(value !== undefined && { value }) }]
-      const resources = [{ resource: { type: 'cluster', name: '' }, changes }] as const
-      try {
-        await connection.request('alter-configs', { resources, validateOnly: false }, { timeoutMs })
-      } catch (cause) {
-        // The caller retries on every round until the metadata shows the change.
-        if (!(cause instanceof TransportFault)) throw cause
-      }
-    },
+    alterCluster: async (key, value) => alterCluster(connection, key, value),
+  }
+}
+
+/** Requests that the controller set a cluster config, or remove it if there is no value. It may fail silently. */
+export async function alterCluster(
+  connection: NodeConnection,
+  key: string,
+  value?: string,
+): Promise<void> {
+  const changes = [{ key, ...(value !== undefined && { value }) }]
+  const resources = [{ resource: { type: 'cluster', name: '' }, changes }] as const
+  try {
+    await connection.request('alter-configs', { resources, validateOnly: false }, { timeoutMs })
+  } catch (cause) {
+    // The caller retries on every round until the metadata shows the change.
+    if (!(cause instanceof TransportFault)) throw cause
   }
 }
 
@@ -124,11 +131,15 @@ export function createSchedules(
     leaderCalls: deps.leaderCalls,
   })
   deps.partitions.watchTopic(scheduledTopic, (hosted) => {
+    const log = stateMachineLog(deps, hosted)
     schedules.host({
-      ...stateMachineLog(deps, hosted),
+      ...log,
+      // During a restore nothing is delivered, and the clock stamps that arrive are old.
+      leadership: () => (hosted.isRestoring ? undefined : log.leadership()),
       directory: () => hosted.log.directory().path,
       partitionEpoch: () => hosted.state.registration()?.partitionEpoch ?? -1,
-      isInSync: () => hosted.state.registration()?.isr.includes(identity.nodeId) === true,
+      isInSync: () =>
+        !hosted.isRestoring && hosted.state.registration()?.isr.includes(identity.nodeId) === true,
     })
   })
   return schedules

@@ -214,6 +214,19 @@ export class GroupCoordinator {
     return found
   }
 
+  /** Returns all committed offsets of one shard, without confirming the leadership. */
+  async shardPositions(
+    partition: PartitionIndex,
+    deadlineAtMs: number,
+  ): Promise<Outcome<readonly CommittedPosition[]>> {
+    const service = await this.#serviceForPartition(partition)
+    if (!service.ok) return service
+    return service.value.executeUnconfirmed(
+      (view) => decided([], committedPositions(view, Infinity)),
+      deadlineAtMs,
+    )
+  }
+
   /**
    * Calls `GroupShardService.fenceMirror` on each shard of this broker. A shard that does not respond in time is
    * omitted.

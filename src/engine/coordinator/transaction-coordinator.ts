@@ -4,6 +4,7 @@
  * commit or abort decision, the outcome is final: this coordinator or its successor writes a marker to each partition
  * and then records the transaction as complete.
  */
+import { type PartitionIndex } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type ExplainResponse } from '../../core/api/explain.ts'
@@ -11,10 +12,7 @@ import { offsetsTopic, transactionsTopic } from '../../core/api/internal-topics.
 import { type HandledBy } from '../../core/api/operations.ts'
 import { producerEpochMax, type ProducerIdentity } from '../../core/api/producer-ids.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
-import {
-  type AddPartitionsToTransactionRequest,
-  type ListTransactionsResponse,
-} from '../../core/api/transactions.ts'
+import { type AddPartitionsToTransactionRequest } from '../../core/api/transactions.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { transactionCodec } from '../../core/coordinator/transaction/transaction-codec.ts'
@@ -30,7 +28,6 @@ import {
   type NextTransaction,
 } from '../../core/coordinator/transaction/transaction-state-machine.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { parseTopicPattern } from '../../base/topic-pattern.ts'
 import { decided, type Decision } from '../../core/state-machine/state-machine.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Notifier } from '../runtime/notifier.ts'
@@ -40,10 +37,11 @@ import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 import { type StateMachineSpec, type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
-import { loadMsMax } from './group-coordinator.ts'
+import { CommitPause } from './commit-pause.ts'
 import { type MarkerWriter } from './marker-writer.ts'
 import { PastEvents } from './past-events.ts'
 import { TransactionAges } from './transaction-ages.ts'
+import { explainTransaction, listTransactions } from './transaction-reports.ts'
 
 /** The state machine that runs on each partition of `__transaction_state`. */
 export const transactionPlan: StateMachineSpec<TransactionStateMachine, TransactionRecord> = {
@@ -91,6 +89,7 @@ interface PendingCompletion {
 }
 
 const checkIntervalMs = 1000
+const drainPollMs = 2
 const decisionTimeoutMs = 10_000
 /**
  * How long the `complete-…` record may be deferred, so that it can share an append with the next request for the same
@@ -119,6 +118,7 @@ export class TransactionCoordinator {
   readonly #ages = new WeakMap<TransactionShard, TransactionAges>()
   /** Recent aborts and their reasons, which the log does not store. */
   readonly #aborts = new PastEvents()
+  #pause: CommitPause | undefined
 
   readonly #handlers: { readonly [A in TransactionApi]: Handler<A> } = {
     'add-partitions-to-transaction': async (request, context) => {
@@ -145,6 +145,8 @@ export class TransactionCoordinator {
       const allocated = isLastEpoch ? await this.#options.newProducerId(context) : noProducerId
       if (!allocated.ok) return allocated
       const requested = { ...request, newProducerId: allocated.value }
+      // No `await` may separate this check from the decision, which `drain` must find in the state machine.
+      while (request.isCommit && this.#pause?.isActive() === true) await this.#pause.ended()
       const outcome = await this.#execute(request.transactionalId, context, (machine, nowMs) =>
         machine.decideEnd(requested, nowMs),
       )
@@ -173,7 +175,10 @@ export class TransactionCoordinator {
         this.#recordAbort(transactionalId, `an operator (${context.clientId}) aborted it`)
       return outcome.ok ? { ok: true, value: { wasOpen: outcome.value } } : outcome
     },
-    'list-transactions': async (request, context) => this.#list(request, context),
+    'list-transactions': async (request, context) =>
+      listTransactions(this.#options, request, context, () => {
+        this.#flushCompletions()
+      }),
   }
 
   constructor(options: TransactionCoordinatorOptions) {
@@ -264,17 +269,29 @@ export class TransactionCoordinator {
     )
     if (!known.ok) return known
     if (known.value === undefined) return rejectUnknown(transactionalId)
-    const { state, updatedAtMs, startedAtMs } = known.value
-    const events = this.#aborts.of(transactionalId)
-    const wasAborted = state === 'prepare-abort' || state === 'complete-abort'
-    if (wasAborted && events.length === 0) {
-      const why = 'the reason is unknown, because another broker was its coordinator at the time'
-      const what = 'the transaction was aborted'
-      return { ok: true, value: { events: [{ atMs: updatedAtMs, what, why }] } }
+    return explainTransaction(known.value, this.#aborts.of(transactionalId))
+  }
+
+  /**
+   * Delays new commits for a restore point. The decision is delayed, not only its markers, because a producer may act
+   * on an acknowledged commit, for example by acknowledging a job.
+   */
+  pauseCommits(durationMsMax: number): CommitPause {
+    this.#pause?.end()
+    this.#pause = new CommitPause(this.#options.ports.clock, durationMsMax)
+    return this.#pause
+  }
+
+  /** Resolves with true once every commit in a shard has all its markers, or with false if the pause ends first. */
+  async drain(partition: PartitionIndex, pause: CommitPause): Promise<boolean> {
+    const shard = this.#options.coordinator.shardFor(partition)
+    while (shard.ok && pause.isActive()) {
+      this.#flushCompletions()
+      const ending = await this.#completeEnding(shard.value)
+      if (ending?.some(({ isCommit }) => isCommit) !== true) return ending !== undefined
+      await sleep(this.#options.ports.clock, drainPollMs)
     }
-    const isOpen = state === 'ongoing'
-    const now = isOpen ? { atMs: startedAtMs, what: 'a transaction began, and is open' } : { atMs: updatedAtMs, what: `the newest state is ${state}` } // prettier-ignore
-    return { ok: true, value: { events: wasAborted ? events : [...events, now] } }
+    return false
   }
 
   /** Periodically aborts timed-out transactions, expires idle IDs and completes prepared transactions. */
@@ -315,8 +332,21 @@ export class TransactionCoordinator {
       if (expired.ok) ages.scanned(now, expired.value)
     }
     if (timedOut.ok) ages.open.sweep()
+    await this.#completeEnding(shard)
+  }
+
+  /** Starts completing a shard's prepared transactions, and returns them. Undefined if the shard cannot be read. */
+  async #completeEnding(
+    shard: TransactionShard,
+  ): Promise<readonly EndingTransaction[] | undefined> {
+    const deadline = this.#backgroundOptions()
     const ending = await shard.execute((machine) => decided([], machine.ending()), deadline)
     for (const each of ending.ok ? ending.value : []) this.#startCompletion(shard, each)
+    return ending.ok ? ending.value : undefined
+  }
+
+  #flushCompletions(): void {
+    for (const { flush } of [...this.#pendingCompletions.values()]) flush()
   }
 
   #recordAbort(transactionalId: string, why: string): void {
@@ -467,35 +497,6 @@ export class TransactionCoordinator {
     const { topicIds, topics } = this.#options.image()
     const topicId = topicIds.get(topic)
     return topicId === undefined ? 0 : (topics.get(topicId)?.partitions.length ?? 0)
-  }
-
-  /** Lists the transactions of all shards on this broker. */
-  async #list(
-    { states, producerIds, runsLongerThanMs, idPattern }: Apis['list-transactions']['request'],
-    { deadlineAtMs }: RequestContext,
-  ): Promise<Outcome<ListTransactionsResponse>> {
-    const pattern = parseTopicPattern(idPattern ?? '.*')
-    if (!pattern.ok) return reject('INVALID_REGULAR_EXPRESSION', pattern.message)
-    const rejection = await this.#options.coordinator.loaded(loadMsMax)
-    if (rejection !== undefined) return rejection
-    const nowMs = this.#options.ports.clock.wallMs()
-    const transactions: ListTransactionsResponse['transactions'][number][] = []
-    for (const { flush } of [...this.#pendingCompletions.values()]) flush()
-    for (const shard of this.#options.coordinator.loadedShards()) {
-      const all = await shard.execute((machine) => decided([], machine.all()), {
-        deadlineAtMs,
-        allowsStale: true,
-      })
-      if (!all.ok) return all
-      for (const { transactionalId, state, producerId, producerEpoch, startedAtMs } of all.value) {
-        const isLong = runsLongerThanMs === undefined || nowMs - (startedAtMs ?? nowMs) > runsLongerThanMs // prettier-ignore
-        const matchesFilters =
-          states?.includes(state) !== false && producerIds?.includes(producerId) !== false
-        if (matchesFilters && isLong && pattern.matches(transactionalId))
-          transactions.push({ transactionalId, state, producerId, producerEpoch })
-      }
-    }
-    return { ok: true, value: { transactions } }
   }
 }
 

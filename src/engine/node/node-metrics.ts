@@ -100,6 +100,7 @@ export async function brokerMetrics(
     ...(await diskMetrics(broker, image)),
     ...broker.scheduleMetrics(),
     ...broker.mirrorMetrics(),
+    ...broker.backupMetrics(),
     ...groupMetrics(await broker.groupPositions()),
   ]
 }

@@ -29,6 +29,8 @@ export interface LogCleanerDeps {
   readonly hosted: () => Iterable<HostedPartition>
   /** Whether the log is being moved to another directory. */
   readonly isMoving: (hosted: HostedPartition) => boolean
+  /** Whether a backup needs the log to stay as it is. */
+  readonly isPaused?: (hosted: HostedPartition) => boolean
 }
 
 interface DueCompaction {
@@ -128,6 +130,7 @@ export class LogCleaner {
     const config = hosted.config()
     if (!isCompacted(config) || hosted.isDropped() || !hosted.producers.isCurrent())
       return undefined
+    if (this.#deps.isPaused?.(hosted) === true) return undefined
     const { log } = hosted
     const maxLagMs = config['max.compaction.lag.ms']
     return planCompaction(log.segments(), {

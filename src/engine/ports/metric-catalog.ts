@@ -229,6 +229,13 @@ export const metricCatalog = {
   sluice_scheduled_dead_letters: gauge('Scheduled records that could not be delivered.', 'topic'),
   sluice_scheduled_late_seconds: gauge('Time by which the most overdue scheduled record is late.'),
 
+  sluice_backup_restore_point_age_seconds: gauge(
+    'Age of the newest restore point: the writes that a restore would lose. Before the first one, the time since backups were enabled. Only while backup.topics is set.',
+  ),
+  sluice_backup_interval_seconds: gauge(
+    'The value of backup.interval.ms. Only while backup.topics is set.',
+  ),
+
   sluice_mirror_behind_offsets: gauge(
     'Mirror lag: offsets of the source partition that are not mirrored yet.',
     'topic',

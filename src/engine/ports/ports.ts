@@ -1,6 +1,7 @@
 /** Bundles every port that the engine uses, so that the wiring can pass them as one object. */
 import { type Settings } from '../../core/config/settings.ts'
 import { type OpenAudit } from './security/audit.ts'
+import { type Cipher } from './security/cipher.ts'
 import { type Clock } from './clock.ts'
 import { type Compressor } from './compressor.ts'
 import { type Entropy } from './entropy.ts'
@@ -37,6 +38,8 @@ export interface Ports {
   readonly schemaChecker?: SchemaChecker
   /** If absent, clients cannot authenticate. */
   readonly passwords?: Passwords
+  /** If absent, backups leave out the credentials of users. */
+  readonly cipher?: Cipher
   /** If absent, there is no audit log. */
   readonly openAudit?: OpenAudit
   /** If absent, clients cannot authenticate with access tokens. */

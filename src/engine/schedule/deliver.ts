@@ -10,6 +10,7 @@ import {
   type ErrorCode,
   type ItemError,
 } from '../../core/api/error-code.ts'
+import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { markInDoubt } from '../../core/schedule/entry.ts'
 import { topicDeletedReason } from '../../core/schedule/entry-validator.ts'
@@ -67,7 +68,9 @@ export async function deliver(
     const error = await sendOnce(deps, job, leader, signal)
     // A newer epoch at the target belongs to a later batch, which is created only after this one has finished.
     if (error === undefined || error.code === 'INVALID_PRODUCER_EPOCH') return {}
-    if (isFinal(error, job)) {
+    // Apart from a mirror, only a leader that has not yet seen the end of a restore rejects writes by policy.
+    const isLocked = error.code === 'POLICY_VIOLATION' && !rejectMirrorWrite(image, topicId)
+    if (!isLocked && isFinal(error, job)) {
       // Records that may have been delivered must not be resent under another epoch.
       const canSplit = !mayHaveArrived && ids.length > 1 && recordErrorCodes.includes(error.code)
       return { reason: markInDoubt(error.message, mayHaveArrived), canSplit }

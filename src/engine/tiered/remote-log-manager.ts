@@ -96,6 +96,11 @@ export class RemoteLogManager {
     return tier?.isInUse() === true ? tier : undefined
   }
 
+  /** Returns the store and its upload limits, which whole-cluster backups share. */
+  store(): Pick<TierDeps, 'bucket' | 'ensureChecked' | 'upload' | 'storage'> {
+    return this.#deps
+  }
+
   /** Starts the background work. */
   start({ groupOffsets, schemas, shareGroups, alterCluster }: BrokerTaskDeps): void {
     const { background, viewer, image, ensureChecked } = this.#deps

@@ -73,19 +73,29 @@ export class StoredPartition {
     pageName: (base: Offset) => string,
   ): Promise<StoredManifest> {
     const { bucket, prefix } = this
-    let manifest = { ...planned, revision: planned.revision + 1 }
-    const inline = unpaged(manifest)
-    const [first, last] = [inline[0], inline[pageObjectCount - 1]]
-    if (inline.length >= 2 * pageObjectCount && first !== undefined && last !== undefined) {
-      const name = pageName(first.base)
-      await bucket.put(prefix + name, [encodePage(inline.slice(0, pageObjectCount))])
-      manifest = { ...manifest, pages: [...manifest.pages, { name, next: last.next }] }
-    }
+    const manifest = await this.#paged({ ...planned, revision: planned.revision + 1 }, pageName)
     const next = await bucket.swap(prefix + manifestName, encodeManifest(manifest), version)
     if (next !== undefined) return { manifest, version: next }
     throw new ObjectStoreFault(
       `another writer has changed ${prefix}${manifestName} in ${bucket.url}`,
     )
+  }
+
+  /** Writes a manifest that never changes, as restore points do. Returns it with its pages. */
+  async put(name: string, planned: Manifest, pageName: () => string): Promise<Manifest> {
+    const manifest = await this.#paged(planned, pageName)
+    await this.bucket.put(this.prefix + name, [encodeManifest(manifest)])
+    return manifest
+  }
+
+  async #paged(manifest: Manifest, pageName: (base: Offset) => string): Promise<Manifest> {
+    const inline = unpaged(manifest)
+    const [first, last] = [inline[0], inline[pageObjectCount - 1]]
+    if (inline.length < 2 * pageObjectCount || first === undefined || last === undefined)
+      return manifest
+    const name = pageName(first.base)
+    await this.bucket.put(this.prefix + name, [encodePage(inline.slice(0, pageObjectCount))])
+    return { ...manifest, pages: [...manifest.pages, { name, next: last.next }] }
   }
 
   async index({ name, base, bytes, indexBytes }: StoredObject): Promise<ObjectIndex> {

@@ -18,6 +18,7 @@ import { snapshotMutants } from './snapshots.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
 import { termMutants } from './term.ts'
+import { backupMutants } from './backup.ts'
 import { tieredMutants } from './tiered.ts'
 import { transactionMutants } from './transactions.ts'
 import { voterMutants } from './voters.ts'
@@ -42,6 +43,7 @@ export const mutants: readonly Mutant[] = [
   ...transactionMutants,
   ...streamsMutants,
   ...tieredMutants,
+  ...backupMutants,
   ...scheduledMutants,
   ...clockMutants,
   ...scenarioMutants,

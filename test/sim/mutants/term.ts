@@ -81,8 +81,8 @@ export const termMutants: readonly Mutant[] = [
   },
   {
     name: 'listing transactions waits for an unresponsive follower',
-    file: 'src/engine/coordinator/transaction-coordinator.ts',
-    find: `        allowsStale: true,
+    file: 'src/engine/coordinator/transaction-reports.ts',
+    find: `      allowsStale: true,
 `,
     replacement: '',
     scenario: 'transactions',

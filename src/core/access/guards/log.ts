@@ -14,6 +14,7 @@ import { type RequestOperation, clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 import {
   type Guard,
+  needsCluster,
   needsTransaction,
   type AllowedPart,
   type TopicIdPartition,
@@ -96,10 +97,13 @@ export const deleteRecords: Guard<'delete-records'> = needsTopics<DeletedRecords
 
 /**
  * Only a topic that was created for a restore accepts these records, and its producer state is discarded when the
- * restore ends.
+ * restore ends. Entries of `__scheduled` are delivered with the permissions of the sender that they name, so writing
+ * them requires Alter on the cluster.
  */
 export const restoreRecords: Guard<'restore-records'> = (access, { topicId }) =>
-  access.denialByTopicId('write', topicId) ?? access.denialByTopicId('alter-configs', topicId)
+  access.denialByTopicId('write', topicId) ??
+  access.denialByTopicId('alter-configs', topicId) ??
+  (access.isScheduledTopic(topicId) ? needsCluster('alter')(access) : undefined)
 
 export const describeProducers: Guard<'describe-producers'> = needsTopics<DescribedProducers>(
   'read',

@@ -71,6 +71,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'alter-replica-log-dirs': altersCluster,
   explain: cluster.explain,
   'check-rights': cluster.checkRights,
+  'backup-step': isNode,
   'create-topics': cluster.createTopics,
   'delete-topics': cluster.deleteTopics,
   'create-partitions': cluster.createPartitions,

@@ -8,6 +8,7 @@ import { reject, type Rejection } from '../../api/error-code.ts'
 import { scheduledTopic } from '../../api/internal-topics.ts'
 import { isQuotaEntity, quotasOf } from '../../config/client-quotas.ts'
 import { type Setting } from '../../config/define.ts'
+import { backupSettings } from '../../config/settings/backup-settings.ts'
 import { groupSettings } from '../../config/settings/group-settings.ts'
 import { classifyKafkaKey, isIgnoredDynamicKey } from '../../config/kafka-keys.ts'
 import { nearestWord } from '../../config/nearest.ts'
@@ -33,6 +34,7 @@ const clusterWideKeys: readonly string[] = [
   'default.replication.factor',
   'auto.leader.rebalance.enable',
   'remote.log.storage.required',
+  ...Object.keys(backupSettings),
 ]
 
 const dynamicKeys = Object.keys(settings)

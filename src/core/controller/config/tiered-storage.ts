@@ -20,6 +20,7 @@ import { supportsExtensions, requireExtensions } from '../../metadata/features.t
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView } from '../decision.ts'
+import { rejectBackupConfigs } from './backup.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
@@ -82,7 +83,7 @@ function rejectStorage(
   return hasStore && !wasOn ? requireExtensions(image, 'Tiered storage') : undefined
 }
 
-/** Rejects a change to the configs of the cluster or of a broker that would lose remote records. */
+/** Rejects a change to the configs of the cluster or of a broker that would lose remote records or backups. */
 export function rejectRemoteDefault(
   view: ClusterView,
   records: readonly ConfigRecord[],
@@ -90,7 +91,8 @@ export function rejectRemoteDefault(
   const managed = records.find(
     ({ key, value }) => key.startsWith(generationPrefix) && value !== undefined,
   )
-  if (managed === undefined) return rejectCompactingDefault(view, records)
+  if (managed === undefined)
+    return rejectCompactingDefault(view, records) ?? rejectBackupConfigs(view.image, records)
   return reject(
     'INVALID_CONFIG',
     `${managed.key.slice(0, 100)} is managed by the controller and cannot be set. Omit it.`,

@@ -135,13 +135,15 @@ export class ShareStateMachine implements StateMachine<ShareStateRecord> {
 
   decideReset(request: ResetShareStateRequest): StateDecision<ResetShareStateResponse> {
     const { groupId, forgetsAll } = request
+    if (!request.partitions.every(({ state }) => state === undefined || isValidState(state)))
+      return reject('INVALID_REQUEST', 'The share group state cannot be decoded.')
     const before = [...(this.#groups.get(groupId)?.values() ?? [])]
     const records = request.partitions.map(
-      ({ startOffset, ...topicPartition }): ShareStateRecord => {
+      ({ startOffset, state: restored, ...topicPartition }): ShareStateRecord => {
         if (startOffset === undefined) return { groupId, ...topicPartition }
         const { leaderEpoch = epoch(0), partitionCount = 0 } =
           this.#find(groupId, topicPartition) ?? {}
-        const state = encodeShare(initialShare(startOffset))
+        const state = restored ?? encodeShare(initialShare(startOffset))
         const value = { leaderEpoch, claimId: '', sequence: 0, partitionCount, state }
         return { groupId, ...topicPartition, value }
       },
@@ -154,12 +156,17 @@ export class ShareStateMachine implements StateMachine<ShareStateRecord> {
     })
   }
 
+  /** Returns the states of all groups. */
+  all(): readonly StoredRecord[] {
+    return [...this.#groups.values()].flatMap((states) => [...states.values()])
+  }
+
   /** Deletes the states of deleted topics. */
   decideSweep(isDeleted: (id: TopicId) => boolean): StateDecision<undefined> {
     const deleted = new Set([...this.#countsByTopic.keys()].filter((id) => isDeleted(id)))
     if (deleted.size === 0) return decided([], undefined)
-    const all = [...this.#groups.values()].flatMap((states) => [...states.values()])
-    return decided(all.filter((stored) => deleted.has(stored.topicId)).map(tombstoneOf), undefined)
+    const stale = this.all().filter((stored) => deleted.has(stored.topicId))
+    return decided(stale.map(tombstoneOf), undefined)
   }
 
   #find(

@@ -117,6 +117,8 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'describe-mirrors': async ({ mirrors }, { findsTorn }, context) =>
     mirrors.describe(findsTorn, context),
   'report-mirror': async ({ mirrors }, request, context) => mirrors.report(request, context),
+  'backup-step': async ({ backups }, request, { deadlineAtMs }) =>
+    backups.participant.handle(request, deadlineAtMs),
   explain,
   // Only unrestricted callers get here. The authorization guard responds to all others.
   'check-rights': (_, { rights }) => ({ ok: true, value: { results: rights.map(() => ({})) } }),

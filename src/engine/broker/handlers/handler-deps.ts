@@ -5,6 +5,7 @@
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import { type MirrorManager } from '../../mirror/mirror-manager.ts'
+import { type BackupManager } from '../../restore-points/backup-manager.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { type ShareCoordinator } from '../share/share-coordinator.ts'
 import { type SharePartitionManager } from '../share/share-partition-manager.ts'
@@ -15,6 +16,7 @@ export interface HandlerDeps extends BrokerDeps {
   readonly transactionTimeoutMsMax: number
   readonly missingTopics: MissingTopicLog
   readonly mirrors: MirrorManager
+  readonly backups: BackupManager
   readonly groups: GroupCoordinator
   readonly shares: {
     readonly coordinator: ShareCoordinator

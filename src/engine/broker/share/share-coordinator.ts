@@ -3,7 +3,7 @@
  * broker leads. `ShareStateMachine` makes the decisions.
  */
 import { assert } from '../../../base/assert.ts'
-import { type TopicId } from '../../../base/id.ts'
+import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
@@ -12,13 +12,14 @@ import {
   type ResetShareStateRequest,
   type ResetShareStateResponse,
 } from '../../../core/api/share-groups.ts'
+import { type GroupsDocument } from '../../../core/backup/restore-point.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import {
   shareStateCodec,
   type ShareStateRecord,
   ShareStateMachine,
 } from '../../../core/coordinator/share/share-state-machine.ts'
-import { type Decision } from '../../../core/state-machine/state-machine.ts'
+import { decided, type Decision } from '../../../core/state-machine/state-machine.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type CoordinatorRuntime } from '../../state-machine/coordinator-runtime.ts'
@@ -65,6 +66,24 @@ export class ShareCoordinator {
       return reject('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
     const shard = this.#coordinator.shardFor(coordinatorPartition(groupId, topic.partitions.length))
     return shard.ok ? shard.value.execute(decide, context) : shard
+  }
+
+  /** Returns the committed states of one shard for a backup, without confirming the leadership. */
+  async states(
+    index: PartitionIndex,
+    deadlineAtMs: number,
+  ): Promise<Outcome<GroupsDocument['shares']>> {
+    const shard = this.#coordinator.shardFor(index)
+    if (!shard.ok) return shard
+    const read = await shard.value.execute((states) => decided([], states.all()), {
+      deadlineAtMs,
+      allowsStale: true,
+    })
+    if (!read.ok) return read
+    const value = read.value.map(({ groupId: group, topicId, partition, value: { state } }) => {
+      return { group, topicId, partition, state }
+    })
+    return { ok: true, value }
   }
 
   /** Resets or deletes state at most once. An attempt that arrived after its retry would undo the group's progress. */

@@ -2,6 +2,7 @@
  * `sluice backup restore`: restores topics from an object store into a cluster, and lists what it could not restore.
  */
 import { type Command } from 'commander'
+import { scheduledTopic } from '../../../../core/api/internal-topics.ts'
 import { bytesOf } from '../../../../core/tiered/manifest.ts'
 import {
   type BackupReader,
@@ -16,6 +17,7 @@ import {
   type RestoredBackup,
   topicDifferences,
 } from '../../../../engine/backup/not-restored.ts'
+import { readPoint, topicBackupOf } from '../../../../engine/backup/point-reader.ts'
 import {
   type RestoredTopic,
   type RestoreOptions,
@@ -27,20 +29,26 @@ import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
 import { type Client } from '../../../sdk/client.ts'
-import { defaultTimeoutMs, findBackups, type StoreOptions } from './backup-store.ts'
+import { type ClusterRestoreFlags, restoreWholeCluster } from './backup-restore-cluster.ts'
+import {
+  type BackupStore,
+  defaultTimeoutMs,
+  openBackupStore,
+  requirePoint,
+} from './backup-store.ts'
 import { describeLoss, expiredBytes, hasSetAside } from '../../../operations/backup-summary.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
-interface RestoreFlags extends StoreOptions {
+interface RestoreFlags extends ClusterRestoreFlags {
+  readonly wholeCluster?: boolean
   readonly all?: boolean
   readonly as?: string
   readonly replicationFactor?: string
   readonly config?: readonly string[]
   readonly setAside?: boolean
-  readonly skipDamaged?: boolean
   readonly schemas?: boolean
 }
 
@@ -63,8 +71,10 @@ export async function restore(
 ): Promise<void> {
   const shell = Shell.of(command)
   const options = restoreOptionsOf(names, flags, shell)
-  const found = await findBackups(shell, flags)
-  const { backups } = found
+  if (flags.wholeCluster === true) return restoreWholeCluster(shell, flags, options)
+  const store = await openBackupStore(shell, flags)
+  const { backups } = store
+  const found = { backups, ...(await findTopics(shell, store, { names, flags })) }
   const done: TopicOutcome[] = []
   const problems: string[] = []
   await withClient(shell, async (client) => {
@@ -73,7 +83,8 @@ export async function restore(
     if ('why' in selected)
       throw new CommandError(selected.why === 'ambiguous' ? 'USAGE' : 'FAILED', selected.message)
     if (flags.setAside === true) checkSetAside(shell, selected)
-    const clusterIds = new Set(selected.map(({ clusterId }) => clusterId))
+    // Single topics of a restore point come without anything that belongs to the cluster.
+    const clusterIds = new Set(selected.flatMap(({ clusterId, point }) => (point ? [] : clusterId)))
     const hasSchemas = flags.schemas !== false
     for (const clusterId of hasSchemas ? clusterIds : [])
       await restoreAndReportSchemas(shell, client, { backups, clusterId })
@@ -96,6 +107,29 @@ export async function restore(
   if (flags.all === true) problems.push(...unreadable)
   else for (const message of unreadable) shell.note(message)
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
+}
+
+/** Returns the named topics of the restore point, or all topics in tiered storage. */
+async function findTopics(
+  shell: Shell,
+  store: BackupStore,
+  { names, flags }: { readonly names: readonly string[]; readonly flags: RestoreFlags },
+): Promise<BackupListing> {
+  const found = await store.series()
+  if (flags.point === undefined) {
+    if (found.length > 0)
+      shell.note(
+        'This restores from tiered storage. For the restore points in the store, add --whole-cluster or --point.',
+      )
+    return store.topics()
+  }
+  const { series, entry } = requirePoint(found, flags.point)
+  const point = await readPoint(series, entry)
+  const topics: TopicBackup[] = []
+  for (const topic of point.document.topics)
+    if (topic.name !== scheduledTopic && (names.includes(topic.name) || names.includes(topic.id)))
+      topics.push(await topicBackupOf(point, topic))
+  return { topics, unreadable: [] }
 }
 
 /** A string describes a restore that stopped at corrupt data; undefined means that `--all` skipped an existing topic. */
@@ -214,13 +248,35 @@ async function restoreAndReportSchemas(
   }
 }
 
+function checkFlags(names: readonly string[], flags: RestoreFlags): void {
+  const { all = false, wholeCluster = false, point } = flags
+  if ([names.length > 0, all, wholeCluster].filter(Boolean).length !== 1)
+    throw new CommandError(
+      'USAGE',
+      'Specify either the topics to restore or --all or --whole-cluster.',
+    )
+  const isTiered = !wholeCluster && point === undefined
+  const misplaced = [
+    [
+      !isTiered && all,
+      '--all applies to tiered topics. For everything in a restore point, use --whole-cluster.',
+    ],
+    [!isTiered && flags.setAside === true, '--set-aside applies only to tiered topics.'],
+    [!isTiered && flags.schemas === false, '--no-schemas applies only to tiered topics.'],
+    [!wholeCluster && flags.users === false, '--no-users needs --whole-cluster.'],
+    [!wholeCluster && flags.acls === false, '--no-acls needs --whole-cluster.'],
+    [!wholeCluster && flags.keyFile !== undefined, '--key-file needs --whole-cluster.'],
+  ] as const
+  for (const [isMisplaced, message] of misplaced)
+    if (isMisplaced) throw new CommandError('USAGE', message)
+}
+
 function restoreOptionsOf(
   names: readonly string[],
   flags: RestoreFlags,
   shell: Shell,
 ): RestoreOptions {
-  if (names.length > 0 === (flags.all === true))
-    throw new CommandError('USAGE', 'Specify either the topics to restore or --all.')
+  checkFlags(names, flags)
   if (flags.as !== undefined && names.length !== 1)
     throw new CommandError('USAGE', '--as needs exactly one topic.')
   const factor = flags.replicationFactor

@@ -1,14 +1,24 @@
 /**
- * Shared by `sluice backup list` and `sluice backup restore`: opens the object store from this host and lists its
- * backups.
+ * Shared by the `sluice backup` commands: opens the object store from this host and finds its backups.
  */
+import { decodeLeniently } from '../../../../base/encoding.ts'
+import { type CredentialsDocument } from '../../../../core/backup/restore-point.ts'
 import { openObjectStore, storeAddressOf } from '../../../../edge/object-store/open-store.ts'
+import { systemCipher } from '../../../../edge/system/security/system-cipher.ts'
 import { systemClock } from '../../../../edge/system/system-clock.ts'
 import { BackupReader, type BackupListing } from '../../../../engine/backup/backup-reader.ts'
+import {
+  choosePoint,
+  decryptCredentials,
+  type FoundSeries,
+  listSeries,
+  type RestorePoint,
+} from '../../../../engine/backup/point-reader.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { Bucket } from '../../../../engine/tiered/bucket.ts'
 import { readConfig } from '../../../config/read-config.ts'
 import { CommandError } from '../../../operations/failure.ts'
+import { readSecret } from '../../credentials.ts'
 import { type Shell } from '../../shell.ts'
 
 export interface StoreOptions {
@@ -17,15 +27,24 @@ export interface StoreOptions {
   readonly region?: string
   readonly nodeConfig?: string
   readonly cluster?: string
+  readonly keyFile?: string
 }
 
 export const defaultTimeoutMs = 60_000
 
-export async function findBackups(
-  shell: Shell,
-  options: StoreOptions,
-): Promise<BackupListing & { readonly backups: BackupReader }> {
-  const ofNode = storeAddressOf((await readConfig({ file: options.nodeConfig })).settings)
+/** An object store, limited to the cluster that `--cluster` names. */
+export interface BackupStore {
+  readonly backups: BackupReader
+  /** The key for credentials, or an empty string if none was given. */
+  readonly key: string
+  /** Lists the topics in tiered storage. */
+  readonly topics: () => Promise<BackupListing>
+  readonly series: () => Promise<readonly FoundSeries[]>
+}
+
+export async function openBackupStore(shell: Shell, options: StoreOptions): Promise<BackupStore> {
+  const { settings } = await readConfig({ file: options.nodeConfig })
+  const ofNode = storeAddressOf(settings)
   const { store: url = ofNode.url, endpoint = ofNode.endpoint, region = ofNode.region } = options
   if (url === '')
     throw new CommandError(
@@ -37,13 +56,44 @@ export async function findBackups(
   })
   const clock = systemClock()
   const timeoutMs = shell.options.timeoutMs ?? defaultTimeoutMs
-  const backups = new BackupReader(
-    new Bucket({ store, clock, timeoutMs, signal: shell.signal }),
-    clock,
-  )
-  const { topics, unreadable } = await backups.list()
-  const { cluster } = options
+  const bucket = new Bucket({ store, clock, timeoutMs, signal: shell.signal })
+  const backups = new BackupReader(bucket, clock)
+  const { cluster, keyFile } = options
   const isChosen = ({ clusterId }: { readonly clusterId: string }): boolean =>
     cluster === undefined || clusterId === cluster
-  return { backups, topics: topics.filter(isChosen), unreadable: unreadable.filter(isChosen) }
+  return {
+    backups,
+    key:
+      keyFile === undefined
+        ? settings['backup.encryption.key']
+        : decodeLeniently(readSecret(keyFile)),
+    topics: async () => {
+      const { topics, unreadable } = await backups.list()
+      return { topics: topics.filter(isChosen), unreadable: unreadable.filter(isChosen) }
+    },
+    series: async () =>
+      (await listSeries(bucket, clock)).filter(({ series }) => isChosen(series.location)),
+  }
+}
+
+export function requirePoint(
+  found: readonly FoundSeries[],
+  id: string | undefined,
+): Exclude<ReturnType<typeof choosePoint>, string> {
+  const chosen = choosePoint(found, id)
+  if (typeof chosen === 'string') throw new CommandError('FAILED', chosen)
+  return chosen
+}
+
+/** Returns undefined if the restore point has no credentials. A string says why they cannot be decrypted. */
+export function decryptUsers(
+  { id, document }: RestorePoint,
+  key: string,
+): CredentialsDocument | string | undefined {
+  if (document.credentials === undefined) return undefined
+  const problem = key === '' ? 'are encrypted' : 'were encrypted with another key'
+  return (
+    decryptCredentials(document.credentials, { cipher: systemCipher, key }) ??
+    `The credentials in restore point ${id} ${problem}. Pass the source cluster's backup.encryption.key with --key-file.`
+  )
 }

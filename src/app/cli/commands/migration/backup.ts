@@ -1,12 +1,14 @@
 /**
- * `sluice backup …`: lists the topic backups in an object store and restores them into a cluster. The CLI reads the
+ * `sluice backup …`: lists and checks the backups in an object store, and restores them into a cluster. The CLI reads the
  * store directly, not through a broker.
  */
 import { type Command } from 'commander'
 import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
 import { formatBytes, formatDuration } from '../../../doctor/format-units.ts'
 import { restore } from './backup-restore.ts'
-import { findBackups, type StoreOptions } from './backup-store.ts'
+import { status } from './backup-status.ts'
+import { openBackupStore, type StoreOptions } from './backup-store.ts'
+import { verify } from './backup-verify.ts'
 import {
   agoText,
   type BackupSummary,
@@ -18,26 +20,62 @@ import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
 
 const help = `
-The object store holds the topics that have remote.storage.enable=true. Credentials come from the AWS SDK's default chain,
-such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. An interrupted restore resumes when you run it again. A restore lists
-what it could not restore, such as compacted topics, Streams state and queue state (notRestored with --json).
+With backup.topics set, a cluster writes restore points to its object store: consistent copies of its topics, groups, queues,
+schemas, users and ACLs. The store also holds the tiered topics, which have remote.storage.enable=true. Credentials come from the
+AWS SDK's default chain, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. An interrupted restore resumes when you run it
+again. A restore lists what it could not restore (notRestored with --json).
 
 Examples:
+  sluice backup status --store s3://records/main --max-age 15m
+  sluice backup verify --store s3://records/main
+  sluice backup restore --whole-cluster --store s3://records/main --key-file backup.key
   sluice backup list --store s3://records/main
   sluice backup restore --store s3://records/main --all
   sluice backup restore orders --store file:///var/lib/sluice-store --as orders-again --config retention.ms=-1`
 
+const keyFileHelp = 'file with the key that decrypts credentials (env SLUICE_BACKUP_ENCRYPTION_KEY)'
+
 export function addCommand(program: Command): void {
   const backup = program
     .command('backup')
-    .description('List and restore topic backups in an object store.')
+    .description('Check and restore the backups in an object store.')
     .addHelpText('after', help)
+  withStore(backup.command('status'))
+    .description('Show the age and contents of the newest restore point; needs no running cluster')
+    .option('--all', 'list every restore point, not only the newest of each cluster')
+    .option('--max-age <duration>', 'exit with status 1 if the newest restore point is older')
+    .action(status)
+  withStore(backup.command('verify'))
+    .description(
+      'Read the newest restore points and the tiered topics, and check them without restoring',
+    )
+    .option('--point <id>', 'check only this restore point')
+    .option('--key-file <file>', keyFileHelp)
+    .action(verify)
   withStore(backup.command('list'))
-    .description('List the backups and the age of their newest records; needs no running cluster')
+    .description(
+      'List the tiered topics and the age of their newest records; needs no running cluster',
+    )
     .action(list)
   withStore(backup.command('restore [topics...]'))
-    .description('Restore topics by name or ID, with their offsets, settings, groups and schemas')
-    .option('--all', 'restore every topic that was not deleted and is missing from the cluster')
+    .description(
+      'Restore a whole cluster, or topics by name or ID with their offsets, settings and groups',
+    )
+    .option(
+      '--whole-cluster',
+      'restore everything in the newest restore point into an empty cluster',
+    )
+    .option(
+      '--point <id>',
+      'restore from this restore point instead: SERIES/NUMBER, or SERIES for its newest',
+    )
+    .option('--key-file <file>', keyFileHelp)
+    .option('--no-users', 'with --whole-cluster, do not restore users')
+    .option('--no-acls', 'with --whole-cluster, do not restore ACLs')
+    .option(
+      '--all',
+      'restore every tiered topic that was not deleted and is missing from the cluster',
+    )
     .option('--as <name>', 'restore a single topic under this name')
     .option(
       '--replication-factor <n>',
@@ -62,13 +100,14 @@ function withStore(command: Command): Command {
     )
     .option('--region <name>', 'region of the bucket (env AWS_REGION)')
     .option('--node-config <file>', 'read the URL, endpoint and region from a node configuration')
-    .option('--cluster <id>', 'only the topics of this cluster')
+    .option('--cluster <id>', 'only the backups of this cluster')
 }
 
 async function list(options: StoreOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const { backups, topics, unreadable } = await findBackups(shell, options)
-  const rows = await summarizeBackups(backups, topics)
+  const store = await openBackupStore(shell, options)
+  const { topics, unreadable } = await store.topics()
+  const rows = await summarizeBackups(store.backups, topics)
   await shell.printTable(rows, {
     head: [
       'TOPIC',
@@ -97,7 +136,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
   if (rows.length === 0)
     shell.note(
-      'No backups found. Check that the URL and prefix match those of the nodes, and that a topic has remote.storage.enable=true.',
+      'No backups found. Check that the URL and prefix match those of the nodes, and that a topic has remote.storage.enable=true. For restore points of a whole cluster, run: sluice backup status',
     )
 }
 

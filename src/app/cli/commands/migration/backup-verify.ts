@@ -1,0 +1,116 @@
+/**
+ * `sluice backup verify`: reads restore points and tiered topics from an object store and checks them, without a
+ * cluster and without writing.
+ */
+import { type Command } from 'commander'
+import { type PointEntry } from '../../../../core/backup/series.ts'
+import { type TopicBackup } from '../../../../engine/backup/backup-reader.ts'
+import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
+import {
+  orDamage,
+  pointId,
+  readPoint,
+  topicBackupOf,
+} from '../../../../engine/backup/point-reader.ts'
+import { verifyTopic } from '../../../../engine/backup/verify.ts'
+import { type StoredSeries } from '../../../../engine/tiered/stored-series.ts'
+import { formatBytes } from '../../../doctor/format-units.ts'
+import { describeLoss } from '../../../operations/backup-summary.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { Shell } from '../../shell.ts'
+import {
+  type BackupStore,
+  decryptUsers,
+  openBackupStore,
+  requirePoint,
+  type StoreOptions,
+} from './backup-store.ts'
+
+interface VerifyFlags extends StoreOptions {
+  readonly point?: string
+}
+
+interface Verified {
+  readonly type: 'restore-point' | 'tiered-topic'
+  /** The ID of the restore point, or the name of the topic. */
+  readonly name: string
+  readonly clusterId: string
+  bytes: number
+  readonly problems: string[]
+}
+
+export async function verify(flags: VerifyFlags, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const store = await openBackupStore(shell, flags)
+  const found = await store.series()
+  const points =
+    flags.point === undefined
+      ? found.flatMap(({ series, points: all }) =>
+          all.slice(-1).map((entry) => ({ series, entry })),
+        )
+      : [requirePoint(found, flags.point)]
+  const tiered = flags.point === undefined ? await store.topics() : { topics: [], unreadable: [] }
+  const rows: Verified[] = []
+  for (const point of points) rows.push(await verifyPoint(shell, store, point))
+  for (const backup of tiered.topics) {
+    const { spec, clusterId } = backup
+    const row: Verified = {
+      type: 'tiered-topic',
+      name: spec.name,
+      clusterId,
+      bytes: 0,
+      problems: [],
+    }
+    await addTopic(shell, store, backup, row)
+    rows.push(row)
+  }
+  shell.endProgress()
+  await shell.printTable(rows, {
+    head: ['BACKUP', 'CLUSTER', 'READ', 'RESULT'],
+    rows: rows.map(({ type, name, clusterId, bytes, problems }) => [
+      `${type.replace('-', ' ')} ${name}`,
+      ...[clusterId, formatBytes(bytes), problems.length === 0 ? 'ok' : 'failed'],
+    ]),
+  })
+  const problems = [
+    ...found.flatMap(({ problem }) => problem ?? []),
+    ...tiered.unreadable.map(describeUnreadable),
+    ...rows.flatMap((row) => row.problems),
+  ]
+  if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
+  if (rows.length === 0)
+    throw new CommandError(
+      'FAILED',
+      'The store has no backup. Check that its URL and prefix match those of the nodes.',
+    )
+}
+
+async function verifyPoint(
+  shell: Shell,
+  store: BackupStore,
+  { series, entry }: { readonly series: StoredSeries; readonly entry: PointEntry },
+): Promise<Verified> {
+  const [name, { clusterId }] = [pointId(series, entry), series.location]
+  const row: Verified = { type: 'restore-point', name, clusterId, bytes: 0, problems: [] }
+  const point = await orDamage(readPoint(series, entry))
+  if (typeof point === 'string') return { ...row, problems: [point] }
+  const users = decryptUsers(point, store.key)
+  if (typeof users === 'string' && store.key !== '') row.problems.push(users)
+  else if (typeof users === 'string')
+    shell.note(`The credentials in ${name} were not decrypted. To check the key, add --key-file.`)
+  for (const topic of point.document.topics)
+    await addTopic(shell, store, await topicBackupOf(point, topic), row)
+  return row
+}
+
+async function addTopic(
+  shell: Shell,
+  { backups }: BackupStore,
+  backup: TopicBackup,
+  row: Verified,
+): Promise<void> {
+  const losses = await verifyTopic(backups, backup, (bytes) => {
+    shell.progress(`${row.name}: ${formatBytes((row.bytes += bytes))}`)
+  })
+  for (const loss of losses) row.problems.push(describeLoss(backup.spec.name, loss))
+}

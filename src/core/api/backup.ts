@@ -1,0 +1,61 @@
+/**
+ * The inter-broker API with which one broker takes a restore point of the cluster. `core/backup/cut.ts` explains the
+ * steps and their order.
+ */
+import {
+  count,
+  enumOf,
+  list,
+  offset,
+  optional,
+  partition,
+  shape,
+  text,
+  topicId,
+  type Value,
+} from './shape.ts'
+
+/** The records of one partition in a restore point. */
+export const partitionCopy = shape({
+  topicId,
+  partition,
+  start: offset,
+  end: offset,
+  bytes: count,
+  /** The name of the manifest that lists the objects. Absent if there are no records. */
+  manifest: optional(text),
+})
+export type PartitionCopy = Value<typeof partitionCopy>
+
+export const backupStep = {
+  /** Performs one step of an attempt. A broker accepts the steps of its latest attempt, once each and in order. */
+  request: shape({
+    attemptId: text,
+    /** `upload` is repeated until it has a result. `abort` ends the attempt at any step. */
+    step: enumOf([
+      'abort',
+      'prepare',
+      'pause',
+      'groups',
+      'scheduled',
+      'topics',
+      'resume',
+      'upload',
+    ]),
+    seriesId: text,
+    /** The number that the restore point will have in its series. */
+    sequence: count,
+    /** The value of `backup.topics`. */
+    topics: text,
+  }),
+  response: shape({
+    /** The offset of the broker's metadata image. */
+    imageOffset: offset,
+    /** Only for `resume`: the partitions that the broker has led throughout the cut. */
+    led: list(shape({ topicId, partition })),
+    /** Only for `upload`, once it has finished. `groups` names the document with offsets and share states. */
+    uploaded: optional(shape({ partitions: list(partitionCopy), groups: text })),
+  }),
+}
+export type BackupStepRequest = Value<typeof backupStep.request>
+export type BackupStepResponse = Value<typeof backupStep.response>

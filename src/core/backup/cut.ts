@@ -1,0 +1,107 @@
+/**
+ * A cut chooses an end offset for every partition, and the offsets and share states of every group, such that together
+ * they form a state to which the cluster can be restored. One broker sends each step to all brokers, and begins the
+ * next step only when all have responded:
+ *
+ *   prepare    note the partitions that the broker leads and their start offsets, and pause their compaction
+ *   pause      delay new commits, and wait until every earlier commit has all its markers
+ *   groups     read the committed offsets and share states
+ *   scheduled  read the high watermarks of __scheduled
+ *   topics     read all other high watermarks
+ *   resume     let commits continue, read the high watermark of _schemas, and confirm every leadership
+ *   upload     copy the records up to those offsets
+ *
+ * No commit marker is written between `pause` and `resume`, so a transaction has all its markers in the cut or none.
+ * The other steps follow the flow of a record: a job is scheduled before it is acknowledged, a scheduled record is
+ * delivered before its entry is deleted, and a schema is registered before it is used. A record that moves during the
+ * cut may therefore appear twice, but is never missing.
+ */
+import { partitionIndex } from '../../base/id.ts'
+import { type BackupStepRequest, type BackupStepResponse } from '../api/backup.ts'
+import { isInternalTopic, scheduledTopic } from '../api/internal-topics.ts'
+import { schemasTopic } from '../api/schemas.ts'
+import { ownTopics } from '../client/own-topics.ts'
+import { topicResource } from '../config/effective-config.ts'
+import { restoreKey } from '../config/settings/remote-settings.ts'
+import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
+import { partitionKey } from '../replica/fetch-session.ts'
+
+export type CutStep = BackupStepRequest['step']
+
+/** The steps before `upload`, in order. */
+export const cutSteps: readonly CutStep[] = [
+  'prepare',
+  'pause',
+  'groups',
+  'scheduled',
+  'topics',
+  'resume',
+]
+
+/** The topics that take part in a cut. */
+export interface CutTopics {
+  /** The topics whose records are copied. */
+  readonly copied: readonly TopicImage[]
+  /** The coordinators' topics, whose state is read instead. */
+  readonly coordinators: readonly TopicImage[]
+}
+
+/** Returns the step in which the end offsets of a topic are read. */
+export function samplingStep(topicName: string): CutStep {
+  if (topicName === scheduledTopic) return 'scheduled'
+  return topicName === schemasTopic ? 'resume' : 'topics'
+}
+
+/**
+ * Selects the topics that match, except those that are being restored. The internal topics of a Streams application
+ * are selected together, because changelogs without their repartition topics would give wrong results without an error.
+ */
+export function cutTopics(image: MetadataImage, matches: (name: string) => boolean): CutTopics {
+  const all = [...image.topics.values()]
+  const names = all.map(({ name }) => name).filter((name) => !isInternalTopic(name))
+  const selected = new Set(names.filter((name) => matches(name)))
+  for (const name of selected.size < names.length ? names : []) {
+    const id = /^(.+)-tasks$/.exec(name)?.[1]
+    const own = id === undefined ? [] : ownTopics({ id }, [], names)
+    if (own.some((each) => selected.has(each))) for (const each of own) selected.add(each)
+  }
+  selected.add(scheduledTopic).add(schemasTopic)
+  const isRestoring = (name: string): boolean =>
+    image.configs.get(topicResource(name))?.[restoreKey] !== undefined
+  return {
+    copied: all.filter(({ name }) => selected.has(name) && !isRestoring(name)),
+    coordinators: all.filter(({ name }) => isInternalTopic(name) && name !== scheduledTopic),
+  }
+}
+
+/** Returns the name of a partition without a leader, which makes a cut impossible. */
+export function findLeaderless(topics: CutTopics): string | undefined {
+  return findPartition(topics, (topic, index) => topic.partitions[index]?.leader === undefined)
+}
+
+/**
+ * Returns the name of a partition that no broker has led throughout the cut. `topics` must come from an image that is
+ * at least as new as that of every broker, or a transaction could include a partition that it does not list.
+ */
+export function findUncovered(
+  topics: CutTopics,
+  responses: readonly BackupStepResponse[],
+): string | undefined {
+  const covered = new Set(responses.flatMap(({ led }) => led.map(partitionKey)))
+  return findPartition(
+    topics,
+    ({ id }, index) =>
+      !covered.has(partitionKey({ topicId: id, partition: partitionIndex(index) })),
+  )
+}
+
+function findPartition(
+  { copied, coordinators }: CutTopics,
+  isWanted: (topic: TopicImage, index: number) => boolean,
+): string | undefined {
+  for (const topic of [...copied, ...coordinators]) {
+    const index = topic.partitions.findIndex((_, at) => isWanted(topic, at))
+    if (index >= 0) return `${topic.name}-${index}`
+  }
+  return undefined
+}

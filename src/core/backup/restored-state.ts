@@ -1,0 +1,111 @@
+/**
+ * Adapts the state in a restore point to the cluster that receives it, in which every topic has a new ID and no worker
+ * holds a lock.
+ */
+import { setInt32 } from '../../base/big-endian.ts'
+import { ByteReader, equalBytes, utf8 } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
+import { offset, type TopicId } from '../../base/id.ts'
+import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
+import { scheduledTopic } from '../api/internal-topics.ts'
+import { type ShareStart } from '../api/share-groups.ts'
+import { compression, crcFrom, forEachBatch, isControl } from '../record/batch-header.ts'
+import { readRecords, type RecordView } from '../record/batch-reader.ts'
+import { partitionKey } from '../replica/fetch-session.ts'
+import { decodeShare, encodeShare, initialShare } from '../replica/share/saved-share.ts'
+import { keyTypes } from '../schedule/records.ts'
+import { type GroupsDocument, type PointTopic } from './restore-point.ts'
+
+/** The ID of each restored topic, by its ID in the restore point. */
+export type NewTopicIds = ReadonlyMap<string, TopicId>
+
+type RewriteRecord = (record: RecordView, newIds: NewTopicIds) => void
+
+const idBytes = 16
+const settledPrefix = utf8('{"topicId":"')
+const idLength = 22
+
+/** Whether the records of a topic contain topic IDs, so that it must be restored after the other topics. */
+export function hasTopicIds(topicName: string): boolean {
+  return rewriterOf(topicName) !== undefined
+}
+
+/** Returns a copy of verified batches with new topic IDs. Offsets and sizes do not change. */
+export function withNewTopicIds(
+  topicName: string,
+  batches: Uint8Array,
+  newIds: NewTopicIds,
+): Uint8Array {
+  const rewrite = rewriterOf(topicName)
+  if (rewrite === undefined) return batches
+  const copy = new Uint8Array(batches)
+  forEachBatch(copy, (at, length) => {
+    if (isControl(copy, at) || compression(copy, at) !== 'none') return
+    for (const record of readRecords(copy, at)) rewrite(record, newIds)
+    setInt32(copy, at + crcFrom - 4, crc32c(copy.subarray(at + crcFrom, at + length)))
+  })
+  return copy
+}
+
+function rewriterOf(topicName: string): RewriteRecord | undefined {
+  if (topicName === scheduledTopic) return rewriteScheduled
+  return topicName.endsWith('.settled') ? rewriteSettled : undefined
+}
+
+/** `core/schedule/README.md` describes the layout. */
+function rewriteScheduled(record: RecordView, newIds: NewTopicIds): void {
+  const [key, value] = [record.key(), record.value()]
+  const replaceId = (bytes: Uint8Array): void => {
+    const id = newIds.get(uuidFromBytes(new ByteReader(bytes).bytes(idBytes)))
+    if (id !== undefined) bytes.set(uuidToBytes(id))
+  }
+  if (key?.[0] === keyTypes.deduplication) replaceId(key.subarray(1))
+  // A delivery batch has a producer ID of the source cluster. Under an unknown key type it is skipped, and its entries
+  // are delivered again.
+  else if (key?.[0] === keyTypes.delivery) key[0] = 0
+  else if (key?.[0] === keyTypes.entry && value !== undefined) {
+    replaceId(value)
+    setInt32(value, value.length - 4, crc32c(value.subarray(0, -4)))
+  }
+}
+
+/** `TOPIC.settled` names the dead-letter records that were retried or cancelled. Other records are left unchanged. */
+function rewriteSettled(record: RecordView, newIds: NewTopicIds): void {
+  const value = record.value()
+  const at = settledPrefix.length
+  if (value === undefined || !equalBytes(value.subarray(0, at), settledPrefix)) return
+  const id = newIds.get(String.fromCharCode(...value.subarray(at, at + idLength)))
+  if (id !== undefined) value.set(utf8(id), at)
+}
+
+/**
+ * Returns the states of one share group for all partitions of the topics that it consumes. Records in flight become
+ * available again. A partition that the group had not reached starts at its log start offset, so that none is skipped.
+ */
+export function restoredShares(
+  shares: GroupsDocument['shares'],
+  topics: ReadonlyMap<string, PointTopic>,
+  newIds: NewTopicIds,
+): readonly ShareStart[] {
+  const saved = new Map(shares.map((share) => [partitionKey(share), share.state]))
+  return [...new Set(shares.map(({ topicId }) => topicId))].flatMap((oldId) => {
+    const topicId = newIds.get(oldId)
+    if (topicId === undefined) return []
+    return (topics.get(oldId)?.partitions ?? []).map((copy): ShareStart => {
+      const bytes = saved.get(partitionKey(copy))
+      const share = bytes === undefined ? initialShare(copy.start) : decodeShare(bytes)
+      // After an unclean election, a group may have consumed records that the log no longer has.
+      const endOffset = Math.min(share.endOffset, copy.end)
+      const open = share.open
+        .filter(({ first }) => first < endOffset)
+        .map((range) => ({
+          ...range,
+          last: Math.min(range.last, endOffset - 1),
+          ...(range.phase === 'held' && ({ phase: 'free', waitMs: 0, workerId: '' } as const)),
+        }))
+      const state = encodeShare({ ...share, endOffset, open })
+      const startOffset = offset(open[0]?.first ?? endOffset)
+      return { topicId, partition: copy.partition, startOffset, state }
+    })
+  })
+}

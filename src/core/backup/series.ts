@@ -1,0 +1,127 @@
+/**
+ * A series is the directory with the restore points of one cluster. This file defines its keys and its head, and
+ * decides which restore points and objects expire.
+ *
+ *   CLUSTER/backups/SERIES/head.json                  lists the restore points; updated with conditional writes
+ *   CLUSTER/backups/SERIES/points/NAME.point          topics, partitions and cluster metadata
+ *   CLUSTER/backups/SERIES/points/NAME.groups         the committed offsets and share states that one broker read
+ *   CLUSTER/backups/SERIES/TOPIC/PARTITION/NAME.KIND  manifests, pages and records, as in tiered storage
+ *
+ * Everything but the head is written once, under a name that begins with the sequence of its restore point.
+ *
+ * Invariant: restore point N references only objects with sequence N, and objects that restore point N - 1 references.
+ */
+import { assert } from '../../base/assert.ts'
+import { MalformedBytesError } from '../../base/bytes.ts'
+import { crc32c } from '../../base/crc32c.ts'
+import { list, shape, text } from '../api/shape.ts'
+import { decodeDocument, encodeDocument } from './json-codec.ts'
+
+export interface SeriesLocation {
+  readonly clusterId: string
+  readonly seriesId: string
+}
+
+/** A restore point as the head lists it. */
+export interface PointEntry {
+  readonly name: string
+  readonly sequence: number
+  /** The wall-clock time at which the cut began. */
+  readonly atMs: number
+}
+
+export const headName = 'head.json'
+export const pointsDirectory = 'points/'
+
+const pointCountMax = 10_000
+const head = shape({ points: list(text) })
+const objectPattern = /^(\d{10})-[\w-]+\.(?:point|groups|manifest|page|records)$/
+const documentPattern = /^(\d{10})-(\d+)-([\da-f]+)-[\w-]{22}\.(point|groups)$/
+
+export function backupsPrefix(clusterId: string): string {
+  return `${clusterId}/backups/`
+}
+
+export function seriesPrefix({ clusterId, seriesId }: SeriesLocation): string {
+  return `${backupsPrefix(clusterId)}${seriesId}/`
+}
+
+/** Returns a name for an object in a partition's directory. */
+export function copyName(
+  kind: 'manifest' | 'page' | 'records',
+  { sequence, uuid }: { readonly sequence: number; readonly uuid: string },
+): string {
+  return `${String(sequence).padStart(10, '0')}-${uuid}.${kind}`
+}
+
+/** A document's name has its time and checksum, so that a listing can replace a lost head. */
+export function documentName(
+  kind: 'point' | 'groups',
+  bytes: Uint8Array,
+  { sequence, atMs, uuid }: Omit<PointEntry, 'name'> & { readonly uuid: string },
+): string {
+  const time = Math.max(0, Math.floor(atMs))
+  return `${String(sequence).padStart(10, '0')}-${time}-${checksumOf(bytes)}-${uuid}.${kind}`
+}
+
+/** Returns the bytes of a document if they have the checksum in its name. Otherwise throws `MalformedBytesError`. */
+export function checkedDocument(name: string, bytes: Uint8Array): Uint8Array {
+  if (documentPattern.exec(name)?.[3] === checksumOf(bytes)) return bytes
+  throw new MalformedBytesError('it has a wrong checksum')
+}
+
+/** Returns undefined for any name but that of a restore point's document. */
+export function pointEntryOf(name: string): PointEntry | undefined {
+  const [, sequence, atMs, , kind] = documentPattern.exec(name) ?? []
+  return kind === 'point' ? { name, sequence: Number(sequence), atMs: Number(atMs) } : undefined
+}
+
+/** Returns the sequence in an object's name, or undefined if the name is not one of a series. */
+export function sequenceOf(name: string): number | undefined {
+  const sequence = objectPattern.exec(name)?.[1]
+  return sequence === undefined ? undefined : Number(sequence)
+}
+
+export function encodeHead(points: readonly PointEntry[]): Uint8Array {
+  return encodeDocument({ points: points.map(({ name }) => name) })
+}
+
+/** Returns the restore points, oldest first. Throws `MalformedBytesError`. */
+export function decodeHead(bytes: Uint8Array): readonly PointEntry[] {
+  const names = decodeDocument(head, bytes).points
+  const points = names.flatMap((name) => pointEntryOf(name) ?? [])
+  const first = points[0]?.sequence ?? 0
+  if (points.length === names.length && points.every(({ sequence }, at) => sequence === first + at))
+    return points
+  throw new MalformedBytesError('its list of restore points is invalid')
+}
+
+export function nextSequence(points: readonly PointEntry[]): number {
+  return (points.at(-1)?.sequence ?? 0) + 1
+}
+
+/** Appends a restore point, and removes the oldest ones up to the first that was taken at or after `keepFromMs`. */
+export function withPoint(
+  points: readonly PointEntry[],
+  added: PointEntry,
+  keepFromMs: number,
+): readonly PointEntry[] {
+  assert(added.sequence === nextSequence(points), 'restore points are numbered consecutively')
+  const first = points.findIndex(({ atMs }) => atMs >= keepFromMs)
+  return [...(first < 0 ? [] : points.slice(first)), added].slice(-pointCountMax)
+}
+
+/**
+ * Whether an object may be deleted, given the oldest restore point of any head and the names that it references in the
+ * object's directory. By the invariant, no later restore point references such an object.
+ */
+export function isExpired(
+  name: string,
+  oldest: { readonly sequence: number; readonly names: ReadonlySet<string> },
+): boolean {
+  return (sequenceOf(name) ?? Infinity) <= oldest.sequence && !oldest.names.has(name)
+}
+
+function checksumOf(bytes: Uint8Array): string {
+  return (crc32c(bytes) >>> 0).toString(16)
+}

@@ -1,0 +1,33 @@
+/** Validates changes to the cluster's backup configs. */
+import { isUuid } from '../../../base/id.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
+import { parseBackupTopics } from '../../config/backup-topics.ts'
+import { clusterResource } from '../../config/effective-config.ts'
+import { backupLevel, seriesKey } from '../../config/settings/backup-settings.ts'
+import { requireLevel } from '../../metadata/features.ts'
+import { type MetadataImage } from '../../metadata/image/image.ts'
+import { type ConfigRecord } from '../../metadata/records/config.ts'
+
+export function rejectBackupConfigs(
+  image: MetadataImage,
+  records: readonly ConfigRecord[],
+): Rejection | undefined {
+  for (const { key, value = '' } of records) {
+    if (!key.startsWith('backup.') || value === '') continue
+    const rejection = requireLevel(image, backupLevel, key) ?? rejectValue(image, key, value)
+    if (rejection !== undefined) return rejection
+  }
+  return undefined
+}
+
+function rejectValue(image: MetadataImage, key: string, value: string): Rejection | undefined {
+  if (key === 'backup.topics') {
+    const parsed = parseBackupTopics(value)
+    return parsed.ok ? undefined : reject('INVALID_CONFIG', parsed.message)
+  }
+  // The first value stays, so that a delayed request from another broker cannot abandon a series.
+  const isSet = isUuid(image.configs.get(clusterResource)?.[seriesKey] ?? '')
+  if (key !== seriesKey || (!isSet && isUuid(value))) return undefined
+  const message = `${seriesKey} is set by the brokers. To start a new series of restore points, unset it.`
+  return reject('INVALID_CONFIG', message)
+}

@@ -1,0 +1,303 @@
+/**
+ * Restores a restore point into a cluster that has none of its topics. The cluster config `backup.restore.from` records
+ * the progress, so an interrupted restore resumes when it is run again:
+ *
+ *   unset ──▶ POINT ──configs, users, ACLs, topics, offsets, share states──▶ POINT/copied
+ *         ──open the topics, enable the registry, set the quotas──▶ unset
+ *
+ * No topic accepts a record, and no scheduled record is delivered, until everything has been copied.
+ */
+import { groupBy } from '../../base/group-by.ts'
+import { type TopicId } from '../../base/id.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import { schemasTopic } from '../../core/api/schemas.ts'
+import { type CredentialsDocument, type PointTopic } from '../../core/backup/restore-point.ts'
+import { hasTopicIds, restoredShares, withNewTopicIds } from '../../core/backup/restored-state.ts'
+import { isQuotaEntity } from '../../core/config/client-quotas.ts'
+import { clusterRestoreKey, seriesKey } from '../../core/config/settings/backup-settings.ts'
+import { restoreKey } from '../../core/config/settings/remote-settings.ts'
+import { type Admin } from '../client/admin/admin.ts'
+import { alterShareOffsets } from '../client/admin/alter-share-offsets.ts'
+import { CoordinatorClient } from '../client/cluster/coordinator-client.ts'
+import { SluiceError } from '../client/errors.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
+import { mapBounded } from '../runtime/semaphore.ts'
+import { type BackupLoss, type BackupReader } from './backup-reader.ts'
+import {
+  configDifferences,
+  listing,
+  type NotRestored,
+  orUnchecked,
+  type RestoredBackup,
+  storeDifference,
+} from './not-restored.ts'
+import { type RestorePoint, topicBackupOf } from './point-reader.ts'
+import {
+  alterConfigs,
+  existingUsers,
+  restoreAcls,
+  restoreConfigs,
+  type RestoreTarget,
+  restoreUsers,
+  throwIfSet,
+} from './restore-metadata.ts'
+import { type RestoreOptions, restoreTopic, type RestoringClient } from './restore.ts'
+
+export interface ClusterRestoreOptions extends Pick<
+  RestoreOptions,
+  'timeoutMs' | 'replicationFactor' | 'config' | 'onCopied'
+> {
+  /** The decrypted credentials. Without them, no user is restored. */
+  readonly credentials?: CredentialsDocument
+  readonly skipsAcls?: boolean
+  /** If set, the restore skips corrupt or missing records. */
+  readonly onSkipped?: (topic: string, loss: BackupLoss) => void
+  /** Called with a topic's backup and its effective configuration before any record is copied. */
+  readonly onConfigured?: (
+    backup: RestoredBackup['backup'],
+    config: Parameters<NonNullable<RestoreOptions['onConfigured']>>[0],
+  ) => void
+}
+
+/** The backup state of the cluster that receives a restore. */
+export interface TargetState {
+  /** The series of the cluster's own restore points. */
+  readonly seriesId: string | undefined
+  /** The restore point of an interrupted restore. */
+  readonly pointId: string | undefined
+  readonly isCopied: boolean
+}
+
+const clusterResource = { type: 'cluster', name: '' } as const
+const topicConcurrencyMax = 4
+
+export async function targetStateOf(admin: Admin): Promise<TargetState> {
+  const config = await admin.describeConfig(clusterResource)
+  const [seriesId, progress] = [seriesKey, clusterRestoreKey].map(
+    (name) => config.find(({ key, value }) => key === name && value !== '')?.value,
+  )
+  const pointId = progress?.replace(/\/copied$/, '')
+  return { seriesId, pointId, isCopied: pointId !== progress }
+}
+
+/**
+ * Returns what the restored cluster lacks. Rejects with `SluiceError` or `ObjectStoreFault`. If the cluster has one of
+ * the topics, the code is `TOPIC_ALREADY_EXISTS` and nothing has changed.
+ */
+export async function restoreCluster(
+  client: RestoringClient,
+  from: { readonly backups: BackupReader; readonly point: RestorePoint },
+  options: ClusterRestoreOptions,
+): Promise<readonly NotRestored[]> {
+  return new ClusterRestore(client, from, options).run()
+}
+
+class ClusterRestore {
+  readonly #client: RestoringClient
+  readonly #backups: BackupReader
+  readonly #point: RestorePoint
+  readonly #options: ClusterRestoreOptions
+  readonly #target: RestoreTarget
+  readonly #newIds = new Map<string, TopicId>()
+  readonly #notRestored: NotRestored[] = []
+
+  constructor(
+    client: RestoringClient,
+    { backups, point }: Parameters<typeof restoreCluster>[1],
+    options: ClusterRestoreOptions,
+  ) {
+    const cluster = client.connection()
+    this.#client = client
+    this.#backups = backups
+    this.#point = point
+    this.#options = options
+    this.#target = {
+      cluster,
+      deadline: () => ({ atMs: cluster.ports.clock.nowMs() + options.timeoutMs }),
+    }
+  }
+
+  async run(): Promise<readonly NotRestored[]> {
+    const { admin } = this.#client
+    const { id, document } = this.#point
+    const acls = this.#options.skipsAcls === true ? [] : document.acls
+    const { pointId, isCopied } = await targetStateOf(admin)
+    if (pointId !== undefined && pointId !== id)
+      throw new SluiceError(
+        'POLICY_VIOLATION',
+        `The cluster is being restored from ${pointId}. Finish that restore, or delete its topics and unset the cluster config ${clusterRestoreKey}.`,
+      )
+    if (pointId === undefined) {
+      await this.#requireNoTopics()
+      if (acls.length > 0) await this.#requireAuthorizer()
+      await admin.alterConfig(clusterResource, { [clusterRestoreKey]: id })
+    }
+    const configs = groupBy(document.configs, ({ resource }) =>
+      isQuotaEntity(resource) ? 'quota' : resource.type,
+    )
+    if (!isCopied) {
+      await restoreConfigs(this.#target, configs.get('cluster') ?? [])
+      await this.#restoreUsers()
+      await restoreAcls(this.#target, acls)
+      await this.#restoreTopics()
+      await restoreConfigs(this.#target, configs.get('group') ?? [])
+      await this.#restoreShares()
+      await admin.alterConfig(clusterResource, { [clusterRestoreKey]: `${id}/copied` })
+    }
+    await this.#openTopics()
+    if (document.hasRegistry) await admin.schemas.takeOver({ timeoutMs: this.#options.timeoutMs })
+    // Quotas come last, because they would throttle the restore.
+    await restoreConfigs(this.#target, configs.get('quota') ?? [])
+    await admin.alterConfig(clusterResource, { [clusterRestoreKey]: undefined })
+    const store = await orUnchecked('whether this cluster has an object store', async () =>
+      storeDifference(admin),
+    )
+    return [...omissionsOf(this.#point, this.#options), ...this.#notRestored, ...store]
+  }
+
+  async #requireNoTopics(): Promise<void> {
+    const existing = await this.#client.admin.listTopics({ internal: true })
+    const wanted = new Set(this.#point.document.topics.map(({ name }) => name))
+    const names = existing.map(({ name }) => name).filter((name) => wanted.has(name))
+    if (names.length === 0) return
+    const more = names.length > 5 ? ` and ${names.length - 5} more` : ''
+    throw new SluiceError(
+      'TOPIC_ALREADY_EXISTS',
+      `The cluster already has topics of the restore point: ${names.slice(0, 5).join(', ')}${more}. A restore never overwrites a topic. Restore into an empty cluster before any application connects, or name single topics with --point.`,
+    )
+  }
+
+  /** Without an authorizer, the records that the ACLs protect would be open to every client. */
+  async #requireAuthorizer(): Promise<void> {
+    await this.#client.admin.acls.list().catch((cause: unknown) => {
+      if (!(cause instanceof SluiceError) || cause.code !== 'SECURITY_DISABLED') throw cause
+      const message =
+        'The restore point has ACLs, but authorization is disabled in this cluster. Set authorizer.class.name on every node, or add --no-acls to restore without them.'
+      throw new SluiceError(cause.code, message)
+    })
+  }
+
+  /** A user of the target keeps its password, because it may be the one that runs the restore. */
+  async #restoreUsers(): Promise<void> {
+    const { changes = [] } = this.#options.credentials ?? {}
+    if (changes.length === 0) return
+    const existing = await existingUsers(this.#target)
+    await restoreUsers(
+      this.#target,
+      changes.filter(({ name }) => !existing.has(name)),
+    )
+    const kept = this.#point.document.userNames.filter((name) => existing.has(name))
+    const prefix = 'These users already existed in this cluster, and keep their credentials'
+    this.#notRestored.push(...listing('users', prefix, kept))
+  }
+
+  /** After a failure no further topic is begun, and the running ones finish before the call rejects. */
+  async #restoreTopics(): Promise<void> {
+    const failures: unknown[] = []
+    for (const isLate of [false, true]) {
+      const topics = this.#point.document.topics.filter(({ name }) => hasTopicIds(name) === isLate)
+      await mapBounded(topicConcurrencyMax, topics, async (topic) => {
+        if (failures.length > 0) return
+        await this.#restoreTopic(topic).catch((cause: unknown) => {
+          const isDamaged = cause instanceof ObjectStoreFault && cause.code === 'damaged'
+          const message = isDamaged && `Topic ${topic.name} has lost\n${cause.message}`
+          failures.push(message === false ? cause : new ObjectStoreFault(message, 'damaged'))
+        })
+      })
+    }
+    if (failures.length > 0) throw failures[0]
+  }
+
+  async #restoreTopic(topic: PointTopic): Promise<void> {
+    const { timeoutMs, replicationFactor, config, onCopied, onSkipped, onConfigured } =
+      this.#options
+    const { name } = topic
+    const [backups, backup] = [this.#backups, await topicBackupOf(this.#point, topic)]
+    const restored = await restoreTopic(
+      this.#client,
+      { backups, backup },
+      {
+        timeoutMs,
+        keepsLocked: true,
+        rewrite: (batches) => withNewTopicIds(name, batches, this.#newIds),
+        onConfigured: (entries) => onConfigured?.(backup, entries),
+        ...(replicationFactor !== undefined && { replicationFactor }),
+        ...(config !== undefined && name !== scheduledTopic && name !== schemasTopic && { config }),
+        ...(onCopied && { onCopied }),
+        ...(onSkipped && { onSkipped: onSkipped.bind(undefined, name) }),
+      },
+    )
+    const [busy] = restored.groupsLeftOut
+    if (busy !== undefined)
+      throw new SluiceError(
+        'NON_EMPTY_GROUP',
+        `The offsets of group ${busy.group} cannot be restored, because ${busy.reason}. Stop the application, and run the command again.`,
+      )
+    this.#newIds.set(topic.id, restored.id)
+    const differences = await orUnchecked(`the configuration of topic ${name}`, async () =>
+      configDifferences({ admin: this.#client.admin, backups }, { backup, restored }),
+    )
+    this.#notRestored.push(...differences)
+  }
+
+  async #restoreShares(): Promise<void> {
+    const { cluster, deadline } = this.#target
+    const topics = new Map(this.#point.document.topics.map((topic) => [topic.id, topic]))
+    for (const [groupId, shares] of groupBy(this.#point.shares, ({ group }) => group)) {
+      const partitions = restoredShares(shares, topics, this.#newIds)
+      if (partitions.length === 0) continue
+      const calls = new CoordinatorClient(cluster, { type: 'group', key: groupId })
+      const outcome = await alterShareOffsets(calls, { groupId, partitions }, deadline())
+      const error = outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome
+      throwIfSet(error, `The state of queue ${groupId}`)
+    }
+  }
+
+  /** `__scheduled` is opened last, because a delivery to a topic that is still locked would be rejected. */
+  async #openTopics(): Promise<void> {
+    const resources = this.#point.document.topics.map(({ name }) => ({
+      resource: { type: 'topic', name } as const,
+      changes: [{ key: restoreKey }],
+    }))
+    for (const isScheduled of [false, true])
+      await alterConfigs(
+        this.#target,
+        resources.filter(({ resource }) => (resource.name === scheduledTopic) === isScheduled),
+      )
+  }
+}
+
+/** Lists what the source cluster had and the restore leaves out. */
+function omissionsOf(
+  { document }: RestorePoint,
+  { credentials, skipsAcls = false }: ClusterRestoreOptions,
+): readonly NotRestored[] {
+  const { topics, mirrorCount, brokerConfigs } = document.omitted
+  const message = `Mirrors are not backed up: the source cluster had ${mirrorCount}. Their topics are restored as ordinary topics.`
+  return [
+    ...listing('topics', 'The restore point does not include these topics', topics),
+    ...listing(
+      'users',
+      document.credentials === undefined
+        ? 'The source cluster had no backup.encryption.key, so these users are not backed up'
+        : 'These users were skipped',
+      credentials === undefined ? document.userNames : [],
+      'Create them again with: sluice user set NAME',
+    ),
+    ...listing(
+      'cluster-config',
+      'The dynamic configs of single brokers are not backed up',
+      brokerConfigs,
+    ),
+    ...(skipsAcls && document.acls.length > 0
+      ? [
+          {
+            kind: 'acls',
+            names: [],
+            message: `ACLs were skipped: the source cluster had ${document.acls.length}.`,
+          } as const,
+        ]
+      : []),
+    ...(mirrorCount > 0 ? [{ kind: 'mirrors', names: [], message } as const] : []),
+  ]
+}

@@ -1,0 +1,54 @@
+/** Connects a broker's partitions and coordinators to whole-cluster backups, which may not import them. */
+import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
+import { type TransactionCoordinator } from '../coordinator/transaction-coordinator.ts'
+import { BackupManager } from '../restore-points/backup-manager.ts'
+import { type BrokerDeps } from './broker-deps.ts'
+import { isHighWatermarkCurrent } from './handlers/leader-checks.ts'
+import { type ShareCoordinator } from './share/share-coordinator.ts'
+import { alterCluster } from './wiring.ts'
+
+interface Coordinators {
+  readonly groups: GroupCoordinator
+  readonly transactions: TransactionCoordinator
+  readonly shares: ShareCoordinator
+}
+
+export function createBackups(
+  deps: BrokerDeps,
+  { groups, transactions, shares }: Coordinators,
+): BackupManager {
+  const { ports, time, viewer, background, metadata } = deps
+  return new BackupManager({
+    ports,
+    time,
+    viewer,
+    background,
+    metadata,
+    clusterId: deps.identity.clusterId,
+    store: deps.tiers?.store(),
+    hosted: () => deps.partitions.all(),
+    isServing: () => deps.registrationState.isServing(),
+    isHighWatermarkCurrent,
+    confirmLeadership: async (hosted, deadlineAtMs) => {
+      const confirm = deps.appender.leadership(hosted)?.confirmLeadership
+      return confirm !== undefined && (await confirm(deadlineAtMs)) === undefined
+    },
+    pauseCommits: (durationMsMax) => {
+      const pause = transactions.pauseCommits(durationMsMax)
+      return {
+        drain: async (partitions) => {
+          const drains = partitions.map(async (partition) => transactions.drain(partition, pause))
+          return (await Promise.all(drains)).every(Boolean)
+        },
+        end: () => pause.end(),
+      }
+    },
+    readOffsets: async (partition, deadlineAtMs) => groups.shardPositions(partition, deadlineAtMs),
+    readShares: async (partition, deadlineAtMs) => shares.states(partition, deadlineAtMs),
+    alterCluster: async (key, value) => alterCluster(deps.adminConnection, key, value),
+    callBroker: async (to, request, timeoutMs) => {
+      const call = { api: 'backup-step', request } as const
+      return deps.peerConnections.request(to, call, { timeoutMs, signal: background.signal })
+    },
+  })
+}

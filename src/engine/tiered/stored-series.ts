@@ -1,0 +1,114 @@
+/**
+ * Reads and writes the documents of one series of restore points (`core/backup/series.ts`). Brokers and restores both
+ * use it. Every method retries transient faults, and rejects with `ObjectStoreFault`.
+ */
+import { MalformedBytesError } from '../../base/bytes.ts'
+import { type Kind } from '../../core/api/shape.ts'
+import { decodeDocument, encodeDocument } from '../../core/backup/json-codec.ts'
+import {
+  checkedDocument,
+  decodeHead,
+  documentName,
+  encodeHead,
+  headName,
+  type PointEntry,
+  pointsDirectory,
+  type SeriesLocation,
+  seriesPrefix,
+  sequenceOf,
+} from '../../core/backup/series.ts'
+import { type Manifest } from '../../core/tiered/manifest.ts'
+import { type Clock } from '../ports/clock.ts'
+import { ObjectStoreFault } from '../ports/object-store.ts'
+import { type Bucket } from './bucket.ts'
+import { withStoreRetries } from './store-retries.ts'
+import { StoredPartition } from './stored-partition.ts'
+
+export interface SeriesHead {
+  /** Oldest first. */
+  readonly points: readonly PointEntry[]
+  /** Undefined before the first restore point. */
+  readonly version: string | undefined
+}
+
+interface SeriesAccess {
+  readonly bucket: Bucket
+  readonly clock: Clock
+  /** Ends the retries. */
+  readonly signal?: AbortSignal
+}
+
+export class StoredSeries {
+  readonly location: SeriesLocation
+  readonly prefix: string
+  readonly #access: SeriesAccess
+
+  constructor(access: SeriesAccess, location: SeriesLocation) {
+    this.#access = access
+    this.location = location
+    this.prefix = seriesPrefix(location)
+  }
+
+  async head(): Promise<SeriesHead> {
+    const { bucket } = this.#access
+    const found = await this.retried(async () => bucket.get(this.prefix + headName, decodeHead))
+    return { points: found?.value ?? [], version: found?.version }
+  }
+
+  /** Returns false if the head no longer has `version`. A write without a response may have taken effect. */
+  async swapHead(points: readonly PointEntry[], version: string | undefined): Promise<boolean> {
+    const { bucket } = this.#access
+    const write = async (): Promise<string | undefined> =>
+      bucket.swap(this.prefix + headName, encodeHead(points), version)
+    if ((await this.retried(write)) !== undefined) return true
+    return (await this.head()).points.some(({ name }) => name === points.at(-1)?.name)
+  }
+
+  async read<T>(kind: Kind<T>, name: string): Promise<T> {
+    const key = this.#checkedKey(this.prefix + pointsDirectory, name)
+    const decode = (bytes: Uint8Array): T => decodeDocument(kind, checkedDocument(name, bytes))
+    return this.retried(async () => this.#access.bucket.read(key, decode))
+  }
+
+  /** Returns the document's name. */
+  async write(
+    kind: 'point' | 'groups',
+    document: object,
+    of: Parameters<typeof documentName>[2],
+  ): Promise<string> {
+    const bytes = encodeDocument(document)
+    const name = documentName(kind, bytes, of)
+    const key = this.prefix + pointsDirectory + name
+    await this.retried(async () => this.#access.bucket.put(key, [bytes]))
+    return name
+  }
+
+  partition(of: { readonly topicId: string; readonly partition: number }): StoredPartition {
+    return new StoredPartition(this.#access.bucket, `${this.prefix}${of.topicId}/${of.partition}/`)
+  }
+
+  async manifest(stored: StoredPartition, name: string): Promise<Manifest> {
+    const key = this.#checkedKey(stored.prefix, name)
+    const found = await this.retried(async () => stored.load(name))
+    if (found !== undefined) return found.manifest
+    const message = `${stored.bucket.url} is missing ${key}, which its restore point lists`
+    throw new ObjectStoreFault(message, 'damaged')
+  }
+
+  /** Lists a directory of the series, such as `points/`. */
+  async list(directory: string): Promise<readonly string[]> {
+    return this.retried(async () => this.#access.bucket.list(this.prefix + directory))
+  }
+
+  async retried<T>(work: () => Promise<T>): Promise<T> {
+    return withStoreRetries(this.#access.clock, work, this.#access.signal)
+  }
+
+  /** A name comes from another document, and must not escape its directory. */
+  #checkedKey(prefix: string, name: string): string {
+    return this.#access.bucket.decodeOrFault(prefix, () => {
+      if (sequenceOf(name) !== undefined) return prefix + name
+      throw new MalformedBytesError('a restore point refers to an object outside its directory')
+    })
+  }
+}

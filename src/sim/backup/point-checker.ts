@@ -1,0 +1,183 @@
+/** Checks a restore point of the drill in a copy of the bucket, by reading it as a `read_committed` consumer would. */
+import { present } from '../../base/assert.ts'
+import { textOf } from '../../base/bytes.ts'
+import { offset } from '../../base/id.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import { type PointTopic } from '../../core/backup/restore-point.ts'
+import {
+  forEachBatch,
+  isControl,
+  isTransactional,
+  producerId,
+} from '../../core/record/batch-header.ts'
+import { readRecords, type RecordView } from '../../core/record/batch-reader.ts'
+import { markerKind } from '../../core/record/transaction-marker.ts'
+import { decodeShare } from '../../core/replica/share/saved-share.ts'
+import { decodeEntry } from '../../core/schedule/entry.ts'
+import { keyTypes } from '../../core/schedule/records.ts'
+import { BackupReader, type TopicBackup } from '../../engine/backup/backup-reader.ts'
+import {
+  listSeries,
+  readPoint,
+  type RestorePoint,
+  topicBackupOf,
+} from '../../engine/backup/point-reader.ts'
+import { describeBackupLoss } from '../../engine/backup/restore.ts'
+import { verifyTopic } from '../../engine/backup/verify.ts'
+import { type Clock } from '../../engine/ports/clock.ts'
+import { type ObjectStore } from '../../engine/ports/object-store.ts'
+import { Bucket } from '../../engine/tiered/bucket.ts'
+import { type Violation } from '../checker/history.ts'
+import {
+  checkRestorePoint,
+  type DrillProgress,
+  type DrillRecord,
+  type DrillTopics,
+} from './drill-rules.ts'
+
+export interface OpenPoint {
+  readonly backups: BackupReader
+  readonly point: RestorePoint
+}
+
+type CommittedRecord = readonly [partition: number, record: RecordView]
+
+/** Opens the oldest (0) or the newest (-1) restore point of the only series. */
+export async function openPoint(
+  store: ObjectStore,
+  clock: Clock,
+  index: 0 | -1,
+): Promise<OpenPoint> {
+  const bucket = new Bucket({
+    store,
+    clock,
+    timeoutMs: 60_000,
+    signal: new AbortController().signal,
+  })
+  const { series, points } = present((await listSeries(bucket, clock))[0], 'a series')
+  const point = await readPoint(series, present(points.at(index), 'a restore point'))
+  return { backups: new BackupReader(bucket, clock), point }
+}
+
+export async function checkPoint({ backups, point }: OpenPoint): Promise<{
+  readonly topics: DrillTopics
+  readonly violations: readonly Violation[]
+}> {
+  const topics = new Map<string, readonly DrillRecord[]>()
+  const violations: Violation[] = []
+  let scheduled: ReadonlySet<string> = new Set()
+  for (const topic of point.document.topics) {
+    const backup = await topicBackupOf(point, topic)
+    for (const loss of await verifyTopic(backups, backup, () => undefined))
+      violations.push({
+        rule: 'B6 a listed restore point is intact',
+        message: describeBackupLoss(loss),
+      })
+    const records = await committedRecords(backups, backup)
+    if (topic.name === scheduledTopic) scheduled = waitingValues(records)
+    else topics.set(topic.name, records.map(drillRecordOf))
+    violations.push(...checkOffsets(point, topic))
+  }
+  const rowsEnd = point.document.topics.find(({ name }) => name === 'rows')?.partitions[0]?.end ?? 0
+  violations.push(
+    ...checkRestorePoint(topics, { isConsumed: consumptionOf(point), scheduled, rowsEnd }),
+  )
+  const named = violations.map(({ rule, message }) => ({
+    rule,
+    message: `${point.id}: ${message}`,
+  }))
+  return { topics, violations: named }
+}
+
+function checkOffsets(
+  { offsets }: RestorePoint,
+  { id, name, partitions }: PointTopic,
+): readonly Violation[] {
+  return (offsets.get(id) ?? []).flatMap(({ group, partition, committed }) => {
+    const { start, end } = present(partitions[partition], 'a partition with a committed offset')
+    const message = `group ${group} is at ${committed} of ${name}-${partition}, which has ${start} to ${end}`
+    return start <= committed && committed <= end
+      ? []
+      : [{ rule: 'B2 no group skips a record', message }]
+  })
+}
+
+function consumptionOf({ document, offsets, shares }: RestorePoint): DrillProgress['isConsumed'] {
+  return (group, name, { partition, offset: at }) => {
+    const id = document.topics.find((topic) => topic.name === name)?.id ?? ''
+    const isOwn = (one: { group: string; topicId: string; partition: number }): boolean =>
+      one.group === group && one.topicId === id && one.partition === partition
+    const share = shares.find(isOwn)
+    if (share === undefined) return at < (offsets.get(id)?.find(isOwn)?.committed ?? 0)
+    const { endOffset, open } = decodeShare(share.state)
+    return at < endOffset && !open.some(({ first, last }) => first <= at && at <= last)
+  }
+}
+
+/** A transaction without a marker counts as aborted, as it does in a restore. */
+async function committedRecords(
+  backups: BackupReader,
+  backup: TopicBackup,
+): Promise<readonly CommittedRecord[]> {
+  const committed: CommittedRecord[] = []
+  for (const [partition, { start }] of backup.manifests) {
+    const pending = new Map<number, readonly CommittedRecord[]>()
+    for await (const { bytes } of backups.batches(backup, partition, offset(start)))
+      forEachBatch(bytes, (at) => {
+        const [producer, earlier] = [
+          producerId(bytes, at),
+          pending.get(producerId(bytes, at)) ?? [],
+        ]
+        if (isControl(bytes, at)) {
+          if (markerKind(bytes, at) === 'commit') committed.push(...earlier)
+          pending.delete(producer)
+          return
+        }
+        const records = readRecords(bytes, at).map((record) => [partition, record] as const)
+        if (isTransactional(bytes, at)) pending.set(producer, [...earlier, ...records])
+        else committed.push(...records)
+      })
+  }
+  return committed
+    .filter(([at, record]) => record.offset >= (backup.manifests.get(at)?.start ?? 0))
+    .toSorted(([, one], [, other]) => one.offset - other.offset)
+}
+
+function waitingValues(records: readonly CommittedRecord[]): ReadonlySet<string> {
+  const entries = new Map<string, Uint8Array | undefined>()
+  for (const [partition, record] of records)
+    if (record.key()?.[0] === keyTypes.entry)
+      entries.set(`${partition}/${String(record.key()?.join())}`, record.value())
+  const values = [...entries.values()].map((bytes) => bytes && decodeEntry(bytes).value)
+  return new Set(values.flatMap((value) => (value === undefined ? [] : textOf(value))))
+}
+
+function drillRecordOf([partition, record]: CommittedRecord): DrillRecord {
+  // Internal topics have binary records, which are only counted.
+  const [key, value] = [record.key(), record.value()].map(
+    (bytes) => bytes && String.fromCharCode(...bytes),
+  )
+  return { partition, offset: record.offset, key: key ?? '', value }
+}
+
+/** A read-only store with the contents that a bucket had at one moment. It responds at once. */
+export function frozenStore(objects: ReadonlyMap<string, Uint8Array>): ObjectStore {
+  const readOnly = async (): Promise<never> => Promise.reject(new Error('a restore never writes'))
+  return {
+    url: 'sim://copy',
+    get: async (key) => {
+      const bytes = objects.get(key)
+      return Promise.resolve(bytes && { bytes, version: '' })
+    },
+    read: async (key, { position, length }) =>
+      Promise.resolve(objects.get(key)?.slice(position, position + length)),
+    list: async (prefix) => {
+      const keys = [...objects.keys()].filter((key) => key.startsWith(prefix))
+      const names = keys.map((key) => key.slice(prefix.length).replace(/\/.*/, '/'))
+      return Promise.resolve([...new Set(names)].toSorted())
+    },
+    put: readOnly,
+    swap: readOnly,
+    remove: readOnly,
+  }
+}

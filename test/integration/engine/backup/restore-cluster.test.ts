@@ -1,0 +1,186 @@
+/** Tests that a whole-cluster restore brings back each kind of state, and that it can be interrupted anywhere. */
+import { beforeAll, expect, test } from 'vitest'
+import { restoreCluster } from '../../../../src/engine/backup/restore-cluster.ts'
+import { type ClusterClient } from '../../../../src/engine/client/client.ts'
+import { serde } from '../../../../src/engine/client/serde.ts'
+import { topic } from '../../../../src/engine/client/topic-handle.ts'
+import { frozenStore, openPoint } from '../../../../src/sim/backup/point-checker.ts'
+import { wrapRequests } from '../../../../src/sim/network/wrap-requests.ts'
+import { numbers, type TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
+import { cluster, enableBackups, nextPoint } from './point-fixture.ts'
+
+const jobs = topic('jobs', { value: serde.string })
+const reminders = topic('reminders', { value: serde.string })
+const small = {
+  'share.coordinator.state.topic.num.partitions': '1',
+  'scheduled.topic.num.partitions': '1',
+  'remote.log.manager.task.interval.ms': '1000',
+}
+const options = { timeoutMs: 30_000 }
+
+let objects: ReadonlyMap<string, Uint8Array>
+let before: Awaited<ReturnType<typeof observe>>
+
+/** Runs a worker until `isDone`, and returns each job that it received with its attempt. */
+async function work(
+  fixture: TieredFixture,
+  handle: (value: string) => Promise<void> | void,
+  isDone: (seen: readonly string[]) => boolean,
+): Promise<readonly string[]> {
+  const [seen, stop] = [[] as string[], new AbortController()]
+  const running = fixture.client.queue(jobs, { group: 'work' }).run(
+    async ({ value }, { attempt }) => {
+      seen.push(`${value}/${attempt}`)
+      await handle(value)
+    },
+    { signal: stop.signal, concurrency: 8, retry: { attempts: 1 }, deadLetter: 'jobs.dead' },
+  )
+  await fixture.on.until(() => isDone(seen))
+  stop.abort()
+  await running
+  return seen
+}
+
+async function observe(fixture: TieredFixture) {
+  const { admin } = fixture
+  const overrides = async (resource: Parameters<typeof admin.describeConfig>[0]) =>
+    (await admin.describeConfig(resource))
+      .filter(({ key, source }) => source === resource.type && !/series|required/.test(key))
+      .map(({ key, value }) => `${key}=${value}`)
+  return {
+    tiered: await fixture.values(),
+    start: await fixture.offsetOf({ type: 'earliest' }),
+    emptiedStart: await fixture.offsetOf({ type: 'earliest' }, 'emptied'),
+    configs: [
+      await overrides(cluster),
+      await overrides({ type: 'topic', name: 't' }),
+      await overrides({ type: 'group', name: 'work' }),
+    ],
+    offsets: (await admin.groups.describe('billing')).partitions.map((one) => one.committed),
+    quotas: await admin.quotas.list(),
+    schema: await admin.schemas.version('orders-value'),
+    schedules: (await admin.schedules.list()).map(({ name }) => name),
+    deadLetters: (await admin.deadLetters.list('jobs.dead')).count,
+  }
+}
+
+beforeAll(async () => {
+  const write = async (fixture: TieredFixture): Promise<void> => {
+    const { admin, client } = fixture
+    await fixture.create([1])
+    for (const name of ['jobs', 'jobs.dead', 'reminders', 'emptied', 'scratch'])
+      await admin.createTopic(name, { partitions: 1 })
+    await fixture.send(0, 40)
+    await fixture.send(0, 3, 'emptied')
+    await fixture.awaitLocalStart([1], 30)
+    await admin.deleteRecords('t', [{ partition: 0, before: 5 }])
+    await admin.deleteRecords('emptied', [{ partition: 0, before: 3 }])
+    await admin.groups.resetOffsets('billing', { offset: 7 }, { topic: 't' })
+    await admin.quotas.set({ user: 'a/b', clientId: 'c' }, { producer_byte_rate: 1_000_000 })
+    await admin.alterConfig(cluster, { 'log.retention.ms': '-1' })
+    await admin.alterConfig(
+      { type: 'group', name: 'work' },
+      { 'share.auto.offset.reset': 'earliest' },
+    )
+    await admin.schemas.takeOver()
+    await admin.schemas.register('orders-value', { text: '"string"' })
+    await admin.schedules.upsert(reminders, 'hourly', { everyMs: 3_600_000, value: 'tick' })
+    await using producer = client.producer()
+    await producer.send(reminders, { value: 'kept', delayMs: 3_600_000, deduplicationId: 'cart' })
+    await producer.send(reminders, { value: 'soon', delayMs: 40_000 })
+    for (const value of ['bad', 'bad']) await producer.send(jobs, { value })
+    const failBad = (value: string): void => {
+      if (value === 'bad') throw new Error('bad job')
+    }
+    await work(fixture, failBad, (seen) => seen.length === 2)
+    const [first] = (await admin.deadLetters.list('jobs.dead')).letters
+    await admin.deadLetters.delete('jobs.dead', { ids: [first?.id ?? ''] })
+    for (const value of ['done', 'slow', 'done']) await producer.send(jobs, { value })
+    const hold = async (value: string): Promise<void> => {
+      if (value !== 'slow') return
+      await fixture.on.sleep(1000)
+      await enableBackups(fixture, 't|jobs.*|reminders|emptied')
+      await nextPoint(fixture)
+      objects = new Map(fixture.store.objects)
+    }
+    await work(fixture, hold, (seen) => seen.length === 3)
+    before = await observe(fixture)
+  }
+  await withTieredCluster(1, write, small)
+})
+
+async function restore(fixture: TieredFixture, client: ClusterClient = fixture.client) {
+  const from = await openPoint(frozenStore(objects), fixture.on.cluster.clock, -1)
+  return restoreCluster(client, from, options)
+}
+
+async function expectRestored(fixture: TieredFixture): Promise<void> {
+  const { admin, client, on } = fixture
+  expect(await observe(fixture)).toEqual(before)
+  expect(before).toMatchObject({
+    tiered: numbers(5, 40),
+    emptiedStart: 3,
+    offsets: [7],
+    deadLetters: 1,
+  })
+  await using producer = client.producer()
+  await producer.send(jobs, { value: 'new' })
+  const seen = await work(
+    fixture,
+    () => undefined,
+    (all) => all.includes('new/1'),
+  )
+  expect(seen.map((job) => job.split('/')[0])).toEqual(['slow', 'new'])
+  await producer.send(reminders, { value: 'duplicate', delayMs: 1, deduplicationId: 'cart' })
+  await on.sleep(500)
+  // The delay has kept running since the restore point.
+  expect(await fixture.values('committed', 'reminders')).toEqual(['soon'])
+  await admin.scheduled.deliverNow({ topic: reminders, deduplicationId: 'cart' })
+  await on.sleep(500)
+  expect(await fixture.values('committed', 'reminders')).toEqual(['soon', 'kept'])
+}
+
+test('a restore brings back records, configs, offsets, queue state, scheduled records, schedules and schemas', async () => {
+  const check = async (fixture: TieredFixture): Promise<void> => {
+    for (const { machine } of fixture.on.cluster.nodes) machine.wallSkewMs = 300_000
+    await fixture.on.sleep(45_000)
+    const notRestored = await restore(fixture)
+    expect(notRestored.map(({ kind, names }) => [kind, names])).toEqual([['topics', ['scratch']]])
+    await expectRestored(fixture)
+    await expect(restore(fixture)).rejects.toMatchObject({ code: 'TOPIC_ALREADY_EXISTS' })
+  }
+  await withTieredCluster(2, check, small)
+})
+
+test('a restore that is interrupted after each of its changes resumes with the same result', async () => {
+  const check = async (fixture: TieredFixture): Promise<void> => {
+    const { on } = fixture
+    for (const { machine } of on.cluster.nodes) machine.wallSkewMs = 300_000
+    await on.sleep(45_000)
+    const seen = new Set<string>()
+    const interrupted = new Error('interrupted')
+    let runCount = 0
+    for (let isDone = false; !isDone; runCount++) {
+      const { transport } = on.cluster.clientPorts()
+      const wrapped = wrapRequests(transport, (channel) => async (api, request, limits) => {
+        const outcome = await channel.request(api, request, limits)
+        const change = `${api} ${JSON.stringify(request, (key, value: unknown) => (['records', 'token'].includes(key) ? undefined : value))}`
+        const isLast = change.includes('[{"key":"backup.restore.from"}]')
+        if (!/^(alter-|commit-|take-)/.test(api) || seen.has(change) || isLast) return outcome
+        seen.add(change)
+        throw interrupted
+      })
+      await using client = on.newClient({}, { transport: wrapped })
+      isDone = await restore(fixture, client).then(
+        () => true,
+        (cause: unknown) => {
+          if (cause !== interrupted) throw cause
+          return false
+        },
+      )
+    }
+    expect(runCount).toBeGreaterThan(10)
+    await expectRestored(fixture)
+  }
+  await withTieredCluster(1, check, small)
+})

@@ -1,0 +1,12 @@
+/** Runs a fixed seed of the `backup` scenario. */
+import { expect, test } from 'vitest'
+import { openSimHost } from '../../src/edge/system/sim-host.ts'
+import { runBackupSeed } from '../../src/sim/backup/run-backup-seed.ts'
+import { runSeeds } from '../../src/sim/run-seeds.ts'
+
+test('under faults, every restore point is consistent, and the applications resume from a restored one', async () => {
+  const verdict = await runSeeds(runBackupSeed, { firstSeed: 1, seedCount: 1 }, openSimHost())
+  expect(verdict.failed).toBeUndefined()
+  expect(verdict.counts['restores']).toBe(1)
+  expect(verdict.counts['transfers']).toBeGreaterThan(0)
+})

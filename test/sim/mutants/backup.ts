@@ -1,0 +1,36 @@
+/** Mutants of restore points. */
+import { type Mutant } from './mutant.ts'
+
+const defaults = { scenario: 'backup', seedCountMax: 20 } as const
+const staged = { ...defaults, stagedIn: 'test/integration/engine/backup/restore-points.test.ts' }
+
+export const backupMutants: readonly Mutant[] = [
+  {
+    ...defaults,
+    name: 'restore point: commits continue during the cut',
+    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    find: 'request.isCommit && this.#pause?.isActive() === true',
+    replacement: 'false',
+  },
+  {
+    ...staged,
+    name: 'restore point: compaction continues during the upload',
+    file: 'src/engine/restore-points/broker-cut.ts',
+    find: 'this.uncopied.add(hosted)',
+    replacement: 'void 0',
+  },
+  {
+    ...staged,
+    name: 'restore point: a compacted increment extends the earlier copy',
+    file: 'src/engine/restore-points/partition-copier.ts',
+    find: 'isIncrement && firstGap(block.run, from) !== undefined',
+    replacement: 'false',
+  },
+  {
+    ...staged,
+    name: 'restore point: records that were deleted during the upload are ignored',
+    file: 'src/engine/restore-points/partition-copier.ts',
+    find: 'hasLostRecords = true',
+    replacement: 'void 0',
+  },
+]
