@@ -100,6 +100,14 @@ groups:
           summary: Records on {{ $labels.instance }} have been waiting for their upload for more than 30 minutes.
           action: Look for a failing store, an upload rate limit or an open transaction; sluice doctor shows the backlog.
           runbook_url: docs/operations/alerts.md#uploads-are-behind
+      - alert: SluiceBackupStale
+        expr: min(sluice_backup_restore_point_age_seconds) > 3 * max(sluice_backup_interval_seconds)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The newest restore point is older than three backup intervals.
+          action: Look for restore-point-failed in the brokers' logs; sluice backup status shows the newest restore point.
+          runbook_url: docs/operations/alerts.md#backups-are-stale
       - alert: SluiceMirrorStopped
         expr: max without (instance, pod, process, partition) (sluice_mirror_stopped) > 0
         for: 1m

@@ -290,9 +290,9 @@ test.each([
   expect(result).toMatchObject({ status, stderr: expect.stringMatching(pattern) as unknown })
 })
 
-test('the first steps of backup-restore.md run as written', async () => {
+test('the first steps of restore-tiered-topics.md run as written', async () => {
   // Skip the first line, which starts a cluster like the one that is already running.
-  const [, ...lines] = shellLinesOf('docs/operations/backup-restore.md', 'cluster up').map((line) =>
+  const [, ...lines] = shellLinesOf('docs/operations/restore-tiered-topics.md', 'cluster up').map((line) =>
     line.replace('file://$PWD/store', url).replace('orders', 'guide'),
   )
   const listed = async (): Promise<string> => (await cli('backup', 'list', '--store', url)).stdout

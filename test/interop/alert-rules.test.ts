@@ -52,6 +52,10 @@ function group(lag: string, committed: string, instance = 'a'): Case['series'] {
   }
 }
 
+function backup(age: string): Case['series'] {
+  return { sluice_backup_restore_point_age_seconds: age, sluice_backup_interval_seconds: '300x60' }
+}
+
 function casesOf(alert: string, rows: readonly [string, Case['series'], number?][]): Case[] {
   return rows.map(([name, series, firesAt]) => ({ alert, name, series, firesAt }))
 }
@@ -104,6 +108,10 @@ const cases: readonly Case[] = [
     bad: 1801,
     forMinutes: 5,
   }),
+  ...casesOf('BackupStale', [
+    ['no new restore point', backup('0+60x60'), 21],
+    ['one slow upload', backup('0+60x17 0x60')],
+  ]),
   ...gaugeCases('MirrorStopped', 'sluice_mirror_stopped', {}),
   ...gaugeCases('MirrorWaiting', 'sluice_mirror_waiting', { forMinutes: 5 }),
   ...gaugeCases('MirrorLag', 'sluice_mirror_lag_seconds', { good: 900, bad: 901, forMinutes: 5 }),

@@ -184,3 +184,25 @@ test('a restore that is interrupted after each of its changes resumes with the s
   }
   await withTieredCluster(1, check, small)
 })
+
+test('a restore leaves out ACLs or corrupt records only on request, and reports them', async () => {
+  const check = async (fixture: TieredFixture): Promise<void> => {
+    const { clock } = fixture.on.cluster
+    const { topics } = (await openPoint(frozenStore(objects), clock, -1)).point.document
+    const { id = '' } = topics.find(({ name }) => name === 'jobs') ?? {}
+    const kept = [...objects].filter(([key]) => !(key.includes(id) && key.endsWith('.records')))
+    const { backups, point } = await openPoint(frozenStore(new Map(kept)), clock, -1)
+    const acl = { resourceType: 'topic', patternType: 'literal', name: 't', principal: 'User:ann', host: '*', operation: 'read', permission: 'allow' } as const
+    const from = { backups, point: { ...point, document: { ...point.document, acls: [acl] } } }
+    await expect(restoreCluster(fixture.client, from, options)).rejects.toThrow(/--no-acls/)
+    expect(await fixture.admin.listTopics()).toEqual([])
+    const withoutAcls = { ...options, skipsAcls: true }
+    await expect(restoreCluster(fixture.client, from, withoutAcls)).rejects.toThrow(/jobs has lost/)
+    const skipped: string[] = []
+    const onSkipped = (name: string): void => void skipped.push(name)
+    const notRestored = await restoreCluster(fixture.client, from, { ...withoutAcls, onSkipped })
+    expect([skipped, notRestored.map(({ kind }) => kind)]).toEqual([['jobs'], ['topics', 'acls']])
+    expect(await fixture.values()).toEqual(before.tiered)
+  }
+  await withTieredCluster(1, check, small)
+})
