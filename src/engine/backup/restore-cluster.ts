@@ -219,6 +219,7 @@ class ClusterRestore {
       {
         timeoutMs,
         keepsLocked: true,
+        onCreated: (id) => this.#newIds.set(topic.id, id),
         rewrite: (batches) => withNewTopicIds(name, batches, this.#newIds),
         onConfigured: (entries) => onConfigured?.(backup, entries),
         ...(replicationFactor !== undefined && { replicationFactor }),
@@ -233,7 +234,6 @@ class ClusterRestore {
         'NON_EMPTY_GROUP',
         `The offsets of group ${busy.group} cannot be restored, because ${busy.reason}. Stop the application, and run the command again.`,
       )
-    this.#newIds.set(topic.id, restored.id)
     const differences = await orUnchecked(`the configuration of topic ${name}`, async () =>
       configDifferences({ admin: this.#client.admin, backups }, { backup, restored }),
     )

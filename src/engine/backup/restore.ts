@@ -45,14 +45,14 @@ export interface RestoreOptions {
   readonly onSkipped?: (loss: BackupLoss) => void
   /** Leaves `remote.restore.from` set, so that the caller can open several topics at once. */
   readonly keepsLocked?: boolean
+  /** Called with the topic's new ID. */
+  readonly onCreated?: (id: TopicId) => void
   /** Changes each run of batches before it is sent. */
   readonly rewrite?: (batches: Uint8Array) => Uint8Array
 }
 
 export interface RestoredTopic {
   readonly name: string
-  /** The topic's new ID. */
-  readonly id: TopicId
   /** The offset range restored in each partition. */
   readonly partitions: readonly { readonly start: Offset; readonly end: Offset }[]
   readonly groups: readonly string[]
@@ -142,6 +142,7 @@ class Restore {
     const { id, partitions: described } = await this.#retryUnknownTopic(async () =>
       admin.describeTopic(name),
     )
+    this.#deps.options.onCreated?.(id)
     const indexes = described.map(({ partition }) => partition)
     for (const loss of [...backup.damaged, ...damaged]) this.#recordLoss(loss)
     if (progress !== copied)
@@ -165,7 +166,7 @@ class Restore {
       )
       .map(([key]) => key)
       .toSorted()
-    return { name, id, partitions, ...groups, settingsLeftOut, skipped }
+    return { name, partitions, ...groups, settingsLeftOut, skipped }
   }
 
   /** Records a loss. Returns true if the restore skips it and continues. */

@@ -192,7 +192,15 @@ test('a restore leaves out ACLs or corrupt records only on request, and reports 
     const { id = '' } = topics.find(({ name }) => name === 'jobs') ?? {}
     const kept = [...objects].filter(([key]) => !(key.includes(id) && key.endsWith('.records')))
     const { backups, point } = await openPoint(frozenStore(new Map(kept)), clock, -1)
-    const acl = { resourceType: 'topic', patternType: 'literal', name: 't', principal: 'User:ann', host: '*', operation: 'read', permission: 'allow' } as const
+    const acl = {
+      resourceType: 'topic',
+      patternType: 'literal',
+      name: 't',
+      principal: 'User:ann',
+      host: '*',
+      operation: 'read',
+      permission: 'allow',
+    } as const
     const from = { backups, point: { ...point, document: { ...point.document, acls: [acl] } } }
     await expect(restoreCluster(fixture.client, from, options)).rejects.toThrow(/--no-acls/)
     expect(await fixture.admin.listTopics()).toEqual([])
