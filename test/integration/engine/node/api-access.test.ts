@@ -182,6 +182,7 @@ function isOnCluster(api: ApiName): boolean {
   const resources = new Set<string>()
   const access = {
     denial: (_: string, { type }: { readonly type: string }) => void resources.add(type),
+    isScheduledTopic: () => false,
     denialByTopicId: () => void resources.add('topic'),
     mayOnAny: () => true,
     mayCreate: () => false,

@@ -33,7 +33,7 @@ export async function restoreWholeCluster(
   await withClient(shell, async (client) => {
     const target = await targetStateOf(client.admin)
     const id = flags.point ?? target.pointId
-    // A new cluster with the old configuration has already taken restore points of its own emptiness.
+    // A new cluster with the old configuration has already taken empty restore points.
     const candidates = found.filter(
       ({ series }) => id !== undefined || series.location.seriesId !== target.seriesId,
     )
