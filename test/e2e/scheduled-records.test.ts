@@ -19,9 +19,8 @@ test('scheduled records can be sent, listed, delivered early, deleted and retrie
 
   const printed: string[] = []
   vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
-  const page = snippetsOf('docs/guides/scheduled-records.md')
-    .join('\n')
-    .replace('127.0.0.1:7092', bootstrap)
+  const [example = ''] = snippetsOf('docs/guides/scheduled-records.md')
+  const page = example.replace('127.0.0.1:7092', bootstrap)
   await asFiles([page], async ([path = '']) => import(path) as Promise<unknown>)
   expect(printed).toEqual(['true', 'your tea is ready'])
 

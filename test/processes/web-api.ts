@@ -74,7 +74,10 @@ export class WebApi {
     const [method = '', path = ''] = endpoint.split(' ')
     const parameters = Object.entries((method === 'GET' ? input : dryRun && { dryRun }) ?? {})
     const query = new URLSearchParams(
-      parameters.map(([key, value]): [string, string] => [key, String(value)]),
+      parameters.map(([key, value]): [string, string] => [
+        key,
+        String(value as string | number | boolean),
+      ]),
     )
     return fetch(
       `http://${this.#address}/api/v1${path.replace(/\{\w+\}/, encodeURIComponent(name))}?${query.toString()}`,

@@ -45,6 +45,7 @@ export const releases: readonly Release[] = [
   { name: 'cb9b4ae', jobs: ['write', 'read'], level: 1, set: [] },
   { name: 'cfa61ff7', jobs: allJobs, level: 3, set: small },
   { name: 'a7cfe02f', jobs: allJobs, level: 4, set: small },
+  { name: '57bb21c1', jobs: allJobs, level: 4, set: small },
 ]
 
 export const lastRelease = present(releases.at(-1), 'a release')

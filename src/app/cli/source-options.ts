@@ -13,7 +13,7 @@ import {
 import { readProperties, escapeWarnings } from '../../core/config/properties.ts'
 import { unquoted } from '../../core/config/value.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
-import { rejectInvalidOauthOptions } from '../../core/mirror/oauth-options.ts'
+import { rejectInvalidOauthOptions } from '../../core/metadata/mirror-oauth-options.ts'
 import { isIssuerTruststoreOption, readJaasOptions } from '../../core/security/jaas-config.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type CertificateSource } from '../../edge/tls/certificates.ts'

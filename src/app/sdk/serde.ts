@@ -137,7 +137,11 @@ function json<T>(schema?: object, options: Partial<JsonSchemaOptions> = {}): Ser
     if (validator === undefined)
       throw new Error('the registry needs a JSON Schema, or a validator that has one')
     checkChoice('largeIntegers', options.largeIntegers, ['reject', 'round'])
-    if (!isValidator) return jsonSchemaCodec(JSON.stringify(schema), options)
+    if (!isValidator)
+      return jsonSchemaCodec<T>(JSON.stringify(schema), options, {
+        deserialize: plain.json<T>().deserialize,
+        checkedText: (value) => checkedJsonText(value, undefined),
+      })
     const write = (value: T): string => checkedJsonText(value, validator)
     return jsonCodec(
       { text: jsonSchemaOf(validator), imports: [] },

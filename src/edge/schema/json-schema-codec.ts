@@ -1,11 +1,17 @@
 /** The codec for a JSON Schema that the application passes itself. It validates values in both directions. */
 import { textOf } from '../../base/bytes.ts'
+import { type Serde } from '../../base/serde.ts'
 import { isList, isObject, type Json, JsonNumber, parseJson } from '../../core/schema/json-value.ts'
 import { parseJsonSchema } from '../../core/schema/json/parse.ts'
-import { checkedJsonText, serde } from '../../engine/client/serde.ts'
 import { type SchemaCodec, type SchemaFile } from '../../engine/ports/schema-codec.ts'
 import { jsonCodec, jsonValidator } from './json-codec.ts'
 import { formatMismatch, type Mismatch, prefixPath } from './mismatch.ts'
+
+/** How the SDK reads and writes JSON without a schema. Both functions throw for what JSON cannot represent. */
+interface PlainJson<T> {
+  readonly deserialize: Serde<T>['deserialize']
+  readonly checkedText: (value: T) => string
+}
 
 /** Throws if the schema is invalid. */
 export function jsonSchemaCodec<T>(
@@ -14,6 +20,7 @@ export function jsonSchemaCodec<T>(
     readonly imports?: Readonly<Record<string, object>>
     readonly largeIntegers?: 'reject' | 'round'
   },
+  { deserialize, checkedText }: PlainJson<T>,
 ): SchemaCodec<T> {
   const imports = Object.entries(options.imports ?? {}).map(([name, one]) => ({
     name,
@@ -22,7 +29,6 @@ export function jsonSchemaCodec<T>(
   const check = jsonValidator(text, { imports })
   const hasDefaults = [{ text }, ...imports].some((one) => one.text.includes('"default"'))
   const fill = hasDefaults ? jsonValidator(text, { imports, fillsDefaults: true }) : undefined
-  const { deserialize } = serde.json<T>()
   const checked = (value: T): T => {
     const violation = check(value)
     if (violation === undefined) return value
@@ -35,7 +41,7 @@ export function jsonSchemaCodec<T>(
     // Many schemas have a default that they do not allow. That must not make a valid record unreadable.
     return isValid(value, fill) ? value : checked(deserialize(bytes))
   }
-  return jsonCodec(fileOf(text, imports), { write: (value) => quickJsonText(checked(value)), read })
+  return jsonCodec(fileOf(text, imports), { write: (value) => quickJsonText(checked(value), checkedText), read })
 }
 
 function isValid(value: unknown, check: (value: unknown) => string | undefined): boolean {
@@ -104,12 +110,12 @@ function roundedIn(json: Json): Mismatch | undefined {
  * to the cost of a record, so the check runs only if the output hints at a loss: `NaN` becomes `null`, a `Set` becomes
  * `{}`, and bytes become `{"0":…}`.
  */
-function quickJsonText(value: unknown): string {
+function quickJsonText<T>(value: T, checkedText: PlainJson<T>['checkedText']): string {
   try {
     const text = JSON.stringify(value)
     if (!text.includes('null') && !text.includes('{}') && !text.includes('0":')) return text
   } catch {
     // The full check below reports the reason.
   }
-  return checkedJsonText(value, undefined)
+  return checkedText(value)
 }

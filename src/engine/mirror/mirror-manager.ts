@@ -28,7 +28,7 @@ import {
   rejectInvalidOauthOptions,
   requireOauthOptionsLevel,
   withoutOauthOptions,
-} from '../../core/mirror/oauth-options.ts'
+} from '../../core/metadata/mirror-oauth-options.ts'
 import { rejectMisplacedReference } from '../../core/mirror/secret-references.ts'
 import { abortedTransactionsOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'

@@ -12,7 +12,7 @@ export const recordBytes = 1024
 const limitSeconds = 240
 
 /** The settings of both clients. Each keeps its defaults otherwise, which include a 32 MiB buffer for Java. */
-export const producerProperties = { acks: 'all', 'linger.ms': 5, 'batch.size': 131_072 } as const
+const producerProperties = { acks: 'all', 'linger.ms': 5, 'batch.size': 131_072 } as const
 
 /** The counts and rates are totals over all producers. Without `recordsPerSecond` the producers are unthrottled. */
 export interface ProduceLoad {

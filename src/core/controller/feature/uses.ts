@@ -11,7 +11,7 @@ import {
 } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isReassigning } from '../../metadata/image/reassignment.ts'
-import { oauthOptionsLevel } from '../../mirror/oauth-options.ts'
+import { oauthOptionsLevel } from '../../metadata/mirror-oauth-options.ts'
 import { usesObjectStore } from '../config/tiered-storage.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'

@@ -12,7 +12,7 @@ import { type MissingTopic, missingTopicRecords } from '../../metadata/image/mir
 import { topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
 import { type Acl, aclKey, matchesResource, wildcardPrincipal } from '../../security/acl.ts'
-import { requireOauthOptionsLevel } from '../../mirror/oauth-options.ts'
+import { requireOauthOptionsLevel } from '../../metadata/mirror-oauth-options.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { decideAlterConfigs } from '../config/alter.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'

@@ -34,6 +34,6 @@ export const systemCipher: Cipher = {
 
 /** Whitespace around the key is ignored, because a key that is read from a file usually ends in a line break. */
 function derive(key: string, salt: Uint8Array): [key: Uint8Array, nonce: Uint8Array] {
-  const derived = hkdfSync('sha256', key.trim(), salt, 'sluice backup', keyBytes + nonceBytes)
+  const derived = hkdfSync('sha256', key.trim(), salt, 'sluice-backup', keyBytes + nonceBytes)
   return [new Uint8Array(derived, 0, keyBytes), new Uint8Array(derived, keyBytes)]
 }

@@ -50,6 +50,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'register-schema schema.references.name': 'the name inside the schema',
   'look-up-schema schema.references.name': 'the name inside the schema',
   'check-schema schema.references.name': 'the name inside the schema',
+  'describe-resources checks.name': 'a user, whose credentials need `alter` on the cluster',
   'get-schema subject': 'only disambiguates an ID, which every user of a topic may resolve',
   'consumer-group-heartbeat owned.topicId': 'only acknowledges an assignment',
   'join-group protocols.name': 'the name of an assignor',

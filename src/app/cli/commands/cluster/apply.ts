@@ -26,7 +26,7 @@ export function addCommand(program: Command): void {
   program
     .command('apply')
     .description('Make topics, configuration, users, ACLs and quotas match a YAML file.')
-    .requiredOption('-f, --file <file>', 'the YAML file, as sluice export writes it')
+    .requiredOption('-f, --file <file>', 'the YAML file, in the format of: sluice export')
     .option('--dry-run', 'validate and show the changes without making them')
     .option('--prune', 'also delete what the sections of the file do not list')
     .option('--yes', 'delete without a confirmation prompt')

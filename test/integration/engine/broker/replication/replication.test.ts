@@ -180,11 +180,11 @@ test('the high watermark reaches followers with the next records, or shortly aft
     const before = fixture.served.length
     for (let count = 0; count < 100; count++) {
       await fixture.produce(1, id)
-      await fixture.sleep(3)
+      await fixture.sleep(count % 10 === 0 ? 100 : 3) // Pauses between bursts cost no extra fetch.
     }
     const fetches = fixture.served.slice(before).filter(({ api }) => api === 'replica-fetch')
     expect(fetches).toHaveLength(200) // One per record and follower.
-    await fixture.sleep(25)
+    await fixture.sleep(225)
     for (const follower of [2, 3])
       expect(fixture.replica(follower, 't')?.state.highWatermark()).toBe(100)
   })

@@ -1,8 +1,8 @@
 /** The rules for a mirror's SASL extensions (KIP-342) and for the CA of its token endpoint. */
 import { reject, type Rejection } from '../api/error-code.ts'
 import { type SourceAccess, usesOauthOptions } from '../api/mirrors.ts'
-import { requireLevel } from '../metadata/features.ts'
-import { type MetadataImage } from '../metadata/image/image.ts'
+import { requireLevel } from './features.ts'
+import { type MetadataImage } from './image/image.ts'
 
 /** The `metadata.version` from which the metadata log can store these options. */
 export const oauthOptionsLevel = 5
