@@ -10,6 +10,7 @@ import { type Node } from '../../engine/node/node.ts'
 import { StartFailure, type StartFailureCode } from '../../engine/node/start-failure.ts'
 import { type Metric } from '../../engine/ports/telemetry.ts'
 import { heartbeatMs } from './hang-detector.ts'
+import { isHeapSmall } from './heap-size.ts'
 import { releaseStartMemory } from './prepare-process.ts'
 import { storagePorts } from './storage-ports.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
@@ -77,7 +78,7 @@ async function start(
   const { node } = await startSystemNode(settings, { telemetry, onFailure })
   onStarted(node)
   await node.ready()
-  releaseStartMemory()
+  if (isHeapSmall()) releaseStartMemory()
   let reported: { readonly whyNot: string | undefined } | undefined
   const reportStatus = (): void => {
     const whyNot = node.whyNotServing()

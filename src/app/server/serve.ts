@@ -12,6 +12,7 @@ import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { readConfig, type LoadedConfig } from '../config/read-config.ts'
 import { BrokerSupervisor } from './broker-supervisor.ts'
+import { isHeapSmall } from './heap-size.ts'
 import { HttpPort } from './http-port.ts'
 import { releaseStartMemory } from './prepare-process.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
@@ -78,7 +79,7 @@ export async function serve(
     await readyWithin(node, readyMsMax)
     await supervisor.start(started)
     // Collect garbage before the address is printed, so that no client is delayed by the pause.
-    releaseStartMemory()
+    if (isHeapSmall()) releaseStartMemory()
     process.stdout.write(`${readyLine(settings, node, running.http)}\n`)
     running.http?.printConsoleLink()
   } catch (cause) {
