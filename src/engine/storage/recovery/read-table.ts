@@ -11,7 +11,6 @@ import {
   type KeyValueOperation,
   type KeyValueStore,
 } from '../../ports/key-value-store.ts'
-import { mapBounded } from '../../runtime/semaphore.ts'
 import { decodeExtent, type Extent } from '../table/extent.ts'
 import {
   batchNumberOf,
@@ -47,6 +46,7 @@ import {
 } from '../table/rows.ts'
 import { allRows, type RecoveredTable } from '../table/segment-table.ts'
 import { SharedTally } from '../files/shared-tally.ts'
+import { RangeReader } from './range-reader.ts'
 
 /** One log, as loaded from the table. */
 export interface TableLog {
@@ -75,8 +75,6 @@ export interface TableImage extends RecoveredTable {
   readonly repairs: readonly KeyValueOperation[]
 }
 
-const concurrentLogsMax = 8
-
 /** Loads the entire table. `lastNumberMin` is the table batch number recorded in the commit mark. */
 export async function readTable(
   store: KeyValueStore,
@@ -103,15 +101,19 @@ export async function readTable(
   const { files: sharedFiles, isRecounted } = await readShared(store, hasGap)
   const live = rows.filter((row) => row.droppedBy === undefined)
   const discarded = new SharedTally()
-  const read = await mapBounded(concurrentLogsMax, live, async (row) =>
-    readLog(store, row, {
+  const extents = new RangeReader(store, rangeOfKind('extent'))
+  const read: LoadedLog[] = []
+  for (const row of live) {
+    const loaded = await readLog(store, row, {
       discarded,
+      extents,
       tail: tails.get(row.logId)?.[0],
       hasTail: tails.has(row.logId),
       segments: segments.get(row.logId) ?? [],
       quarantine: quarantine.get(row.logId) ?? [],
-    }),
-  )
+    })
+    read.push(loaded)
+  }
   return {
     logs: read.map(({ log }) => {
       const found = producers.get(log.row.logId) ?? []
@@ -217,6 +219,8 @@ interface LogRows {
   readonly quarantine: readonly KeyValueEntry[]
   /** Collects the discarded extents that are in shared files. */
   readonly discarded: SharedTally
+  /** Shared by all logs, which are loaded in key order. */
+  readonly extents: RangeReader
 }
 
 interface LoadedLog {
@@ -229,7 +233,7 @@ async function readLog(store: KeyValueStore, row: LogRow, rows: LogRows): Promis
   if (!rows.hasTail && rows.segments.length === 0)
     return intactLog(row, new LogTable(logId, offset(0)), [])
   const hasMissingRows = rows.quarantine.some(({ value }) => value.length === 0)
-  const table = hasMissingRows ? undefined : await readIntact(store, logId, rows)
+  const table = hasMissingRows ? undefined : await readIntact(logId, rows)
   const quarantined = await currentQuarantine(store, rows.quarantine)
   if (table !== undefined) return intactLog(row, table, quarantined)
   return readCorrupt(store, row, { ...rows, quarantined })
@@ -257,9 +261,8 @@ async function currentQuarantine(
 
 /** Builds a log's table state. Returns undefined if its segment, extent and tail rows are inconsistent. */
 async function readIntact(
-  store: KeyValueStore,
   logId: number,
-  { tail, segments }: LogRows,
+  { tail, segments, extents }: LogRows,
 ): Promise<LogTable | undefined> {
   if (tail === undefined) return undefined
   const table = new LogTable(logId, tail.start)
@@ -269,7 +272,7 @@ async function readIntact(
   for (const [index, { segment, isSealed }] of sorted.entries()) {
     if (next !== undefined && segment.base !== next) return undefined
     if (isSealed !== index < sorted.length - 1) return undefined
-    if (!isSealed && !(await addRemainingExtents(store, logId, segment))) return undefined
+    if (!isSealed && !(await addRemainingExtents(extents, logId, segment))) return undefined
     table.segments.push(segment)
     table.extentCount += segment.extentCount
     next = segment.next
@@ -299,11 +302,11 @@ function inOrder(segments: LogRows['segments']): readonly SegmentRow[] | undefin
  * Adds the extents that follow those summarized in a segment's row. Returns false if they do not continue the segment.
  */
 async function addRemainingExtents(
-  store: KeyValueStore,
+  extents: RangeReader,
   logId: number,
   segment: TableSegment,
 ): Promise<boolean> {
-  for (const entry of await allRows(store, extentsFrom(logId, segment.next))) {
+  for (const entry of await extents.rows(extentsFrom(logId, segment.next))) {
     const extent = decodeExtent(entry)
     if (extent?.first !== segment.next || extent.segmentId !== segment.fileId) return false
     addToSegment(segment, extent)
