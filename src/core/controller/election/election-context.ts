@@ -1,6 +1,6 @@
 /** Collects the inputs that every leader election strategy reads for one partition. */
 import { type NodeId } from '../../../base/id.ts'
-import { topicConfig } from '../../config/effective-config.ts'
+import { topicSetting } from '../../config/effective-config.ts'
 import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
 import { isRecovering } from '../cluster/recovery.ts'
 import { type ClusterView } from '../decision.ts'
@@ -58,7 +58,7 @@ export function electionContextOf(
   const isLive = (id: NodeId): boolean => id !== intent.leaving && isEligible(image, partition, id)
   // After a recovery the brokers start one by one, and the setting alone would elect whichever starts first.
   const isAllowedBySetting = (): boolean =>
-    topicConfig(image, viewer, target.topic.name)['unclean.leader.election.enable'] &&
+    topicSetting(image, viewer, { name: target.topic.name, key: 'unclean.leader.election.enable' }) &&
     (!isRecovering(partition) || replicas.every(isLive))
   return {
     replicas,
