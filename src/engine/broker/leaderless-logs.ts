@@ -12,10 +12,12 @@ import { type PartitionLog } from '../storage/partition-log.ts'
 /** Keeps a heartbeat far below the frame limit of the controller listener. */
 const reportedCountMax = 4000
 
+type LeaderlessReplica = PartitionId & { readonly leaderEpoch: Epoch }
+
 export class LeaderlessLogs {
   readonly #nodeId: NodeId
   readonly #logOf: (id: PartitionId) => PartitionLog | 'creating' | undefined
-  readonly #replicas = new Map<string, PartitionId & { readonly leaderEpoch: Epoch }>()
+  readonly #replicas = new Map<string, LeaderlessReplica>()
 
   constructor(nodeId: NodeId, logOf: (id: PartitionId) => PartitionLog | 'creating' | undefined) {
     this.#nodeId = nodeId
@@ -28,13 +30,17 @@ export class LeaderlessLogs {
       registration?.leader === undefined &&
       registration?.replicas.includes(this.#nodeId) === true
     )
-      this.#replicas.set(partitionKey(id), { ...id, leaderEpoch: registration.leaderEpoch })
+      this.#replicas.set(partitionKey(id), { topicId: id.topicId, partition: id.partition, leaderEpoch: registration.leaderEpoch })
     else if (this.#replicas.size > 0) this.#replicas.delete(partitionKey(id))
   }
 
   /** Returns the reports for the next heartbeat, in round-robin order if they do not all fit. */
   next(): readonly LeaderlessLog[] {
-    const due = [...this.#replicas].slice(0, reportedCountMax)
+    const due: [string, LeaderlessReplica][] = []
+    for (const entry of this.#replicas) {
+      if (due.length === reportedCountMax) break
+      due.push(entry)
+    }
     return due.map(([key, replica]) => {
       this.#replicas.delete(key)
       this.#replicas.set(key, replica)
