@@ -41,7 +41,10 @@ export function jsonSchemaCodec<T>(
     // Many schemas have a default that they do not allow. That must not make a valid record unreadable.
     return isValid(value, fill) ? value : checked(deserialize(bytes))
   }
-  return jsonCodec(fileOf(text, imports), { write: (value) => quickJsonText(checked(value), checkedText), read })
+  return jsonCodec(fileOf(text, imports), {
+    write: (value) => quickJsonText(checked(value), checkedText),
+    read,
+  })
 }
 
 function isValid(value: unknown, check: (value: unknown) => string | undefined): boolean {

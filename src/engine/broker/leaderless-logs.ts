@@ -30,7 +30,11 @@ export class LeaderlessLogs {
       registration?.leader === undefined &&
       registration?.replicas.includes(this.#nodeId) === true
     )
-      this.#replicas.set(partitionKey(id), { topicId: id.topicId, partition: id.partition, leaderEpoch: registration.leaderEpoch })
+      this.#replicas.set(partitionKey(id), {
+        topicId: id.topicId,
+        partition: id.partition,
+        leaderEpoch: registration.leaderEpoch,
+      })
     else if (this.#replicas.size > 0) this.#replicas.delete(partitionKey(id))
   }
 

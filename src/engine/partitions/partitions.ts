@@ -1,10 +1,12 @@
 /** The registry of the partitions that this broker hosts. Only `engine/broker/replica-manager.ts` adds and removes entries. */
 import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
+import { Notifier } from '../runtime/notifier.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
 export class Partitions {
   readonly #hosted = new Map<string, HostedPartition>()
   readonly #listeners = new Map<string, (hosted: HostedPartition) => void>()
+  readonly #added = new Notifier()
 
   /** Returns the partition if it is hosted here and its log is open. */
   find(id: PartitionId): HostedPartition | undefined {
@@ -29,6 +31,12 @@ export class Partitions {
   add(hosted: HostedPartition): void {
     this.#hosted.set(hosted.key, hosted)
     this.#listeners.get(hosted.topicName)?.(hosted)
+    this.#added.notify()
+  }
+
+  /** Resolves once this broker hosts a partition, or when `signal` aborts. */
+  async untilAny(signal: AbortSignal): Promise<void> {
+    await this.#added.until(() => this.#hosted.size > 0, { signal })
   }
 
   remove(hosted: HostedPartition): void {

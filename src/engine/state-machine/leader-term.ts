@@ -127,7 +127,7 @@ export class LeaderTerm<R> {
         this.#requests.push({
           decide: () => {
             const decision = decide()
-            observed.isRead = !decision.ok || decision.records.length === 0
+            observed.isRead = revealsState(decision)
             if (!decision.ok)
               return {
                 records: [],
@@ -298,6 +298,15 @@ export class LeaderTerm<R> {
     if (!isCommitted) this.end()
     else if (this.#lingerTimer !== undefined && this.#newest?.isComplete === true) this.#run()
   }
+}
+
+/**
+ * Whether a decision is a read, whose result a deposed leader must not return. CONCURRENT_TRANSACTIONS only asks the
+ * caller to retry. Nearly every transaction gets it while the previous one's markers are written, so confirming it
+ * would add a replication round trip to each.
+ */
+function revealsState<R, T>(decision: Decision<R, T>): boolean {
+  return decision.ok ? decision.records.length === 0 : decision.code !== 'CONCURRENT_TRANSACTIONS'
 }
 
 function unknownOutcome(): Rejection {

@@ -58,7 +58,10 @@ export function electionContextOf(
   const isLive = (id: NodeId): boolean => id !== intent.leaving && isEligible(image, partition, id)
   // After a recovery the brokers start one by one, and the setting alone would elect whichever starts first.
   const isAllowedBySetting = (): boolean =>
-    topicSetting(image, viewer, { name: target.topic.name, key: 'unclean.leader.election.enable' }) &&
+    topicSetting(image, viewer, {
+      name: target.topic.name,
+      key: 'unclean.leader.election.enable',
+    }) &&
     (!isRecovering(partition) || replicas.every(isLive))
   return {
     replicas,

@@ -6,6 +6,7 @@
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type Ports } from '../../ports/ports.ts'
+import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type Partitions } from '../../partitions/partitions.ts'
@@ -15,6 +16,7 @@ import { type ReplicaFetchSessions } from './replica-fetch-sessions.ts'
 
 export interface CrashDetectorDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'transport'>
+  readonly metadata: Pick<MetadataPublisher, 'published'>
   readonly sessions: ReplicaFetchSessions
   readonly partitions: Partitions
   readonly peers: Peers
@@ -30,17 +32,17 @@ const probeCount = 2
 const probeGapMs = 100
 const probeTimeoutMs = 100
 
-/** Runs until `signal` aborts. */
+/** Runs until `signal` aborts. It sets no timer while this broker has no partition or no active peer. */
 export async function detectFollowerCrashes(
   deps: CrashDetectorDeps,
   signal: AbortSignal,
 ): Promise<void> {
   const { clock } = deps.ports
   for (let pauseMs = checkIntervalMs; !signal.aborted;) {
+    await deps.partitions.untilAny(signal)
+    await deps.metadata.published.until(() => activePeers(deps).length > 0, { signal })
     await sleep(clock, pauseMs, signal)
-    // A fenced broker is in no ISR and may be silent for days, so it must not trigger a partition scan.
-    const active = deps.peers.ids().filter((id) => deps.peers.info(id)?.isActive === true)
-    const suspects = new Set(active.filter((id) => isSilent(deps, id)))
+    const suspects = new Set(activePeers(deps).filter((id) => isSilent(deps, id)))
     const hosted = suspects.size === 0 ? [] : [...deps.partitions.all()]
     pauseMs = Math.max(checkIntervalMs, hosted.length / partitionsPerPauseMs)
     for (const [id, partitions] of silentFollowers(hosted, suspects, clock.nowMs())) {
@@ -48,6 +50,11 @@ export async function detectFollowerCrashes(
       if (hasCrashed) suspect(deps, id, partitions)
     }
   }
+}
+
+/** A fenced broker is in no ISR and may be silent for days, so it must not trigger a partition scan. */
+function activePeers({ peers }: CrashDetectorDeps): readonly NodeId[] {
+  return peers.ids().filter((id) => peers.info(id)?.isActive === true)
 }
 
 function suspect(

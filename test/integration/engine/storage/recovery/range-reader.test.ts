@@ -16,7 +16,10 @@ test('a range reader returns the same rows as separate scans, and neighboring ra
     await rm(dir, { recursive: true })
   })
   const keys = Array.from({ length: 600 }, (_, index) => keyOf(index * 2))
-  await store.batch(keys.map((key) => ({ type: 'put', key, value: key })), { sync: false })
+  await store.batch(
+    keys.map((key) => ({ type: 'put', key, value: key })),
+    { sync: false },
+  )
   let scanCount = 0
   const scan = store.scan.bind(store)
   const counting = Object.assign(store, {
@@ -33,5 +36,6 @@ test('a range reader returns the same rows as separate scans, and neighboring ra
   for (let from = 0; from < 1100; from += 5) await check(from, 5)
   expect(scanCount).toBe(5)
   // Lengths around one page, in descending key order.
-  for (const from of [700, 301, 0]) for (const length of [0, 1, 253, 254, 255, 256, 257, 400]) await check(from, length)
+  for (const from of [700, 301, 0])
+    for (const length of [0, 1, 253, 254, 255, 256, 257, 400]) await check(from, length)
 })
