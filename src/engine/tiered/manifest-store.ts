@@ -35,6 +35,12 @@ export class LeadershipLostError extends Error {
   override readonly name = 'LeadershipLostError'
 }
 
+/** A replica's state while its topic did not use tiered storage. */
+export interface UntieredState {
+  readonly leader: Leader | undefined
+  readonly localStart: Offset
+}
+
 export class ManifestStore {
   readonly #deps: TierDeps
   readonly #hosted: HostedPartition
@@ -44,8 +50,8 @@ export class ManifestStore {
   #cached: { readonly manifest: Manifest; readonly leader?: Leader } | undefined
   /** The last successful write, provided that no other write was attempted since. */
   #written: (StoredManifest & { readonly leader: Leader }) | undefined
-  /** The replica's state when its topic enabled tiered storage. Kept until the replica has seen a manifest. */
-  #enabledAt: { readonly leader: Leader | undefined; readonly localStart: Offset } | undefined
+  /** The replica's last state before its topic enabled tiered storage. Kept until the replica has seen a manifest. */
+  #enabledAt: UntieredState | undefined
   #generation = 0
 
   constructor(deps: TierDeps, hosted: HostedPartition, stored: StoredPartition) {
@@ -55,11 +61,11 @@ export class ManifestStore {
   }
 
   /**
-   * Records that the topic has just enabled tiered storage, so no bucket has the records below the local start offset.
+   * Records that the topic has just enabled tiered storage, so no bucket has the records below `before.localStart`. The
+   * current local start offset does not tell this: the leader may already have uploaded records and advanced it.
    */
-  onEnabled(): void {
-    const { state, log } = this.#hosted
-    this.#enabledAt = { leader: state.leader(), localStart: log.startOffset() }
+  onEnabled(before: UntieredState): void {
+    this.#enabledAt = before
   }
 
   /** Sets the topic's `storeGeneration` from the latest metadata image. */

@@ -17,6 +17,7 @@ import { Bucket } from './bucket.ts'
 import { DeletedTopicCleaner } from './deleted-topic-cleaner.ts'
 import { GroupBackup, type OffsetsByShard } from './group-backup.ts'
 import { InventoryBackup, type ShareGroupIds } from './inventory-backup.ts'
+import { type UntieredState } from './manifest-store.ts'
 import { TieredPartition, type TierProblem } from './tiered-partition.ts'
 import { ReadCache } from './read-cache.ts'
 import { type ChangedSchemas, SchemaBackup } from './schema-backup.ts'
@@ -37,10 +38,10 @@ interface ReplicaEntry {
   config: unknown
   tier: TieredPartition | undefined
   /**
-   * Whether tiered storage was off for the topic at the last check. Only a serving broker can know this, because a
-   * starting one replays old configs.
+   * The replica's state at the last check, if tiered storage was off for its topic. Only a serving broker can know
+   * this, because a starting one replays old configs.
    */
-  wasOff: boolean
+  untiered: UntieredState | undefined
   /** The log's size at the last sample, and its growth rate over the last few minutes. */
   growth: { readonly atMs: number; readonly bytes: number; readonly perSecond: number } | undefined
 }
@@ -169,7 +170,7 @@ export class RemoteLogManager {
     const config = hosted.config()
     let entry = this.#replicas.get(hosted)
     if (entry === undefined) {
-      entry = { image: undefined, config, tier: undefined, wasOff: false, growth: undefined }
+      entry = { image: undefined, config, tier: undefined, untiered: undefined, growth: undefined }
       this.#replicas.set(hosted, entry)
     }
     if (entry.image === image && entry.config === config) return entry
@@ -181,16 +182,17 @@ export class RemoteLogManager {
     const policy = tierPolicy(image, this.#deps.viewer, { name: hosted.topicName, config })
     if (policy !== undefined) entry.tier ??= new TieredPartition(this.#deps, hosted)
     entry.tier?.setPolicy(policy, storeGeneration(image, hosted.topicId))
-    this.#detectEnabling(entry)
+    this.#detectEnabling(entry, hosted)
     return entry
   }
 
   /** Notifies the `TieredPartition` when its topic has enabled tiered storage. */
-  #detectEnabling(entry: ReplicaEntry): void {
+  #detectEnabling(entry: ReplicaEntry, { state, log }: HostedPartition): void {
     if (entry.tier?.isInUse() === true) {
-      if (entry.wasOff) entry.tier.onEnabled()
-      entry.wasOff = false
-    } else entry.wasOff ||= this.#deps.isServing()
+      if (entry.untiered !== undefined) entry.tier.onEnabled(entry.untiered)
+      entry.untiered = undefined
+    } else if (this.#deps.isServing())
+      entry.untiered = { leader: state.leader(), localStart: log.startOffset() }
   }
 
   async #run(pollMs: number, signal: AbortSignal): Promise<void> {
@@ -198,7 +200,7 @@ export class RemoteLogManager {
     while (!signal.aborted) {
       for (const each of hosted()) {
         const entry = this.#entryOf(each)
-        this.#detectEnabling(entry)
+        this.#detectEnabling(entry, each)
         entry.tier?.maintainIfDue()
         entry.tier?.measureUploadLagMs()
         if (entry.tier?.isInUse() === true) measureGrowth(entry, each, ports.clock.nowMs())

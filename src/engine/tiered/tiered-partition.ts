@@ -23,7 +23,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Backoff } from '../runtime/backoff.ts'
 import { maxOffset, minOffset } from '../storage/log/run.ts'
-import { LeadershipLostError, ManifestStore } from './manifest-store.ts'
+import { LeadershipLostError, ManifestStore, type UntieredState } from './manifest-store.ts'
 import { RemoteReader } from './remote-reader.ts'
 import { StoredPartition } from './stored-partition.ts'
 import { type TierDeps } from './tier-deps.ts'
@@ -99,8 +99,8 @@ export class TieredPartition implements RemoteRecords {
   }
 
   /** See `ManifestStore.onEnabled`. */
-  onEnabled(): void {
-    this.#manifests.onEnabled()
+  onEnabled(before: UntieredState): void {
+    this.#manifests.onEnabled(before)
   }
 
   /** See `ManifestStore.verify`. */
