@@ -139,7 +139,10 @@ export class Admin {
     return { name, id: response?.topicId, isNew: true }
   }
 
-  /** Lists topics, sorted by name. Internal topics are included only with `internal`. */
+  /**
+   * Lists topics, sorted by name. Internal topics are included only with `internal`. As in Kafka, a change can take a
+   * moment to reach the broker that responds.
+   */
   async listTopics(
     options: CallOptions & { readonly internal?: boolean } = {},
   ): Promise<readonly TopicSummary[]> {

@@ -28,9 +28,12 @@ test('a topic is created, listed, described, given more partitions and deleted',
   expect(described.partitions.map(({ highWatermark }) => highWatermark)).toEqual([0, 1])
   expect(described.partitions[0]?.isr).toHaveLength(3)
   await admin.createPartitions('orders', 4)
+  // Any broker may respond, so each change must first reach all of them.
+  await cluster.advance(100)
   const [summary] = await admin.listTopics()
   expect(summary).toMatchObject({ name: 'orders', partitionCount: 4, replicationFactor: 3 })
   await admin.deleteTopic('orders')
+  await cluster.advance(100)
   expect(await admin.listTopics()).toEqual([])
 })
 
