@@ -17,9 +17,11 @@ export interface KafkaToolsOptions {
   readonly roundCount: number
 }
 
-/** A broker is warm when a round costs at least this share of the CPU time of its cheapest earlier round. */
+/** A round is steady if it costs at least this share of the CPU time of the cheapest earlier round. */
 const steadyShare = 0.95
-const warmUpRoundsMax = 8
+/** A broker is warm after this many steady rounds in a row. One could be noise. */
+const steadyRoundCount = 2
+const warmUpRoundsMax = 12
 const goal = 1.5
 
 export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): Suite {
@@ -72,6 +74,7 @@ async function warmUp(
   const java = selected.filter(({ client }) => client === 'java')
   const warming = java.length > 0 ? java : selected
   let cheapest = Infinity
+  let steadyCount = 0
   for (let round = 1; round <= warmUpRoundsMax; round++) {
     // The geometric mean gives each workload the same weight.
     let cost = 1
@@ -79,8 +82,9 @@ async function warmUp(
       cost *= (await measure(server, scaled(workload, 0.4), tools)).cpuSecondsPerGB
     cost **= 1 / warming.length
     process.stderr.write(`  warm-up ${round} of ${name}: ${cost.toFixed(1)} CPU s/GB\n`)
-    if (cost >= cheapest * steadyShare) return
-    cheapest = cost
+    steadyCount = cost >= cheapest * steadyShare ? steadyCount + 1 : 0
+    if (steadyCount === steadyRoundCount) return
+    cheapest = Math.min(cheapest, cost)
   }
   process.stderr.write(`  ${name} was still getting faster after ${warmUpRoundsMax} rounds\n`)
 }
