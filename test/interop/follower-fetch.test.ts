@@ -1,10 +1,12 @@
-/** Runs Kafka's Java consumer and librdkafka with `client.rack` (KIP-392). Part of `npm run interop`. */
+/** Runs Kafka's Java consumer, librdkafka, kafkajs and the CLI with a rack (KIP-392). Part of `npm run interop`. */
 import { spawn } from 'node:child_process'
 import { mkdtempDisposable } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import kafkajs from 'kafkajs'
+import { expect, onTestFinished, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
+import { sluice } from '../processes/command.ts'
 import { consumedBytes, startRackCluster } from '../processes/rack-cluster.ts'
 import { startJava } from './java-process.ts'
 import { confluentPython } from './registry/python-packages.ts'
@@ -79,4 +81,51 @@ test.skipIf(!isFullRun)(
     await awaitConsumed()
   },
   400_000,
+)
+
+test.skipIf(!isFullRun)(
+  'the CLI and kafkajs read from the follower in their rack (only in `npm run interop`)',
+  async () => {
+    await using running = await startRackCluster()
+    await using client = new Client({ bootstrap: running.bootstrap })
+    await client.admin.createTopic('t', { assignments: [[1, 2, 3]] })
+    const value = 'x'.repeat(1000)
+    await client.producer().send('t', { value })
+    /** Returns how many records each broker delivers while `read` gets the topic's only record. */
+    const deliveries = async (read: () => Promise<string>): Promise<readonly number[]> => {
+      const counts = async (): Promise<number[]> =>
+        Promise.all([1, 2, 3].map(async (id) => consumedBytes(running, id)))
+      const before = await counts()
+      expect((await read()).trim()).toBe(value)
+      return (await counts()).map((bytes, at) => Math.floor((bytes - (before[at] ?? 0)) / 1000))
+    }
+    const consume = async (...args: readonly string[]): Promise<string> =>
+      (await sluice(['consume', 't', '--bootstrap', running.bootstrap, ...args])).stdout
+    expect(await deliveries(consume)).toEqual([1, 0, 0])
+    expect(await deliveries(async () => consume('--rack', 'rack-2'))).toEqual([0, 1, 0])
+    const asMember = ['--rack', 'rack-3', '--group', 'cli', '--max', '1']
+    expect(await deliveries(async () => consume(...asMember))).toEqual([0, 0, 1])
+    const shared = await sluice(['consume', 't', '--share', ...asMember, '--bootstrap', running.bootstrap])
+    expect(shared.status).toBe(2)
+    expect(shared.stderr).toContain('Remove --rack or --share')
+
+    const brokers = running.bootstrap.split(',')
+    const kafka = new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.NOTHING })
+    const consumer = kafka.consumer({ groupId: 'js', rackId: 'rack-2', maxWaitTimeInMs: 100 })
+    onTestFinished(async () => consumer.disconnect())
+    const withKafkajs = async (): Promise<string> => {
+      const { promise, resolve } = Promise.withResolvers<string>()
+      await consumer.subscribe({ topic: 't', fromBeginning: true })
+      await consumer.run({
+        eachMessage: async ({ message }) => {
+          resolve(String(message.value))
+        },
+      })
+      const received = await promise
+      await consumer.disconnect()
+      return received
+    }
+    expect(await deliveries(withKafkajs)).toEqual([0, 1, 0])
+  },
+  120_000,
 )

@@ -82,6 +82,15 @@ export async function withClient<T>(
   shell: Shell,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
+  return withClientInRack(shell, undefined, work)
+}
+
+/** Like `withClient`, but consumers fetch from a replica in `rack` if there is one (KIP-392). */
+export async function withClientInRack<T>(
+  shell: Shell,
+  rack: string | undefined,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
   const { Client } = await import('../sdk/index.ts')
   const tls = clientTls(shell.options.tls)
   const { login } = shell.options
@@ -92,6 +101,7 @@ export async function withClient<T>(
     refusedTimeoutMs: shell.options.timeoutMs ?? connectRetryMs,
     requestTimeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
     logger: retryLogger(shell),
+    ...(rack !== undefined && { rack }),
     ...(tls !== undefined && { tls }),
     ...(login !== undefined && { sasl: login }),
   })

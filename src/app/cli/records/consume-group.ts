@@ -1,7 +1,7 @@
 /** `sluice consume --group`: prints the records of a topic as a member of a consumer group. */
 import { once } from 'node:events'
 import { type Isolation } from '../../../core/api/fetch.ts'
-import { withClient } from '../connect.ts'
+import { withClientInRack } from '../connect.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { warnIfTimestamp } from './offsets.ts'
 import {
@@ -20,6 +20,7 @@ import { type SchemaLinesDeps } from './schema-lines.ts'
 /** The options of `sluice consume --group`. `until` and `partition` are listed only so that they can be rejected. */
 export interface MemberOptions {
   readonly group: string
+  readonly rack?: string
   readonly from?: string
   readonly until?: string
   readonly max?: string
@@ -49,7 +50,7 @@ export async function consumeAsMember(
     )
   }
   const { isolation, countMax, writerFor, signal } = prepareOutput(options, shell)
-  await withClient(shell, async (client) => {
+  await withClientInRack(shell, options.rack, async (client) => {
     await requireTopic(client, topic)
     const write = await writerFor({ client, topic })
     const consumer = client.consumer({

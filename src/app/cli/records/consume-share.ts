@@ -15,6 +15,10 @@ export async function consumeAsShareMember(
   options: MemberOptions,
   shell: Shell,
 ): Promise<void> {
+  if (options.rack !== undefined) {
+    const message = 'A share group always reads from the leader. Remove --rack or --share.'
+    throw new CommandError('USAGE', message)
+  }
   const from = parsePosition(options.from ?? 'earliest', '--from')
   if (from !== 'earliest' && from !== 'latest') {
     const to = typeof from === 'object' && 'beforeEnd' in from ? 'OFFSET' : options.from

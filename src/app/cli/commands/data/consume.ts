@@ -4,7 +4,7 @@ import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promi
 import { type Command } from 'commander'
 import { type Client } from '../../../sdk/client.ts'
 import { type RecordBatch } from '../../../../engine/client/consumer/consumed-record.ts'
-import { withMissingAcls, withClient } from '../../connect.ts'
+import { withMissingAcls, withClientInRack } from '../../connect.ts'
 import { consumeAsMember } from '../../records/consume-group.ts'
 import {
   type ConsumePlan,
@@ -35,6 +35,7 @@ interface ConsumeOptions extends RangeOptions {
   readonly logicalTypes?: boolean
   readonly group?: string
   readonly share?: boolean
+  readonly rack?: string
 }
 
 /** The records to read, and how they are printed. */
@@ -83,6 +84,10 @@ export function addCommand(program: Command): void {
     .option('--follow', 'keep waiting for new records')
     .option('--group <name>', 'join this consumer group and resume from its committed offsets')
     .option('--share', 'with --group: join a share group, which delivers unordered records')
+    .option(
+      '--rack <name>',
+      'fetch from an in-sync replica with this broker.rack, if the brokers set replica.selector.class',
+    )
     .option('--format <value|json|TEMPLATE>', 'output format (default: value, or json with --json)')
     .option('--no-schemas', 'with --format json, do not decode records with their schemas')
     .option(
@@ -131,7 +136,7 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
   }
   if (range.mayWait) shell.abortOnClosedPipe()
   try {
-    await withClient(shell, async (client) => {
+    await withClientInRack(shell, options.rack, async (client) => {
       await requireTopic(client, topic)
       const plan = await withMissingAcls(client, { topics: [topic] }, async () =>
         planConsume(client, shell, { ...range, topic, signal }),
