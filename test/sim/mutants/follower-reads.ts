@@ -36,4 +36,11 @@ export const followerReadMutants: readonly Mutant[] = [
     find: ' && !isStalled',
     replacement: '',
   },
+  {
+    ...staged,
+    name: 'follower reads: a follower returns records that it read during a truncation',
+    file: fetch,
+    find: ' || followerGeneration !== hosted.producers.generation()',
+    replacement: '',
+  },
 ]

@@ -217,6 +217,25 @@ test('a follower never serves records that a new leader truncates, and a failove
   })
 })
 
+test('a follower discards what it was reading while its log was truncated', async () => {
+  await withRacks(async (fixture) => {
+    await fixture.produce(2)
+    const follower = present(fixture.brokers.replica(2, 't'), 'the follower')
+    const read = follower.log.read.bind(follower.log)
+    // A read from disk can outlast a truncation. This one removes nothing, so the follower is healthy afterwards.
+    follower.log.read = async (query) => {
+      follower.log.read = read
+      const result = await read(query)
+      await follower.truncate(async (log) => log.truncateTo(log.endOffset()))
+      return result
+    }
+    const fetched = await fixture.fetch(2, 0)
+    expect(fetched).toMatchObject({ records: [] })
+    expect(fetched).not.toHaveProperty('preferredReadReplica')
+    expect(offsetsOf(await fixture.fetch(2, 0))).toEqual([0, 1])
+  })
+})
+
 test('a follower holds back an open transaction, and hides an aborted one', async () => {
   await withRacks(
     async (fixture) => {
