@@ -17,7 +17,7 @@ export const missingApis: readonly (readonly [RegExp, string])[] = [
 export const versionNotes: Readonly<Record<string, string>> = {
   Fetch: 'Version 18 concerns only Kafka’s own replicas.',
   ListOffsets:
-    'Versions 9 to 11 query tiered-storage offsets and add a timeout. Clients fall back to version 8.',
+    'Versions 9 to 11 query tiered-storage offsets and add a timeout. Clients fall back to version 8, but cannot look up the latest tiered offset or the earliest offset pending upload.',
   Metadata:
     'Version 13 lets a broker tell clients to bootstrap again (KIP-1102). Clients fall back to version 12.',
   InitProducerId: 'Version 6 (two-phase commit, KIP-939) is unstable in Kafka.',
@@ -133,6 +133,7 @@ export const testedClients: readonly (readonly [string, string, string])[] = [
 ]
 
 export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
+- JKS keystores and truststores are rejected. Convert them to PKCS12 or PEM.
 - Java plug-ins cannot be loaded: authorizers other than StandardAuthorizer, policies, config providers, principal builders and metric reporters. There is no JMX; use [\`/metrics\`](metrics.md).
 - Controller listeners do not speak Kafka’s protocol (KIP-919). Give tools \`--bootstrap-server\` instead of \`--bootstrap-controller\`.
 - Sluice cannot open Kafka’s data directories. [Mirror the topics](../migration/from-kafka.md) instead.

@@ -11,7 +11,7 @@ export const behaviourRules: Readonly<Record<string, readonly SettingRule[]>> = 
   'Connections and quotas': [
     [
       /^max\.connections(\.per\.ip.*)?$/,
-      'A listener accepts up to 100,000 connections, with no limit per address. Limit them in a firewall.',
+      'A listener accepts connections up to three quarters of the process’s open file limit, and at most 100,000. There is no limit per address: set one in a firewall.',
     ],
     [
       /^max\.connection\.creation\.rate$/,
@@ -92,7 +92,6 @@ export const behaviourRules: Readonly<Record<string, readonly SettingRule[]>> = 
     ],
   ],
   Cluster: [
-    [/^replica\.selector\.class$/, 'Consumers always read from the leader.'],
     [
       /^controlled\.shutdown\.enable$/,
       'A stopping broker always tries to hand over its leaderships, for up to `controlled.shutdown.timeout.ms`.',
@@ -116,7 +115,7 @@ export const behaviourRules: Readonly<Record<string, readonly SettingRule[]>> = 
     ],
     [
       /^sasl\.(mechanism\.|login\.|client\.|oauthbearer\.(?!jwks))/,
-      'Nodes authenticate to each other with the password in `sasl.jaas.config` or a certificate. They obtain no OAuth tokens and load no login classes.',
+      'Nodes authenticate to each other with a certificate, or with SCRAM and the password in `sasl.jaas.config`. They obtain no OAuth tokens and load no login classes.',
     ],
     [/^connection\.failed\.authentication/, 'A failed authentication is always delayed by 100 ms.'],
     [
@@ -127,7 +126,10 @@ export const behaviourRules: Readonly<Record<string, readonly SettingRule[]>> = 
       /^ssl\.allow\./,
       'A replaced certificate is accepted even if its subject or alternative names differ.',
     ],
-    [/^ssl\.(key|trust)store\.type$/, 'The format is detected from the file.'],
+    [
+      /^ssl\.(key|trust)store\.type$/,
+      'PEM and PKCS12 are detected from the file. JKS, Kafka’s default, is rejected: convert it with `keytool -importkeystore -deststoretype PKCS12`.',
+    ],
     [
       /^ssl\.(protocol|provider|\w+manager|secure\.random)|^security\.providers$/,
       'TLS comes from Node.js, so Java providers, including FIPS ones, are not used. `ssl.enabled.protocols` selects the versions.',

@@ -105,7 +105,14 @@ test.skipIf(!isFullRun)(
     expect(await deliveries(async () => consume('--rack', 'rack-2'))).toEqual([0, 1, 0])
     const asMember = ['--rack', 'rack-3', '--group', 'cli', '--max', '1']
     expect(await deliveries(async () => consume(...asMember))).toEqual([0, 0, 1])
-    const shared = await sluice(['consume', 't', '--share', ...asMember, '--bootstrap', running.bootstrap])
+    const shared = await sluice([
+      'consume',
+      't',
+      '--share',
+      ...asMember,
+      '--bootstrap',
+      running.bootstrap,
+    ])
     expect(shared.status).toBe(2)
     expect(shared.stderr).toContain('Remove --rack or --share')
 
