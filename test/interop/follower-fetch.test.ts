@@ -121,16 +121,17 @@ test.skipIf(!isFullRun)(
     const consumer = kafka.consumer({ groupId: 'js', rackId: 'rack-2', maxWaitTimeInMs: 100 })
     onTestFinished(async () => consumer.disconnect())
     const withKafkajs = async (): Promise<string> => {
-      const { promise, resolve } = Promise.withResolvers<string>()
+      const received: string[] = []
       await consumer.subscribe({ topic: 't', fromBeginning: true })
       await consumer.run({
         eachMessage: async ({ message }) => {
-          resolve(String(message.value))
+          received.push(String(message.value))
+          await Promise.resolve()
         },
       })
-      const received = await promise
+      await expect.poll(() => received, patiently).not.toEqual([])
       await consumer.disconnect()
-      return received
+      return received.join('')
     }
     expect(await deliveries(withKafkajs)).toEqual([0, 1, 0])
   },
