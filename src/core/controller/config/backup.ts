@@ -1,4 +1,4 @@
-/** Validates changes to the cluster's backup configs. */
+/** Validates changes to the cluster's backup configs, and finds those that are set. */
 import { isUuid } from '../../../base/id.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import { parseBackupTopics } from '../../config/backup-topics.ts'
@@ -13,11 +13,21 @@ export function rejectBackupConfigs(
   records: readonly ConfigRecord[],
 ): Rejection | undefined {
   for (const { key, value = '' } of records) {
-    if (!key.startsWith('backup.') || value === '') continue
+    if (!needsBackupLevel(key, value)) continue
     const rejection = requireLevel(image, backupLevel, key) ?? rejectValue(image, key, value)
     if (rejection !== undefined) return rejection
   }
   return undefined
+}
+
+/** Brokers set `backup.series.id` before the first restore point, so this also detects backups that node files enable. */
+export function usesRestorePoints({ configs }: MetadataImage): boolean {
+  const values = Object.entries(configs.get(clusterResource) ?? {})
+  return values.some(([key, value]) => needsBackupLevel(key, value))
+}
+
+function needsBackupLevel(key: string, value: string): boolean {
+  return key.startsWith('backup.') && value !== ''
 }
 
 function rejectValue(image: MetadataImage, key: string, value: string): Rejection | undefined {

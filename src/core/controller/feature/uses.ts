@@ -2,6 +2,7 @@
 import { scheduledTopic, shareStateTopic } from '../../api/internal-topics.ts'
 import { usesOauthOptions } from '../../api/mirrors.ts'
 import { needsMetadataVersion4 } from '../../config/client-quotas.ts'
+import { backupLevel, seriesKey } from '../../config/settings/backup-settings.ts'
 import { groupResourcePrefix } from '../../config/settings/group-settings.ts'
 import {
   extensionsLevel,
@@ -12,6 +13,7 @@ import {
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isReassigning } from '../../metadata/image/reassignment.ts'
 import { oauthOptionsLevel } from '../../metadata/mirror-oauth-options.ts'
+import { usesRestorePoints } from '../config/backup.ts'
 import { usesObjectStore } from '../config/tiered-storage.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'
@@ -95,6 +97,11 @@ const uses: readonly FeatureUse[] = [
     level: schedulesLevel,
     isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
     message: `The level cannot be lowered: ${scheduledTopic} may hold schedules or records with a deduplication ID, which older nodes cannot read.`,
+  },
+  {
+    level: backupLevel,
+    isUsedIn: usesRestorePoints,
+    message: `Older nodes do not support restore points. Remove backup.topics from the nodes' files and restart them, then unset every backup.* cluster config, with ${seriesKey} last.`,
   },
 ]
 

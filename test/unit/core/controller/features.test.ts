@@ -2,6 +2,8 @@
 import { expect, test } from 'vitest'
 import { directoryId, nodeId, offset } from '../../../../src/base/id.ts'
 import { type UpdateFeaturesRequest } from '../../../../src/core/api/features.ts'
+import { clusterResource } from '../../../../src/core/config/effective-config.ts'
+import { backupSettings } from '../../../../src/core/config/settings/backup-settings.ts'
 import { validateDowngradeAgainstLog } from '../../../../src/core/controller/feature/update.ts'
 import { type ControllerReplica } from '../../../../src/core/controller/soft-state.ts'
 import {
@@ -187,6 +189,36 @@ test('a quota that older nodes would ignore requires level 4 and blocks a downgr
   expect(update(harness, 'metadata.version', 3, true)).toBe('ok')
   expect(set('user', 'producer_byte_rate', '10')).toBe('UNSUPPORTED_VERSION')
   expect(set('client', 'request_percentage', '10')).toBe('UNSUPPORTED_VERSION')
+})
+
+const backupValues: Readonly<Record<string, string>> = { 'backup.series.id': 'B'.repeat(21) + 'A' }
+
+test.each(Object.entries(backupSettings).filter(([, { scope }]) => scope !== 'static'))(
+  'the cluster config %s requires level 5, and blocks a downgrade until it is unset',
+  (key) => {
+    const harness = new ControllerHarness()
+    harness.startBrokers(1)
+    const set = (value?: string): string | undefined => {
+      const outcome = harness.configure({ type: 'cluster', name: '' }, key, value)
+      return outcome.ok ? outcome.value.resources[0]?.error?.code : outcome.code
+    }
+    const value = backupValues[key] ?? '1000'
+    expect(set(value)).toBeUndefined()
+    expect(update(harness, 'metadata.version', 4, true)).toMatch(
+      /^Older nodes do not support restore points/,
+    )
+    expect(set()).toBeUndefined()
+    expect(update(harness, 'metadata.version', 4, true)).toBe('ok')
+    expect(set(value)).toBe('UNSUPPORTED_VERSION')
+  },
+)
+
+test('an empty backup.topics, which level 4 accepts, does not block a downgrade', () => {
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  harness.configure({ type: 'cluster', name: '' }, 'backup.topics', '')
+  expect(harness.image().configs.get(clusterResource)).toHaveProperty(['backup.topics'], '')
+  expect(update(harness, 'metadata.version', 4, true)).toBe('ok')
 })
 
 test('metadata.version cannot go below 3 once the metadata log has been trimmed', () => {
