@@ -13,9 +13,10 @@ const sections: readonly (readonly [string, RegExp])[] = [
   ['Consumer groups', /^kafka_consumergroup_/],
   ['Disks', /^kafka_log_|^sluice_(log_directory|metadata_directory|disk)_/],
   ['Tiered storage', /^sluice_object_store_/],
-  ['Scheduled records', /^sluice_scheduled_/],
+  ['Backups', /^sluice_backup_/],
+  ['Scheduled records', /^sluice_(share_group_)?scheduled_/],
   ['Mirrors', /^sluice_mirror_/],
-  ['Process', /./],
+  ['Process', /^(process|nodejs|sluice_(broker_process|build|event_loop))_/],
 ]
 
 const introduction = `Every node serves these metrics in Prometheus format at \`/metrics\` on its HTTP port. [Monitoring](../operations/monitoring.md) says which to alert on.
@@ -42,6 +43,11 @@ export function metricsPage(): Page {
         ]),
     ),
   ])
-  const problems = undescribed(metrics.map(([name, { help }]) => [name, help]))
+  const problems = [
+    ...undescribed(metrics.map(([name, { help }]) => [name, help])),
+    ...metrics
+      .filter(([name]) => sectionOf(name) === undefined)
+      .map(([name]) => `${name} has no section in scripts/docs/metrics.ts`),
+  ]
   return referencePage('metrics', ['# Metrics reference', introduction, ...blocks], problems)
 }

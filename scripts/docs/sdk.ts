@@ -188,7 +188,7 @@ function indexPage(problems: readonly string[]): Page {
   ])
   const blocks = [
     '# SDK reference',
-    'The package has three entry points, each available through `import` and `require`. Every call rejects with `SluiceError`: see [error codes](errors.md).',
+    'Each entry point of the package is available through `import` and `require`. Every call rejects with `SluiceError`: see [error codes](errors.md).',
     table(['Entry point', 'Contents'], rows),
   ]
   return referencePage('sdk', blocks, problems)
