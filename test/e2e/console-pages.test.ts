@@ -2,7 +2,7 @@
  * Every page of the console in Chromium, behind a reverse proxy under a path prefix, on a secured node with hostile text
  * in every name that allows it. The tests run in order, and the last one stops the node.
  */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { cp, glob, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -11,7 +11,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
 import { StreamsApp, StreamsBuilder } from '../../src/app/streams/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
+import { type BackupsView } from '../../src/core/web/operator-views.ts'
+import { until } from '../chaos/until.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
+import { sluice } from '../processes/command.ts'
 import { openPage, walkPages } from '../processes/page-audit.ts'
 import { type ReverseProxy, startReverseProxy } from '../processes/reverse-proxy.ts'
 import {
@@ -27,9 +30,11 @@ const password = 'sEcReTmArK'
 const hostile = `a/../<img src=x onerror=alert(1)>\u202e%2F?#&"ü${'W'.repeat(60)}`
 const longTopic = `long-${'w'.repeat(120)}`
 const reasons = ['no such order: 1', 'no such order: 12', 'no such order: 13', hostile]
+const otherClusterId = `${'B'.repeat(21)}A`
 const logger = { debug() {}, info() {}, warn() {}, error() {} }
 const cleanups: (() => Promise<unknown>)[] = []
 
+let dir: string
 let running: TemporaryCluster
 let client: Client
 let api: WebApi
@@ -42,7 +47,7 @@ function own<T extends AsyncDisposable>(resource: T): T {
 }
 
 beforeAll(async () => {
-  const dir = await mkdtemp(join(tmpdir(), 'sluice-console-'))
+  dir = await mkdtemp(join(tmpdir(), 'sluice-console-'))
   cleanups.unshift(async () => rm(dir, { recursive: true, force: true }))
   const set = [
     longFetchTimeout,
@@ -73,6 +78,7 @@ beforeAll(async () => {
   cleanups.unshift(async () => client.close({ timeoutMs: 1 }).catch(() => undefined))
   await addData()
   await addUsers()
+  await addRestorePoints()
 })
 
 afterAll(async () => {
@@ -136,6 +142,26 @@ async function addUsers(): Promise<void> {
   await waitForMetadata(client)
 }
 
+async function seriesFiles(pattern: string): Promise<readonly string[]> {
+  const names: string[] = []
+  for await (const name of glob(`*/backups/*/${pattern}`, { cwd: dir })) names.push(name)
+  return names
+}
+
+/** Takes one restore point of two topics, and gives another cluster in the same store a copy of it. */
+async function addRestorePoints(): Promise<void> {
+  const cluster = { type: 'cluster', name: '' } as const
+  await client.admin.alterConfig(cluster, { 'backup.topics': 'orders|hidden' })
+  const head = await until('the cluster has a restore point', polling.timeout, async () =>
+    (await seriesFiles('head.json')).at(0),
+  )
+  await client.admin.alterConfig(cluster, { 'backup.topics': undefined })
+  const [clusterId = ''] = head.split('/')
+  await cp(join(dir, clusterId, 'backups'), join(dir, otherClusterId, 'backups'), {
+    recursive: true,
+  })
+}
+
 test('the broker, mirror, tiered storage and backup routes report the cluster, filtered by ACLs and without secrets', async () => {
   const storedBytes = async (): Promise<number | undefined> =>
     (await api.call('GET /tiered-storage')).brokers[0]?.storedBytes
@@ -163,6 +189,29 @@ test('the broker, mirror, tiered storage and backup routes report the cluster, f
   await expect(api.call('GET /brokers/{broker}', { name: '7' })).rejects.toThrow('404')
   const config = await api.call('GET /brokers/{broker}/config', { name: '1' })
   expect(config.find(({ key }) => key === 'sasl.jaas.config')?.value).toBe('[hidden]')
+})
+
+test('the backup route reports the restore points of sluice backup status, filtered by ACLs', async () => {
+  const { stdout } = await sluice([
+    'backup',
+    'status',
+    '--store',
+    pathToFileURL(dir).href,
+    '--json',
+  ])
+  const printed = JSON.parse(stdout) as BackupsView['restorePoints']
+  expect(printed).toHaveLength(2)
+  const { restorePoints } = await api.call('GET /backups')
+  expect(restorePoints).toEqual(
+    printed.map((point) => ({ ...point, ageMs: expect.any(Number) as unknown })),
+  )
+  const whole = restorePoints.find(({ clusterId }) => clusterId !== otherClusterId)
+  expect(whole).toMatchObject({ topicCount: 2, credentials: 'omitted' })
+  expect(whole?.omittedTopics).toContain('mirrored')
+  const visible = (await viewer.call('GET /backups')).restorePoints
+  expect(visible).toMatchObject([{ clusterId: whole?.clusterId, topicCount: 1, omittedTopics: [] }])
+  expect(visible[0]?.bytes).toBeGreaterThan(0)
+  expect(visible[0]?.bytes).toBeLessThan(whole?.bytes ?? 0)
 })
 
 describe.runIf(hasBrowser)('in the browser', () => {
@@ -223,7 +272,8 @@ describe.runIf(hasBrowser)('in the browser', () => {
       'brokers/*': /Log directories.*online.*orders-0leader/,
       'brokers/*/settings': /sasl\.jaas\.config.*\[hidden\]/,
       mirrors: /mirroredcaught up/,
-      storage: /Backups.*orders/,
+      storage:
+        /Restore point\d+ \w+ ago.*Users cannot be restored.*:\d\d UTC\+05:30.*2 of \d.*omitted.*Tiered topics.*orders/,
       why: /UTC\+05:30/,
     }
     const visits = await walkPages(page, { first, expected, checksLooks: true })
@@ -290,6 +340,22 @@ describe.runIf(hasBrowser)('in the browser', () => {
       expect.arrayContaining(['topics/*/settings', 'groups/*', 'storage']),
     )
     expect(scriptErrors).toEqual([])
+  })
+
+  test('a corrupt restore point is reported, but not that of another cluster, and the tiered topics stay listed', async () => {
+    for (const name of await seriesFiles('points/*.point'))
+      await writeFile(join(dir, name), 'corrupt')
+    await expect
+      .poll(async () => (await api.call('GET /backups')).restorePointProblems, polling)
+      .toHaveLength(2)
+    await page.getByRole('button', { name: 'Log out' }).click()
+    await logIn('viewer')
+    await openPage(page, '#/storage')
+    await page.getByRole('alert').getByText('wrong checksum').waitFor()
+    await page.getByRole('link', { name: 'orders' }).waitFor()
+    const text = await page.locator('main').textContent()
+    expect(text).not.toContain(otherClusterId)
+    expect(text).not.toContain('No restore points')
   })
 
   test('when its own node is down, the console says so once and keeps the last data', async () => {

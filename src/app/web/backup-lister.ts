@@ -1,12 +1,13 @@
 /**
- * Lists the backups in this node's object store, with the node's own credentials. A listing reads one manifest per
- * partition, so all callers share it. The caller of `recent` must filter the result by ACLs.
+ * Lists the restore points and tiered topics in this node's object store, with the node's own credentials. A listing reads
+ * one manifest per partition, so all callers share it. The caller of `recent` must filter the result by ACLs.
  */
 import { commandLine } from '../../core/web/command-line.ts'
 import { type BackupsView } from '../../core/web/operator-views.ts'
 import { HttpError } from '../../edge/http/routes.ts'
 import { BackupReader } from '../../engine/backup/backup-reader.ts'
 import { describeUnreadable } from '../../engine/backup/choose-backups.ts'
+import { listSeries } from '../../engine/backup/point-reader.ts'
 import { type ObjectStore, ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { Bucket } from '../../engine/tiered/bucket.ts'
 import {
@@ -15,6 +16,7 @@ import {
   remarksOf,
   summarizeBackups,
 } from '../operations/backup-summary.ts'
+import { type PointSummaries, summarizePoints } from '../operations/restore-point-status.ts'
 import { type WebContext } from './cluster-access.ts'
 
 /** A listing is reused for this long, or for ten times its duration. */
@@ -23,7 +25,9 @@ const freshnessFactor = 10
 const storeTimeoutMs = 5000
 const listingMsMax = 60_000
 
-interface Listing extends Omit<BackupsView, 'problems'> {
+interface Listing extends Pick<BackupsView, 'url' | 'listedAtMs' | 'backups'> {
+  /** An `ObjectStoreFault` here does not hide the tiered topics. */
+  readonly restorePoints: PointSummaries | ObjectStoreFault
   readonly problems: readonly {
     readonly clusterId: string
     readonly name?: string
@@ -76,7 +80,10 @@ export class BackupLister {
     const url = settings['remote.log.storage.url']
     const listedAtMs = clock.wallMs()
     if (url !== '') this.#store ??= await ports.openObjectStore?.(settings)
-    if (this.#store === undefined) return { url: '', listedAtMs, backups: [], problems: [] }
+    if (this.#store === undefined) {
+      const restorePoints = { points: [], problems: [] }
+      return { url: '', listedAtMs, backups: [], problems: [], restorePoints }
+    }
     const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(listingMsMax)])
     const bucket = new Bucket({ store: this.#store, clock, timeoutMs: storeTimeoutMs, signal })
     const reader = new BackupReader(bucket, clock)
@@ -88,7 +95,13 @@ export class BackupLister {
       ),
     ]
     const backups = (await summarizeBackups(reader, topics)).map((row) => this.#viewOf(row))
-    return { url, listedAtMs, backups, problems }
+    const restorePoints = await listSeries(bucket, clock)
+      .then(async (found) => summarizePoints(found, 'newest'))
+      .catch((cause: unknown) => {
+        if (cause instanceof ObjectStoreFault) return cause
+        throw cause
+      })
+    return { url, listedAtMs, backups, problems, restorePoints }
   }
 
   #viewOf(row: BackupSummary): BackupsView['backups'][number] {

@@ -1,6 +1,10 @@
-/** The Tiered storage page: the object store, each broker's uploads, and the topic backups in the store. */
+/** The Tiered storage page: the object store, each broker's uploads, and the restore points and tiered topics in the store. */
 import type { VNode } from 'preact'
-import type { BackupsView, TieredStorageView } from '../../core/web/operator-views.ts'
+import type {
+  BackupsView,
+  RestorePointView,
+  TieredStorageView,
+} from '../../core/web/operator-views.ts'
 import { node } from '../api.ts'
 import {
   Badge,
@@ -17,7 +21,7 @@ import {
 import { type Column, Table } from '../components/table.tsx'
 import { Tiles } from '../components/tiles.tsx'
 import { useQuery } from '../use-query.ts'
-import { ago, clock, count, dateTime, escapeControls, size, sum } from '../format.ts'
+import { ago, clock, count, dateTime, duration, escapeControls, size, sum } from '../format.ts'
 import { BrokerLink } from './brokers.tsx'
 
 export function TieredStorage(): VNode {
@@ -36,7 +40,8 @@ export function TieredStorage(): VNode {
           storage.brokers.length === 0 ? (
             <p class="empty">
               No object store is configured. Set <code>remote.log.storage.url</code> on every node,
-              and <code>remote.storage.enable=true</code> on each topic to tier and back up.
+              and <code>remote.storage.enable=true</code> on each topic to tier. To back up the
+              cluster, also set <code>backup.topics</code>.
             </p>
           ) : (
             <Store {...storage} />
@@ -50,6 +55,7 @@ export function TieredStorage(): VNode {
 function Store({ findings, brokers }: TieredStorageView): VNode {
   const backups = useQuery('GET /backups', {}, 15_000)
   const problem = findings.find(({ ok }) => !ok)
+  const newest = backups.value && newestOwn(backups.value)
   const tiles = [
     {
       label: 'Remote data',
@@ -61,7 +67,12 @@ function Store({ findings, brokers }: TieredStorageView): VNode {
       value: size(sum(brokers.map(({ waitingBytes }) => waitingBytes))),
       detail: 'not yet uploaded',
     },
-    { label: 'Backups', value: count(backups.value?.backups.length), detail: 'topics' },
+    {
+      label: 'Restore point',
+      value: newest === undefined ? '–' : ageOf(newest),
+      detail: newest && dateTime(newest.atMs),
+    },
+    { label: 'Backups', value: count(backups.value?.backups.length), detail: 'tiered topics' },
   ]
   const listed = backups.value && (
     <span class="dim">Listed at {clock(backups.value.listedAtMs)}</span>
@@ -74,13 +85,22 @@ function Store({ findings, brokers }: TieredStorageView): VNode {
         </Note>
       )}
       <Tiles tiles={tiles} />
-      <Section title="Backups" aside={listed}>
-        {problem !== undefined && backups.value === undefined && backups.error !== undefined ? (
-          <p class="empty">Backups cannot be listed while the object store is failing.</p>
-        ) : (
-          <Loaded result={backups}>{(listing) => <Backups {...listing} />}</Loaded>
-        )}
-      </Section>
+      {problem !== undefined && backups.value === undefined && backups.error !== undefined ? (
+        <p class="empty">Backups cannot be listed while the object store is failing.</p>
+      ) : (
+        <Loaded result={backups}>
+          {(listing) => (
+            <>
+              <Section title="Newest restore points" aside={listed}>
+                <RestorePoints {...listing} />
+              </Section>
+              <Section title="Tiered topics">
+                <Backups {...listing} />
+              </Section>
+            </>
+          )}
+        </Loaded>
+      )}
       <Section title="Uploads by broker">
         <Table label="Uploads by broker" rows={brokers} columns={brokerColumns} empty="" />
       </Section>
@@ -88,30 +108,77 @@ function Store({ findings, brokers }: TieredStorageView): VNode {
   )
 }
 
+/** The store may also hold restore points of other clusters, which do not protect this one. */
+function newestOwn({ restorePoints }: BackupsView): RestorePointView | undefined {
+  return restorePoints.find(({ clusterId }) => clusterId === node.value?.clusterId)
+}
+
+/** The node computes the age, so that it does not depend on the browser's clock. */
+function ageOf({ ageMs }: RestorePointView): string {
+  return `${duration(Math.max(1000, ageMs))} ago`
+}
+
+function Problems(props: {
+  readonly problems: readonly string[]
+  readonly command: string
+}): VNode | null {
+  const { problems, command } = props
+  if (problems.length === 0) return null
+  return (
+    <Note tone="bad">
+      {problems.slice(0, 10).map((text) => (
+        <div>{escapeControls(text)}</div>
+      ))}
+      {problems.length > 10 && <Message text={`For the other problems: ${command}`} />}
+    </Note>
+  )
+}
+
+function RestorePoints(listing: BackupsView): VNode {
+  const { restorePoints, restorePointProblems: problems } = listing
+  return (
+    <>
+      <Problems problems={problems} command="sluice backup status" />
+      {newestOwn(listing)?.credentials === 'omitted' && (
+        <Note tone="warn">
+          Users cannot be restored. To back them up, set <code>backup.encryption.key</code> on all
+          nodes.
+        </Note>
+      )}
+      {(restorePoints.length > 0 || problems.length === 0) && (
+        <Table
+          label="Newest restore points"
+          rows={restorePoints}
+          columns={restorePointColumns}
+          empty={
+            <>
+              No restore points yet. To back up the whole cluster:{' '}
+              <code>sluice config set cluster 'backup.topics=.*'</code>
+            </>
+          }
+        />
+      )}
+    </>
+  )
+}
+
 function Backups({ backups, problems }: BackupsView): VNode {
   return (
     <>
-      {problems.length > 0 && (
-        <Note tone="bad">
-          {problems.slice(0, 10).map((text) => (
-            <div>{escapeControls(text)}</div>
-          ))}
-          {problems.length > 10 && <Message text="For the other problems: sluice backup list" />}
-        </Note>
-      )}
+      <Problems problems={problems} command="sluice backup list" />
       <div class="toolbar">
-        <FilterInput label="Find a backup" />
+        <FilterInput label="Find a topic" />
       </div>
       <Table
-        label="Backups"
+        label="Tiered topics"
         rows={backups.filter(({ name, id }) => matchesFilter(name, id))}
         columns={backupColumns}
         empty={
           backups.length > 0 ? (
-            'No matching backups.'
+            'No matching topics.'
           ) : (
             <>
-              No backups yet. To back up a topic:{' '}
+              No tiered topics yet. To tier a topic:{' '}
               <code>sluice config set topic orders remote.storage.enable=true</code>
             </>
           )
@@ -124,6 +191,32 @@ function Backups({ backups, problems }: BackupsView): VNode {
 function Age({ atMs }: { readonly atMs: number | null }): VNode {
   return <span title={atMs === null ? undefined : dateTime(atMs)}>{ago(atMs)}</span>
 }
+
+const restorePointColumns: readonly Column<RestorePointView>[] = [
+  {
+    head: 'Restore point',
+    cell: ({ id, clusterId }) => (
+      <>
+        <span class="name">{id}</span>
+        <div class="dim small">
+          {clusterId === node.value?.clusterId ? 'this cluster' : `cluster ${clusterId}`}
+        </div>
+      </>
+    ),
+  },
+  { head: 'Time', is: 'extra', cell: ({ atMs }) => dateTime(atMs) },
+  { head: 'Taken', is: 'number', cell: ageOf },
+  {
+    head: 'Topics',
+    is: 'number',
+    cell: ({ topicCount, omittedTopics }) =>
+      omittedTopics.length === 0
+        ? count(topicCount)
+        : `${count(topicCount)} of ${count(topicCount + omittedTopics.length)}`,
+  },
+  { head: 'Size', is: 'number extra', cell: ({ bytes }) => size(bytes) },
+  { head: 'Credentials', is: 'extra', cell: ({ credentials }) => credentials },
+]
 
 const backupColumns: readonly Column<BackupsView['backups'][number]>[] = [
   {

@@ -187,7 +187,7 @@ export const endpoints = {
     operatorViews.tieredStorageView,
   ),
   'GET /backups': plainEndpoint(
-    'The topic backups in the object store of this node; a listing is reused for 10 s or more',
+    'The newest restore points and the tiered topics in the object store of this node; a listing is reused for 10 s or more',
     emptyObject,
     operatorViews.backupsView,
   ),

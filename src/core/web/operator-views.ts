@@ -1,6 +1,7 @@
 /** The response schemas of the endpoints for one broker, mirrors, tiered storage and backups. Null is as in `views.ts`. */
 import {
   described,
+  enumOf,
   flag,
   integer,
   type Json,
@@ -86,6 +87,21 @@ export const tieredStorageView = object({
 })
 export type TieredStorageView = Json<typeof tieredStorageView>
 
+const restorePointView = object({
+  id: described('SERIES/NUMBER, as the --point option of sluice backup takes it.', text),
+  clusterId: text,
+  atMs: real,
+  ageMs: real,
+  topicCount: integer,
+  bytes: integer,
+  credentials: described(
+    'none if the cluster had no users, and omitted if it had no backup.encryption.key.',
+    enumOf(['none', 'encrypted', 'omitted']),
+  ),
+  omittedTopics: described('The topics that the restore point does not include.', list(text)),
+})
+export type RestorePointView = Json<typeof restorePointView>
+
 export const backupsView = object({
   url: described('Empty if this node has no object store.', text),
   listedAtMs: real,
@@ -104,6 +120,11 @@ export const backupsView = object({
       command: described('The CLI command that restores this backup.', text),
     }),
   ),
-  problems: described('Corrupt or unreadable backups.', list(text)),
+  problems: described('Corrupt or unreadable backups of tiered topics.', list(text)),
+  restorePoints: described(
+    'The newest restore point of each series, newest first, as in sluice backup status. Names, counts and sizes cover only the topics that the caller may describe.',
+    list(restorePointView),
+  ),
+  restorePointProblems: described('Corrupt or unreadable restore points.', list(text)),
 })
 export type BackupsView = Json<typeof backupsView>

@@ -2,13 +2,16 @@
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { type BrokerDescription } from '../../../core/api/metadata.ts'
-import { type BrokerDetailView } from '../../../core/web/operator-views.ts'
+import { type BackupsView, type BrokerDetailView } from '../../../core/web/operator-views.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
+import { ObjectStoreFault } from '../../../engine/ports/object-store.ts'
 import { checkObjectStore } from '../../doctor/check-object-store.ts'
 import { parseInteger } from '../../operations/integers.ts'
 import { mirrorNotes, mirrorProgress } from '../../operations/mirror-status.ts'
 import { corruptRangeCount } from '../../operations/node-status.ts'
+import { pointStatusOf, type PointSummaries } from '../../operations/restore-point-status.ts'
 import { BackupLister } from '../backup-lister.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { clusterOf, type VisibleTopic } from '../visible-topics.ts'
@@ -91,7 +94,9 @@ export const operatorHandlers = {
 
   'GET /backups': async ({ access }) => {
     await requirePermission(access, 'describe', 'cluster')
-    const { backups, problems, ...listing } = await access.shared.service(BackupLister).recent()
+    const { backups, problems, restorePoints, ...listing } = await access.shared
+      .service(BackupLister)
+      .recent()
     const ownId = access.shared.started.node.status().clusterId
     // The store is read with the node's credentials, and this cluster's ACLs say nothing about the topics of other clusters.
     const isVisible = (one: { readonly clusterId: string; readonly name?: string }): boolean =>
@@ -101,9 +106,35 @@ export const operatorHandlers = {
       ...listing,
       backups: backups.filter(isVisible),
       problems: problems.filter(isVisible).map(({ message }) => message),
+      ...visibleRestorePoints(access, restorePoints),
     }
   },
 } satisfies Partial<Handlers>
+
+/** A caller with ACLs sees only this cluster's restore points. Their problems name no topic. */
+function visibleRestorePoints(
+  access: ClusterAccess,
+  listed: PointSummaries | ObjectStoreFault,
+): Pick<BackupsView, 'restorePoints' | 'restorePointProblems'> {
+  if (listed instanceof ObjectStoreFault) {
+    // The reason may name an object of another cluster.
+    const reason = access.isUnrestricted() ? listed.message : 'the object store failed a request.'
+    return {
+      restorePoints: [],
+      restorePointProblems: [`Cannot list the restore points: ${reason}`],
+    }
+  }
+  const { node, ports } = access.shared.started
+  const isVisible = ({ clusterId }: { readonly clusterId: string }): boolean =>
+    access.isUnrestricted() || clusterId === node.status().clusterId
+  const nowMs = ports.clock.wallMs()
+  return {
+    restorePoints: listed.points
+      .filter(isVisible)
+      .map((point) => pointStatusOf(point, nowMs, (name) => access.canDescribe('topic', name))),
+    restorePointProblems: listed.problems.filter(isVisible).map(({ message }) => message),
+  }
+}
 
 function findBroker(brokers: readonly BrokerDescription[], name: string): BrokerDescription {
   const id = parseInteger(name, { what: 'The broker ID', max: 0x7fffffff })
