@@ -224,13 +224,13 @@ export function decideRegister(
       `The subject ${quoted(subject)} cannot have version ${version}: its next version is ${next}.`,
     )
   const lastId = safeLastId(registry, { life, wallMs })
-  const existing = registry
+  const matching = registry
     .allVersions()
-    .filter(
-      ({ id, schema }) =>
-        id === (requested.id ?? id) && candidate.isSame(schema) && !isAmbiguous(registry, id),
-    )
-    .sort((one, other) => one.id - other.id)[0]
+    .filter(({ id, schema }) => id === (requested.id ?? id) && candidate.isSame(schema))
+  // Thousands of subjects may share an ID, and `isAmbiguous` reads them all, so it runs once per ID.
+  const existing = [...new Map(matching.toReversed().map((one) => [one.id, one])).values()]
+    .sort((one, other) => one.id - other.id)
+    .find(({ id }) => !isAmbiguous(registry, id))
   const id = existing?.id ?? requested.id ?? lastId + 1
   const schema = existing?.schema ?? candidate.schema
   const isTaken =

@@ -98,3 +98,26 @@ test('an ID is never assigned to a second schema, and a compacted log replays to
   const counts = Array.from({ length: seedCount }, (_, seed) => run(seededRandom(seed)))
   expect(Math.min(...counts)).toBeGreaterThan(10)
 })
+
+test('a schema that many subjects share is registered without a scan for each of them', () => {
+  let visitedCount = 0
+  class CountingRegistry extends Registry {
+    override withId(id: number) {
+      const versions = super.withId(id)
+      visitedCount += versions.length
+      return versions
+    }
+  }
+  const registry = new CountingRegistry()
+  const schema: SchemaText = { type: 'AVRO', text: '"string"', references: [] }
+  const subjectCount = 500
+  for (let at = 0; at < subjectCount; at++) {
+    const value = { subject: `t${at}-key`, version: 1, id: 1, isDeleted: false, schema }
+    registry.replay({ type: 'version', subject: value.subject, version: 1, value }, offset(at))
+  }
+  const isSame = schemaMatcher(schema, { formsOf: () => undefined, isNormalized: false })
+  const now = { life: 'first', wallMs: 0 }
+  const decision = decideRegister(registry, { subject: 'new-key', schema, isSame }, now)
+  expect(decision.ok && decision.reply(offset(0)).id).toBe(1)
+  expect(visitedCount).toBeLessThan(5 * subjectCount)
+})
