@@ -241,7 +241,10 @@ export class AvroOutput {
 export function hasLengthPrefix(bytes: Uint8Array): boolean {
   const input = new AvroInput(bytes)
   try {
-    return input.int() === input.remaining
+    if (input.int() !== input.remaining) return false
+    // No writer pads a length with zero bytes.
+    const prefixBytes = bytes.length - input.remaining
+    return prefixBytes === 1 || bytes[prefixBytes - 1] !== 0
   } catch (cause) {
     if (cause instanceof MalformedBytesError) return false
     throw cause

@@ -7,8 +7,8 @@
  * accepted as input.
  */
 import { isObject, type Json, JsonNumber } from '../json-value.ts'
-import { StepBudget, stepsOfName } from '../limits.ts'
-import { AvroInput, AvroOutput, hasLengthPrefix, withLengthPrefix } from './binary.ts'
+import { SchemaError, StepBudget, stepsOfName } from '../limits.ts'
+import { AvroInput, AvroOutput, hasLengthPrefix } from './binary.ts'
 import { avroDecoder, type Decoder, type DecoderModel } from './decoder.ts'
 import {
   jsonEncoder,
@@ -38,9 +38,12 @@ export function avroJson(schema: AvroType, logicalTypes: boolean): AvroJson {
   return {
     read: (bytes, budget = new StepBudget()) => {
       seen.rawDecimals = false
-      // For the schema "bytes", Confluent's serializers write no length.
-      const isRaw = schema.type === 'bytes' && !hasLengthPrefix(bytes)
-      const json = decode(new AvroInput(isRaw ? withLengthPrefix(bytes) : bytes, 0, budget)) as Json
+      // `write` adds the prefix, so decoding such a value would let a dump and reload change it.
+      if (schema.type === 'bytes' && !hasLengthPrefix(bytes))
+        throw new SchemaError(
+          'the value has no length prefix, as Confluent’s serializers write "bytes": it is the bytes after the 5-byte header',
+        )
+      const json = decode(new AvroInput(bytes, 0, budget)) as Json
       return { json, rawDecimals: seen.rawDecimals }
     },
     write: (json, rawDecimals = false) => {

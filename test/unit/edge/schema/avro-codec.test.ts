@@ -177,17 +177,19 @@ test('an alias matches without its namespace, and a field’s own name comes bef
   expect(codec.read(codec.write({ f: 1, g: 2 }))).toEqual({ f: 1, g: 2 })
 })
 
-test('the schema "bytes" has a length prefix unless rawBytes is set, and JSON reads both forms', () => {
+test('the schema "bytes" has a length prefix unless rawBytes is set, and JSON rejects a value that it would write back with a prefix', () => {
   const [prefixed, raw] = [sdkCodec('"bytes"'), sdkCodec('"bytes"', { rawBytes: true })]
   const tea = Buffer.from('tea')
   expect([prefixed, raw].map((codec) => codec.write(tea).subarray(5).toString())).toEqual([
     '\x06tea',
     'tea',
   ])
-  for (const codec of [prefixed, raw]) {
-    expect(codec.read(codec.write(tea))).toEqual(tea)
-    expect(jsonCodec('"bytes"').read(codec.write(tea)).json).toBe('"tea"')
-  }
+  for (const codec of [prefixed, raw]) expect(codec.read(codec.write(tea))).toEqual(tea)
+  const json = jsonCodec('"bytes"')
+  expect(json.read(prefixed.write(tea)).json).toBe('"tea"')
+  // The second value starts with its remaining length, but not in the shortest encoding.
+  for (const value of [tea, Buffer.of(0x82, 0, 7)])
+    expect(() => json.read(raw.write(value))).toThrow('no length prefix')
   expect(() => prefixed.read(raw.write(tea))).toThrow('rawBytes: true')
 })
 
