@@ -330,6 +330,33 @@ test.runIf(hasBrowser)(
 )
 
 test.runIf(hasBrowser)(
+  'a schema of 1 MB, its diff and a list of 5,000 subjects render a bounded number of elements',
+  async () => {
+    const expectBounded = async (route: string, text: string): Promise<void> => {
+      await page.goto(`http://${address}/#/${route}`)
+      await page.getByText(text).first().waitFor()
+      expect(await page.locator('*').count(), route).toBeLessThan(4000)
+    }
+    for (const prefix of ['a', 'b']) {
+      const symbols = Array.from({ length: 9500 }, (_, at) => `${prefix}${at}`.padEnd(100, '_'))
+      const text = JSON.stringify({ type: 'enum', name: 'Big', symbols, default: symbols[0] })
+      await client.admin.schemas.register('big-value', { text })
+    }
+    await expectBounded('schemas/big-value', 'Show more')
+    await expectBounded('schemas/big-value/compare', 'too many lines to align')
+    // Registering this many subjects takes too long, so the list repeats a row of the node's response.
+    const { registry, subjects } = await api.call('GET /subjects')
+    const rows = Array.from({ length: 5000 }, (_, at) => ({ ...subjects[0], subject: `s${at}` }))
+    await page.route(/\/api\/v1\/subjects(\?|$)/, async (route) =>
+      route.fulfill({ json: { registry, subjects: rows } }),
+    )
+    await expectBounded('schemas', '100 of 5,000')
+    await page.unrouteAll()
+    await page.goto('about:blank')
+  },
+)
+
+test.runIf(hasBrowser)(
   'a user with limited ACLs sees only the subjects of its topics, and is told what it may not do',
   async () => {
     await logIn('reader')

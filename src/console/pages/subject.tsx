@@ -4,6 +4,7 @@ import { useRef } from 'preact/hooks'
 import type { SubjectView } from '../../core/web/schema-views.ts'
 import { Loaded, PageHeader, ResourceLink, Section } from '../components/basics.tsx'
 import { Table } from '../components/table.tsx'
+import { Tiles } from '../components/tiles.tsx'
 import { counted, escapeControls } from '../format.ts'
 import { link, route, updateQuery } from '../route.ts'
 import { SchemaCard } from '../schemas/schema-card.tsx'
@@ -90,32 +91,26 @@ function Summary({ view }: { readonly view: SubjectView }): VNode {
   const live = versions.filter(({ isDeleted }) => !isDeleted)
   const deletedCount = versions.length - live.length
   const tiles = [
-    [
-      'Format',
-      typeNames[selected.type],
-      mode === 'READWRITE' ? '' : `The subject is in mode ${mode}.`,
-    ],
-    [
-      'Latest version',
-      live.at(-1)?.version ?? 'none',
-      `${counted(live.length, 'version')}${deletedCount > 0 ? `, ${deletedCount} deleted` : ''}`,
-    ],
-    [
-      `Compatibility (${hasOwnCompatibility ? 'set for this subject' : 'global'})`,
-      compatibility,
-      levelMeanings[compatibility],
-    ],
+    {
+      label: 'Format',
+      value: typeNames[selected.type],
+      detail: mode === 'READWRITE' ? '' : `The subject is in mode ${mode}.`,
+    },
+    {
+      label: 'Latest version',
+      value: String(live.at(-1)?.version ?? 'none'),
+      detail: `${counted(live.length, 'version')}${deletedCount > 0 ? `, ${deletedCount} deleted` : ''}`,
+    },
+    {
+      label: `Compatibility (${hasOwnCompatibility ? 'set for this subject' : 'global'})`,
+      value: compatibility,
+      detail: levelMeanings[compatibility],
+    },
   ]
   return (
-    <ul class="subject-summary">
-      {tiles.map(([label, value, note]) => (
-        <li>
-          <span class="dim small">{label}</span>
-          <b>{value}</b>
-          <span class="dim small">{note}</span>
-        </li>
-      ))}
-    </ul>
+    <div class="subject-summary">
+      <Tiles tiles={tiles} />
+    </div>
   )
 }
 
