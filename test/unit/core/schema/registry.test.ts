@@ -101,14 +101,13 @@ test('an ID is never assigned to a second schema, and a compacted log replays to
 
 test('a schema that many subjects share is registered without a scan for each of them', () => {
   let visitedCount = 0
-  class CountingRegistry extends Registry {
-    override withId(id: number) {
-      const versions = super.withId(id)
-      visitedCount += versions.length
-      return versions
-    }
+  const registry = new Registry()
+  const withId = registry.withId.bind(registry)
+  registry.withId = (id) => {
+    const versions = withId(id)
+    visitedCount += versions.length
+    return versions
   }
-  const registry = new CountingRegistry()
   const schema: SchemaText = { type: 'AVRO', text: '"string"', references: [] }
   const subjectCount = 500
   for (let at = 0; at < subjectCount; at++) {
