@@ -167,7 +167,8 @@ export class Client {
    * Closes the consumers and queues, then flushes and closes the producers, so running handlers can still send. After
    * `timeoutMs` (default: 10 s without any acknowledgement) or when `signal` aborts, the producers close anyway:
    * unacknowledged records fail with `CLOSED`, and `close` rejects with the first error. A second call also waits.
-   * Inside a `run` handler it returns immediately, because closing waits for that handler.
+   * Inside a `run` handler it returns immediately, because closing waits for that handler. `timeoutMs` also limits the
+   * final commit of each group consumer.
    */
   async close(options: CallOptions = {}): Promise<void> {
     await this.#client.close(options)

@@ -31,6 +31,7 @@ import {
 } from '../topic-handle.ts'
 import { awaitTopic, awaitCluster } from '../cluster/topic-lookup.ts'
 import { combineSignals, type CombinedSignal } from '../cluster/deadline.ts'
+import { type CallOptions } from '../records.ts'
 import { type GroupConsumerOptions } from './group-options.ts'
 import { type GroupPartition } from './group-partition.ts'
 import { GroupSession } from './group-session.ts'
@@ -380,10 +381,11 @@ export class GroupConsumer {
    * Waits for in-flight records, commits processed offsets and leaves the group. A second call also waits. Inside a
    * `run` handler it returns immediately, and `run` resolves when closing completes. If some records were marked as
    * done, unmarked records count as in flight for up to `rebalanceTimeoutMs`; the record at which a loop exited counts
-   * for one second.
+   * for one second. If the cluster is unreachable, the commit is then retried for `requestTimeoutMs`, or for a shorter
+   * `timeoutMs` (at least 2 s). Records that are not committed by then are delivered again.
    */
-  async close(): Promise<void> {
-    await this.#session.close()
+  async close(options: Pick<CallOptions, 'timeoutMs'> = {}): Promise<void> {
+    await this.#session.close(this.#cluster.ignored.callOptionsOf('close', options))
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

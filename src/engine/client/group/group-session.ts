@@ -21,7 +21,8 @@ import { type SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type StartSpec } from '../consumer/fetcher.ts'
 import { FetchCollector } from '../consumer/fetch-collector.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
-import { combineSignals } from '../cluster/deadline.ts'
+import { combineSignals, deadlineOf, remainingMs } from '../cluster/deadline.ts'
+import { type CallOptions } from '../records.ts'
 import { OffsetCommitter } from './offset-committer.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { type GroupConsumerOptions, type GroupEvent } from './group-options.ts'
@@ -34,6 +35,8 @@ import { causeOfStall, refreshEndOffsets, StallDetector } from './stall-detector
 
 /** After their signal aborts, handlers get this long to finish before the partition is released anyway. */
 const stopGraceMs = 1000
+/** However short its timeout, `close` gives a healthy cluster this long for the final commit, and for the departure. */
+const closeMsMin = 2000
 
 /** Maximum interval between stall checks. */
 const stallCheckMsMax = 10_000
@@ -62,6 +65,7 @@ export class GroupSession implements MemberHost {
   readonly #lifecycle: Lifecycle
   readonly #coordinator: CoordinatorClient
   readonly #partitions = new Map<string, GroupPartition>()
+  readonly #commitsEnded = new AbortController()
   readonly #stalls: StallDetector
   readonly #byReader = new WeakMap<PartitionReader, GroupPartition>()
   #topicNames: readonly string[] = []
@@ -94,6 +98,7 @@ export class GroupSession implements MemberHost {
       membership: () => this.#member?.membership,
       partitions: () => this.#partitions.values(),
       timeoutMs: options.requestTimeoutMs,
+      signal: this.#commitsEnded.signal,
     })
   }
 
@@ -209,10 +214,11 @@ export class GroupSession implements MemberHost {
 
   /**
    * Releases all partitions, commits and leaves the group. A second call also waits. A call from one of this member's
-   * handlers does not, because closing waits for that handler.
+   * handlers does not, because closing waits for that handler. `timeoutMs` limits the commit and the departure
+   * together, and starts when the handlers have ended.
    */
-  async close(): Promise<void> {
-    this.#closing ??= this.#close()
+  async close({ timeoutMs = this.#options.requestTimeoutMs }: CallOptions = {}): Promise<void> {
+    this.#closing ??= this.#close(Math.max(closeMsMin, timeoutMs))
     if (!this.isCalledByHandler()) await this.#closing
   }
 
@@ -221,16 +227,24 @@ export class GroupSession implements MemberHost {
     return this.#cluster.ports.origins?.current().has(this) === true
   }
 
-  async #close(): Promise<void> {
+  async #close(timeoutMs: number): Promise<void> {
     await Promise.resolve() // `isClosed` is true from here on
     this.reading.fetcher.arrived.notify()
     this.#assigned = []
-    const all = [...this.#partitions.values()]
-    await Promise.all(all.map(async (partition) => this.#release(partition)))
+    const { clock } = this.#cluster.ports
+    const held = [...this.#partitions.values()].filter(isHeld)
+    const stops = held.map(async (partition) => this.#stopReading(partition))
+    const releases = held.map(async (partition, at) => this.#release(partition, stops[at]))
+    await Promise.all(stops)
+    const deadline = deadlineOf(clock, {}, Math.min(timeoutMs, this.#options.requestTimeoutMs))
+    const timer = clock.after(remainingMs(clock, deadline), () => {
+      this.#commitsEnded.abort()
+    })
+    await Promise.all(releases)
     const membership = this.#member?.membership
     this.#member?.stop.abort()
     try {
-      await membership?.leave(this.#options.requestTimeoutMs)
+      await membership?.leave(remainingMs(clock, deadline, closeMsMin))
     } catch (cause) {
       this.#cluster.ports.telemetry.log('warn', 'group-not-left', { cause })
     }
@@ -239,6 +253,7 @@ export class GroupSession implements MemberHost {
     for (const name of this.#topicNames) this.#cluster.release(name)
     await this.reading.fetcher.close()
     await work
+    timer.cancel()
   }
 
   #join(): void {
@@ -334,7 +349,7 @@ export class GroupSession implements MemberHost {
     const assignedKeys = new Set(this.#assigned.map(keyOf))
     for (const [key, partition] of this.#partitions) {
       const isAssigned = assignedKeys.has(key) && this.#topicNames.includes(partition.reader.topic)
-      if (!isAssigned && partition.phase !== 'leaving') {
+      if (!isAssigned && isHeld(partition)) {
         this.#lifecycle.spawn('let-go', async () => this.#release(partition))
       }
     }
@@ -443,8 +458,8 @@ export class GroupSession implements MemberHost {
     return startSpecOf(this.#options.from)
   }
 
-  async #release(partition: GroupPartition): Promise<void> {
-    if (partition.phase === 'leaving' || partition.phase === 'lost') return
+  /** Stops delivering the partition's records, and waits for those in flight. */
+  async #stopReading(partition: GroupPartition): Promise<void> {
     partition.revoke()
     this.reading.fetcher.remove(partition.reader)
     this.#updateReaders()
@@ -462,6 +477,10 @@ export class GroupSession implements MemberHost {
       }
     }
     this.#hasLostWork ||= !partition.isIdle()
+  }
+
+  async #release(partition: GroupPartition, stopped = this.#stopReading(partition)): Promise<void> {
+    await stopped
     await this.#flush()
     const key = keyOf({ topicId: partition.topicId, partition: partition.reader.partition })
     if (this.#partitions.get(key) !== partition) return
@@ -522,4 +541,9 @@ function listsOf(partitions: readonly AssignedPartition[]): readonly TopicPartit
   for (const [, { topicId, partition }] of [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)))
     byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), partition])
   return [...byTopic].map(([topicId, inTopic]) => ({ topicId, partitions: inTopic }))
+}
+
+/** Whether the partition has been neither released nor lost. */
+function isHeld({ phase }: GroupPartition): boolean {
+  return phase !== 'leaving' && phase !== 'lost'
 }

@@ -21,6 +21,8 @@ export interface CommitDeps {
   readonly membership: () => Membership | undefined
   readonly partitions: () => Iterable<GroupPartition>
   readonly timeoutMs: number
+  /** Cancels the commit in flight, and all later ones. */
+  readonly signal: AbortSignal
 }
 
 interface DueCommit {
@@ -116,7 +118,7 @@ export class OffsetCommitter {
   }
 
   async #commitDue(errors: CommitErrors): Promise<void> {
-    const { calls, ports, timeoutMs } = this.#deps
+    const { calls, ports, timeoutMs, signal } = this.#deps
     const atMs = ports.clock.nowMs() + timeoutMs
     for (;;) {
       // After a seek, a committed offset may move backward. Such partitions get a separate request, so that the others
@@ -142,7 +144,7 @@ export class OffsetCommitter {
         commitNumber: this.nextNumber(),
         ...(!hasRewind && { onlyForward: true as const }),
       }
-      const outcome = await calls.request('commit-offsets', request, { atMs })
+      const outcome = await calls.request('commit-offsets', request, { atMs, signal })
       if (outcome.ok) {
         applyResponse(due, outcome.value, errors)
         if (due.length === all.length) return

@@ -383,3 +383,39 @@ describe.each(Object.entries({ ...runners, ...loops }))('%s', (_runner, run) => 
     },
   )
 })
+
+test.each([
+  ['consumer.run', { timeoutMs: 2000 }, 2000],
+  ['consumer.run', {}, 30_000],
+  ['queue.run', {}, 14_000],
+])('in an outage, client.close ends %s with %j within about %i ms', async (runner, limit, ms) => {
+  await using fixture = await start(['a'])
+  const { client, cluster } = fixture
+  let isDown = false
+  const handler = async (): Promise<void> => {
+    await cluster.kill(1)
+    isDown = true
+  }
+  const running = runners[runner]?.(client, handler, {}).catch(() => undefined)
+  await cluster.waitUntil(() => isDown)
+  // A periodic commit is in flight by then.
+  const killedAtMs = cluster.nowMs()
+  await cluster.waitUntil(() => cluster.nowMs() > killedAtMs + 6000)
+  const sinceMs = cluster.nowMs()
+  await Promise.all([client.close(limit).catch(() => undefined), running])
+  expect(cluster.nowMs() - sinceMs).toBeLessThan(ms + 3000)
+})
+
+test('client.close commits the record of a handler that outlasts its timeoutMs', async () => {
+  await using fixture = await start(['a'])
+  const { client, cluster } = fixture
+  let startedAtMs: number | undefined
+  const running = client.consumer(member).run('jobs', async () => {
+    const atMs = (startedAtMs = cluster.nowMs())
+    await cluster.waitUntil(() => cluster.nowMs() > atMs + 5000)
+  })
+  await cluster.waitUntil(() => startedAtMs !== undefined)
+  await Promise.all([client.close({ timeoutMs: 0 }), running])
+  const { partitions } = await cluster.client().admin.groups.describe('g')
+  expect(partitions).toMatchObject([{ committed: 1 }])
+})
