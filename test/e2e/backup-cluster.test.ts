@@ -18,6 +18,7 @@ let directory: string
 let store: readonly string[]
 let running: TemporaryCluster | undefined
 let pointId: string
+let ordersId: string
 
 async function start(adminPassword: string, ...more: readonly string[]): Promise<TemporaryCluster> {
   await running?.[Symbol.asyncDispose]()
@@ -32,6 +33,7 @@ async function start(adminPassword: string, ...more: readonly string[]): Promise
     `remote.log.storage.url=${store[1] ?? ''}`,
     'backup.topics=.*',
     'backup.interval.ms=300',
+    'audit.log.topic=audit',
   ]
   running = await startTemporaryCluster({ nodeCount: 1, set: [...set, ...more] })
   return running
@@ -53,9 +55,8 @@ async function statusOf(): Promise<readonly { id: string; atMs: number; credenti
 
 async function fileEndingIn(suffix: string): Promise<string> {
   const names = await readdir(join(directory, 'store'), { recursive: true })
-  const name = names.find(
-    (one) => one.includes(pointId.split('/')[0] ?? '') && one.endsWith(suffix),
-  )
+  const owner = ['.records', '.manifest'].includes(suffix) ? ordersId : pointId.split('/')[0]
+  const name = names.find((one) => one.includes(owner ?? '') && one.endsWith(suffix))
   return join(directory, 'store', name ?? '')
 }
 
@@ -89,8 +90,14 @@ test('status and the metric show the age of the newest restore point', async () 
   await client.admin.users.set('ann', 'her password')
   await client.admin.acls.add([
     { principal: 'User:ann', resourceType: 'topic', name: 'orders', operation: 'write' },
+    { principal: 'User:ann', resourceType: 'topic', name: 'audit', operation: 'read' },
   ])
   await client.producer().send('orders', { value: 'first' })
+  ordersId = (await client.admin.describeTopic('orders')).id
+  await until('the audit log has a record', 60_000, async () => {
+    const [end] = await client.admin.listOffsets('audit', { type: 'latest' }).catch(() => [])
+    return (end?.offset ?? 0) > 0 || undefined
+  })
   const writtenAtMs = Date.now()
   await until('a restore point has the record', 60_000, async () =>
     (await statusOf()).find(({ atMs }) => atMs > writtenAtMs),
@@ -104,7 +111,7 @@ test('status and the metric show the age of the newest restore point', async () 
   pointId = (await statusOf())[0]?.id ?? ''
   expect(await sluice(['backup', 'status', ...store, '--max-age', '1ms'])).toMatchObject({
     status: 1,
-    stdout: expect.stringMatching(/RESTORE POINT.*\n.* 1 +\d+ bytes +encrypted/) as unknown,
+    stdout: expect.stringMatching(/RESTORE POINT.*\n.* 2 +[\d.]+ \w+ +encrypted/) as unknown,
     stderr: expect.stringContaining('The newest restore point is') as unknown,
   })
   const document = await readFile(await fileEndingIn('.point'), 'utf8')
@@ -154,10 +161,14 @@ test('one command restores users, ACLs and records into a new cluster that alrea
   const restored = await cli(...restore, '--key-file', 'key', '--json')
   expect(JSON.parse(restored.stdout)).toMatchObject({
     point: pointId,
-    topics: ['orders'],
-    aclCount: 1,
+    topics: ['audit', 'orders'],
+    aclCount: 2,
   })
   await using ann = clientOf('ann', 'her password')
+  // The new cluster writes its own audit log, so the old one has another name, with the same ACLs.
+  const oldAudit = /restored as (audit-until-\w+)/.exec(restored.stdout)?.[1] ?? ''
+  const [auditEnd] = await ann.admin.listOffsets(oldAudit, { type: 'latest' })
+  expect(auditEnd?.offset).toBeGreaterThan(0)
   await ann.producer().send('orders', { value: 'second' })
   await expect(ann.admin.deleteTopic('orders')).rejects.toMatchObject({
     code: 'TOPIC_AUTHORIZATION_FAILED',

@@ -14,7 +14,7 @@ import { readRecords, type RecordView } from '../record/batch-reader.ts'
 import { partitionKey } from '../replica/fetch-session.ts'
 import { decodeShare, encodeShare, initialShare } from '../replica/share/saved-share.ts'
 import { keyTypes } from '../schedule/records.ts'
-import { type GroupsDocument, type PointTopic } from './restore-point.ts'
+import { type GroupsDocument, type PointDocument, type PointTopic } from './restore-point.ts'
 
 /** The ID of each restored topic, by its ID in the restore point. */
 export type NewTopicIds = ReadonlyMap<string, TopicId>
@@ -108,4 +108,17 @@ export function restoredShares(
       return { topicId, partition: copy.partition, startOffset, state }
     })
   })
+}
+
+/** Renames a topic. Its literal ACLs are copied, so that the new name is neither more nor less accessible. */
+export function withRenamedTopic(document: PointDocument, from: string, to: string): PointDocument {
+  const acls = document.acls.filter(
+    ({ resourceType, patternType, name }) =>
+      resourceType === 'topic' && patternType === 'literal' && name === from,
+  )
+  return {
+    ...document,
+    topics: document.topics.map((topic) => (topic.name === from ? { ...topic, name: to } : topic)),
+    acls: [...document.acls, ...acls.map((acl) => ({ ...acl, name: to }))],
+  }
 }

@@ -12,12 +12,18 @@ import { type TopicId } from '../../base/id.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
 import { type CredentialsDocument, type PointTopic } from '../../core/backup/restore-point.ts'
-import { hasTopicIds, restoredShares, withNewTopicIds } from '../../core/backup/restored-state.ts'
+import {
+  hasTopicIds,
+  restoredShares,
+  withNewTopicIds,
+  withRenamedTopic,
+} from '../../core/backup/restored-state.ts'
 import { isQuotaEntity } from '../../core/config/client-quotas.ts'
 import { clusterRestoreKey, seriesKey } from '../../core/config/settings/backup-settings.ts'
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
 import { type Admin } from '../client/admin/admin.ts'
 import { alterShareOffsets } from '../client/admin/alter-share-offsets.ts'
+import { auditTopicOf } from '../client/admin/audit-topic-name.ts'
 import { CoordinatorClient } from '../client/cluster/coordinator-client.ts'
 import { SluiceError } from '../client/errors.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -89,7 +95,17 @@ export async function restoreCluster(
   from: { readonly backups: BackupReader; readonly point: RestorePoint },
   options: ClusterRestoreOptions,
 ): Promise<readonly NotRestored[]> {
-  return new ClusterRestore(client, from, options).run()
+  // The cluster audits the restore itself, so its audit topic exists before any topic can be copied.
+  const { backups, point } = from
+  const audit = await auditTopicOf(client.admin)
+  if (!point.document.topics.some(({ name }) => name === audit))
+    return new ClusterRestore(client, from, options).run()
+  const time = new Date(point.atMs).toISOString().replaceAll(/[-:]|\.\d+/g, '')
+  const name = `${audit}-until-${time}`
+  const renamed = { ...point, document: withRenamedTopic(point.document, audit, name) }
+  const notRestored = await new ClusterRestore(client, { backups, point: renamed }, options).run()
+  const message = `Topic ${audit} is the audit log of this cluster, so that of the source cluster was restored as ${name}.`
+  return [...notRestored, { kind: 'topics', names: [audit], message }]
 }
 
 class ClusterRestore {

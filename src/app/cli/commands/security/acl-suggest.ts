@@ -5,6 +5,7 @@
 import { type Command } from 'commander'
 import { textOf } from '../../../../base/bytes.ts'
 import { Suggestions } from '../../../../core/access/suggestions.ts'
+import { auditTopicOf } from '../../../../engine/client/admin/audit-topic-name.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
@@ -55,10 +56,7 @@ async function exists({ admin }: Client, topic: string): Promise<boolean> {
 }
 
 async function auditTopic({ admin }: Client): Promise<string> {
-  const { brokers } = await admin.describeCluster()
-  const serving = brokers.find(({ isFenced }) => !isFenced)
-  const entries = await admin.describeConfig({ type: 'broker', name: String(serving?.id ?? '') })
-  const topic = entries.find(({ key }) => key === 'audit.log.topic')?.value ?? ''
+  const topic = await auditTopicOf(admin)
   if (topic !== '') return topic
   throw new CommandError(
     'FAILED',
