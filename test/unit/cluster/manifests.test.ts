@@ -2,7 +2,7 @@
  * Checks that the Kubernetes, Docker and systemd files in `cluster/` are valid, both for those programs and for Sluice.
  */
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
+import { lstatSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Command } from 'commander'
@@ -80,10 +80,19 @@ test('the Kubernetes manifest contains the current scripts of the Helm chart', (
     expect(text, name).toBe(readFileSync(`cluster/helm/sluice/scripts/${name}`, 'utf8'))
 })
 
-test('the Helm chart links to the alert rules', () => {
-  expect(realpathSync('cluster/helm/sluice/files/alerts.yaml')).toBe(
-    realpathSync('cluster/monitoring/alerts.yaml'),
+// npm leaves symbolic links out of a package, and Helm reads only files inside the chart.
+test('the Helm chart has a copy of the alert rules', () => {
+  const copy = 'cluster/helm/sluice/files/alerts.yaml'
+  expect(lstatSync(copy).isFile()).toBe(true)
+  expect(readFileSync(copy, 'utf8'), `Copy cluster/monitoring/alerts.yaml to ${copy}`).toBe(
+    readFileSync('cluster/monitoring/alerts.yaml', 'utf8'),
   )
+})
+
+test('the Helm chart has the version of the package', () => {
+  const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
+  const chart: unknown = parse(readFileSync('cluster/helm/sluice/Chart.yaml', 'utf8'))
+  expect(chart).toMatchObject({ version, appVersion: version })
 })
 
 test.each([

@@ -1,1 +1,134 @@
-../../../monitoring/alerts.yaml
+# Prometheus alerting rules. `for` suppresses transient conditions, such as a restart or an election.
+# runbook_url is a path in the Sluice package: see docs/operations/alerts.md. Write thresholds in seconds as MINUTES * 60.
+groups:
+  - name: sluice
+    rules:
+      - alert: SluicePartitionsOffline
+        expr: max(kafka_controller_kafkacontroller_offlinepartitionscount) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: Partitions have no leader and are unavailable for reads and writes.
+          action: Start the brokers that host their replicas; sluice topic describe --unavailable lists the partitions.
+          runbook_url: docs/operations/troubleshooting.md#a-partition-is-offline
+      - alert: SluiceNoController
+        # If no node responds, the metric is absent, which counts as no active controller.
+        expr: (sum(kafka_controller_kafkacontroller_activecontrollercount) or vector(0)) != 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster has no active controller, so leader failover is not possible.
+          action: Start controllers until a majority is running; sluice quorum status shows them.
+          runbook_url: docs/operations/troubleshooting.md#no-controller-is-active
+      - alert: SluiceWritesRefused
+        expr: sum(kafka_server_replicamanager_underminisrpartitioncount) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Partitions reject writes with acks=all, because their ISR is smaller than min.insync.replicas.
+          action: Start the brokers that host the other replicas.
+          runbook_url: docs/operations/troubleshooting.md#writes-fail-or-time-out
+      - alert: SluiceUnderReplicated
+        expr: sum(kafka_server_replicamanager_underreplicatedpartitions) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Partitions are under-replicated. One more failure may stop writes.
+          action: Look for a broker that is down, slow or out of disk space; sluice topic describe --under-replicated lists the partitions.
+          runbook_url: docs/operations/troubleshooting.md#replicas-are-out-of-sync
+      - alert: SluiceDiskFull
+        expr: min(sluice_log_directory_takes_records) < 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A log directory rejects writes, because its disk is full or has failed.
+          action: Shorten retention or add disk space; sluice logdirs shows the directories.
+          runbook_url: docs/operations/full-disk.md
+      - alert: SluiceDiskFilling
+        # Writes stop at the reserve, not at 0. A trend counts only once half of the disk is used.
+        expr: |
+          sluice_log_directory_free_bytes - sluice_log_directory_reserve_bytes < 0.1 * sluice_log_directory_total_bytes
+          or (
+            predict_linear(sluice_log_directory_free_bytes[1h], 240 * 60) < sluice_log_directory_reserve_bytes
+            and sluice_log_directory_free_bytes < 0.5 * sluice_log_directory_total_bytes
+          )
+          or sluice_metadata_directory_free_bytes < 0.1 * sluice_metadata_directory_total_bytes
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The disk of {{ $labels.directory }} on {{ $labels.instance }} is nearly full, or will be within 4 hours.
+          action: Shorten retention or add disk space; sluice logdirs list shows the largest replicas.
+          runbook_url: docs/operations/alerts.md#a-disk-is-filling
+      - alert: SluiceConsumerLag
+        # Compares the lag with the group's own rate. The node's labels are dropped, because the coordinator may move.
+        # Transaction markers leave a small lag in a group that has read everything.
+        expr: |
+          sum without (partition) (
+            (max without (instance, pod, process) (kafka_consumergroup_lag) > 10)
+            > (
+              max without (instance, pod, process) (kafka_consumergroup_current_offset)
+              - max without (instance, pod, process) (kafka_consumergroup_current_offset offset 10m)
+            )
+          )
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.consumergroup }} has stopped, or is more than 10 minutes behind on {{ $labels.topic }}.
+          action: Check that its consumers run and commit; sluice group describe shows the members and offsets.
+          runbook_url: docs/operations/alerts.md#a-consumer-group-is-behind
+      - alert: SluiceCertificateExpiring
+        expr: min without (process) (sluice_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A certificate in the {{ $labels.store }} of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days, or has expired.
+          action: Replace the file. The node loads it without a restart.
+          runbook_url: docs/operations/alerts.md#a-certificate-is-expiring
+      - alert: SluiceObjectStoreFailing
+        expr: sluice_object_store_failing_seconds > 0 or sluice_object_store_affected_topics > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: Tiered storage does not work on {{ $labels.instance }}. Uploads and remote reads may fail.
+          action: Check the store and its credentials; sluice doctor shows the error and the affected topics.
+          runbook_url: docs/operations/alerts.md#the-object-store-is-failing
+      - alert: SluiceUploadLag
+        expr: sluice_object_store_upload_lag_seconds > 30 * 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Records on {{ $labels.instance }} have been waiting for their upload for more than 30 minutes.
+          action: Look for a failing store, an upload rate limit or an open transaction; sluice doctor shows the backlog.
+          runbook_url: docs/operations/alerts.md#uploads-are-behind
+      - alert: SluiceBackupStale
+        expr: min(sluice_backup_restore_point_age_seconds) > 3 * max(sluice_backup_interval_seconds)
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The newest restore point is older than three backup intervals.
+          action: Look for restore-point-failed in the brokers' logs; sluice backup status shows the newest restore point.
+          runbook_url: docs/operations/alerts.md#backups-are-stale
+      - alert: SluiceMirrorStopped
+        expr: max without (instance, pod, process, partition) (sluice_mirror_stopped) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Mirroring of {{ $labels.topic }} has stopped and will not resume automatically.
+          action: Restart or promote the topic; sluice mirror status shows the reason.
+          runbook_url: docs/operations/alerts.md#a-mirror-has-stopped
+      - alert: SluiceMirrorWaiting
+        expr: max without (instance, pod, process, partition) (sluice_mirror_waiting) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Mirroring of {{ $labels.topic }} cannot read from the source or write to this cluster.
+          action: Check the source and its credentials; sluice mirror status shows the reason.
+          runbook_url: docs/operations/alerts.md#a-mirror-is-waiting
+      - alert: SluiceMirrorLag
+        expr: max without (instance, pod, process, partition) (sluice_mirror_lag_seconds) > 15 * 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The mirror of {{ $labels.topic }} is more than 15 minutes behind its source.
+          action: Raise the throttle or add bandwidth; sluice mirror status shows the lag of each topic.
+          runbook_url: docs/operations/alerts.md#a-mirror-is-behind

@@ -19,9 +19,6 @@ spec:
 {{- end }}
 {{- if .Values.prometheusRule.enabled }}
 {{- $rules := .Files.Get "files/alerts.yaml" | fromYaml }}
-{{- if not $rules.groups }}
-  {{- fail "The chart's files/alerts.yaml is a symbolic link, which this copy has lost. Copy cluster/monitoring/alerts.yaml there." }}
-{{- end }}
 {{- /* The rules describe one cluster. Restrict every metric to this release, so that several can share a Prometheus. */}}
 {{- $metric := `\b((?:kafka|sluice|process|nodejs)_\w+|up)` }}
 {{- range $rules.groups }}
