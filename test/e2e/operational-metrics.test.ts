@@ -188,6 +188,19 @@ test('the certificate expiry follows a renewal, without a new connection', async
   await expect.poll(async () => daysLeft('keystore'), polling).toBe(90)
 })
 
+test('a connection over the quota connection_creation_rate is counted as rejected', async () => {
+  await root.admin.quotas.set({ ip: '127.0.0.1' }, { connection_creation_rate: 1 })
+  const series = 'sluice_rejected_connections_total{listener="CLIENT",reason="quota"}'
+  const connectAndCount = async (): Promise<number> => {
+    const socket = connect(Number(running.bootstrap.split(':')[1]), '127.0.0.1')
+    await once(socket, 'connect')
+    socket.destroy()
+    return valueOf(series)
+  }
+  expect(await valueOf(series)).toBe(0)
+  await expect.poll(connectAndCount, polling).toBeGreaterThan(0)
+})
+
 test('no label value is chosen by a client, and every label is in the catalog', async () => {
   // The tests above sent user names, client IDs, a mechanism, a topic and a group that all start with `chosen`.
   const text = await scrape()

@@ -123,6 +123,26 @@ describe.runIf(isEnabled && hasS3Server() && process.getuid?.() === 0)('on one n
     await expectFiring(prometheus)
   })
 
+  test('an unavailable object store fires the backup alert, until a restore point is taken', async () => {
+    const cluster = { type: 'cluster', name: '' } as const
+    await client.admin.alterConfig(cluster, {
+      'backup.topics': 'orders',
+      'backup.interval.ms': '1000',
+    })
+    const stale = async () =>
+      prometheus.query('ALERTS{alertname="SluiceBackupStale",alertstate="firing"}')
+    await expect
+      .poll(async () => prometheus.query('sluice_backup_interval_seconds'), polling)
+      .not.toEqual([])
+    await expectFiring(prometheus)
+    store.faults = () => 'busy'
+    await expect.poll(stale, polling).not.toEqual([])
+    store.faults = () => undefined
+    await expectFiring(prometheus)
+    // Backups stay enabled for the dashboard's queries.
+    await client.admin.alterConfig(cluster, { 'backup.interval.ms': undefined })
+  })
+
   test('a throttled mirror, a lost source and a recreated topic fire the mirror alerts', async () => {
     await using from = new Client({ bootstrap: source.bootstrap })
     await from.admin.createTopic('mirrored', { partitions: 1 })

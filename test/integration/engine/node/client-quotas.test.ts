@@ -32,6 +32,7 @@ function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) 
   for (const one of set) change(...one)
   const time = { nowMs: 100 * second }
   const pauses: number[] = []
+  const throttled: (readonly [string, number])[] = []
   const clock = {
     nowMs: () => time.nowMs,
     wallMs: () => 0,
@@ -56,6 +57,7 @@ function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) 
     image: () => controller.image(),
     viewer: { nodeId: 1, settings: settingsWith({ 'num.partitions': 3 }) },
     isTrusted: ({ principal }) => principal === 'User:node',
+    onThrottled: (quota, ms) => throttled.push([quota, ms]),
   }).wrap(handler)
   const send = async (
     api: ApiName,
@@ -69,6 +71,7 @@ function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) 
   return {
     time,
     pauses,
+    throttled,
     change,
     handled,
     ask: send,
@@ -235,3 +238,20 @@ test('an old client has all topics created and is then throttled, and a client t
     ok: true,
   })
 })
+
+const manyTopics = topics(...Array.from({ length: 10 }, (_, index) => `t${index}`))
+
+test.each([
+  ['producer_byte_rate', '1000', 'produce', undefined],
+  ['consumer_byte_rate', '100', 'fetch', undefined],
+  ['request_percentage', '10', 'metadata', undefined],
+  ['controller_mutation_rate', '1', 'create-topics', manyTopics],
+] as const)(
+  'throttling by %s is reported once for the metrics',
+  async (key, value, api, request) => {
+    const { ask: send, pauses, pause: throttle, throttled } = quotas([user('ann'), key, value])
+    await send(api, { throttle, costMs: 150 }, request)
+    expect(pauses).toHaveLength(1)
+    expect(throttled).toEqual([[key, pauses[0]]])
+  },
+)
