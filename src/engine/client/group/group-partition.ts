@@ -1,6 +1,7 @@
 /**
  * The state of one partition while it is assigned to a group member: which records are delivered, done and committed.
  */
+import { type Clock } from '../../ports/clock.ts'
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { CommitTracker } from '../../../core/client/commit-tracker.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
@@ -15,6 +16,9 @@ import { type StartSpec } from '../consumer/fetcher.ts'
  * - `lost`: another member may own the partition, so nothing can be committed.
  */
 export type PartitionPhase = 'starting' | 'reading' | 'leaving' | 'lost'
+
+/** After their signal aborts, handlers get this long to finish before the partition is released anyway. */
+export const stopGraceMs = 1000
 
 /** The member that owns the partition. */
 export interface PartitionHolder {
@@ -187,6 +191,23 @@ export class GroupPartition {
     const hasExited = (): boolean =>
       this.#tracker.unfinishedCount === 1 && this.#tracker.firstUnfinished === this.#exitedAt
     return this.#idle.until(() => this.isIdle() || hasExited(), wait)
+  }
+
+  /** Waits for the records in flight. After the timeout, aborts their handlers and waits `stopGraceMs` longer. */
+  async drain(
+    timeout: { readonly clock: Clock; readonly ms: number },
+    isClosing: boolean,
+  ): Promise<void> {
+    // Until `close`, the record at which a loop was left may be worked on in a transaction.
+    await (isClosing ? this.waitIdleOrExited({ timeout }) : this.waitIdle({ timeout }))
+    if (this.isIdle()) return
+    this.stop()
+    await this.waitIdle({ timeout: { ...timeout, ms: stopGraceMs } })
+  }
+
+  /** Whether the partition has been neither released nor lost. */
+  isHeld(): boolean {
+    return this.phase !== 'leaving' && this.phase !== 'lost'
   }
 
   /** Stops delivery, and lets records in progress finish. */

@@ -26,15 +26,13 @@ import { type CallOptions } from '../records.ts'
 import { OffsetCommitter } from './offset-committer.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { type GroupConsumerOptions, type GroupEvent } from './group-options.ts'
-import { GroupPartition } from './group-partition.ts'
+import { GroupPartition, stopGraceMs } from './group-partition.ts'
 import { TransactionalOffsets } from './transactional-offsets.ts'
 import { ConsumerProtocol, type MemberHost } from './consumer-protocol.ts'
 import { Membership } from './membership.ts'
 import { readStableOffsets } from './stable-offsets.ts'
 import { causeOfStall, refreshEndOffsets, StallDetector } from './stall-detector.ts'
 
-/** After their signal aborts, handlers get this long to finish before the partition is released anyway. */
-const stopGraceMs = 1000
 /** However short its timeout, `close` gives a healthy cluster this long for the final commit, and for the departure. */
 const closeMsMin = 2000
 
@@ -65,7 +63,6 @@ export class GroupSession implements MemberHost {
   readonly #lifecycle: Lifecycle
   readonly #coordinator: CoordinatorClient
   readonly #partitions = new Map<string, GroupPartition>()
-  readonly #commitsEnded = new AbortController()
   readonly #stalls: StallDetector
   readonly #byReader = new WeakMap<PartitionReader, GroupPartition>()
   #topicNames: readonly string[] = []
@@ -98,7 +95,6 @@ export class GroupSession implements MemberHost {
       membership: () => this.#member?.membership,
       partitions: () => this.#partitions.values(),
       timeoutMs: options.requestTimeoutMs,
-      signal: this.#commitsEnded.signal,
     })
   }
 
@@ -232,14 +228,12 @@ export class GroupSession implements MemberHost {
     this.reading.fetcher.arrived.notify()
     this.#assigned = []
     const { clock } = this.#cluster.ports
-    const held = [...this.#partitions.values()].filter(isHeld)
+    const held = [...this.#partitions.values()].filter((partition) => partition.isHeld())
     const stops = held.map(async (partition) => this.#stopReading(partition))
     const releases = held.map(async (partition, at) => this.#release(partition, stops[at]))
     await Promise.all(stops)
     const deadline = deadlineOf(clock, {}, Math.min(timeoutMs, this.#options.requestTimeoutMs))
-    const timer = clock.after(remainingMs(clock, deadline), () => {
-      this.#commitsEnded.abort()
-    })
+    const timer = this.commits.cancelAfter(remainingMs(clock, deadline))
     await Promise.all(releases)
     const membership = this.#member?.membership
     this.#member?.stop.abort()
@@ -349,7 +343,7 @@ export class GroupSession implements MemberHost {
     const assignedKeys = new Set(this.#assigned.map(keyOf))
     for (const [key, partition] of this.#partitions) {
       const isAssigned = assignedKeys.has(key) && this.#topicNames.includes(partition.reader.topic)
-      if (!isAssigned && isHeld(partition)) {
+      if (!isAssigned && partition.isHeld()) {
         this.#lifecycle.spawn('let-go', async () => this.#release(partition))
       }
     }
@@ -463,19 +457,9 @@ export class GroupSession implements MemberHost {
     partition.revoke()
     this.reading.fetcher.remove(partition.reader)
     this.#updateReaders()
-    if (this.tracksCompletion && !partition.isIdle()) {
-      const { clock } = this.#cluster.ports
-      const within = (ms: number) => ({ timeout: { clock, ms } })
-      const rebalanceWait = within(this.#options.rebalanceTimeoutMs)
-      // Until `close`, the record at which a loop was left may be worked on in a transaction.
-      await (this.isClosed
-        ? partition.waitIdleOrExited(rebalanceWait)
-        : partition.waitIdle(rebalanceWait))
-      if (!partition.isIdle()) {
-        partition.stop()
-        await partition.waitIdle(within(stopGraceMs))
-      }
-    }
+    const { clock } = this.#cluster.ports
+    const timeout = { clock, ms: this.#options.rebalanceTimeoutMs }
+    if (this.tracksCompletion && !partition.isIdle()) await partition.drain(timeout, this.isClosed)
     this.#hasLostWork ||= !partition.isIdle()
   }
 
@@ -541,9 +525,4 @@ function listsOf(partitions: readonly AssignedPartition[]): readonly TopicPartit
   for (const [, { topicId, partition }] of [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)))
     byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), partition])
   return [...byTopic].map(([topicId, inTopic]) => ({ topicId, partitions: inTopic }))
-}
-
-/** Whether the partition has been neither released nor lost. */
-function isHeld({ phase }: GroupPartition): boolean {
-  return phase !== 'leaving' && phase !== 'lost'
 }

@@ -7,6 +7,7 @@
  */
 import { type Offset } from '../../../base/id.ts'
 import { type CommitOffsetsResponse } from '../../../core/api/group-offsets.ts'
+import { type Timer } from '../../ports/clock.ts'
 import { endWith } from '../../ports/tracer.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { type ClientPorts } from '../cluster/cluster-view.ts'
@@ -21,8 +22,6 @@ export interface CommitDeps {
   readonly membership: () => Membership | undefined
   readonly partitions: () => Iterable<GroupPartition>
   readonly timeoutMs: number
-  /** Cancels the commit in flight, and all later ones. */
-  readonly signal: AbortSignal
 }
 
 interface DueCommit {
@@ -40,6 +39,7 @@ export const epochWaitMs = 1000
 export class OffsetCommitter {
   readonly #deps: CommitDeps
   readonly #coalescer: Coalescer
+  readonly #cancel = new AbortController()
   #commitCount = 0
   /**
    * For each open transaction that includes this member's offsets, the `done` marks that are deferred until it ends.
@@ -58,6 +58,13 @@ export class OffsetCommitter {
   /** Resolves when every record that is done now is committed, or its partition belongs to another member. */
   async flush(): Promise<void> {
     await this.#coalescer.run()
+  }
+
+  /** After `delayMs`, cancels the commit in flight and all later ones. */
+  cancelAfter(delayMs: number): Timer {
+    return this.#deps.ports.clock.after(delayMs, () => {
+      this.#cancel.abort()
+    })
   }
 
   /** Like `flush`, for one partition. Resolves with false if the partition belongs to another member. */
@@ -118,7 +125,8 @@ export class OffsetCommitter {
   }
 
   async #commitDue(errors: CommitErrors): Promise<void> {
-    const { calls, ports, timeoutMs, signal } = this.#deps
+    const { calls, ports, timeoutMs } = this.#deps
+    const { signal } = this.#cancel
     const atMs = ports.clock.nowMs() + timeoutMs
     for (;;) {
       // After a seek, a committed offset may move backward. Such partitions get a separate request, so that the others
