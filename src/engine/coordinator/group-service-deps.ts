@@ -14,6 +14,9 @@ import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type GroupHistory } from './group-history.ts'
 
+/** The commit timeout for writes that have no request deadline, like Kafka's `offsets.commit.timeout.ms`. */
+export const commitTimeoutMs = 5000
+
 export interface GroupServiceDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   /** Clock used to expire committed offsets. */

@@ -6,7 +6,6 @@
  * Invariants: no response reveals a record before it is committed. When the leadership ends, all delayed requests are
  * rejected with NOT_COORDINATOR.
  */
-import { Ages } from '../../base/ages.ts'
 import {
   type HeartbeatRequest,
   type HeartbeatResponse,
@@ -38,13 +37,11 @@ import {
   decideJoinConsumerGroup,
   decideLeaveConsumerGroup,
   decideSyncConsumerGroup,
-  mustRejoin,
 } from '../../core/coordinator/group/classic/classic-bridge.ts'
 import {
   type ClassicGroup,
   type ClassicGroupWrite,
 } from '../../core/coordinator/group/classic/classic-group.ts'
-import { decideRemoveMember } from '../../core/coordinator/group/consumer/consumer-decisions.ts'
 import { type ConsumerGroup } from '../../core/coordinator/group/consumer/consumer-group.ts'
 import { type Caller } from '../../core/coordinator/group/consumer/consumer-heartbeat.ts'
 import { groupTombstones } from '../../core/coordinator/group/group-admin.ts'
@@ -65,40 +62,29 @@ import {
 } from '../../core/coordinator/group/mirror-offsets.ts'
 import { type GroupRecord } from '../../core/coordinator/group/records.ts'
 import { type GroupDecision, type GroupsView, hasGroup } from '../../core/coordinator/group/view.ts'
-import { type StreamsGroup } from '../../core/coordinator/streams/streams-group.ts'
 import { decided } from '../../core/state-machine/state-machine.ts'
-import { sleep } from '../runtime/sleep.ts'
 import { type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
 import { ClassicGroupService, coordinatorMoved } from './classic-group-service.ts'
 import { EndedTransactions } from './ended-transactions.ts'
-import { type GroupServiceDeps } from './group-service-deps.ts'
+import { commitTimeoutMs, type GroupServiceDeps } from './group-service-deps.ts'
 import { HeartbeatHandler } from './heartbeat-handler.ts'
-import { type SessionEnd, Sessions } from './sessions.ts'
+import { MemberTracker } from './member-tracker.ts'
+import { OffsetExpiryTracker } from './offset-expiry-tracker.ts'
 import { rejectShareGroupId } from '../../core/coordinator/share/share-decisions.ts'
-import { type ShareGroup } from '../../core/coordinator/share/share-group.ts'
 import {
   type ShareGroupHeartbeatRequest,
   type ShareGroupHeartbeatResponse,
 } from '../../core/api/share-groups.ts'
-
-/** The commit timeout for writes that have no request deadline, like Kafka's `offsets.commit.timeout.ms`. */
-const commitTimeoutMs = 5000
-
-const removalReasons: Readonly<Record<SessionEnd, string>> = {
-  silent: 'its session timed out: it crashed, was stopped, or lost its connection',
-  late: 'it did not revoke its partitions or rejoin within its rebalance timeout',
-}
 
 export class GroupShardService {
   readonly #shard: CoordinatorShard<GroupStateMachine, GroupRecord>
   readonly #groups: GroupStateMachine
   readonly #deps: GroupServiceDeps
   readonly #classic: ClassicGroupService
-  readonly #sessions: Sessions
+  readonly #members: MemberTracker
   readonly #endedTransactions: EndedTransactions
   readonly #heartbeats: HeartbeatHandler
-  /** Tracks the age of committed offsets. */
-  readonly #ages = new Ages()
+  readonly #expiry: OffsetExpiryTracker
   /** By source cluster: the token that a mirror's commits must carry. A new coordinator has none, and so rejects all older commits. */
   readonly #mirrorFences = new Map<string, string>()
 
@@ -110,28 +96,29 @@ export class GroupShardService {
     this.#shard = shard
     this.#groups = groups
     this.#deps = deps
+    this.#expiry = new OffsetExpiryTracker(() => groups.ids(), deps.settings.offsetsRetentionMs)
     this.#endedTransactions = new EndedTransactions(deps.ports.clock)
     this.#classic = new ClassicGroupService({
       ...deps,
       store: async (groupId, group) => this.#persistClassicGroup(groupId, group),
     })
-    const { background } = deps
-    this.#sessions = new Sessions({
-      clock: deps.ports.clock,
-      wheel: deps.wheel,
-      onExpired: (groupId, memberId, why) => {
-        background.spawn('end-session', async () => this.#removeMember(groupId, memberId, why))
-      },
+    this.#members = new MemberTracker({
+      ...deps,
+      groups,
+      classic: this.#classic,
+      heartbeats: () => this.#heartbeats,
+      signal: shard.signal,
+      change: async (groupId, decide, deadlineAtMs) => this.#change(groupId, decide, deadlineAtMs),
     })
     this.#heartbeats = new HeartbeatHandler({
       ...deps,
       groups,
-      sessions: this.#sessions,
+      sessions: this.#members.sessions,
       epoch: shard.epoch,
       signal: shard.signal,
       change: async (groupId, decide, deadlineAtMs) => this.#change(groupId, decide, deadlineAtMs),
       afterMemberChange: (groupId, memberId) => {
-        this.#afterMemberChange(groupId, memberId)
+        this.#members.afterMemberChange(groupId, memberId)
       },
     })
   }
@@ -151,14 +138,14 @@ export class GroupShardService {
     shard.signal.addEventListener(
       'abort',
       () => {
-        service.#sessions.close()
+        service.#members.sessions.close()
         service.#classic.close(coordinatorMoved)
         service.#heartbeats.close()
       },
       { once: true },
     )
-    for (const groupId of loaded.value.ids()) service.#trackGroup(groupId)
-    service.#sessions.inheritAll()
+    for (const groupId of loaded.value.ids()) service.#members.trackGroup(groupId)
+    service.#members.sessions.inheritAll()
     return { ok: true, value: service }
   }
 
@@ -167,7 +154,7 @@ export class GroupShardService {
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
   ): Promise<Outcome<T>> {
-    return this.#shard.execute((groups) => decide(this.#view(groups)), { deadlineAtMs })
+    return this.#shard.execute(() => this.#decide(decide), { deadlineAtMs })
   }
 
   /**
@@ -178,10 +165,7 @@ export class GroupShardService {
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
   ): Promise<Outcome<T>> {
-    return this.#shard.execute((groups) => decide(this.#view(groups)), {
-      deadlineAtMs,
-      allowsStale: true,
-    })
+    return this.#shard.execute(() => this.#decide(decide), { deadlineAtMs, allowsStale: true })
   }
 
   /** Commits offsets. Transactional offsets stay pending until the transaction ends. */
@@ -261,13 +245,15 @@ export class GroupShardService {
         return reject('INCONSISTENT_GROUP_PROTOCOL', message)
       }
       const stored = group?.type === 'classic' ? group : undefined
+      // A join that writes no record still leaves a group in memory, which the next check must drop.
+      this.#expiry.markChanged(groupId)
       return this.#classic.join(this.#classic.activate(groupId, stored), request, context)
     }
     const caller = this.#callerOf(context)
     const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
       decideJoinConsumerGroup(view, group, { ...caller, request }),
     )
-    if (outcome.ok) this.#afterMemberChange(groupId, outcome.value.memberId)
+    if (outcome.ok) this.#members.afterMemberChange(groupId, outcome.value.memberId)
     return outcome
   }
 
@@ -281,7 +267,7 @@ export class GroupShardService {
     const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
       decideSyncConsumerGroup(view, group, request),
     )
-    this.#afterMemberChange(groupId, memberId)
+    this.#members.afterMemberChange(groupId, memberId)
     return outcome
   }
 
@@ -293,11 +279,11 @@ export class GroupShardService {
     const inMemory = this.#activeClassicGroup(groupId)
     if (inMemory !== undefined) return this.#classic.heartbeat(inMemory, request)
     const outcome = await this.#changeConsumerGroup(groupId, context, (_view, group) => {
-      this.#sessions.extend(groupId, memberId)
+      this.#members.sessions.extend(groupId, memberId)
       return decideHeartbeatConsumerGroup(group, request)
     })
     if (outcome.ok || outcome.code === 'REBALANCE_IN_PROGRESS')
-      this.#afterMemberChange(groupId, memberId)
+      this.#members.afterMemberChange(groupId, memberId)
     return outcome
   }
 
@@ -314,7 +300,7 @@ export class GroupShardService {
       decideLeaveConsumerGroup(view, group, request),
     )
     if (outcome.ok)
-      for (const { memberId } of request.members) this.#afterMemberChange(groupId, memberId)
+      for (const { memberId } of request.members) this.#members.afterMemberChange(groupId, memberId)
     return outcome
   }
 
@@ -328,24 +314,28 @@ export class GroupShardService {
 
   /** Deletes expired offsets, and drops deleted classic groups from memory. */
   async expireOffsets(): Promise<void> {
-    for (const groupId of this.#classic.active.keys()) {
-      if (!hasGroup(this.#view(this.#groups), groupId)) this.#classic.deactivate(groupId)
-    }
-    const ageOf = this.#ages.at(this.#deps.time.now())
-    for (const groupId of this.#groups.ids()) {
-      const deadlineAtMs = this.#deps.ports.clock.nowMs() + commitTimeoutMs
+    const { ports, time, topics, history } = this.#deps
+    await this.#expiry.check(time.now(), topics(), async (groupId, ageOf) => {
       const outcome = await this.executeUnconfirmed(
         (view) => decideExpireOffsets(view, groupId, ageOf),
-        deadlineAtMs,
+        ports.clock.nowMs() + commitTimeoutMs,
       )
-      if (!outcome.ok) return
-      const { expiredCount } = outcome.value
-      if (expiredCount === 0) continue
-      const why = 'it had no members for offsets.retention.minutes, or the topics were deleted'
-      this.#deps.history.recordEvent(groupId, `${expiredCount} committed offsets expired`, why)
-      this.#deps.ports.telemetry.log('info', 'group-offsets-expired', { groupId, expiredCount })
-    }
-    this.#ages.sweep()
+      if (!outcome.ok) return 'failed'
+      if (!hasGroup(this.#view(this.#groups), groupId)) this.#classic.deactivate(groupId)
+      const { expiredCount, dueInMs } = outcome.value
+      if (expiredCount > 0) {
+        const why = 'it had no members for offsets.retention.minutes, or the topics were deleted'
+        history.recordEvent(groupId, `${expiredCount} committed offsets expired`, why)
+        ports.telemetry.log('info', 'group-offsets-expired', { groupId, expiredCount })
+      }
+      return dueInMs ?? 'active'
+    })
+  }
+
+  #decide<T>(decide: (view: GroupsView) => GroupDecision<T>): GroupDecision<T> {
+    const decision = decide(this.#view(this.#groups))
+    if (decision.ok) for (const { groupId } of decision.records) this.#expiry.markChanged(groupId)
+    return decision
   }
 
   #view(groups: GroupStateMachine): GroupsView {
@@ -412,7 +402,7 @@ export class GroupShardService {
     this.#deps.history.recordChange(groupId, before, after)
     if (!outcome.ok && outcome.code === 'REQUEST_TIMED_OUT' && after?.type !== 'classic')
       for (const id of after?.members.keys() ?? [])
-        if (!this.#sessions.isKnown(groupId, id)) this.#afterMemberChange(groupId, id)
+        if (!this.#members.sessions.isKnown(groupId, id)) this.#members.afterMemberChange(groupId, id)
     return outcome
   }
 
@@ -434,91 +424,5 @@ export class GroupShardService {
     }
     const outcome = await this.#change(groupId, decide, clock.nowMs() + commitTimeoutMs)
     return outcome.ok ? undefined : outcome
-  }
-
-  /**
-   * Updates the in-memory state after a decision about a member: wakes waiting heartbeats, drops the classic group if
-   * it was converted, and renews or deletes the member's session.
-   */
-  #afterMemberChange(groupId: string, memberId: string): void {
-    this.#heartbeats.notifyChanged(groupId)
-    const group = this.#groups.group(groupId)
-    if (group === undefined || group.type === 'classic') {
-      this.#sessions.forget(groupId, memberId)
-      if (group !== undefined) this.#trackGroup(groupId)
-      return
-    }
-    this.#classic.deactivate(groupId)
-    this.#trackMember(group, memberId)
-  }
-
-  #trackGroup(groupId: string): void {
-    const group = this.#groups.group(groupId)
-    if (group?.type === 'classic') {
-      if (group.members.length > 0) this.#classic.activate(groupId, group)
-      return
-    }
-    if (group !== undefined) for (const id of group.members.keys()) this.#trackMember(group, id)
-  }
-
-  #trackShareMember({ id: groupId, members }: ShareGroup, memberId: string): void {
-    const sessionTimeoutMs = this.#deps.configOf(groupId)['share.session.timeout.ms']
-    const session = { sessionTimeoutMs, pendingSinceEpoch: undefined, rebalanceTimeoutMs: 0 }
-    if (members.has(memberId)) this.#sessions.renew({ groupId, memberId, ...session })
-    else this.#sessions.forget(groupId, memberId)
-  }
-
-  #trackMember(group: ConsumerGroup | StreamsGroup | ShareGroup, memberId: string): void {
-    if (group.type === 'share') {
-      this.#trackShareMember(group, memberId)
-      return
-    }
-    const member = group.members.get(memberId)
-    if (member === undefined) {
-      this.#sessions.forget(group.id, memberId)
-      this.#heartbeats.storeReports.forget(group.id, memberId)
-      return
-    }
-    const { state, epoch, rebalanceTimeoutMs } = member
-    const consumer = group.type === 'consumer' ? group.members.get(memberId) : undefined
-    const classic = consumer?.classic
-    const mustReconcile =
-      group.type === 'consumer' && consumer !== undefined && classic !== undefined
-        ? mustRejoin(group, consumer)
-        : state === 'unrevoked'
-    const sessionMsOfGroup = this.#deps.configOf(group.id)[`${group.type}.session.timeout.ms`]
-    this.#sessions.renew({
-      groupId: group.id,
-      memberId,
-      sessionTimeoutMs: classic?.sessionTimeoutMs ?? sessionMsOfGroup,
-      pendingSinceEpoch: mustReconcile ? epoch : undefined,
-      rebalanceTimeoutMs,
-    })
-  }
-
-  /** Removes a member, unless its session expired and it sends a heartbeat before the removal is decided. */
-  async #removeMember(groupId: string, memberId: string, why: SessionEnd): Promise<void> {
-    const { clock, telemetry } = this.#deps.ports
-    const hasRecovered = (): boolean =>
-      why === 'silent' && !this.#sessions.isExpired(groupId, memberId)
-    this.#deps.history.recordRemovalReason(groupId, memberId, removalReasons[why])
-    while (!this.#shard.signal.aborted) {
-      const deadlineAtMs = clock.nowMs() + commitTimeoutMs
-      const outcome = await this.#change(
-        groupId,
-        (view) =>
-          hasRecovered()
-            ? decided([], { isRemoved: false })
-            : decideRemoveMember(view, groupId, memberId),
-        deadlineAtMs,
-      )
-      if (outcome.ok) {
-        if (outcome.value.isRemoved)
-          telemetry.log('info', 'group-member-removed', { groupId, memberId, why })
-        this.#afterMemberChange(groupId, memberId)
-        return
-      }
-      await sleep(clock, 1000, this.#shard.signal)
-    }
   }
 }

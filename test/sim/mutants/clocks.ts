@@ -5,9 +5,9 @@ import { type Mutant } from './mutant.ts'
 export const clockMutants: readonly Mutant[] = [
   {
     name: 'offset expiry is delayed by a clock that was ahead at commit time',
-    file: 'src/engine/coordinator/group-shard-service.ts',
-    find: 'this.#ages.at(this.#deps.time.now())',
-    replacement: '(_, storedAtMs) => this.#deps.ports.clock.wallMs() - storedAtMs',
+    file: 'src/engine/coordinator/offset-expiry-tracker.ts',
+    find: 'this.#ages.at(now)',
+    replacement: '(_, storedAtMs) => now.wallMs - storedAtMs',
     scenario: 'groups',
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/client/cluster/clock-jumps.test.ts',

@@ -3,6 +3,7 @@ import { type Mutant } from './mutant.ts'
 
 const group = 'src/core/coordinator/group'
 const shardService = 'src/engine/coordinator/group-shard-service.ts'
+const memberTracker = 'src/engine/coordinator/member-tracker.ts'
 const defaults = { scenario: 'groups', seedCountMax: 40 } as const
 
 /** Edits of the coordinator's state machine, the engine that runs it, and the SDK. */
@@ -70,7 +71,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: "a member's session expires after a tenth of its timeout",
-    file: shardService,
+    file: memberTracker,
     find: 'classic?.sessionTimeoutMs ?? sessionMsOfGroup',
     replacement: '(classic?.sessionTimeoutMs ?? sessionMsOfGroup) / 10',
   },
@@ -79,15 +80,15 @@ export const groupMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/coordinator/session-expiry.test.ts',
     name: 'a timed-out member is removed although it has sent a heartbeat since',
-    file: shardService,
-    find: `why === 'silent' && !this.#sessions`,
-    replacement: `why === undefined && !this.#sessions`,
+    file: memberTracker,
+    find: `why === 'silent' && !this.sessions`,
+    replacement: `why === undefined && !this.sessions`,
   },
   {
     ...defaults,
     name: 'a new coordinator starts no session timers for loaded members, so dead members keep their partitions',
     file: shardService,
-    find: 'for (const groupId of loaded.value.ids()) service.#trackGroup(groupId)',
+    find: 'for (const groupId of loaded.value.ids()) service.#members.trackGroup(groupId)',
     replacement: '',
   },
   {

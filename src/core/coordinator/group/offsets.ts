@@ -445,39 +445,42 @@ function offsetTombstones(
 
 /**
  * Expires the offsets of an empty group after the retention period, and its offsets for deleted topics after a grace
- * period.
+ * period. `dueInMs` is the time until more expires if nothing changes. It is absent while the group has members.
  */
 export function decideExpireOffsets(
   view: GroupsView,
   groupId: string,
   ageOf: AgeOf,
-): GroupDecision<{ readonly expiredCount: number }> {
+): GroupDecision<{ readonly expiredCount: number; readonly dueInMs?: number }> {
   // A rebalancing group is not empty, even while its members own no partitions.
   if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })
   const { groups, settings, topics } = view
   const group = groups.group(groupId)
   // Queued records must wait for workers indefinitely, so a share group is kept until it is deleted.
-  if (group?.type === 'share') return decided([], { expiredCount: 0 })
+  if (group?.type === 'share') return decided([], { expiredCount: 0, dueInMs: Infinity })
   const emptySinceMs = (group?.type === 'classic' ? group.changedAtMs : group?.assignedAtMs) ?? 0
   const emptyMs = ageOf(JSON.stringify([groupId]), emptySinceMs)
   const records: GroupRecord[] = []
+  let dueInMs = Infinity
   let count = 0
   for (const stored of groups.offsets(groupId)) {
     const { topic, partition, committedAtMs, expiresAtMs } = stored
     const ageMs = ageOf(JSON.stringify([groupId, topic, partition]), committedAtMs)
     const unusedMs = Math.min(ageMs, emptyMs)
-    const isExpired =
+    const expiresInMs =
       expiresAtMs === undefined
-        ? unusedMs >= settings.offsetsRetentionMs
-        : ageMs >= expiresAtMs - committedAtMs
-    const isOrphan = topics.byName(topic)?.id !== stored.topicId && unusedMs >= unknownTopicGraceMs
+        ? settings.offsetsRetentionMs - unusedMs
+        : expiresAtMs - committedAtMs - ageMs
+    const isOrphan = stored.topicId !== undefined && topics.byName(topic)?.id !== stored.topicId
+    const remainingMs = Math.min(expiresInMs, isOrphan ? unknownTopicGraceMs - unusedMs : Infinity)
     count += 1
-    if (isExpired || (isOrphan && stored.topicId !== undefined)) {
-      records.push({ type: 'offset', groupId, topic, partition })
-    }
+    if (remainingMs <= 0) records.push({ type: 'offset', groupId, topic, partition })
+    else dueInMs = Math.min(dueInMs, remainingMs)
   }
   const expiredCount = records.length
-  const isGroupExpired = expiredCount === count && emptyMs >= settings.offsetsRetentionMs
-  if (group !== undefined && isGroupExpired) records.push(...groupTombstones(group))
-  return decided(records, { expiredCount })
+  if (group !== undefined && expiredCount === count) {
+    if (emptyMs >= settings.offsetsRetentionMs) records.push(...groupTombstones(group))
+    else dueInMs = settings.offsetsRetentionMs - emptyMs
+  }
+  return decided(records, { expiredCount, dueInMs })
 }

@@ -53,6 +53,11 @@ export class SubscriptionResolver {
     this.#authorizer = authorizer
   }
 
+  /** True only if no topic was created or deleted between the two images. */
+  hasSameTopicIds(other: SubscriptionResolver): boolean {
+    return this.#image.topicIds === other.#image.topicIds
+  }
+
   byId(id: string): TopicImage | undefined {
     return this.#image.topics.get(topicId(id))
   }

@@ -31,8 +31,6 @@ let topicId: TopicId
 beforeAll(async () => {
   const settings = {
     ...aclSettings,
-    // As in Kafka, all committed offsets are checked at this interval.
-    'offsets.retention.check.interval.ms': dayMs,
     // A metadata snapshot writes all ACLs and quotas, but only if something has changed.
     'metadata.log.max.snapshot.interval.ms': dayMs,
     // All IDs are checked a hundred times in these periods. The whole test takes less than a hundredth.
@@ -87,6 +85,24 @@ test.each(Object.entries(kinds))('work does not grow with the number of %s', asy
   const growthMax = (manyCount - fewCount) / 2
   expect.soft(many.idle - few.idle).toBeLessThan(growthMax)
   expect.soft(many.change - few.change).toBeLessThan(growthMax)
+})
+
+test.each([
+  { name: 'a node without peers', nodeCount: 1, topicCount: 1 },
+  { name: 'nodes without partitions', nodeCount: 3, topicCount: 0 },
+])('follower crash detection does not wake $name', async ({ nodeCount, topicCount }) => {
+  const eventCountWith = async (isEnabled: boolean): Promise<number> => {
+    const settings = { 'controller.crash.evidence.enable': isEnabled }
+    await using idle = await startCluster(nodeCount, { settings })
+    if (topicCount > 0) await idle.client().admin.createTopic('empty', { partitions: 1 })
+    const { scheduler } = idle.parts().cluster
+    if (!(scheduler instanceof SimScheduler)) throw new Error('the clock is not virtual')
+    const before = scheduler.eventCount()
+    for (let second = 0; second < 10; second++) await idle.advance(1000)
+    return scheduler.eventCount() - before
+  }
+  // One node that polls would add more than 60 events.
+  expect((await eventCountWith(true)) - (await eventCountWith(false))).toBeLessThan(30)
 })
 
 async function workOf(run: () => Promise<unknown>): Promise<number> {

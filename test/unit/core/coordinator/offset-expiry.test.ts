@@ -81,3 +81,19 @@ test('offsets of a deleted topic expire after a short grace period', () => {
   expect(expiredAfter(fixture, 60_000)).toBe(0)
   expect(expiredAfter(fixture, 600_000)).toBe(1)
 })
+
+test('offsets are kept until the departure of the last classic member is persisted', () => {
+  const fixture = committed()
+  const stored = { generation: 1, protocolType: 'consumer', changedAtMs: fixture.timeMs }
+  const timeouts = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 60_000 }
+  const bytes = { metadata: utf8('m'), assignment: utf8('') }
+  const members = [{ memberId: 'm', clientId: 'c', host: 'h', ...timeouts, ...bytes }]
+  fixture.groups.replay({ type: 'classic-group', groupId: 'g', value: { ...stored, members } })
+  fixture.classic.set('g', new ClassicGroup('g', groupSettings))
+  expect(expiredAfter(fixture, 10 * retentionMs)).toBe(0)
+
+  const value = { ...stored, members: [], changedAtMs: fixture.timeMs }
+  fixture.groups.replay({ type: 'classic-group', groupId: 'g', value })
+  expect(expiredAfter(fixture, retentionMs - 1)).toBe(0)
+  expect(expiredAfter(fixture, 1)).toBe(1)
+})
