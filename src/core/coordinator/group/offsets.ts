@@ -26,7 +26,7 @@ import { validateMember, unknownMember } from './consumer/consumer-heartbeat.ts'
 import { groupTombstones } from './group-admin.ts'
 import { acceptsMirroredOffset } from './mirror-offsets.ts'
 import { type GroupRecord, type StoredOffset } from './records.ts'
-import { type GroupDecision, type GroupsView, hasMembers } from './view.ts'
+import { type GroupDecision, type GroupsView, hasMembers, hasStoredMembers } from './view.ts'
 import { rejectShareGroupId } from '../share/share-decisions.ts'
 
 /** How long offsets of an unknown topic are kept, in case this broker's metadata is stale. */
@@ -455,6 +455,8 @@ export function decideExpireOffsets(
   // A rebalancing group is not empty, even while its members own no partitions.
   if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })
   const { groups, settings, topics } = view
+  // Until a classic group is persisted as empty, its timestamp is that of the last rebalance, which may be long ago.
+  if (hasStoredMembers(groups, groupId)) return decided([], { expiredCount: 0 })
   const group = groups.group(groupId)
   // Queued records must wait for workers indefinitely, so a share group is kept until it is deleted.
   if (group?.type === 'share') return decided([], { expiredCount: 0, dueInMs: Infinity })

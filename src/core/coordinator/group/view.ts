@@ -40,6 +40,11 @@ export function hasGroup(view: GroupsView, groupId: string): boolean {
 export function hasMembers({ groups, classic }: GroupsView, groupId: string): boolean {
   const active = classic.get(groupId)
   if (active !== undefined) return active.state() !== 'Empty'
+  return hasStoredMembers(groups, groupId)
+}
+
+/** Whether the replicated state has members for the group. */
+export function hasStoredMembers(groups: GroupStateMachine, groupId: string): boolean {
   const group = groups.group(groupId)
   if (group === undefined) return false
   return group.type === 'classic' ? group.members.length > 0 : group.members.size > 0
