@@ -73,6 +73,7 @@ export function createTierTasks(
 ): BrokerTaskDeps {
   return {
     groupOffsets: async () => groups.positionsByShard(Infinity, timeoutMs),
+    groupRevisions: async (state) => groups.revisions(state, timeoutMs),
     schemas: async (known) => registry.changedSince(known, timeoutMs),
     shareGroups: async () => {
       const deadlineAtMs = clock.nowMs() + timeoutMs

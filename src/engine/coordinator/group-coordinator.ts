@@ -25,7 +25,10 @@ import {
   decideDescribeGroups,
   decideListGroups,
 } from '../../core/coordinator/group/group-admin.ts'
-import { GroupStateMachine } from '../../core/coordinator/group/group-state-machine.ts'
+import {
+  GroupStateMachine,
+  type RevisedState,
+} from '../../core/coordinator/group/group-state-machine.ts'
 import {
   committedPositions,
   type CommittedPosition,
@@ -188,6 +191,18 @@ export class GroupCoordinator {
   /** Returns up to `countMax` committed offsets of this coordinator's groups. */
   async positions(countMax: number, timeoutMs: number): Promise<readonly CommittedPosition[]> {
     return [...(await this.positionsByShard(countMax, timeoutMs)).values()].flat()
+  }
+
+  /** Returns, for each shard that responds, a value that changes with this part of its state and with its epoch. */
+  async revisions(state: RevisedState, timeoutMs: number): Promise<Map<PartitionIndex, string>> {
+    const { coordinator, ports } = this.#options
+    const revisions = new Map<PartitionIndex, string>()
+    const options = { deadlineAtMs: ports.clock.nowMs() + timeoutMs, allowsStale: true }
+    for (const shard of coordinator.loadedShards()) {
+      const read = await shard.execute((groups) => decided([], groups.revisionOf(state)), options)
+      if (read.ok) revisions.set(shard.partition, `${shard.epoch}/${read.value}`)
+    }
+    return revisions
   }
 
   /** Like `positions`, but grouped by `__consumer_offsets` partition. A shard that does not respond is omitted. */

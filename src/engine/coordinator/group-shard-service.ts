@@ -402,7 +402,8 @@ export class GroupShardService {
     this.#deps.history.recordChange(groupId, before, after)
     if (!outcome.ok && outcome.code === 'REQUEST_TIMED_OUT' && after?.type !== 'classic')
       for (const id of after?.members.keys() ?? [])
-        if (!this.#members.sessions.isKnown(groupId, id)) this.#members.afterMemberChange(groupId, id)
+        if (!this.#members.sessions.isKnown(groupId, id))
+          this.#members.afterMemberChange(groupId, id)
     return outcome
   }
 

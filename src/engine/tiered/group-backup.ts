@@ -5,6 +5,7 @@
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { type PartitionIndex, type TopicId } from '../../base/id.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { encodeGroupOffsets, type StoredOffset } from '../../core/tiered/documents.ts'
 import { groupsDirectory, topicPrefix } from '../../core/tiered/keys.ts'
 import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
@@ -16,6 +17,14 @@ export type OffsetsByShard = ReadonlyMap<
   readonly (StoredOffset & { readonly topicId: TopicId })[]
 >
 
+/**
+ * Returns a revision for each `__consumer_offsets` partition that this broker coordinates and that responded. Must be
+ * called before the state is read, so that a change in between is seen by the next run.
+ */
+export type GroupRevisions = (
+  state: 'offsets' | 'shareGroups',
+) => Promise<ReadonlyMap<PartitionIndex, string>>
+
 /** Unchanged offsets are rewritten after this many runs, in case a deposed coordinator's late write replaced them. */
 const refreshRunCount = 12
 
@@ -24,18 +33,34 @@ export class GroupBackup {
   readonly #readOffsets: () => Promise<OffsetsByShard>
   /** The bytes last written, by `__consumer_offsets` partition and topic. */
   readonly #written = new Map<PartitionIndex, Map<TopicId, Uint8Array>>()
+  readonly #readRevisions: GroupRevisions
+  /** The inputs of the last run, if it was complete. The image determines which topics are backed up. */
+  #uploaded: { readonly image: MetadataImage; readonly revision: string } | undefined
   #runCount = 0
 
-  constructor(deps: TierDeps, positions: () => Promise<OffsetsByShard>) {
+  constructor(deps: TierDeps, positions: () => Promise<OffsetsByShard>, revisions: GroupRevisions) {
+    this.#readRevisions = revisions
     this.#deps = deps
     this.#readOffsets = positions
   }
 
   /** Rejects with `ObjectStoreFault`. */
   async runOnce(): Promise<void> {
-    const { bucket, clusterId } = this.#deps
-    const byShard = await this.#readOffsets()
+    const image = this.#deps.image()
+    const revisions = await this.#readRevisions('offsets')
+    const revision = JSON.stringify([...revisions])
     const isRefreshed = ++this.#runCount % refreshRunCount === 0
+    if (!isRefreshed && this.#uploaded?.image === image && this.#uploaded.revision === revision)
+      return
+    this.#uploaded = undefined
+    const byShard = await this.#readOffsets()
+    await this.#upload(byShard, isRefreshed)
+    const isComplete = [...revisions.keys()].every((shard) => byShard.has(shard))
+    if (isComplete) this.#uploaded = { image, revision }
+  }
+
+  async #upload(byShard: OffsetsByShard, isRefreshed: boolean): Promise<void> {
+    const { bucket, clusterId } = this.#deps
     for (const shard of this.#written.keys()) if (!byShard.has(shard)) this.#written.delete(shard)
     for (const [shard, positions] of byShard) {
       const written = this.#written.get(shard) ?? new Map<TopicId, Uint8Array>()

@@ -11,6 +11,7 @@ import { inventoryOf } from '../../core/tiered/inventory.ts'
 import { inventoryKey, shareGroupsPrefix } from '../../core/tiered/keys.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { isStoreRequired } from '../../core/config/effective-config.ts'
+import { type GroupRevisions } from './group-backup.ts'
 import { type TierDeps } from './tier-deps.ts'
 
 /**
@@ -23,15 +24,23 @@ export type ShareGroupIds = () => Promise<readonly string[] | undefined>
  */
 const refreshMs = 3_600_000
 
+interface WrittenDocument {
+  /** What the document was last built from: a metadata image, or the revision of the share groups. */
+  readonly source: MetadataImage | string
+  readonly bytes: Uint8Array
+  readonly atMs: number
+}
+
 export class InventoryBackup {
   readonly #deps: TierDeps
   readonly #shareGroups: ShareGroupIds
-  readonly #written = new Map<string, { readonly bytes: Uint8Array; readonly atMs: number }>()
-  #encoded: { readonly image: MetadataImage; readonly bytes: Uint8Array } | undefined
+  readonly #readRevisions: GroupRevisions
+  readonly #written = new Map<string, WrittenDocument>()
 
-  constructor(deps: TierDeps, shareGroups: ShareGroupIds) {
+  constructor(deps: TierDeps, shareGroups: ShareGroupIds, revisions: GroupRevisions) {
     this.#deps = deps
     this.#shareGroups = shareGroups
+    this.#readRevisions = revisions
   }
 
   /** Rejects with `ObjectStoreFault`. */
@@ -39,28 +48,35 @@ export class InventoryBackup {
     const { viewer, clusterId } = this.#deps
     const image = this.#deps.image()
     if (!isStoreRequired(image)) return
-    if (isLowestBroker(image, viewer.nodeId))
-      await this.#write(inventoryKey(clusterId), this.#encode(image))
-    else this.#written.delete(inventoryKey(clusterId))
-    const groups = image.topicIds.has(shareStateTopic) ? await this.#shareGroups() : undefined
-    if (groups === undefined) return
+    const inventory = inventoryKey(clusterId)
+    if (!isLowestBroker(image, viewer.nodeId)) this.#written.delete(inventory)
+    else if (this.#fresh(inventory)?.source !== image)
+      await this.#write(inventory, image, encodeInventory(inventoryOf(image, viewer)))
+    if (!image.topicIds.has(shareStateTopic)) return
     const key = `${shareGroupsPrefix(clusterId)}${viewer.nodeId}.json`
-    await this.#write(key, encodeShareGroups(groups.toSorted()))
+    const revision = JSON.stringify([...(await this.#readRevisions('shareGroups'))])
+    if (this.#fresh(key)?.source === revision) return
+    const groups = await this.#shareGroups()
+    if (groups !== undefined) await this.#write(key, revision, encodeShareGroups(groups.toSorted()))
   }
 
-  #encode(image: MetadataImage): Uint8Array {
-    if (this.#encoded?.image !== image)
-      this.#encoded = { image, bytes: encodeInventory(inventoryOf(image, this.#deps.viewer)) }
-    return this.#encoded.bytes
-  }
-
-  async #write(key: string, bytes: Uint8Array): Promise<void> {
-    const { bucket, ports } = this.#deps
-    const atMs = ports.clock.nowMs()
+  /** Returns the document last written, unless it is due for a refresh. */
+  #fresh(key: string): WrittenDocument | undefined {
     const last = this.#written.get(key)
-    if (last !== undefined && atMs - last.atMs < refreshMs && equalBytes(bytes, last.bytes)) return
+    const isFresh = last !== undefined && this.#deps.ports.clock.nowMs() - last.atMs < refreshMs
+    return isFresh ? last : undefined
+  }
+
+  async #write(key: string, source: WrittenDocument['source'], bytes: Uint8Array): Promise<void> {
+    const { bucket, ports } = this.#deps
+    const last = this.#fresh(key)
+    if (last !== undefined && equalBytes(bytes, last.bytes)) {
+      this.#written.set(key, { ...last, source })
+      return
+    }
+    const atMs = ports.clock.nowMs()
     this.#written.delete(key)
     await bucket.put(key, [bytes])
-    this.#written.set(key, { bytes, atMs })
+    this.#written.set(key, { source, bytes, atMs })
   }
 }

@@ -15,7 +15,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { Throttle } from '../runtime/throttle.ts'
 import { Bucket } from './bucket.ts'
 import { DeletedTopicCleaner } from './deleted-topic-cleaner.ts'
-import { GroupBackup, type OffsetsByShard } from './group-backup.ts'
+import { GroupBackup, type GroupRevisions, type OffsetsByShard } from './group-backup.ts'
 import { InventoryBackup, type ShareGroupIds } from './inventory-backup.ts'
 import { type UntieredState } from './manifest-store.ts'
 import { TieredPartition, type TierProblem } from './tiered-partition.ts'
@@ -27,6 +27,7 @@ import { type TierDeps, type TierBrokerDeps, type Transfer } from './tier-deps.t
 /** The inputs of the tasks that concern the entire broker instead of one partition. */
 export interface BrokerTaskDeps {
   readonly groupOffsets: () => Promise<OffsetsByShard>
+  readonly groupRevisions: GroupRevisions
   readonly schemas: ChangedSchemas
   readonly shareGroups: ShareGroupIds
   /** Requests that the controller set a cluster config, or remove it if there is no value. It may fail silently. */
@@ -103,13 +104,14 @@ export class RemoteLogManager {
   }
 
   /** Starts the background work. */
-  start({ groupOffsets, schemas, shareGroups, alterCluster }: BrokerTaskDeps): void {
+  start(tasks: BrokerTaskDeps): void {
+    const { groupOffsets, groupRevisions, schemas, shareGroups, alterCluster } = tasks
     const { background, viewer, image, ensureChecked } = this.#deps
     const taskMs = viewer.settings['remote.log.manager.task.interval.ms']
-    const groups = new GroupBackup(this.#deps, groupOffsets)
+    const groups = new GroupBackup(this.#deps, groupOffsets, groupRevisions)
     const registry = new SchemaBackup(this.#deps, schemas)
     const deleted = new DeletedTopicCleaner(this.#deps, alterCluster)
-    const inventory = new InventoryBackup(this.#deps, shareGroups)
+    const inventory = new InventoryBackup(this.#deps, shareGroups, groupRevisions)
     const uploadMs = (): number => dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
     background.spawn('tiers', async (signal) => this.#run(Math.min(taskMs, pollMsMax), signal))
     const requireStore = async (): Promise<void> => {

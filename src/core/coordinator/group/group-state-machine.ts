@@ -31,6 +31,9 @@ export interface PartitionOffset extends StoredOffset {
   readonly partition: PartitionIndex
 }
 
+/** The parts of the state that have a revision: the committed offsets, and the set of share group IDs. */
+export type RevisedState = 'offsets' | 'shareGroups'
+
 type GroupOffsets = Map<string, Map<PartitionIndex, StoredOffset>>
 
 export class GroupStateMachine implements StateMachine<GroupRecord> {
@@ -38,11 +41,17 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
   readonly #offsets = new Map<string, GroupOffsets>()
   /** Offsets that open transactions will commit, by producer ID. */
   readonly #pending = new Map<number, Map<string, PendingOffsetRecord>>()
+  readonly #revisions: Record<RevisedState, number> = { offsets: 0, shareGroups: 0 }
 
   replay(record: GroupRecord): void {
     if (record.type === 'offset') this.#replayOffset(record)
     else if (record.type === 'pending-offset') this.#replayPending(record)
     else this.#replayGroup(record)
+  }
+
+  /** Returns a number that grows whenever this part of the state changes. */
+  revisionOf(state: RevisedState): number {
+    return this.#revisions[state]
   }
 
   /** Returns undefined for a group ID that has only committed offsets. */
@@ -101,13 +110,16 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
 
   #replayGroup(record: GroupMetadataRecord): void {
     const { groupId } = record
-    const after = applyGroupRecord(this.#groups.get(groupId), record)
+    const before = this.#groups.get(groupId)
+    const after = applyGroupRecord(before, record)
+    if ((before?.type === 'share') !== (after?.type === 'share')) this.#revisions.shareGroups += 1
     if (after === undefined) this.#groups.delete(groupId)
     else this.#groups.set(groupId, after)
   }
 
   #replayOffset(record: GroupRecord & { readonly type: 'offset' }): void {
     const { groupId, topic, partition, value } = record
+    this.#revisions.offsets += 1
     const topics: GroupOffsets =
       this.#offsets.get(groupId) ?? new Map<string, Map<PartitionIndex, StoredOffset>>()
     const partitions = topics.get(topic) ?? new Map<PartitionIndex, StoredOffset>()

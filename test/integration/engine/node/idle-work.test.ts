@@ -105,8 +105,38 @@ test.each([
   expect((await eventCountWith(true)) - (await eventCountWith(false))).toBeLessThan(30)
 })
 
-async function workOf(run: () => Promise<unknown>): Promise<number> {
-  const { scheduler } = cluster.parts().cluster
+test('the backup of unchanged groups does not grow with their number, and a change is still uploaded', async () => {
+  const intervalMs = 5000
+  const settings = {
+    'remote.log.storage.url': 'sim://bucket',
+    'remote.log.upload.interval.ms': intervalMs,
+  }
+  await using tiered = await startCluster(1, { settings })
+  await using owner = tiered.client()
+  const config = { 'remote.storage.enable': 'true' }
+  await owner.admin.createTopic('tiered', { partitions: 1, config })
+  const { id } = await owner.admin.describeTopic('tiered')
+  let count = 0
+  const idleWorkWith = async (total: number): Promise<number> => {
+    for (; count < total; count++) {
+      await addGroup(owner, `group-${count}`, id)
+      await addShareGroup(owner, `share-${count}`, { name: 'tiered', id })
+    }
+    await tiered.advance(3 * intervalMs)
+    const stored = [...tiered.parts().cluster.objectStore.objects.values()]
+    const text = stored.map((bytes) => new TextDecoder().decode(bytes)).join('')
+    expect(text).toContain(`"group-${total - 1}"`)
+    expect(text).toContain(`"share-${total - 1}"`)
+    // Every twelfth run rewrites unchanged offsets, which can affect only one of two consecutive periods.
+    const measure = async () => workOf(async () => tiered.advance(2 * intervalMs), tiered)
+    return Math.min(await measure(), await measure())
+  }
+  const few = await idleWorkWith(fewCount)
+  expect((await idleWorkWith(fewCount + 50)) - few).toBeLessThan(50)
+})
+
+async function workOf(run: () => Promise<unknown>, on = cluster): Promise<number> {
+  const { scheduler } = on.parts().cluster
   if (!(scheduler instanceof SimScheduler)) throw new Error('the clock is not virtual')
   let work = -scheduler.eventCount()
   const iterators = [Symbol.iterator, 'keys', 'values', 'entries', 'forEach']
