@@ -6,10 +6,7 @@ import { run } from './child.ts'
 import { median, type Row } from './row.ts'
 
 /** The metric that is compared. */
-export interface Metric extends Pick<Row, 'name' | 'unit' | 'goal'> {
-  /** True for costs and durations, where the lower value is better. */
-  readonly isLowerBetter?: boolean
-}
+export type Metric = Pick<Row, 'name' | 'unit' | 'goal' | 'isLowerBetter'>
 
 /** A metric with the functions that measure it for Sluice (`ours`) and for the baseline (`theirs`). */
 export interface Comparison extends Metric {
@@ -38,12 +35,12 @@ export async function measureAlternating(comparison: Comparison, pairCount: numb
 }
 
 /** Builds a row from the medians, with the minimum and maximum ratio over all pairs. */
-export function rowOf({ isLowerBetter, ...row }: Metric, pairs: readonly Pair[]): Row {
+export function rowOf(metric: Metric, pairs: readonly Pair[]): Row {
   const ratios = pairs.map((pair) =>
-    isLowerBetter === true ? pair.theirs / pair.ours : pair.ours / pair.theirs,
+    metric.isLowerBetter === true ? pair.theirs / pair.ours : pair.ours / pair.theirs,
   )
   return {
-    ...row,
+    ...metric,
     value: median(pairs.map((pair) => pair.ours)),
     baseline: median(pairs.map((pair) => pair.theirs)),
     ratio: median(ratios),

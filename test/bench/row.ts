@@ -11,6 +11,8 @@ export interface Row {
   readonly name: string
   readonly value: number
   readonly unit: string
+  /** True for costs and durations. */
+  readonly isLowerBetter?: boolean
   readonly baseline?: number
   readonly ratio?: number
   readonly ratioMin?: number
