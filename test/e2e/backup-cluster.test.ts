@@ -106,7 +106,9 @@ test('status and the metric show the age of the newest restore point', async () 
   const metrics = await fetch(`http://${status.nodes[0]?.http}/metrics`, {
     headers: { authorization },
   })
-  expect(await metrics.text()).toMatch(/^sluice_backup_restore_point_age_seconds(\{.*\})? \d/m)
+  const scraped = await metrics.text()
+  expect(scraped).toMatch(/^sluice_backup_restore_point_age_seconds(\{.*\})? \d/m)
+  expect(scraped).toMatch(/^sluice_backup_interval_seconds(\{.*\})? \d/m)
   await running?.cluster.kill(1)
   pointId = (await statusOf())[0]?.id ?? ''
   expect(await sluice(['backup', 'status', ...store, '--max-age', '1ms'])).toMatchObject({

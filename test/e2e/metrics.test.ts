@@ -16,7 +16,7 @@ const availabilityAlerts = [
 ]
 const rules = alertRules().filter(({ alert }) => availabilityAlerts.includes(alert))
 /** The metrics of features that the nodes here do not use. */
-const optionalMetric = /^sluice_(certificate|object_store|mirror)_/
+const optionalMetric = /^sluice_(backup|certificate|object_store|mirror)_/
 const limitMs = 60_000
 
 test('metrics count traffic, and each alert fires when its condition holds', async () => {

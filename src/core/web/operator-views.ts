@@ -88,7 +88,7 @@ export const tieredStorageView = object({
 export type TieredStorageView = Json<typeof tieredStorageView>
 
 const restorePointView = object({
-  id: described('SERIES/NUMBER, as the --point option of sluice backup takes it.', text),
+  id: described('SERIES/NUMBER, the value for --point in the backup commands.', text),
   clusterId: text,
   atMs: real,
   ageMs: real,
@@ -122,7 +122,7 @@ export const backupsView = object({
   ),
   problems: described('Corrupt or unreadable backups of tiered topics.', list(text)),
   restorePoints: described(
-    'The newest restore point of each series, newest first, as in sluice backup status. Names, counts and sizes cover only the topics that the caller may describe.',
+    'The newest restore point of each series, newest first. Names, counts and sizes cover only the topics that the caller may describe.',
     list(restorePointView),
   ),
   restorePointProblems: described('Corrupt or unreadable restore points.', list(text)),
