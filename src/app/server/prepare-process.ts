@@ -1,25 +1,32 @@
-/** Tunes the Node.js runtime of a node before any other module is loaded. It must import only built-in modules. */
+/** Tunes the Node.js runtime of a node. It is loaded before any other module, so it imports only built-in modules. */
 import { enableCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 /**
- * Sets V8 flags and the thread pool size:
+ * Enables the compile cache, and makes the thread pool large enough for file I/O to run alongside compression. Call it
+ * before loading the server's modules, because the pool's size is fixed at its first use.
+ */
+export function prepareProcess(): void {
+  process.env['UV_THREADPOOL_SIZE'] ??= '16'
+  enableCompileCache()
+}
+
+/**
+ * Sets V8's heap flags. Call it after loading the server's modules: V8 rejects code that was cached under other flags,
+ * which includes Node's built-in modules and everything that the CLI has cached.
  * - External memory counts towards the heap limit, so that Buffers alone do not trigger full collections. Node 24
  *   collects too eagerly when there are many Buffers.
  * - The heap may grow to three times the live memory. With 1 MiB frames passing through a small heap, a full collection
  *   then runs once per 150 MB instead of once per 40 MB (produce at 1 KiB: 2.0 CPU s/GB instead of 2.7).
  * - The young generation grows faster, but is collected when a quarter full. Under load it grows to 2 × 64 MiB, and the
  *   pages that are never touched do not become resident.
- * - The thread pool is large enough for file I/O to run alongside compression.
  */
-export function prepareProcess(): void {
+export function tuneHeap(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
   setFlagsFromString('--heap-growing-percent=200')
   setFlagsFromString('--semi-space-growth-factor=4')
   setFlagsFromString('--minor-gc-task-trigger=25')
-  process.env['UV_THREADPOOL_SIZE'] ??= '16'
-  enableCompileCache()
 }
 
 /**

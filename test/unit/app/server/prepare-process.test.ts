@@ -6,8 +6,9 @@ const program = new URL('../../../../src/app/server/prepare-process.ts', import.
 
 /** A later V8 may drop a flag. It then ignores the flag, and reports that only on stderr. */
 test('V8 knows every flag that a node sets, and the thread pool has 16 threads', () => {
-  const script = `import { prepareProcess, releaseStartMemory } from ${JSON.stringify(program)}
+  const script = `import { prepareProcess, releaseStartMemory, tuneHeap } from ${JSON.stringify(program)}
     prepareProcess()
+    tuneHeap()
     releaseStartMemory()
     console.log(process.env.UV_THREADPOOL_SIZE)`
   const env = { ...process.env, UV_THREADPOOL_SIZE: undefined }
