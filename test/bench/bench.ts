@@ -76,7 +76,7 @@ const workloadNames = workloads.map(({ name }) => name)
 const kafkaSuites: Readonly<Record<string, Suite>> = {
   'kafka-tools': async (options) =>
     kafkaTools({
-      release: (values.against ?? 'kafka') === 'kafka' ? undefined : baselineRelease(),
+      release: optionalRelease(),
       names: values.case.map((name) =>
         workloadNames.includes(name) ? name : usage(`unknown case ${name}`),
       ),
@@ -87,7 +87,8 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
   clients,
   streams,
   groups,
-  queues,
+  queues: async (options) =>
+    queues(optionalRelease(), positiveNumber(values.pairs, values.quick ? 1 : 4))(options),
   large: large(
     {
       partitionCount: positiveNumber(values.partitions, 5000),
@@ -136,6 +137,7 @@ const help = `npm run bench -- [suite…] [options]
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those with Kafka
   with Kafka         ${Object.keys(kafkaSuites).join(', ')}: always measure both brokers, except large, which needs --against for that
   kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
+  queues             also takes --against ${lastRelease.name} and --pairs (default 4)
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK
   --case NAME        with --against: run only this case (repeatable): ${cases.map(({ name }) => name).join(', ')}
@@ -180,6 +182,11 @@ function baselineRelease(): Release {
     releases.find(({ name }) => name === values.against) ??
     usage(`--against must be kafka or one of ${names}, not ${values.against ?? ''}`)
   )
+}
+
+/** The baseline of a suite that compares with Kafka unless `--against` names a release. */
+function optionalRelease(): Release | undefined {
+  return (values.against ?? 'kafka') === 'kafka' ? undefined : baselineRelease()
 }
 
 async function runComparison(): Promise<readonly Row[]> {

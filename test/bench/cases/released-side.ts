@@ -9,6 +9,7 @@ import { buildOf, type Release } from '../../rolling/releases.ts'
 import { registerCleanup } from '../cleanup.ts'
 import { type RunningServer, startSluiceServer } from '../cluster-pair.ts'
 import { type Side } from './side.ts'
+import type { runLoad } from './sluice-side.ts'
 
 /** Starts a cluster of the release, with the load generator of its own harness. */
 export async function startReleased(release: Release, nodeCount: number): Promise<Side> {
@@ -28,6 +29,14 @@ export async function startReleasedServer(
     readonly startTemporaryCluster: typeof startTemporaryCluster
   }
   return startSluiceServer(nodeCount, released.startTemporaryCluster)
+}
+
+/** Returns the release's load generator, which uses its SDK. */
+export async function releasedLoad(release: Release): Promise<typeof runLoad> {
+  const released = (await importFrom(release, 'test/bench/cases/sluice-side.ts')) as {
+    readonly runLoad: typeof runLoad
+  }
+  return released.runLoad
 }
 
 /** Builds the release and imports one of its modules. The paths and names are those of the release's source tree. */
