@@ -1,4 +1,6 @@
 /** The workloads of the broker-against-broker comparison, and how one of them is measured. */
+import { statfs } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import { run } from '../child.ts'
 import { type KafkaServer } from '../kafka/java.ts'
@@ -43,8 +45,6 @@ export interface Sample extends ClientResult {
   readonly residentMiB: number
 }
 
-/** Long enough for both brokers to remove the files of a deleted topic. */
-const deletionMs = 1500
 let topicCount = 0
 
 /** Runs a workload on a new topic with 6 partitions and 3 replicas. Each broker keeps its default durability. */
@@ -66,6 +66,21 @@ export async function measure(
   const cpuSecondsPerGB = (cpuSeconds(server.pids) - before) / ((recordCount * recordBytes) / 1e9)
   const sample = { ...result, cpuSecondsPerGB, residentMiB: peakMiB() }
   await deleteTopic(server, topic)
-  await pause(deletionMs)
+  await untilFilesRemoved()
   return sample
+}
+
+/**
+ * Waits until the disk's free space stops growing. Sluice removes files gradually, and freeing space would delay the
+ * fsyncs of the next run.
+ */
+async function untilFilesRemoved(): Promise<void> {
+  const freeMiB = async (): Promise<number> => {
+    const { bavail, bsize } = await statfs(tmpdir())
+    return (bavail * bsize) / 2 ** 20
+  }
+  for (let before = -Infinity, now = await freeMiB(); now > before + 4; now = await freeMiB()) {
+    before = now
+    await pause(2000) // Longer than `file.delete.delay.ms`.
+  }
 }
