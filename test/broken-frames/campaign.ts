@@ -188,11 +188,22 @@ function hexOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.subarray(0, 500)).toString('hex')
 }
 
-/** Returns the node's heap usage in MiB. The heap snapshot comes first because it forces a garbage collection. */
+/**
+ * Returns the size of the node's live JavaScript objects in MiB. The heap metric would also count the garbage that the
+ * running clients have caused since the last collection.
+ */
 async function heapMibOf(http: string): Promise<number> {
-  await (await fetch(`http://${http}/debug/heap`)).arrayBuffer()
-  const metrics = await (await fetch(`http://${http}/metrics`)).text()
-  return Number(/^nodejs_heap_size_used_bytes (\d+)/m.exec(metrics)?.[1]) / 1024 / 1024
+  const { snapshot, nodes } = (await (await fetch(`http://${http}/debug/heap`)).json()) as {
+    readonly snapshot: { readonly meta: { node_fields: string[]; node_types: [string[]] } }
+    readonly nodes: readonly number[]
+  }
+  const { node_fields: fields, node_types: types } = snapshot.meta
+  const [typeField, sizeField] = [fields.indexOf('type'), fields.indexOf('self_size')]
+  const native = types[0].indexOf('native')
+  let bytes = 0
+  for (let at = 0; at < nodes.length; at += fields.length)
+    if (nodes[at + typeField] !== native) bytes += nodes[at + sizeField] ?? 0
+  return bytes / 1024 / 1024
 }
 
 /** Returns the most recent warnings and errors in the node's log. */
