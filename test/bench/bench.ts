@@ -38,6 +38,7 @@ import { queues } from './suites/with-kafka/queues.ts'
 import { racks } from './suites/racks.ts'
 import { recovery } from './suites/recovery.ts'
 import { kafkaTools } from './suites/with-kafka/kafka-tools.ts'
+import { sizing } from './suites/with-kafka/sizing.ts'
 import { startup } from './suites/startup.ts'
 import { streams } from './suites/with-kafka/streams.ts'
 import { restore } from './suites/restore.ts'
@@ -82,6 +83,7 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
       ),
       roundCount: positiveNumber(values.pairs, values.quick ? 1 : 4),
     })(options),
+  sizing,
   connections,
   transactions,
   clients,
@@ -135,7 +137,7 @@ const versusSuites = [...new Set(cases.map(({ suite }) => suite))]
 const help = `npm run bench -- [suite…] [options]
 
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those with Kafka
-  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: always measure both brokers, except large, which needs --against for that
+  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing, and large without --against
   kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
   queues             also takes --against ${lastRelease.name} and --pairs (default 4)
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka

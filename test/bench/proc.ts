@@ -12,6 +12,14 @@ export function cpuSeconds(pids: readonly number[]): number {
   }, 0)
 }
 
+/**
+ * Total bytes that the host has written to its disks. The counter of a process would be misleading, because it counts
+ * a whole large page for every small write.
+ */
+export function writtenBytes(): number {
+  return Number(/^pgpgout (\d+)/m.exec(readFileSync('/proc/vmstat', 'utf8'))?.[1]) * 1024
+}
+
 /** CPU seconds that the main thread of a process has used. */
 export function mainThreadSeconds(pid: number): number {
   return Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8')) / 1e9

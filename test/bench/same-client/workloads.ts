@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { run } from '../child.ts'
 import { type KafkaServer } from '../kafka/java.ts'
 import { createTopic, deleteTopic } from '../kafka/topics.ts'
-import { cpuSeconds, peakResidentMiB } from '../proc.ts'
+import { cpuSeconds, peakResidentMiB, writtenBytes } from '../proc.ts'
 import { type ClientResult, type JavaTools, produceWithLibrdkafka, recordBytes } from './clients.ts'
 
 export interface Workload {
@@ -43,6 +43,8 @@ export interface Sample extends ClientResult {
   readonly cpuSecondsPerGB: number
   /** The peak of the largest broker. */
   readonly residentMiB: number
+  /** The bytes written to disk during the run, per byte of record values. */
+  readonly writeFactor: number
 }
 
 let topicCount = 0
@@ -61,10 +63,11 @@ export async function measure(
   if (isConsume) await produce()
   await run('sync', [], { limitSeconds: 120, what: 'sync' })
   const peakMiB = peakResidentMiB(server.pids)
-  const before = cpuSeconds(server.pids)
+  const [before, writtenBefore] = [cpuSeconds(server.pids), writtenBytes()]
   const result = await (isConsume ? tools.consume(server, topic, recordCount) : produce())
   const cpuSecondsPerGB = (cpuSeconds(server.pids) - before) / ((recordCount * recordBytes) / 1e9)
-  const sample = { ...result, cpuSecondsPerGB, residentMiB: peakMiB() }
+  const writeFactor = (writtenBytes() - writtenBefore) / (recordCount * recordBytes)
+  const sample = { ...result, cpuSecondsPerGB, residentMiB: peakMiB(), writeFactor }
   await deleteTopic(server, topic)
   await untilFilesRemoved()
   return sample
