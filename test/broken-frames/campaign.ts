@@ -21,6 +21,7 @@ import {
   versionsOf,
 } from './frames.ts'
 import { Bystander } from './bystander.ts'
+import { HeapMeter } from './heap-meter.ts'
 import { brokenTopics, RequestGenerator } from './request-generator.ts'
 import { type SendOutcome, Sender } from './sender.ts'
 
@@ -68,7 +69,8 @@ export async function sendBrokenFrames(
     'broker.session.timeout.ms=60000',
     ...['offsets.topic.num.partitions=4', 'transaction.state.log.num.partitions=4'],
   ]
-  await using running = await startTemporaryCluster({ nodeCount: 1, set: settings })
+  using heap = new HeapMeter()
+  await using running = await startTemporaryCluster({ nodeCount: 1, set: settings, env: heap.env })
   const [node] = running.status.nodes
   const port = Number(node?.grpc?.split(':').at(-1))
   await using bystander = await Bystander.open(port)
@@ -77,10 +79,10 @@ export async function sendBrokenFrames(
   for (let round = 1; round <= options.roundCount && campaign.problems.length === 0; round++) {
     await bystander.createTopics(brokenTopics)
     await campaign.sendRound(options.stride ?? 1)
-    firstHeapMib ??= await heapMibOf(node?.http ?? '')
+    firstHeapMib ??= await heap.liveMib(running)
     report(`round ${round}: ${campaign.frameCount} frames, ${campaign.responseCount} responses`)
   }
-  const heapMib = [firstHeapMib ?? 0, await heapMibOf(node?.http ?? '')] as const
+  const heapMib = [firstHeapMib ?? 0, await heap.liveMib(running)] as const
   const log = readFileSync(logFileOf(node?.dir ?? ''), 'utf8')
   const { frameCount, responseCount, problems } = campaign
   if (problems.length > 0) problems.push(...warningsIn(log))
@@ -186,24 +188,6 @@ function decodeResponse({ api: { schema }, version }: RequestHeader, bytes: Uint
 
 function hexOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.subarray(0, 500)).toString('hex')
-}
-
-/**
- * Returns the size of the node's live JavaScript objects in MiB. The heap metric would also count the garbage that the
- * running clients have caused since the last collection.
- */
-async function heapMibOf(http: string): Promise<number> {
-  const { snapshot, nodes } = (await (await fetch(`http://${http}/debug/heap`)).json()) as {
-    readonly snapshot: { readonly meta: { node_fields: string[]; node_types: [string[]] } }
-    readonly nodes: readonly number[]
-  }
-  const { node_fields: fields, node_types: types } = snapshot.meta
-  const [typeField, sizeField] = [fields.indexOf('type'), fields.indexOf('self_size')]
-  const native = types[0].indexOf('native')
-  let bytes = 0
-  for (let at = 0; at < nodes.length; at += fields.length)
-    if (nodes[at + typeField] !== native) bytes += nodes[at + sizeField] ?? 0
-  return bytes / 1024 / 1024
 }
 
 /** Returns the most recent warnings and errors in the node's log. */

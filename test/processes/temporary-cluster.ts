@@ -23,6 +23,8 @@ export interface TemporaryClusterOptions {
   readonly isSplit?: boolean
   /** Settings for every node, each as `key=value`. */
   readonly set?: readonly string[]
+  /** Additional environment variables for every node. */
+  readonly env?: Readonly<Record<string, string>>
 }
 
 /** A running cluster, with its directory and addresses. */
@@ -46,11 +48,11 @@ export async function startTemporaryCluster(
     await rm(parent, { recursive: true, force: true })
   }
   try {
-    const { nodeCount = 3, isSplit = false, set = [] } = options
+    const { nodeCount = 3, isSplit = false, set = [], env = {} } = options
     const args = ['cluster', 'up', '--dir', dir, '--nodes', String(nodeCount), '--ports', 'auto']
     if (isSplit) args.push('--split-roles')
     const settings = set.flatMap((one) => ['--set', one])
-    const up = await sluice([...args, ...settings, '--json'], { limitMs: upLimitMs })
+    const up = await sluice([...args, ...settings, '--json'], { limitMs: upLimitMs, env })
     if (up.status !== 0) throw new Error(up.stderr)
     const status = JSON.parse(up.stdout) as LocalClusterStatus
     return { cluster, dir, status, bootstrap: status.bootstrap, [Symbol.asyncDispose]: remove }
