@@ -67,6 +67,8 @@ export async function sendBrokenFrames(
     ...['group.initial.rebalance.delay.ms=0', 'log.cleaner.enable=false'],
     // Keeps the broker from being fenced when the host is under load.
     'broker.session.timeout.ms=60000',
+    // The cache would keep every batch of the bystander, which looks like a leak.
+    'log.tail.cache.bytes=0',
     ...['offsets.topic.num.partitions=4', 'transaction.state.log.num.partitions=4'],
   ]
   using heap = new HeapMeter()

@@ -27,13 +27,13 @@ export class HeapMeter {
   async liveMib({ status }: TemporaryCluster): Promise<number> {
     const { pid, http } = present(status.nodes[0], 'a node')
     // A node loads its HTTP routes lazily, which would look like a leak if it happened between two snapshots.
-    await (await fetch(`http://${http ?? ''}/api/v1/topics`, { headers })).text()
+    await (await fetch(`http://${http}/api/v1/topics`, { headers })).text()
     process.kill(present(pid ?? undefined, 'a process ID'), 'SIGUSR2')
     const name = await until('the node starts a heap snapshot', 120_000, async () =>
       Promise.resolve(readdirSync(this.#directory)[0]),
     )
     // Writing the snapshot blocks the node, so the file is complete when it responds again.
-    await (await fetch(`http://${http ?? ''}/livez`, { headers })).text()
+    await (await fetch(`http://${http}/livez`, { headers })).text()
     const path = join(this.#directory, name)
     const { snapshot, nodes } = JSON.parse(readFileSync(path, 'utf8')) as HeapSnapshot
     rmSync(path)
