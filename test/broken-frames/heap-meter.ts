@@ -1,6 +1,6 @@
 /**
  * Measures the live JavaScript objects of a node from a heap snapshot. It requests the snapshot with a signal, because
- * a node refuses `/debug/heap` once a request may have given it a secret.
+ * a node denies `/debug/heap` once a request may have given it a secret.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
