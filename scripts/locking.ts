@@ -2,9 +2,11 @@
  * `npm run locking`: enables TLS, authentication and ACLs on a running cluster, then reverts them. It follows the steps
  * in `docs/security/securing-a-running-cluster.md`.
  */
+import { setup as bundle } from '../test/processes/bundled.ts'
 import { runSecuring } from '../test/rolling/securing.ts'
 
 try {
+  await bundle()
   const recordCount = await runSecuring(console.log)
   console.log(`locking: ${recordCount} records, each read, committed and counted once`)
 } catch (cause) {

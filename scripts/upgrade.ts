@@ -5,6 +5,7 @@
  *   npm run upgrade -- [--from COMMIT] [--order bbbccC | --all]
  */
 import { parseArgs } from 'node:util'
+import { setup as bundle } from '../test/processes/bundled.ts'
 import { allOrders, mainOrders } from '../test/rolling/orders.ts'
 import { buildOf, isInHistory, releases, thisBuild } from '../test/rolling/releases.ts'
 import { runUpgrade } from '../test/rolling/upgrade.ts'
@@ -34,6 +35,7 @@ async function main(): Promise<number> {
   for (const release of releases)
     if (!(await isInHistory(release)))
       throw new Error(`${release.name} is not in this clone's history: run git fetch --unshallow`)
+  await bundle()
   const builds = await Promise.all(releases.map(buildOf))
   const programs = [...builds, thisBuild]
   const runs = builds

@@ -1,20 +1,31 @@
 /** The shortest scenarios of `npm run upgrade`: a rolling upgrade from a release to this version, under client load. */
 import { expect, test } from 'vitest'
-import { buildOf, isInHistory, lastRelease, releases, thisBuild } from '../rolling/releases.ts'
+import {
+  buildOf,
+  isInHistory,
+  type Job,
+  lastRelease,
+  releases,
+  thisBuild,
+} from '../rolling/releases.ts'
 import { runUpgrade } from '../rolling/upgrade.ts'
 
 // Only a release with a lower `metadata.version` can show that features wait for the last old node.
 const lastWithLowerLevel = releases.findLast(({ level }) => level < thisBuild.level) ?? lastRelease
 
 for (const release of new Set([lastWithLowerLevel, lastRelease])) {
+  const raise =
+    release.level < thisBuild.level ? ', and new features wait for the last old node' : ''
   test.runIf(await isInHistory(release))(
-    `a cluster of ${release.name} is upgraded node by node under load, and new features wait for the last old node`,
+    `a cluster of ${release.name} is upgraded node by node under load${raise}`,
     async () => {
       const from = await buildOf(release)
+      // Groups and Streams cost the most CPU time, so only the upgrade from the latest release runs them.
+      const jobs: readonly Job[] = release === lastRelease ? release.jobs : ['write', 'read']
       const scenario = {
         from,
         order: 'nnN',
-        programs: [from],
+        programs: [{ ...from, jobs }],
         isFull: false,
         report: () => undefined,
       }

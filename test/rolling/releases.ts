@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { present } from '../../src/base/assert.ts'
 import { metadataVersionMax } from '../../src/core/metadata/features.ts'
+import { command as bundledCommand } from '../processes/bundled.ts'
 
 const run = promisify(execFile)
 const checkout = fileURLToPath(new URL('../../', import.meta.url))
@@ -30,6 +31,8 @@ export interface Release {
 /** A release whose sources are in `root`. */
 export interface Build extends Release {
   readonly root: string
+  /** The path of its `sluice` command. */
+  readonly command: string
 }
 
 const allJobs: readonly Job[] = ['write', 'read', 'commit', 'stream']
@@ -46,16 +49,19 @@ export const releases: readonly Release[] = [
   { name: 'cfa61ff7', jobs: allJobs, level: 3, set: small },
   { name: 'a7cfe02f', jobs: allJobs, level: 4, set: small },
   { name: '57bb21c1', jobs: allJobs, level: 4, set: small },
+  { name: 'a07948d3', jobs: allJobs, level: 5, set: small },
 ]
 
 export const lastRelease = present(releases.at(-1), 'a release')
 
+/** The checkout. Its command exists once `setup` of `processes/bundled.ts` has run. */
 export const thisBuild: Build = {
   name: 'this',
   jobs: allJobs,
   level: metadataVersionMax,
   set: small,
   root: checkout,
+  command: bundledCommand,
 }
 
 /** Returns whether git has the release's commit, which a shallow clone may lack. */
@@ -72,7 +78,8 @@ export async function isInHistory({ name }: Release): Promise<boolean> {
 export async function buildOf(release: Release): Promise<Build> {
   const directory = join(checkout, '.cache/releases')
   const root = join(directory, release.name)
-  if (existsSync(root)) return { ...release, root }
+  const build = { ...release, root, command: join(root, 'scripts/entry/sluice.js') }
+  if (existsSync(root)) return build
   await mkdir(directory, { recursive: true })
   const fresh = await mkdtemp(join(directory, 'unpacking-'))
   try {
@@ -100,11 +107,10 @@ export async function buildOf(release: Release): Promise<Build> {
   // Node writes its compile cache at exit. Without this, each node of the first cluster would compile all sources.
   const warmCache = join(root, 'scripts/entry/compile.js')
   if (existsSync(warmCache)) await run(process.execPath, [warmCache])
-  return { ...release, root }
+  return build
 }
 
 /** Runs the `sluice` command of a build, and returns its stdout. Rejects if the command fails. */
-export async function commandOf({ root }: Build, args: readonly string[]): Promise<string> {
-  const entry = join(root, 'scripts/entry/sluice.js')
-  return (await run(process.execPath, [entry, ...args])).stdout
+export async function commandOf({ command }: Build, args: readonly string[]): Promise<string> {
+  return (await run(process.execPath, [command, ...args])).stdout
 }
