@@ -333,6 +333,7 @@ export class Producer {
         if (countLeft() !== left.count) left = { count: countLeft(), atMs: clock.nowMs() }
         const atMs = Math.min(deadline.atMs, left.atMs + stallMsMax)
         await withDeadline(this.#sender.progressed.wait(), { ...deadline, atMs }, ending)
+        this.#turnBytes = 0 // The socket has run, so the next `sendMany` need not yield midway.
       }
     } finally {
       if (hasTime) this.#sender.endFlush()
