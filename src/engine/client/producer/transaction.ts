@@ -63,6 +63,8 @@ export class Transaction {
   readonly #consumers = new Set<OffsetSource>()
   readonly #releases: (() => void)[] = []
   #isUsed = false
+  #hasEnded = false
+  /** Why the transaction could not begin. */
   #endError: SluiceError | undefined
 
   constructor(producer: TransactionWriter) {
@@ -158,14 +160,16 @@ export class Transaction {
   }
 
   /** Rejects further writes, which would otherwise miss the commit or land in the next transaction. */
-  end(
-    why = new SluiceError('CLOSED', 'the transaction has ended: await every call inside it'),
-  ): void {
+  end(why?: SluiceError): void {
+    this.#hasEnded = true
     this.#endError ??= why
   }
 
   #use(): void {
     if (this.#endError !== undefined) throw this.#endError
+    // Created here and not in `end`, because capturing a stack trace for every transaction is expensive.
+    if (this.#hasEnded)
+      throw new SluiceError('CLOSED', 'the transaction has ended: await every call inside it')
     this.#isUsed = true
   }
 }
