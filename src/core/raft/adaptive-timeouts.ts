@@ -3,9 +3,15 @@
  * host or a slow network), two voters can livelock for minutes: each starts an election before the other's vote
  * arrives. So the timeouts double, up to four times the configured value, after a failed election, a leader that
  * committed nothing, or a false suspicion of the leader. They reset once a leader has been stable for a while.
+ *
+ * While a leader is new, the fetch timeout also grows with the number of partitions, within the same limit. A new
+ * controller registers or fences brokers, each in one synchronous decision on all of their partitions, and serves no
+ * fetch meanwhile. The failure of a stable leader is detected after the configured timeout at any cluster size.
  */
 
 const factorMax = 4
+/** The number of partitions that the configured fetch timeout is meant for. */
+const partitionsPerTimeout = 25_000
 /** The timeouts reset after a leader has been stable for this many fetch timeouts. */
 const stableTimeoutCount = 20
 
@@ -29,6 +35,8 @@ export class AdaptiveTimeouts {
   readonly #configured: RaftTimes
   #times: RaftTimes
   #factor = 1
+  #sizeFactor = 1
+  #isLeaderNew = true
 
   constructor(times: RaftTimes) {
     this.#configured = times
@@ -47,8 +55,17 @@ export class AdaptiveTimeouts {
 
   /** Reports how long the current leader has been in continuous contact. */
   noteStableFor(ms: number): void {
-    if (this.#factor > 1 && ms > this.#configured.fetchTimeoutMs * stableTimeoutCount)
-      this.#setFactor(1)
+    const isLeaderNew = ms <= this.#configured.fetchTimeoutMs * stableTimeoutCount
+    const factor = isLeaderNew ? this.#factor : 1
+    if (isLeaderNew === this.#isLeaderNew && factor === this.#factor) return
+    this.#isLeaderNew = isLeaderNew
+    this.#setFactor(factor)
+  }
+
+  /** Reports the number of partitions in the cluster. */
+  notePartitionCount(count: number): void {
+    this.#sizeFactor = Math.min(factorMax, count / partitionsPerTimeout)
+    this.#setFactor(this.#factor)
   }
 
   #setFactor(factor: number): void {
@@ -56,7 +73,9 @@ export class AdaptiveTimeouts {
     this.#factor = factor
     this.#times = {
       ...this.#configured,
-      fetchTimeoutMs: fetchTimeoutMs * factor,
+      fetchTimeoutMs: Math.round(
+        fetchTimeoutMs * Math.max(factor, this.#isLeaderNew ? this.#sizeFactor : 1),
+      ),
       electionTimeoutMs: electionTimeoutMs * factor,
     }
   }

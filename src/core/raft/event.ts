@@ -62,6 +62,8 @@ export type RaftResponse =
 export type RaftEvent =
   /** Time has passed. Must be delivered whenever `nextDeadlineMs` is reached. */
   | { readonly type: 'tick' }
+  /** The number of partitions in the committed metadata, which the fetch timeout depends on. */
+  | { readonly type: 'partition-count'; readonly count: number }
   /** A request has arrived. Its response will carry the same ID. */
   | { readonly type: 'request'; readonly requestId: number; readonly request: RaftRequest }
   /** The response to the request that was sent with this ID. */

@@ -148,6 +148,9 @@ export class Raft {
     switch (event.type) {
       case 'tick':
         return
+      case 'partition-count':
+        this.#state.timeouts.notePartitionCount(event.count)
+        return
       case 'request':
         this.#transition(handleRequest(this.#state, this.#role, event, nowMs), nowMs)
         return

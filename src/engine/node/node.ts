@@ -19,6 +19,7 @@ import { type Ports } from '../ports/ports.ts'
 import { loadMetadata } from '../quorum/metadata-loader.ts'
 import { MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { SnapshotFiles } from '../quorum/snapshot-files.ts'
+import { reportPartitionCount } from '../quorum/partition-count.ts'
 import { SnapshotGenerator } from '../quorum/snapshot-generator.ts'
 import { type QuorumOptions, Quorum } from '../quorum/raft-driver.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
@@ -407,6 +408,9 @@ export class Node {
       loadMetadata(quorum.committed, this.#images, signal, clock),
     )
     const metadata = this.#images
+    this.#background.spawn('partition-count', async (signal) =>
+      reportPartitionCount(metadata, quorum, signal),
+    )
     const snapshotStore = new SnapshotGenerator({
       clock,
       telemetry,

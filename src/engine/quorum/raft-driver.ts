@@ -206,6 +206,11 @@ export class Quorum {
     return this.#incarnation.raft.activeSince()
   }
 
+  /** Reports the number of partitions in the cluster, which the fetch timeout depends on. */
+  notePartitionCount(count: number): void {
+    this.#step({ type: 'partition-count', count })
+  }
+
   /** Everything below this offset is committed and in the local log. */
   highWatermark(): Offset {
     return this.#committed.highWatermark()

@@ -112,8 +112,8 @@ export const raftMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a follower never times out on an unresponsive leader',
     file: `${core}/roles/follower.ts`,
-    find: 'if (nowMs >= this.#fetchDeadlineAtMs) {',
-    replacement: 'if (nowMs >= this.#fetchDeadlineAtMs && this.#failureCount < 0) {',
+    find: 'if (nowMs >= this.#fetchDeadlineMs()) {',
+    replacement: 'if (nowMs >= this.#fetchDeadlineMs() && this.#failureCount < 0) {',
   },
   {
     ...defaults,

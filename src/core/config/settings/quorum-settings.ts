@@ -42,7 +42,7 @@ export const quorumSettings = {
   'controller.quorum.fetch.timeout.ms': int(
     'static',
     1000,
-    'Time without a response from the quorum leader before a follower starts an election, in ms.',
+    'Time without a response from the quorum leader before a follower starts an election, in ms. For 20 such timeouts after an election, it grows in proportion to the partition count above 25,000, to at most four times this value.',
     { min: 50 },
   ),
   'controller.quorum.election.timeout.ms': int(

@@ -23,7 +23,7 @@ export class Follower implements Role {
   /** Jitter factor in [1, 1.25) for the fetch timeout, so that followers do not all start an election at once. */
   readonly #jitterFactor: number
   readonly #sinceMs: number
-  #fetchDeadlineAtMs: number
+  #contactAtMs: number
   #requestId: number | undefined
   #fetchOffset: Offset | undefined
   /** The snapshot that is being downloaded. */
@@ -36,18 +36,19 @@ export class Follower implements Role {
   constructor(state: QuorumState, nowMs: number, leader: KnownLeader) {
     this.#state = state
     state.followLeader(leader)
+    state.timeouts.noteStableFor(0)
     this.#jitterFactor = state.jitterMs(1, 0.25)
     this.#sinceMs = nowMs
-    this.#fetchDeadlineAtMs = nowMs + this.#timeoutMs()
+    this.#contactAtMs = nowMs
   }
 
   nextDeadlineMs(): number {
     const mayFetch = this.#requestId === undefined && this.#state.isSynced()
-    return Math.min(this.#fetchDeadlineAtMs, mayFetch ? this.#fetchAtMs : Infinity)
+    return Math.min(this.#fetchDeadlineMs(), mayFetch ? this.#fetchAtMs : Infinity)
   }
 
   poll(nowMs: number): Transition {
-    if (nowMs >= this.#fetchDeadlineAtMs) {
+    if (nowMs >= this.#fetchDeadlineMs()) {
       return this.#state.mayCampaign()
         ? { to: 'prospective' }
         : { to: 'unattached', electionAtMs: nowMs }
@@ -67,7 +68,7 @@ export class Follower implements Role {
     if (response.error !== undefined) return this.#handleError(response.error, nowMs)
     if (response.api === 'quorum-fetch') this.#handleFetchResult(response)
     this.#state.timeouts.noteStableFor(nowMs - this.#sinceMs)
-    this.#fetchDeadlineAtMs = nowMs + this.#timeoutMs()
+    this.#contactAtMs = nowMs
     this.#failureCount = 0
     this.#connectFailureCount = 0
     this.#hasFetched = true
@@ -109,8 +110,8 @@ export class Follower implements Role {
     this.#fetchAtMs = Math.min(this.#fetchAtMs, nowMs)
   }
 
-  #timeoutMs(): number {
-    return this.#state.times().fetchTimeoutMs * this.#jitterFactor
+  #fetchDeadlineMs(): number {
+    return this.#contactAtMs + this.#state.times().fetchTimeoutMs * this.#jitterFactor
   }
 
   #fetch(): void {
