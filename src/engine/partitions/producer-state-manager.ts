@@ -53,7 +53,10 @@ export class ProducerStateManager {
     this.#log = log
     this.#clock = longTermOf(clock)
     const state = this.#latestSnapshotState()
-    if (state.endOffset() === log.endOffset()) this.#state = state
+    if (state.endOffset() !== log.endOffset()) return
+    this.#state = state
+    // A state beyond the log start offset comes from a snapshot. Saving it again would rewrite every log's at startup.
+    if (state.endOffset() > log.startOffset()) this.#savedEnd = state.endOffset()
   }
 
   /** True if the state has reached the log end offset. */

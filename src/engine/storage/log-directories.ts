@@ -330,7 +330,9 @@ async function resolveMoves(opened: readonly LogDirectory[], areAllOpen: boolean
       const name = logName(log.state)
       byName.set(name, [...(byName.get(name) ?? []), { directory, log }])
     }
-  for (const copies of byName.values()) await resolveMove(copies, areAllOpen)
+  for (const copies of byName.values())
+    if (copies.length > 1 || copies[0]?.log.state.row.role !== 'current')
+      await resolveMove(copies, areAllOpen)
 }
 
 async function resolveMove(copies: readonly LocatedLog[], areAllOpen: boolean): Promise<void> {

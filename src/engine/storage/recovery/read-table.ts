@@ -44,7 +44,7 @@ import {
   type TableSegment,
   type TailRow,
 } from '../table/rows.ts'
-import { allRows, type RecoveredTable } from '../table/segment-table.ts'
+import { allRows, forEachRow, type RecoveredTable } from '../table/segment-table.ts'
 import { SharedTally } from '../files/shared-tally.ts'
 import { RangeReader } from './range-reader.ts'
 
@@ -80,11 +80,12 @@ export async function readTable(
   store: KeyValueStore,
   where: { readonly path: string; readonly lastNumberMin: number },
 ): Promise<TableImage> {
-  const rows = (await allRows(store, rangeOfKind('log'))).map((entry) => {
+  const rows: LogRow[] = []
+  await forEachRow(store, rangeOfKind('log'), (entry) => {
     const row = decodeLogRow(entry)
     if (row === undefined)
       throw new StorageFault('corrupt', `the row of log ${idOf(entry.key)} in ${where.path}`)
-    return row
+    rows.push(row)
   })
   const tails = await byLog(store, 'tail', decodeTailRow)
   const segments = await byLog(store, 'segment', decodeSegmentRow)
@@ -182,12 +183,12 @@ async function byLog<T>(
   decode: (entry: KeyValueEntry) => T,
 ): Promise<ReadonlyMap<number, readonly T[]>> {
   const found = new Map<number, T[]>()
-  for (const entry of await allRows(store, rangeOfKind(kind))) {
+  await forEachRow(store, rangeOfKind(kind), (entry) => {
     const logId = idOf(entry.key)
     const rows = found.get(logId)
     if (rows === undefined) found.set(logId, [decode(entry)])
     else rows.push(decode(entry))
-  }
+  })
   return found
 }
 

@@ -111,7 +111,7 @@ export async function recover(
     for (const mode of modes) context.rings.push(await readJournal(mode, context))
     await syncOrMarkFailed(context, marker)
     const { strayFiles, emptyFiles } = await findStrays(context)
-    const table = { ...image, obsolete: [...image.obsolete, ...emptyFiles] }
+    const table = withoutRows({ ...image, obsolete: [...image.obsolete, ...emptyFiles] })
     const incarnation = new DirectoryIncarnation({ ...deps, ...table, directoryId, store })
     closers.push(async () => incarnation.close())
     await restoreLogs(context, incarnation)
@@ -222,6 +222,12 @@ async function syncAll({ deps, rings, foundFiles }: RecoveryContext): Promise<vo
   )
   for (const directory of [`${path}/segments`, `${path}/journal`, path])
     await fileStore.syncDirectory(directory)
+}
+
+/** The incarnation keeps what it is given for as long as the directory is open. */
+function withoutRows(image: TableImage): Omit<TableImage, 'logs' | 'repairs'> {
+  const { logs: _logs, repairs: _repairs, ...summary } = image
+  return summary
 }
 
 /** Includes each segment's dedicated file, which may still be empty or hold only a discarded write. */

@@ -273,7 +273,8 @@ export function producersRow(logId: number, snapshot: ProducersSnapshot): KeyVal
 export function decodeProducersRow(entry: KeyValueEntry): ProducersSnapshot | undefined {
   return decodeChecked(entry, (reader) => {
     const lastEpoch = epoch(reader.int32())
-    const bytes = reader.bytes(reader.remaining).slice()
+    // `slice` of a Buffer is a view, which would keep a native buffer alive for each log.
+    const bytes = new Uint8Array(reader.bytes(reader.remaining))
     return { endOffset: lastOffsetOf(entry.key), epoch: lastEpoch, bytes }
   })
 }

@@ -355,16 +355,28 @@ export async function allRows(
   store: KeyValueStore,
   range: KeyRange,
 ): Promise<readonly KeyValueEntry[]> {
-  const cursor = store.cursor(range)
   const rows: KeyValueEntry[] = []
-  for (
-    let page = await cursor.next(scanCount);
-    page.length > 0;
-    page = await cursor.next(scanCount)
-  )
-    for (const row of page) rows.push(row)
-  await cursor.close()
+  await forEachRow(store, range, (row) => rows.push(row))
   return rows
+}
+
+/** Visits all rows in a key range. Unlike `allRows`, it lets each page of native buffers be freed while it is young. */
+export async function forEachRow(
+  store: KeyValueStore,
+  range: KeyRange,
+  visit: (row: KeyValueEntry) => void,
+): Promise<void> {
+  const cursor = store.cursor(range)
+  try {
+    for (
+      let page = await cursor.next(scanCount);
+      page.length > 0;
+      page = await cursor.next(scanCount)
+    )
+      for (const row of page) visit(row)
+  } finally {
+    await cursor.close()
+  }
 }
 
 /**

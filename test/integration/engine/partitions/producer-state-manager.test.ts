@@ -278,3 +278,20 @@ test('once retention deletes a corrupt marker, snapshots no longer contain its t
     expect(log.producersSnapshot()?.bytes[0], 'a format that older releases read').toBe(2)
   })
 })
+
+test('a snapshot that was loaded at the log end offset is saved again only after an append', async () => {
+  await onLog(async (log, world) => {
+    await write(log, 7, 'record')
+    const before = new ProducerStateManager(log, world.clock)
+    await before.load()
+    before.save()
+    const save = vi.spyOn(log, 'saveProducers')
+    const producers = new ProducerStateManager(log, world.clock)
+    producers.maybeSave()
+    expect(save).not.toHaveBeenCalled()
+    await write(log, 7, 'abort')
+    await producers.load()
+    producers.save()
+    expect(log.producersSnapshot()?.endOffset).toBe(2)
+  })
+})
