@@ -177,11 +177,12 @@ function endPreviousIncarnation(
   const isHere = ({ replicas }: PartitionRegistration): boolean => replicas.includes(brokerId)
   const changes = partitionsWhere(view.image, isHere).map((target) => {
     const directories = movedDirectories(target, request, placement)
-    const isUnclean = unclean.has(nameOf({ topicId: target.topic.id, partition: target.partition }))
-    const intent: ChangeIntent = {
-      ...(isUnclean && { unclean: brokerId }),
-      ...(directories !== undefined && { assignment: { directories } }),
-    }
+    const isUnclean =
+      unclean.size > 0 &&
+      unclean.has(nameOf({ topicId: target.topic.id, partition: target.partition }))
+    const intent: { -readonly [K in keyof ChangeIntent]: ChangeIntent[K] } = {}
+    if (isUnclean) intent.unclean = brokerId
+    if (directories !== undefined) intent.assignment = { directories }
     return planChange(view, target, intent)
   })
   draft.add(changes.filter((change) => change !== undefined))
@@ -196,9 +197,8 @@ function movedDirectories(
 ): readonly DirectoryId[] | undefined {
   const { replicas, directories } = registrationAt(target)
   const at = replicas.indexOf(request.brokerId)
-  const ids = request.directories.map(({ directoryId }) => directoryId)
   const present = directories[at]
   if (present === undefined || !isRemoved(present, request)) return undefined
-  const next = placement.takeAmong(ids)
+  const next = placement.takeAmong(request.directories.map(({ directoryId }) => directoryId))
   return next === undefined ? undefined : directories.with(at, next)
 }

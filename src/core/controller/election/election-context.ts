@@ -37,15 +37,18 @@ export interface ElectionContext {
   readonly isActiveFor: (replica: NodeId, ms: number) => boolean
 }
 
-/**
- * Builds the context from the partition's current state. `planChange` overrides the ISR and ELR with the planned ones.
- */
+/** Builds the context from the partition's current state, with the `planned` members if a change is being planned. */
 export function electionContextOf(
   view: ClusterView,
   {
     target,
     partition,
-  }: { readonly target: ImagePartition; readonly partition: PartitionRegistration },
+    planned = partition,
+  }: {
+    readonly target: ImagePartition
+    readonly partition: PartitionRegistration
+    readonly planned?: Pick<PartitionRegistration, 'isr' | 'elr' | 'lastKnownElr'>
+  },
   intent: {
     readonly leaving?: NodeId
     readonly wantsPreferred?: boolean
@@ -54,10 +57,11 @@ export function electionContextOf(
   },
 ): ElectionContext {
   const { image, viewer, logReports } = view
-  const { replicas, leader, isr, elr, lastKnownElr } = partition
+  const { replicas, leader, isr, elr } = partition
   const isLive = (id: NodeId): boolean => id !== intent.leaving && isEligible(image, partition, id)
   // After a recovery the brokers start one by one, and the setting alone would elect whichever starts first.
   const isAllowedBySetting = (): boolean =>
+    replicas.some(isLive) &&
     topicSetting(image, viewer, {
       name: target.topic.name,
       key: 'unclean.leader.election.enable',
@@ -66,9 +70,9 @@ export function electionContextOf(
   return {
     replicas,
     leader,
-    isr,
-    elr,
-    lastKnownElr,
+    isr: planned.isr,
+    elr: planned.elr,
+    lastKnownElr: planned.lastKnownElr,
     wantsPreferred: intent.wantsPreferred === true,
     allowsUnclean: () => intent.mayBeUnclean === true || isAllowedBySetting(),
     isForced: intent.isForced === true,

@@ -87,7 +87,7 @@ function outcomeOf(view: ClusterView, target: ChangeTarget, intent: ChangeIntent
   const outcome = membersOf(view, target, intent)
   const { target: imagePartition, partition } = target
   const completed = completeReassignment(partition, outcome.isr, (replicaCount) =>
-    minInsyncReplicas(view.image, { name: imagePartition.topic.name, replicaCount }),
+    minIsrOf(view, imagePartition.topic.name, replicaCount),
   )
   if (completed === undefined) return outcome
   return membersOf(
@@ -103,10 +103,7 @@ function membersOf(
   intent: ChangeIntent,
 ): ChangeOutcome {
   const { replicas } = partition
-  const minIsr = minInsyncReplicas(view.image, {
-    name: target.topic.name,
-    replicaCount: originalReplicas(partition).length,
-  })
+  const minIsr = minIsrOf(view, target.topic.name, originalReplicas(partition).length)
   const mayStay = (id: NodeId): boolean =>
     id !== intent.unclean && id !== intent.leaving && isEligible(view.image, partition, id)
   const proposed = intent.newIsr ?? partition.isr
@@ -120,12 +117,8 @@ function membersOf(
   const lost = replicas.filter(
     (id) => partition.lastKnownElr.includes(id) || (id === intent.unclean && members.includes(id)),
   )
-  const elected = elect({
-    ...electionContextOf(view, { target, partition }, intent),
-    isr,
-    elr,
-    lastKnownElr: lost,
-  })
+  const planned = { isr, elr, lastKnownElr: lost }
+  const elected = elect(electionContextOf(view, { target, partition, planned }, intent))
   const nextIsr =
     elected === undefined || isr.includes(elected.leader)
       ? isr
@@ -141,12 +134,35 @@ function membersOf(
   return { assignment: partition, isr: nextIsr, elr: nextElr, lastKnownElr, elected }
 }
 
+/** The last result of `minIsrOf`. A decision visits the partitions of one topic after another. */
+let lastMinIsr:
+  | {
+      readonly configs: object
+      readonly name: string
+      readonly replicaCount: number
+      readonly count: number
+    }
+  | undefined
+
+function minIsrOf({ image }: ClusterView, name: string, replicaCount: number): number {
+  const { configs } = image
+  const last = lastMinIsr
+  if (last?.configs === configs && last.name === name && last.replicaCount === replicaCount)
+    return last.count
+  const count = minInsyncReplicas(image, { name, replicaCount })
+  lastMinIsr = { configs, name, replicaCount, count }
+  return count
+}
+
+const emptyChangeFieldCount = 3
+
 function emptyChange(
   target: ImagePartition,
 ): Pick<PartitionChangeRecord, 'type' | 'topicId' | 'partition'> {
   return { type: 'partition-change', topicId: target.topic.id, partition: target.partition }
 }
 
+/** Avoids object spread for speed, because fencing a broker plans a change for each of its partitions. */
 function recordOf(
   target: ImagePartition,
   before: PartitionRegistration,
@@ -155,17 +171,16 @@ function recordOf(
   const { assignment } = outcome
   const leader = outcome.elected?.leader
   const isReplicaRemoved = before.replicas.some((id) => !assignment.replicas.includes(id))
-  const changes: Partial<PartitionChangeRecord> = {
-    ...changedLists(before, assignment),
-    ...(!areSame(before.isr, outcome.isr) && { isr: outcome.isr }),
-    ...(!areSame(before.elr, outcome.elr) && { elr: outcome.elr }),
-    ...(!areSame(before.lastKnownElr, outcome.lastKnownElr) && {
-      lastKnownElr: outcome.lastKnownElr,
-    }),
-    ...((leader !== before.leader || isReplicaRemoved) && { leader: leader ?? 'none' }),
-    ...(outcome.elected?.isUnclean === true && { isUnclean: true }),
-  }
-  return Object.keys(changes).length === 0 ? undefined : { ...emptyChange(target), ...changes }
+  const record: { -readonly [K in keyof PartitionChangeRecord]: PartitionChangeRecord[K] } =
+    emptyChange(target)
+  if (assignment !== before) Object.assign(record, changedLists(before, assignment))
+  if (!areSame(before.isr, outcome.isr)) record.isr = outcome.isr
+  if (!areSame(before.elr, outcome.elr)) record.elr = outcome.elr
+  if (!areSame(before.lastKnownElr, outcome.lastKnownElr))
+    record.lastKnownElr = outcome.lastKnownElr
+  if (leader !== before.leader || isReplicaRemoved) record.leader = leader ?? 'none'
+  if (outcome.elected?.isUnclean === true) record.isUnclean = true
+  return Object.keys(record).length === emptyChangeFieldCount ? undefined : record
 }
 
 function changedLists(before: Assignment, after: Assignment): Partial<Assignment> {

@@ -239,8 +239,7 @@ class ImageBuilder {
       partitions.length === record.partition,
       `partition ${record.partition} of ${record.topicId}, which has ${partitions.length}`,
     )
-    const { leader } = record
-    const added: PartitionRegistration = {
+    const added: Writable<PartitionRegistration> = {
       replicas: record.replicas,
       directories: record.directories,
       isr: record.isr,
@@ -248,19 +247,27 @@ class ImageBuilder {
       lastKnownElr: record.lastKnownElr,
       addingReplicas: record.addingReplicas,
       removingReplicas: record.removingReplicas,
-      ...(leader !== undefined && { leader }),
       leaderEpoch: epochOf(0),
       partitionEpoch: partitionEpoch(0),
       uncleanElectionCount: 0,
     }
+    if (record.leader !== undefined) added.leader = record.leader
     assertValidPartition(added)
     partitions.push(added)
   }
 
   #changePartition(record: PartitionChangeRecord): void {
     const partitions = this.#mutablePartitions(record.topicId)
-    const name = `partition ${record.partition} of ${record.topicId}`
-    const changed = changedPartition(present(partitions[record.partition], name), record)
+    const before = partitions[record.partition]
+    // This runs for every partition of a failed broker, so the message is built only on failure.
+    const changed = changedPartition(
+      before ??
+        present<PartitionRegistration>(
+          before,
+          `partition ${record.partition} of ${record.topicId}`,
+        ),
+      record,
+    )
     assertValidPartition(changed)
     partitions[record.partition] = changed
     for (const id of record.isr ?? []) this.#noteRejoinedIsr(id, record)

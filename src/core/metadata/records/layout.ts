@@ -13,6 +13,7 @@
  * `MalformedBytesError`, so that corruption is never mistaken for a bug.
  */
 import { assert, Defect, present } from '../../../base/assert.ts'
+import { uint32At } from '../../../base/big-endian.ts'
 import {
   type ByteReader,
   type ByteWriter,
@@ -99,14 +100,16 @@ export function changes<const T extends string, const F extends Fields, const C 
 ): RecordType<RecordValue<T, F & C>> {
   const head = fieldsLayout(fields, { type })
   // A union field has one bit per alternative.
-  const bits = Object.entries(changed).flatMap(([key, kind]) =>
-    (kind.is === 'either' ? kind.kinds : [kind]).map((one) => ({
-      key,
-      layout: layoutOf(one),
-      isThere: (value: unknown) =>
-        kind.is === 'either' ? kindOf(value, kind.kinds) === one : value !== undefined,
-    })),
-  )
+  const bits = Object.entries(changed)
+    .flatMap(([key, kind]) =>
+      (kind.is === 'either' ? kind.kinds : [kind]).map((one) => ({
+        key,
+        layout: layoutOf(one),
+        isThere: (value: unknown) =>
+          kind.is === 'either' ? kindOf(value, kind.kinds) === one : value !== undefined,
+      })),
+    )
+    .map(({ key, layout, isThere }, bit) => ({ key, layout, isThere, flag: 1 << bit }))
   const isShort = bits.length <= 8
   return {
     type,
@@ -115,21 +118,19 @@ export function changes<const T extends string, const F extends Fields, const C 
     write: (writer, value) => {
       head.write(writer, value)
       const parts = value as Readonly<Record<string, unknown>>
-      const presence = bits.map(({ key, isThere: isPresent }) => isPresent(parts[key]))
-      const mask = presence.reduce((sum, isPresent, bit) => sum + (isPresent ? 1 << bit : 0), 0)
+      let mask = 0
+      for (const { key, flag, isThere } of bits) if (isThere(parts[key])) mask |= flag
       if (isShort) writer.uint8(mask)
       else writer.uint16(mask)
-      bits.forEach(({ key, layout }, bit) => {
-        if (presence[bit] === true) layout.write(writer, parts[key])
-      })
+      for (const { key, flag, layout } of bits)
+        if ((mask & flag) !== 0) layout.write(writer, parts[key])
     },
     read: (reader) => {
       const value = head.read(reader) as Record<string, unknown>
       const mask = isShort ? reader.uint8() : reader.uint16()
       if (mask >= 1 << bits.length) throw new MalformedBytesError(`unknown fields of a ${type}`)
-      bits.forEach(({ key, layout }, bit) => {
-        if ((mask & (1 << bit)) !== 0) value[key] = layout.read(reader)
-      })
+      for (const { key, flag, layout } of bits)
+        if ((mask & flag) !== 0) value[key] = layout.read(reader)
       return value
     },
   }
@@ -238,7 +239,7 @@ function bytesOfId(text: string): Uint8Array {
 }
 
 function textOfId(bytes: Uint8Array): string {
-  const hash = bytes.reduce((sum, byte) => (sum * 31 + byte) & 0xffffff, 0)
+  const hash = (uint32At(bytes, 0) ^ uint32At(bytes, 12)) & 0xffffff
   const known = recentTexts.get(hash)
   if (known !== undefined && equalBytes(bytesOfId(known), bytes)) return known
   const text = uuidFromBytes(bytes)
