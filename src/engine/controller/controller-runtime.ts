@@ -37,6 +37,12 @@ const stableAfterMs = 2000
 const logReportsWaitMs = 2000
 const logReportsPauseMs = 20
 
+/**
+ * The leader rebalance waits while the metadata log grows by this many records per second, which happens while returning
+ * brokers rejoin their ISRs. Moving leaders meanwhile would prolong the time without full replication.
+ */
+const busyRecordsPerSecond = 1000
+
 export interface ControllerOptions {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'transport' | 'telemetry'>
   readonly settings: Settings
@@ -236,10 +242,13 @@ export class ControllerRuntime {
   async #rebalance(term: ControllerTerm): Promise<void> {
     const { ports, settings, nodeId } = this.#options
     const intervalMs = settings['leader.imbalance.check.interval.ms']
+    const busyRecordCount = busyRecordsPerSecond * Math.max(1, intervalMs / 1000)
     let seen: MetadataImage | undefined
     while (!term.signal.aborted) {
+      const offsetBefore = term.controller.image().offset
       await sleep(ports.clock, intervalMs, term.signal)
       const image = term.controller.image()
+      if (image.offset - offsetBefore >= busyRecordCount) continue
       const viewer = { nodeId, settings }
       const isEnabled = dynamicSetting(image, viewer, 'auto.leader.rebalance.enable')
       if (!isEnabled || image === seen || !term.isActive()) continue

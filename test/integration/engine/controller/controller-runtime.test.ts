@@ -169,7 +169,10 @@ test('a controlled shutdown completes once the other brokers have applied it', a
   })
 })
 
-test('leadership returns to the preferred replica some time after it rejoins the ISR', async () => {
+test.each([
+  { when: 'some time after it rejoins the ISR', busyRoundCount: 0 },
+  { when: 'once the metadata log no longer grows quickly', busyRoundCount: 4 },
+])('leadership returns to the preferred replica $when', async ({ busyRoundCount }) => {
   const fixture = new ControllerFixture()
   await fixture.run(async () => {
     const one = await fixture.broker(1)
@@ -203,7 +206,18 @@ test('leadership returns to the preferred replica some time after it rejoins the
         },
       ],
     })
-    await fixture.sleep(1100)
+    for (let round = 0; round < busyRoundCount; round++) {
+      const wide = {
+        name: `wide-${round}`,
+        partitionCount: 1000,
+        replicationFactor: 1,
+        configs: {},
+      }
+      await fixture.request('create-topics', { topics: [wide], validateOnly: false })
+      await fixture.sleep(500)
+      expect(fixture.partition('t').leader).toBe(2)
+    }
+    await fixture.sleep(busyRoundCount === 0 ? 1100 : 2100)
     expect(fixture.partition('t')).toMatchObject({ leader: 1, leaderEpoch: leaderEpoch + 1 })
   })
 })
