@@ -18,6 +18,7 @@ import { WireReader } from '../../src/core/wire/reader.ts'
 import { systemPasswords } from '../../src/edge/system/security/system-passwords.ts'
 import { type Field, type Fields, type ScalarName } from '../../src/core/wire/schema.ts'
 import { WireWriter } from '../../src/core/wire/writer.ts'
+import { completeAll } from '../unit/core/wire/run-plan.ts'
 
 const known = topicId('B'.repeat(22))
 const names = fc.constantFrom('orders', 'nowhere', '', '__consumer_offsets', '../x', 'é\u0000')
@@ -92,7 +93,12 @@ function respondTo(
     wallMs: () => 0,
     served: [],
   })
-  while ('operation' in step) {
+  while ('next' in step) {
+    if ('operations' in step) {
+      completeAll(step, reject(code, 'no'))
+      step = step.next()
+      continue
+    }
     const next: (outcome: never) => Step<unknown> = step.next
     step = next(reject(code, 'no') as never)
   }

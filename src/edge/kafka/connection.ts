@@ -12,7 +12,6 @@ import { type Outcome } from '../../core/api/error-code.ts'
 import { codecOf } from '../../core/wire/codecs.ts'
 import { FetchSessions } from '../../core/wire/apis/fetch-sessions.ts'
 import { ShareSessions } from '../../core/wire/apis/share-sessions.ts'
-import { type OperationSteps, type Step } from '../../core/wire/apis/plan.ts'
 import { type RequestHeader, writeResponseHeader } from '../../core/wire/header.ts'
 import { WireWriter } from '../../core/wire/writer.ts'
 import { systemPasswords } from '../system/security/system-passwords.ts'
@@ -23,6 +22,12 @@ import { ServerRequestContext } from '../listener/request-context.ts'
 import { AdmissionQueue } from './admission-queue.ts'
 import { ResponseQueue } from './response-queue.ts'
 import { type DecodedRequest, decodeRequest, type InvalidRequest } from './decode-request.ts'
+import {
+  executePlan,
+  type FinalStep,
+  type OperationCall,
+  type PlanExecutor,
+} from './execute-plan.ts'
 import { FrameDecoder } from './frame-decoder.ts'
 import {
   fetchResponseBytesMax,
@@ -271,7 +276,8 @@ export class KafkaConnection {
       }
     }
     const topics = service.listen.topicsSeenBy?.(context) ?? served.topics
-    this.#perform(
+    executePlan(
+      this.#executor,
       exchange,
       api.plan(request as never, {
         version: api.version,
@@ -299,7 +305,7 @@ export class KafkaConnection {
     saslResult.then(
       (reply) => {
         if (reply === 'later') {
-          this.#perform(exchange, { end: 'close' })
+          this.#finish(exchange, { end: 'close' })
           return
         }
         this.#respond(exchange, reply.response)
@@ -335,9 +341,13 @@ export class KafkaConnection {
     return Math.max(amongMany, Math.min(alone, this.#options.memory.fairBytes()))
   }
 
-  #perform(exchange: InFlightRequest, step: Step<unknown>): void {
-    if ('operation' in step) this.#dispatch(exchange, step)
-    else if ('response' in step) this.#respond(exchange, step.response as object)
+  readonly #executor: PlanExecutor<InFlightRequest> = {
+    call: this.#dispatch.bind(this),
+    finish: this.#finish.bind(this),
+  }
+
+  #finish(exchange: InFlightRequest, step: FinalStep): void {
+    if ('response' in step) this.#respond(exchange, step.response as object)
     else {
       this.#mute()
       exchange.send([])
@@ -345,8 +355,11 @@ export class KafkaConnection {
     }
   }
 
-  // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
-  #dispatch<A extends ApiName>(exchange: InFlightRequest, step: OperationSteps<unknown>[A]): void {
+  #dispatch<A extends ApiName>(
+    exchange: InFlightRequest,
+    step: OperationCall<A>,
+    onOutcome: (outcome: Outcome<Apis[A]['response']>) => void,
+  ): void {
     const { service, memory } = this.#options
     const { context } = exchange
     const startMs = service.clock.nowMs()
@@ -358,7 +371,7 @@ export class KafkaConnection {
       service.listen.onResponse?.('kafka', step.operation, startMs, outcome)
       memory.expect(-expectedBytes)
       if (!outcome.ok && outcome.code === 'THROTTLED') this.#throttle(throttleMs)
-      this.#perform(exchange, step.next(outcome))
+      onOutcome(outcome)
     })
   }
 

@@ -16,7 +16,14 @@ import { offsetCommitApi, offsetDeleteApi, offsetFetchApi } from '../schemas/off
 import { type PartitionMapping, mapPartitions } from './partition-mapping.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { errorNumber, kafkaApi, noTopicId, topLevelErrorOf, type Step } from './plan.ts'
+import {
+  errorNumber,
+  kafkaApi,
+  noTopicId,
+  topLevelErrorOf,
+  type ConcurrentOperations,
+  type Step,
+} from './plan.ts'
 
 /** Kafka's sentinel for the earliest offset of a log. */
 const startOfLog = -2
@@ -109,15 +116,34 @@ interface FetchOptions {
   readonly topics: TopicNames
 }
 
-/** Fetches the groups' offsets sequentially, with one operation per group. */
+/** Each read waits for the followers to confirm the coordinator, and concurrent reads share that round trip. */
+const concurrentGroupCountMax = 64
+
+/** Fetches the groups' offsets, with one operation per group. */
 function fetchEach(
   groups: readonly GroupRequest[],
   options: FetchOptions,
   respond: (results: readonly GroupResponse[]) => Step<OffsetFetchResponse>,
-  results: GroupResponse[] = [],
 ): Step<OffsetFetchResponse> {
-  const group = groups[results.length]
-  if (group === undefined) return respond(results)
+  const results = new Array<GroupResponse>(groups.length)
+  const stepFrom = (from: number): Step<OffsetFetchResponse> => {
+    if (from >= groups.length) return respond(results)
+    const until = from + concurrentGroupCountMax
+    const operations = groups.slice(from, until).map((group, index) =>
+      fetchOne(group, options, (result) => {
+        results[from + index] = result
+      }),
+    )
+    return { operations, next: () => stepFrom(until) }
+  }
+  return stepFrom(0)
+}
+
+function fetchOne(
+  group: GroupRequest,
+  options: FetchOptions,
+  onResult: (result: GroupResponse) => void,
+): ConcurrentOperations['fetch-offsets'] {
   const { groupId, memberId, memberEpoch } = group
   const mapping = group.topics === null ? undefined : mapTopics(options.topics, group.topics)
   const isMember = memberId !== null && memberEpoch >= 0
@@ -129,14 +155,13 @@ function fetchEach(
       partitions: mapping?.entries ?? 'all',
       isStableRequired: options.isStableRequired,
     },
-    next: (outcome) => {
+    onOutcome: (outcome) => {
       const errorCode = coordinatorErrorOf(outcome)
       const topics =
         mapping === undefined
           ? allOffsets(options.topics, outcome)
           : requestedOffsets(mapping, outcome)
-      results.push({ groupId, errorCode, topics })
-      return fetchEach(groups, options, respond, results)
+      onResult({ groupId, errorCode, topics })
     },
   }
 }

@@ -1,6 +1,6 @@
 /**
  * Plans, which serve Kafka requests with the operations of `core/api`. A plan is a chain of steps: each step requests
- * one operation and computes the next step from its outcome, until a step holds the response. Plans are pure and
+ * operations and computes the next step from their outcomes, until a step holds the response. Plans are pure and
  * synchronous, and `edge/kafka` executes them.
  */
 import {
@@ -57,12 +57,28 @@ export type OperationSteps<Response> = {
   }
 }
 
+/** For each operation, the type of a request that is sent concurrently with others. */
+export type ConcurrentOperations = {
+  readonly [A in ApiName]: {
+    readonly operation: A
+    readonly request: Apis[A]['request']
+    readonly onOutcome: (outcome: Outcome<Apis[A]['response']>) => void
+  }
+}
+
+/** Requests at least one operation. `next` is called once all of them have their outcomes. */
+export interface ConcurrentStep<Response> {
+  readonly operations: readonly ConcurrentOperations[ApiName][]
+  readonly next: () => Step<Response>
+}
+
 /**
- * The next action: request an operation, respond, send nothing (acks=0), or close the connection. Closing is the only
+ * The next action: request one or several operations, respond, send nothing (acks=0), or close the connection. Closing is the only
  * way to report an error to a client that expects no response.
  */
 export type Step<Response> =
   | OperationSteps<Response>[ApiName]
+  | ConcurrentStep<Response>
   | { readonly response: Response }
   | { readonly end: 'silent' | 'close' }
 

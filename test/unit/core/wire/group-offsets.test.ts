@@ -12,7 +12,7 @@ import {
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { offsetCommit, offsetFetch } from '../../../../src/core/wire/apis/group-offsets.ts'
 import { CoordinatorFixture, topicIdOf } from '../coordinator/coordinator-fixture.ts'
-import { runPlan } from './run-plan.ts'
+import { completeAll, runPlan } from './run-plan.ts'
 
 const topics = {
   idOf: (name: string) => (name === 'a' ? topicIdOf('a') : undefined),
@@ -71,4 +71,20 @@ test('the retention time in an old OffsetCommit version sets the offset’s expi
   const { timeMs } = new CoordinatorFixture()
   expect(stored(5000)).toMatchObject({ offset: 7, expiresAtMs: timeMs + 5000 })
   expect(stored(-1)).not.toHaveProperty('expiresAtMs')
+})
+
+test('OffsetFetch reads a limited number of groups concurrently, and responds in request order', () => {
+  const groups = Array.from({ length: 150 }, (_, index) => ({
+    groupId: `group-${index}`,
+    memberId: null,
+    topics: null,
+  }))
+  let step = offsetFetch.plan({ groups } as never, { version: 9, topics } as never)
+  const counts = []
+  for (; 'operations' in step; step = step.next()) {
+    counts.push(step.operations.length)
+    completeAll(step, unusedOutcome)
+  }
+  expect(counts).toEqual([64, 64, 22])
+  expect(step).toMatchObject({ response: { groups: groups.map(({ groupId }) => ({ groupId })) } })
 })

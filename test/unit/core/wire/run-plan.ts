@@ -6,6 +6,14 @@ import { ShareSessions } from '../../../../src/core/wire/apis/share-sessions.ts'
 import { systemPasswords } from '../../../../src/edge/system/security/system-passwords.ts'
 import { type KafkaApi, type PlanContext } from '../../../../src/core/wire/apis/plan.ts'
 
+/** Gives every operation of a concurrent step the same outcome, last one first. */
+export function completeAll(
+  step: { readonly operations: readonly { readonly onOutcome: (outcome: never) => void }[] },
+  outcome: Outcome<unknown>,
+): void {
+  for (const { onOutcome } of step.operations.toReversed()) onOutcome(outcome as never)
+}
+
 /**
  * Returns the plan's first operation request and the step that follows `outcome`. If the plan needs no operation,
  * returns only its final step.
@@ -28,6 +36,10 @@ export function runPlan(
     topics: { idOf: () => undefined, nameOf: () => undefined },
     ...overrides,
   })
+  if ('operations' in step) {
+    completeAll(step, outcome)
+    return [step.operations[0]?.request, step.next()]
+  }
   if (!('operation' in step)) return [step]
   const next: (outcome: never) => unknown = step.next
   return [step.request, next(outcome as never)]
