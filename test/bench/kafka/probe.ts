@@ -168,19 +168,19 @@ export class Probe {
     })
   }
 
-  /** Returns the node ID of the metadata quorum's leader. */
-  async controllerId(): Promise<number> {
+  /** Returns the node ID and the epoch of the metadata quorum's leader. */
+  async controller(): Promise<{ readonly leaderId: number; readonly leaderEpoch: number }> {
     const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
-    let leaderId = -1
+    let leader = { leaderId: -1, leaderEpoch: -1 }
     await retryUntilDone(['the controller'], async (remaining) => {
       const response = await this.#requestAny(async (connection) =>
         describeQuorumV2.api.async(connection, topics),
       )
       const quorum = response?.topics[0]?.partitions[0]
-      if (quorum?.errorCode === 0) ({ leaderId } = quorum)
-      return leaderId < 0 ? remaining : []
+      if (quorum?.errorCode === 0) leader = quorum
+      return leader.leaderId < 0 ? remaining : []
     })
-    return leaderId
+    return leader
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

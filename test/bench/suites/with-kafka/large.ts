@@ -101,7 +101,7 @@ async function measure(nodes: RestartableCluster, size: Size): Promise<readonly 
   record('memory, largest node', Math.max(...nodes.pids.map(residentMiB)), 'MiB')
 
   await probe.untilInSync(topics)
-  const victim = await probe.controllerId()
+  const { leaderId: victim } = await probe.controller()
   begin()
   await nodes.kill(victim)
   await probe.writeTo(sample)
@@ -112,6 +112,8 @@ async function measure(nodes: RestartableCluster, size: Size): Promise<readonly 
   await probe.untilInSync(topics)
   lap('its restart, until all replicas are in sync')
 
+  const { leaderEpoch: epochBefore } = await probe.controller()
+  begin()
   await nodes.stop()
   record('stop all nodes', (performance.now() - sinceMs) / 1000, 's')
   begin()
@@ -120,6 +122,8 @@ async function measure(nodes: RestartableCluster, size: Size): Promise<readonly 
   await probe.readOffsets(groups)
   await probe.untilInSync(topics)
   lap('start all, until all replicas are in sync')
+  const { leaderEpoch } = await probe.controller()
+  record('stop and start all, controller elections', leaderEpoch - epochBefore, 'epochs')
   return measurements
 }
 
