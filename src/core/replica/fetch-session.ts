@@ -10,6 +10,7 @@
  */
 import { type BrokerEpoch, type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type ReplicaFetchRequest, type ReplicaPosition } from '../api/replica-fetch.ts'
+import { PartitionMap } from './partition-map.ts'
 
 /** Identifies a partition, like Kafka's TopicIdPartition. */
 export interface PartitionId {
@@ -38,36 +39,35 @@ const partitionCountMax = 4000
 
 /** The follower's side of a session. Tracks which positions have to be sent. */
 export class FollowerSession {
-  readonly #partitions = new Map<string, PartitionId>()
-  readonly #dirty = new Set<string>()
-  readonly #forgotten = new Map<string, PartitionId>()
+  readonly #partitions = new PartitionMap<PartitionId>()
+  /** Contains values of `#partitions`, which are compared by identity. */
+  readonly #dirty = new Set<PartitionId>()
+  readonly #forgotten = new PartitionMap<PartitionId>()
   #sessionEpoch = 0
   #sequence = 0
 
   /** Adds a partition to the session. If it is already there, its position is resent. */
-  add({ topicId, partition }: PartitionId): void {
-    const id = { topicId, partition }
-    const key = partitionKey(id)
-    this.#partitions.set(key, id)
-    this.#forgotten.delete(key)
-    this.#dirty.add(key)
+  add(added: PartitionId): void {
+    // Callers pass larger objects, so copy only the two fields that are sent.
+    const id = this.#partitions.get(added) ?? { topicId: added.topicId, partition: added.partition }
+    this.#partitions.set(id, id)
+    this.#forgotten.delete(id)
+    this.#dirty.add(id)
   }
 
   /** Removes a partition from the session. Returns true if it was there. */
-  remove({ topicId, partition }: PartitionId): boolean {
-    const id = { topicId, partition }
-    const key = partitionKey(id)
-    if (!this.#partitions.delete(key)) return false
-    this.#dirty.delete(key)
-    // Callers pass larger objects, so copy only the two fields that go on the wire.
-    this.#forgotten.set(key, { topicId: id.topicId, partition: id.partition })
+  remove(removed: PartitionId): boolean {
+    const id = this.#partitions.delete(removed)
+    if (id === undefined) return false
+    this.#dirty.delete(id)
+    this.#forgotten.set(id, id)
     return true
   }
 
   /** Marks a position to be sent, because it may have changed or the leader is waiting for it. */
-  touch(id: PartitionId): void {
-    const key = partitionKey(id)
-    if (this.#partitions.has(key)) this.#dirty.add(key)
+  touch(touched: PartitionId): void {
+    const id = this.#partitions.get(touched)
+    if (id !== undefined) this.#dirty.add(id)
   }
 
   /** Starts a new session epoch. The next request is a full fetch. */
@@ -75,23 +75,22 @@ export class FollowerSession {
     this.#sessionEpoch += 1
     this.#sequence = 0
     this.#forgotten.clear()
-    for (const key of this.#partitions.keys()) this.#dirty.add(key)
+    for (const id of this.#partitions.values()) this.#dirty.add(id)
   }
 
   /** Builds the next request. A partition that has no position now is omitted until `touch` is called for it. */
   plan(positionOf: (id: PartitionId) => ReplicaPosition | undefined): PlannedFetch {
     const positions = []
-    for (const key of this.#dirty) {
+    for (const id of this.#dirty) {
       if (positions.length === partitionCountMax) break
-      this.#dirty.delete(key)
-      const id = this.#partitions.get(key)
-      const position = id === undefined ? undefined : positionOf(id)
+      this.#dirty.delete(id)
+      const position = positionOf(id)
       if (position !== undefined) positions.push(position)
     }
     const forgotten = []
-    for (const [key, id] of this.#forgotten) {
+    for (const id of this.#forgotten.values()) {
       if (forgotten.length === partitionCountMax) break
-      this.#forgotten.delete(key)
+      this.#forgotten.delete(id)
       forgotten.push(id)
     }
     return { ...this.planEmpty(), positions, forgotten }
@@ -110,6 +109,11 @@ export class FollowerSession {
   }
 }
 
+/** A partition in the leader's side of a session. */
+interface SessionEntry {
+  position: ReplicaPosition
+}
+
 /** The leader's side of a session. Tracks the follower's positions and which partitions may have updates. */
 export class LeaderSession {
   readonly replicaId: NodeId
@@ -117,8 +121,8 @@ export class LeaderSession {
   #brokerEpoch: BrokerEpoch
   #sessionEpoch = 0
   #sequence = -1
-  readonly #positions = new Map<string, ReplicaPosition>()
-  readonly #candidates = new Set<string>()
+  readonly #entries = new PartitionMap<SessionEntry>()
+  readonly #candidates = new Set<SessionEntry>()
 
   constructor(request: ReplicaFetchRequest) {
     this.replicaId = request.replicaId
@@ -144,7 +148,7 @@ export class LeaderSession {
     if (request.sequence === 0) {
       // A delayed full fetch from an earlier session may lack partitions, so it must not replace this session.
       if (!isNewer) return false
-      this.#positions.clear()
+      this.#entries.clear()
       this.#candidates.clear()
     } else if (
       request.sequence !== this.#sequence + 1 ||
@@ -157,34 +161,36 @@ export class LeaderSession {
     this.#sessionEpoch = sessionEpoch
     this.#sequence = request.sequence
     for (const id of request.forgotten) {
-      this.#positions.delete(partitionKey(id))
-      this.#candidates.delete(partitionKey(id))
+      this.unmark(id)
+      this.#entries.delete(id)
     }
     for (const position of request.positions) {
-      const key = partitionKey(position)
-      this.#positions.set(key, position)
-      this.#candidates.add(key)
+      let entry = this.#entries.get(position)
+      if (entry === undefined) {
+        entry = { position }
+        this.#entries.set(position, entry)
+      } else entry.position = position
+      this.#candidates.add(entry)
     }
     return true
   }
 
   /** Marks a partition as a candidate for the next response. Returns false if it is not in this session. */
-  mark(key: string): boolean {
-    if (!this.#positions.has(key)) return false
-    this.#candidates.add(key)
+  mark(id: PartitionId): boolean {
+    const entry = this.#entries.get(id)
+    if (entry === undefined) return false
+    this.#candidates.add(entry)
     return true
   }
 
   /** The positions that may have updates, longest waiting first. */
-  *candidates(): Generator<readonly [string, ReplicaPosition]> {
-    for (const key of this.#candidates) {
-      const position = this.#positions.get(key)
-      if (position !== undefined) yield [key, position]
-    }
+  *candidates(): Generator<ReplicaPosition> {
+    for (const { position } of this.#candidates) yield position
   }
 
   /** Removes a candidate that was served or had no updates, until `mark` is called for it again. */
-  unmark(key: string): void {
-    this.#candidates.delete(key)
+  unmark(id: PartitionId): void {
+    const entry = this.#entries.get(id)
+    if (entry !== undefined) this.#candidates.delete(entry)
   }
 }

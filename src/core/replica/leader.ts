@@ -119,7 +119,8 @@ export class Leader {
 
   /** The union of the committed ISR and the proposed ISR. */
   maximalIsr(): readonly NodeId[] {
-    const proposed = this.#proposal?.newIsr.map((member) => member.brokerId) ?? []
+    if (this.#proposal === undefined) return this.#registration.isr
+    const proposed = this.#proposal.newIsr.map((member) => member.brokerId)
     return [...new Set([...this.#registration.isr, ...proposed])]
   }
 

@@ -328,7 +328,7 @@ function createReplicationDeps(
     clock: ports.clock,
     telemetry: ports.telemetry,
     directories,
-    find: (key) => partitions.withKey(key),
+    find: (id) => partitions.find(id),
     bytesPerSecondMax: () =>
       dynamicSetting(
         base.metadata.current(),

@@ -24,8 +24,6 @@ import {
 import {
   clusterResource,
   brokerResource,
-  minInsyncReplicas,
-  topicConfig,
   topicResource,
   type NodeConfigContext,
 } from '../../core/config/effective-config.ts'
@@ -37,8 +35,7 @@ import {
   type TopicImage,
 } from '../../core/metadata/image/image.ts'
 import { mayHaveLeft, originalReplicas } from '../../core/metadata/image/reassignment.ts'
-import { restoreKey } from '../../core/config/settings/remote-settings.ts'
-import { isCompacted, type TopicConfig } from '../../core/config/settings/topic-settings.ts'
+import { isCompacted } from '../../core/config/settings/topic-settings.ts'
 import { type MetadataDelta } from '../../core/metadata/delta/delta.ts'
 import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -60,6 +57,7 @@ import { LeaderlessLogs } from './leaderless-logs.ts'
 import { LogCreator, type LogPlan } from './log-creator.ts'
 import { type ProducerMaintenance } from '../partitions/producer-maintenance.ts'
 import { type ReplicaFetcherManager } from './replication/replica-fetcher-manager.ts'
+import { TopicConfigs } from './topic-configs.ts'
 
 export interface ReplicaManagerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
@@ -78,7 +76,6 @@ export interface ReplicaManagerDeps {
 
 const movedCountMax = 1000
 const sliceMsMax = 20
-const noConfigs = {}
 
 export class ReplicaManager {
   readonly #deps: ReplicaManagerDeps
@@ -95,8 +92,7 @@ export class ReplicaManager {
   /** The image that was applied last or is being applied. Logs that open later start from it. */
   #image: MetadataImage = emptyImage
   #appliedOffset = emptyImage.offset
-  /** Caches effective configurations by a topic's overrides object. All topics without overrides share one entry. */
-  #configs = new WeakMap<object, TopicConfig>()
+  readonly #configs: TopicConfigs
   /** Replicas that are in a different directory than the image says. */
   readonly #misplaced = new Set<HostedPartition>()
 
@@ -104,9 +100,12 @@ export class ReplicaManager {
     this.#deps = deps
     this.#partitions = deps.partitions
     this.#absent = new AbsentLogs(deps)
+    this.#configs = new TopicConfigs(deps.viewer)
     this.#creator = new LogCreator(deps)
     this.leaderless = new LeaderlessLogs(deps.identity.nodeId, (id) =>
-      this.#opening.has(partitionKey(id)) ? 'creating' : this.#partitions.find(id)?.log,
+      this.#opening.size > 0 && this.#opening.has(partitionKey(id))
+        ? 'creating'
+        : this.#partitions.find(id)?.log,
     )
   }
 
@@ -213,7 +212,7 @@ export class ReplicaManager {
     const before = this.#image
     this.#image = image
     const isAll = delta === 'reload' || this.#affectsAll(before, delta)
-    if (isAll) this.#configs = new WeakMap()
+    if (isAll) this.#configs.clear()
     const fullyReplayed = new Set(isAll ? image.topics.keys() : configuredTopics(image, delta))
     for (const topicId of new Set([...fullyReplayed, ...(isAll ? [] : delta.topicIdsChanged)])) {
       const topic = image.topics.get(topicId)
@@ -288,17 +287,11 @@ export class ReplicaManager {
     }
   }
 
-  #configOf(topicName: string): TopicConfig {
-    const overrides = this.#image.configs.get(topicResource(topicName)) ?? noConfigs
-    const config =
-      this.#configs.get(overrides) ?? topicConfig(this.#image, this.#deps.viewer, topicName)
-    this.#configs.set(overrides, config)
-    return config
-  }
-
-  #trackDirectory(hosted: HostedPartition): void {
-    if (this.#directoryOf(this.#image, hosted) === hosted.log.directory().directoryId)
-      this.#misplaced.delete(hosted)
+  #trackDirectory(
+    hosted: HostedPartition,
+    assigned = this.#directoryOf(this.#image, hosted),
+  ): void {
+    if (assigned === hosted.log.directory().directoryId) this.#misplaced.delete(hosted)
     else this.#misplaced.add(hosted)
   }
 
@@ -306,22 +299,22 @@ export class ReplicaManager {
     const registration = topic.partitions[hosted.partition]
     if (registration === undefined) return
     const { ports, announcer, fetchers, background } = this.#deps
-    const config = this.#configOf(topic.name)
+    const { config, isRestoring, minIsrCount } = this.#configs.of(image, topic.name)
     // Compaction may have been enabled after the replica was reassigned away.
     const mayBeCompacted = isCompacted(hosted.config()) || isCompacted(config)
     if (this.#isLeftOver(hosted, registration, mayBeCompacted)) {
       this.#drop(hosted)
       return
     }
-    this.#trackDirectory(hosted)
-    hosted.isRestoring = image.configs.get(topicResource(topic.name))?.[restoreKey] !== undefined
+    const { directories, replicas } = registration
+    this.#trackDirectory(hosted, directories[replicas.indexOf(this.#deps.identity.nodeId)])
+    hosted.isRestoring = isRestoring
     hosted.hasUpToDateImage = this.#isUpToDate(image)
     if (hosted.configure(config))
       background.spawn('configure-log', async () => hosted.applyPolicy())
-    const replicaCount = originalReplicas(registration).length
     const changed = hosted.replay({
       registration,
-      minIsrCount: minInsyncReplicas(image, { name: topic.name, replicaCount }),
+      minIsrCount: minIsrCount(originalReplicas(registration).length),
       isUpToDate: hosted.hasUpToDateImage,
       nowMs: ports.clock.nowMs(),
     })
@@ -358,7 +351,10 @@ export class ReplicaManager {
     this.#deps.background.spawn('open-log', async (signal) => {
       const plan = (): LogPlan | undefined =>
         this.#isReplica(this.#image, id)
-          ? { directoryId: this.#directoryOf(this.#image, id), config: this.#configOf(topicName) }
+          ? {
+              directoryId: this.#directoryOf(this.#image, id),
+              config: this.#configs.of(this.#image, topicName).config,
+            }
           : undefined
       const log = await this.#creator
         .create({ topicName, id, plan }, signal)
@@ -375,7 +371,7 @@ export class ReplicaManager {
     const topic = image.topics.get(log.topicId)
     if (topic === undefined) return
     const { identity } = this.#deps
-    const config = this.#configOf(topicName)
+    const { config } = this.#configs.of(image, topicName)
     const { clock } = this.#deps.ports
     const hosted = new HostedPartition({
       localId: identity.nodeId,

@@ -9,7 +9,7 @@ import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
-import { partitionKey } from '../../core/replica/fetch-session.ts'
+import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { moveLog } from './log-move.ts'
 
@@ -17,7 +17,7 @@ export interface LogMoveManagerDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly directories: LogDirectories
-  readonly find: (key: string) => HostedPartition | undefined
+  readonly find: (id: PartitionId) => HostedPartition | undefined
   /** The copy rate limit. A negative value means unlimited. */
   readonly bytesPerSecondMax: () => number
   /**
@@ -32,11 +32,15 @@ export interface LogMoveManagerDeps {
   readonly moved: (hosted: HostedPartition) => void
 }
 
+interface MoveTarget extends PartitionId {
+  readonly to: DirectoryId
+}
+
 const retryMs = 1000
 
 export class LogMoveManager {
   readonly #deps: LogMoveManagerDeps
-  readonly #targets = new Map<string, DirectoryId>()
+  readonly #targets = new Map<string, MoveTarget>()
   readonly #changed = new Notifier()
   /** Partitions that have been hosted here. If one of them disappears, its move is cancelled. */
   readonly #seen = new Set<string>()
@@ -44,15 +48,15 @@ export class LogMoveManager {
   constructor(deps: LogMoveManagerDeps) {
     this.#deps = deps
     for (const { to, ...id } of deps.directories.futureLogs())
-      this.#targets.set(partitionKey(id), to.directoryId)
+      this.#targets.set(partitionKey(id), { ...id, to: to.directoryId })
   }
 
   /** Queues a move. Requesting the log's current directory cancels its move. */
   request(hosted: HostedPartition, to: DirectoryId): void {
     const isInTarget = hosted.log.directory().directoryId === to && !hosted.isPaused()
-    if (this.#targets.get(hosted.key) !== to) hosted.validFutureLogDirectory = undefined
+    if (this.#targets.get(hosted.key)?.to !== to) hosted.validFutureLogDirectory = undefined
     if (isInTarget) this.#targets.delete(hosted.key)
-    else this.#targets.set(hosted.key, to)
+    else this.#targets.set(hosted.key, { topicId: hosted.topicId, partition: hosted.partition, to })
     this.#seen.add(hosted.key)
     this.#changed.notify()
   }
@@ -70,8 +74,8 @@ export class LogMoveManager {
     await this.#dropSourceLogs(signal)
     while (!signal.aborted) {
       let hasFailed = false
-      for (const [key, to] of [...this.#targets])
-        if (!(await this.#tryOne(key, to, signal))) hasFailed = true
+      for (const target of [...this.#targets.values()])
+        if (!(await this.#tryOne(target, signal))) hasFailed = true
       await this.#dropCancelled()
       if (this.#targets.size === 0) await this.#changed.wait({ signal })
       else if (hasFailed) await this.#changed.wait({ signal, timeout: { clock, ms: retryMs } })
@@ -79,7 +83,7 @@ export class LogMoveManager {
   }
 
   /** Returns false if the move must be retried later. */
-  async #tryOne(key: string, id: DirectoryId, signal: AbortSignal): Promise<boolean> {
+  async #tryOne(target: MoveTarget, signal: AbortSignal): Promise<boolean> {
     const {
       clock,
       directories,
@@ -89,7 +93,8 @@ export class LogMoveManager {
       moved,
       bytesPerSecondMax,
     } = this.#deps
-    const hosted = find(key)
+    const [key, id] = [partitionKey(target), target.to]
+    const hosted = find(target)
     const to = directories.withId(id)
     const hasFutureLog = (): boolean =>
       directories.futureLogs().some((copy) => partitionKey(copy) === key)
@@ -100,7 +105,7 @@ export class LogMoveManager {
     // Wait for the previous move to be recorded, because moving back would overwrite its source log.
     if (!(await awaitDirectoryAssignment(hosted, signal))) return true
     const isActive = (): boolean =>
-      !signal.aborted && !hosted.isDropped() && this.#targets.get(key) === id
+      !signal.aborted && !hosted.isDropped() && this.#targets.get(key)?.to === id
     const fields = { topic: hosted.topicName, partition: hosted.partition, to: to.path }
     telemetry.log('info', 'log-move-started', fields)
     try {
@@ -118,7 +123,7 @@ export class LogMoveManager {
       })
       if (!isMoved) return true
       // The move may have been redirected meanwhile.
-      if (this.#targets.get(key) === id) this.#targets.delete(key)
+      if (this.#targets.get(key)?.to === id) this.#targets.delete(key)
       telemetry.log('info', 'log-moved', fields)
       if (await awaitDirectoryAssignment(hosted, signal))
         await directories.dropMoveSources(hosted.log)
@@ -137,7 +142,7 @@ export class LogMoveManager {
   async #dropSourceLogs(signal: AbortSignal): Promise<void> {
     const { directories, telemetry, find, awaitDirectoryAssignment } = this.#deps
     for (const { topicId, partition } of directories.movedLogs()) {
-      const hosted = find(partitionKey({ topicId, partition }))
+      const hosted = find({ topicId, partition })
       if (hosted === undefined || !(await awaitDirectoryAssignment(hosted, signal))) continue
       try {
         await directories.dropMoveSources(hosted.log)
@@ -152,7 +157,7 @@ export class LogMoveManager {
   async #dropCancelled(): Promise<void> {
     const { directories, telemetry } = this.#deps
     for (const { to, copy, ...id } of directories.futureLogs()) {
-      if (this.#targets.get(partitionKey(id)) === to.directoryId) continue
+      if (this.#targets.get(partitionKey(id))?.to === to.directoryId) continue
       try {
         await to.dropCopy(id, copy)
       } catch (cause) {

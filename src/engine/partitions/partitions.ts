@@ -1,21 +1,17 @@
 /** The registry of the partitions that this broker hosts. Only `engine/broker/replica-manager.ts` adds and removes entries. */
-import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
+import { PartitionMap } from '../../core/replica/partition-map.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
 export class Partitions {
-  readonly #hosted = new Map<string, HostedPartition>()
+  readonly #hosted = new PartitionMap<HostedPartition>()
   readonly #listeners = new Map<string, (hosted: HostedPartition) => void>()
   readonly #added = new Notifier()
 
   /** Returns the partition if it is hosted here and its log is open. */
   find(id: PartitionId): HostedPartition | undefined {
-    return this.#hosted.get(partitionKey(id))
-  }
-
-  /** Like `find`, by `HostedPartition.key`. */
-  withKey(key: string): HostedPartition | undefined {
-    return this.#hosted.get(key)
+    return this.#hosted.get(id)
   }
 
   all(): Iterable<HostedPartition> {
@@ -29,7 +25,7 @@ export class Partitions {
   }
 
   add(hosted: HostedPartition): void {
-    this.#hosted.set(hosted.key, hosted)
+    this.#hosted.set(hosted, hosted)
     this.#listeners.get(hosted.topicName)?.(hosted)
     this.#added.notify()
   }
@@ -40,7 +36,7 @@ export class Partitions {
   }
 
   remove(hosted: HostedPartition): void {
-    this.#hosted.delete(hosted.key)
+    this.#hosted.delete(hosted)
   }
 
   /** Calls `listener` for each current and future local replica of a topic. A topic can have only one listener. */

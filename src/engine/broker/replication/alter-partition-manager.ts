@@ -53,9 +53,19 @@ const countMaxPerRequest = 1000
 /** A larger request is logged as one summary line, because a returning broker changes all of its ISRs at once. */
 const loggedCountMax = 20
 
+function isUnderReplicated(leader: Leader): boolean {
+  const { isr, replicas } = leader.registration()
+  return isr.length < replicas.length
+}
+
 export class AlterPartitionManager {
   readonly #deps: AlterPartitionManagerDeps
   readonly #pending = new Map<string, HostedPartition>()
+  /**
+   * Partitions whose ISR is decided once `#pending` has capacity. A proposal cannot change while it waits, so deciding
+   * earlier would add two followers that return together with two changes instead of one.
+   */
+  readonly #undecided = new Set<HostedPartition>()
   readonly #resigning = new Map<
     string,
     { readonly hosted: HostedPartition; readonly alteration: PartitionAlteration }
@@ -72,6 +82,10 @@ export class AlterPartitionManager {
   maybeUpdateIsr(hosted: HostedPartition): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
+    if (this.#pending.size >= countMaxPerRequest && isUnderReplicated(leader)) {
+      this.#undecided.add(hosted)
+      return
+    }
     const { brokers, lagMsMax, clock } = this.#deps
     const inputs = { brokers, lagMsMax, nowMs: clock.nowMs() }
     const proposal = leader.decideIsr(inputs)
@@ -108,10 +122,11 @@ export class AlterPartitionManager {
   async run(signal: AbortSignal): Promise<void> {
     const backoff = new Backoff({ initialMs: 20, maxMs: 500 }, this.#deps.entropy)
     while (!signal.aborted) {
+      this.#decideWaiting()
       const alterations = this.#collectPending()
       const brokerEpoch = this.#deps.registrationState.brokerEpoch()
       if (alterations.length === 0) {
-        await this.#added.wait({ signal })
+        if (this.#undecided.size === 0) await this.#added.wait({ signal })
         continue
       }
       if (brokerEpoch !== undefined && (await this.#send(alterations, signal))) {
@@ -119,6 +134,14 @@ export class AlterPartitionManager {
         continue
       }
       await sleep(this.#deps.clock, backoff.nextMs(), signal)
+    }
+  }
+
+  #decideWaiting(): void {
+    for (const hosted of this.#undecided) {
+      if (this.#pending.size >= countMaxPerRequest) return
+      this.#undecided.delete(hosted)
+      this.maybeUpdateIsr(hosted)
     }
   }
 

@@ -83,7 +83,7 @@ interface SessionState {
   /** Sends an advanced high watermark, unless records are sent first. */
   watermarkTimer: { readonly atMs: number; readonly entry: WheelEntry } | undefined
   /** The throttled partitions, and the timer that rechecks them. */
-  readonly throttled: Set<string>
+  readonly throttled: Set<HostedPartition>
   throttleTimer: WheelEntry | undefined
   seenAtMs: number
 }
@@ -93,6 +93,12 @@ interface SessionState {
  * with records, so it waits much longer when nothing depends on it.
  */
 const watermarkDelayMs = { urgent: 10, relaxed: 200 } as const
+
+/**
+ * This many high watermark updates are sent without delay. Every attempt to complete the fetch collects the delayed
+ * updates again, which would take quadratic time when all partitions of a large broker change at once.
+ */
+const delayedUpdateCountMax = 1000
 
 /** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
 const throttleRecheckMs = 1000
@@ -141,7 +147,7 @@ export class ReplicaFetchSessions {
   /** Marks a partition as changed. `flush` completes the fetches that wait for it. */
   mark(hosted: HostedPartition): void {
     for (const state of this.#sessions.values()) {
-      if (state.session.mark(hosted.key) && state.delayed !== undefined) this.#ready.add(state)
+      if (state.session.mark(hosted) && state.delayed !== undefined) this.#ready.add(state)
     }
   }
 
@@ -199,7 +205,7 @@ export class ReplicaFetchSessions {
       delayed: undefined,
       watermarkTimer: undefined,
       seenAtMs: 0,
-      throttled: new Set<string>(),
+      throttled: new Set<HostedPartition>(),
       throttleTimer: undefined,
     }
     this.#sessions.set(key, state)
@@ -232,7 +238,7 @@ export class ReplicaFetchSessions {
 
   /** Records the follower's durable offset, if its position is valid for the leader's log. */
   #acknowledge(state: SessionState, position: ReplicaPosition): void {
-    const hosted = this.#deps.partitions.withKey(partitionKey(position))
+    const hosted = this.#deps.partitions.find(position)
     const leader = hosted?.state.leader()
     if (hosted === undefined || leader === undefined || position.isFull === true) return
     const { replicaId, brokerEpoch: epoch } = state.session
@@ -257,7 +263,7 @@ export class ReplicaFetchSessions {
     const pending = state.pendingRounds.get(key)
     if (pending === undefined) return
     state.pendingRounds.delete(key)
-    const hosted = this.#deps.partitions.withKey(key)
+    const hosted = this.#deps.partitions.find(position)
     if (hosted?.state.checkEpoch(position.leaderEpoch) !== 'right') return
     if (hosted.state.leader()?.confirmations !== pending.confirmations) return
     pending.confirmations.confirm(state.session.replicaId, pending.round)
@@ -273,9 +279,10 @@ export class ReplicaFetchSessions {
       reading === undefined &&
       !isForced &&
       pending.length === 0 &&
+      updates.length < delayedUpdateCountMax &&
       updates.every(hasOnlyOffsets)
     ) {
-      for (const partition of updates) state.session.mark(partitionKey(partition))
+      for (const partition of updates) state.session.mark(partition)
       this.#scheduleWatermarkUpdate(state, isUrgent)
       return
     }
@@ -313,9 +320,9 @@ export class ReplicaFetchSessions {
     const pending: [string, PendingRound][] = []
     let bytesLeft = bytesMax
     let isUrgent = this.#deps.hasFollowerReads
-    for (const [key, position] of state.session.candidates()) {
+    for (const position of state.session.candidates()) {
       if (bytesLeft <= 0) break
-      const hosted = this.#deps.partitions.withKey(key)
+      const hosted = this.#deps.partitions.find(position)
       // A partition that is not hosted yet is marked again once it is.
       const isThrottled =
         hosted !== undefined && this.#throttle(state, hosted, { position, acceptsAtMs })
@@ -323,12 +330,12 @@ export class ReplicaFetchSessions {
         isThrottled || hosted === undefined
           ? undefined
           : this.#fetchPartition(state, hosted, { position, bytesMax: bytesLeft })
-      state.session.unmark(key)
+      state.session.unmark(position)
       if (update === undefined || hosted === undefined) continue
       isUrgent ||= isUrgentFor(hosted, position)
       const confirmations = hosted.state.leader()?.confirmations
       const round = confirmations?.pendingRound(state.session.replicaId)
-      if (confirmations && round !== undefined) pending.push([key, { confirmations, round }])
+      if (confirmations && round !== undefined) pending.push([hosted.key, { confirmations, round }])
       if (update instanceof Promise)
         return { updates, reading: update, isUrgent, pendingRounds: pending }
       updates.push(update)
@@ -346,10 +353,10 @@ export class ReplicaFetchSessions {
     const { clock, throttle, wheel } = this.#deps
     const delayMs = throttle.delayMs(hosted, { followerId: state.session.replicaId, ...fetch })
     if (delayMs <= 0) return false
-    state.throttled.add(hosted.key)
+    state.throttled.add(hosted)
     state.throttleTimer ??= wheel.at(clock.nowMs() + Math.min(delayMs, throttleRecheckMs), () => {
       state.throttleTimer = undefined
-      for (const key of state.throttled) state.session.mark(key)
+      for (const each of state.throttled) state.session.mark(each)
       state.throttled.clear()
       this.#ready.add(state)
       this.flush()

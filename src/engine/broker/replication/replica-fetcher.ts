@@ -12,7 +12,8 @@ import {
 import { type Hello } from '../../../core/api/hello.ts'
 import { isCompacted } from '../../../core/config/settings/topic-settings.ts'
 import { planTruncation } from '../../../core/replica/fetch-check.ts'
-import { FollowerSession, partitionKey } from '../../../core/replica/fetch-session.ts'
+import { FollowerSession } from '../../../core/replica/fetch-session.ts'
+import { PartitionMap } from '../../../core/replica/partition-map.ts'
 import { StorageFault, TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type Channel } from '../../ports/transport.ts'
@@ -77,8 +78,8 @@ export class ReplicaFetcher {
   readonly #deps: ReplicaFetcherDeps
   readonly #id: FetcherId
   readonly #session = new FollowerSession()
-  readonly #partitions = new Map<string, HostedPartition>()
-  readonly #sent = new Map<string, ReplicaPosition>()
+  readonly #partitions = new PartitionMap<HostedPartition>()
+  readonly #sent = new PartitionMap<ReplicaPosition>()
   readonly #changed = new Notifier()
   readonly #rejections: RejectionMonitor
   readonly #switchFetcher: (hosted: HostedPartition) => void
@@ -108,16 +109,16 @@ export class ReplicaFetcher {
    * may still be in flight.
    */
   has(hosted: HostedPartition): boolean {
-    return this.#partitions.get(hosted.key) === hosted
+    return this.#partitions.get(hosted) === hosted
   }
 
   /** Starts fetching a partition in its current leader epoch. */
   add(hosted: HostedPartition): void {
-    const isSent = this.#sent.get(hosted.key)?.leaderEpoch === hosted.followedEpoch()
+    const isSent = this.#sent.get(hosted)?.leaderEpoch === hosted.followedEpoch()
     if (this.has(hosted) && isSent && !hosted.onlyConfirms()) return
-    this.#partitions.set(hosted.key, hosted)
+    this.#partitions.set(hosted, hosted)
     // Ignore this partition in the response that is in flight.
-    this.#sent.delete(hosted.key)
+    this.#sent.delete(hosted)
     this.#session.add(hosted)
     this.#wakeLeader?.()
     this.#changed.notify()
@@ -126,7 +127,7 @@ export class ReplicaFetcher {
   /** Sends the leader a new position immediately, after an outside change to the log or its directory. */
   refresh(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
-    if (!hosted.isWritable()) this.#sent.delete(hosted.key)
+    if (!hosted.isWritable()) this.#sent.delete(hosted)
     if (hosted.isWritable() || hosted.onlyConfirms()) this.#session.add(hosted)
     else this.#session.remove(hosted)
     this.#interrupt()
@@ -134,8 +135,8 @@ export class ReplicaFetcher {
 
   remove(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
-    this.#partitions.delete(hosted.key)
-    this.#sent.delete(hosted.key)
+    this.#partitions.delete(hosted)
+    this.#sent.delete(hosted)
     this.#session.remove(hosted)
   }
 
@@ -261,12 +262,12 @@ export class ReplicaFetcher {
     const brokerEpoch = this.#deps.registrationState.brokerEpoch()
     if (brokerEpoch === undefined) return undefined
     const planned = this.#session.plan((id) => {
-      const hosted = this.#partitions.get(partitionKey(id))
+      const hosted = this.#partitions.get(id)
       const position = hosted?.position()
       if (position?.isFull === true) return position
       if (hosted === undefined || position === undefined || this.#resetIfUnsafe(hosted))
         return undefined
-      this.#sent.set(hosted.key, position)
+      this.#sent.set(hosted, position)
       return position
     })
     return {
@@ -283,12 +284,12 @@ export class ReplicaFetcher {
   async #apply(partitions: readonly ReplicaFetched[]): Promise<void> {
     const writes: Promise<void>[] = []
     for (const fetched of partitions) {
-      const hosted = this.#partitions.get(partitionKey(fetched))
+      const hosted = this.#partitions.get(fetched)
       if (hosted === undefined) continue
       this.#session.touch(hosted)
       // Back off, because a leader of an older release would resend the same update immediately.
       if (hosted.onlyConfirms()) this.#retryLater(hosted)
-      const sent = this.#sent.get(hosted.key)
+      const sent = this.#sent.get(hosted)
       // Ignore the response if the leader epoch has changed since the request.
       if (sent === undefined || hosted.followedEpoch() !== sent.leaderEpoch) continue
       writes.push(this.#orRetry(hosted, this.#applyOne(hosted, fetched, sent)))
@@ -450,7 +451,7 @@ export class ReplicaFetcher {
   #retryLater(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
     this.#session.remove(hosted)
-    this.#sent.delete(hosted.key)
+    this.#sent.delete(hosted)
     this.#deps.wheel.at(this.#deps.ports.clock.nowMs() + retryMs, () => {
       if (this.has(hosted)) this.add(hosted)
     })

@@ -35,7 +35,7 @@ function request(
 }
 
 function keysOf(session: LeaderSession): readonly string[] {
-  return [...session.candidates()].map(([key]) => key)
+  return [...session.candidates()].map(partitionKey)
 }
 
 test('a follower sends every position once, then only the touched ones', () => {
@@ -93,19 +93,19 @@ test('new and marked positions are candidates until they are unmarked', () => {
   const session = new LeaderSession(request(0, []))
   session.accept(request(0, [0, 1]))
   expect(keysOf(session)).toEqual([partitionKey(idOf(0)), partitionKey(idOf(1))])
-  session.unmark(partitionKey(idOf(0)))
-  session.unmark(partitionKey(idOf(1)))
+  session.unmark(idOf(0))
+  session.unmark(idOf(1))
   expect(keysOf(session)).toEqual([])
-  expect(session.mark(partitionKey(idOf(1)))).toBe(true)
-  expect(session.mark(partitionKey(idOf(9)))).toBe(false)
+  expect(session.mark(idOf(1))).toBe(true)
+  expect(session.mark(idOf(9))).toBe(false)
   expect(keysOf(session)).toEqual([partitionKey(idOf(1))])
 })
 
 test('a served partition moves to the back of the queue', () => {
   const session = new LeaderSession(request(0, []))
   session.accept(request(0, [0, 1]))
-  session.unmark(partitionKey(idOf(0)))
-  session.mark(partitionKey(idOf(0)))
+  session.unmark(idOf(0))
+  session.mark(idOf(0))
   expect(keysOf(session)).toEqual([partitionKey(idOf(1)), partitionKey(idOf(0))])
 })
 

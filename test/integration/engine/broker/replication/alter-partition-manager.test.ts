@@ -1,4 +1,4 @@
-/** Tests how `AlterPartitionManager` sends resignations. */
+/** Tests how `AlterPartitionManager` sends resignations and ISR changes. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { type AlterPartitionRequest } from '../../../../../src/core/api/alter-partition.ts'
@@ -56,5 +56,46 @@ test('a late response to one resignation does not complete the partition’s nex
   expect(requestedEpochs).toEqual([1, 2])
   stop.abort()
   responseGate.notify()
+  await running
+})
+
+test('behind a full request, an ISR change is decided when it can be sent', async () => {
+  const sent: number[] = []
+  const request = async (_api: string, { partitions }: AlterPartitionRequest): Promise<unknown> => {
+    sent.push(...partitions.map(({ newIsr }) => newIsr.length))
+    await nextTurn()
+    return { ok: true, value: { partitions } }
+  }
+  const manager = new AlterPartitionManager({
+    clock: { nowMs: () => 0 },
+    mayTransferLeadership: () => false,
+    connection: { request },
+    registrationState: { brokerEpoch: () => 1 },
+    telemetry: { log: () => undefined },
+  } as never)
+  const caughtUp = [{ brokerId: 1 }]
+  const partitions = Array.from({ length: 2500 }, (_, partition) => {
+    let proposal: unknown
+    const leader = {
+      registration: () => ({ isr: [1], replicas: [1, 2, 3] }),
+      proposal: () => proposal,
+      decideIsr: () => (proposal = { partitionEpoch: 0, newIsr: [...caughtUp] }),
+    }
+    const id = { topicId: 't', partition } as never as PartitionId
+    const log = { corruptFrom: () => undefined }
+    const state = { leader: () => leader }
+    return { ...id, key: partitionKey(id), isDropped: () => false, state, log }
+  })
+  for (const brokerId of [2, 3]) {
+    caughtUp.push({ brokerId })
+    for (const hosted of partitions) manager.maybeUpdateIsr(hosted as never)
+  }
+  const stop = new AbortController()
+  const running = manager.run(stop.signal)
+  await vi.waitFor(() => {
+    expect(sent).toHaveLength(2500)
+  })
+  expect(sent.filter((isrCount) => isrCount === 3)).toHaveLength(1500)
+  stop.abort()
   await running
 })

@@ -1,0 +1,60 @@
+/**
+ * Resolves and caches the topic settings that the replica manager applies to each replica. An image can change all
+ * partitions at once, so a setting is resolved once per topic, not once per partition.
+ */
+import {
+  minInsyncReplicas,
+  topicConfig,
+  topicResource,
+  type NodeConfigContext,
+} from '../../core/config/effective-config.ts'
+import { restoreKey } from '../../core/config/settings/remote-settings.ts'
+import { type TopicConfig } from '../../core/config/settings/topic-settings.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+
+interface ResolvedTopic {
+  readonly name: string
+  /** The configs that it was resolved from. */
+  readonly source: MetadataImage['configs']
+  readonly config: TopicConfig
+  readonly isRestoring: boolean
+  readonly minIsrCount: (replicaCount: number) => number
+}
+
+const noConfigs = {}
+
+export class TopicConfigs {
+  readonly #viewer: NodeConfigContext
+  /** Keyed by a topic's overrides object. All topics without overrides share one entry. */
+  #configs = new WeakMap<object, TopicConfig>()
+  #last: ResolvedTopic | undefined
+
+  constructor(viewer: NodeConfigContext) {
+    this.#viewer = viewer
+  }
+
+  /** Must be called when the configuration of the cluster or of this broker changes. */
+  clear(): void {
+    this.#configs = new WeakMap()
+    this.#last = undefined
+  }
+
+  of(image: MetadataImage, name: string): ResolvedTopic {
+    const { configs } = image
+    if (this.#last?.name === name && this.#last.source === configs) return this.#last
+    const overrides = configs.get(topicResource(name))
+    const config =
+      this.#configs.get(overrides ?? noConfigs) ?? topicConfig(image, this.#viewer, name)
+    this.#configs.set(overrides ?? noConfigs, config)
+    const minIsrCounts: number[] = []
+    this.#last = {
+      name,
+      source: configs,
+      config,
+      isRestoring: overrides?.[restoreKey] !== undefined,
+      minIsrCount: (replicaCount) =>
+        (minIsrCounts[replicaCount] ??= minInsyncReplicas({ configs }, { name, replicaCount })),
+    }
+    return this.#last
+  }
+}
