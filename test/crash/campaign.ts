@@ -26,6 +26,8 @@ export interface CampaignOptions {
   readonly isAggressive?: boolean
   /** A bug to inject into the workers. */
   readonly mutant?: Pick<Mutant, 'file' | 'find' | 'replacement'>
+  /** Ends the campaign after its current cycle. */
+  readonly signal?: AbortSignal
 }
 
 export interface CampaignResult {
@@ -95,10 +97,11 @@ class Campaign {
   }
 
   async run(): Promise<CampaignResult> {
-    const { seed, cycleCount } = this.#options
+    const { seed, cycleCount, signal } = this.#options
     mkdirSync(path.join(this.#undoDirectory, 'kept'), { recursive: true })
     await formatDirectory(this.#path)
     for (let cycle = 0; cycle <= cycleCount && this.#violations.length === 0; cycle++) {
+      if (signal?.aborted === true) break
       // The extra last cycle only verifies the directory.
       const isLast = cycle === cycleCount
       await this.#cycle(cycle, isLast ? verifyOnly : this.#planOf(cycle), isLast)
@@ -206,7 +209,6 @@ class Campaign {
       ...(mutant !== undefined && { SLUICE_SIM_MUTANT: JSON.stringify(mutant) }),
       ...(shim !== undefined && {
         LD_PRELOAD: shim,
-        NODE_COMPILE_CACHE: path.join(path.dirname(shim), 'code'),
         SLUICE_POWER_ROOT: this.#path,
         SLUICE_POWER_NOTES: this.#undoDirectory,
         ...(call !== undefined && { SLUICE_POWER_CUT: String(call) }),
@@ -274,6 +276,7 @@ class Worker {
       stdio: ['pipe', 'ignore', 'pipe', 'pipe'],
       env: {
         PATH: process.env['PATH'],
+        NODE_COMPILE_CACHE: path.join(tmpdir(), 'node-compile-cache'),
         UV_USE_IO_URING: '0',
         ...environment,
       },

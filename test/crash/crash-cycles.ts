@@ -42,6 +42,7 @@ export async function crashCycles(
   const buildDirectory = mkdtempSync(path.join(tmpdir(), 'sluice-shim-'))
   const counts = new Map<string, number>()
   const missing = (): readonly string[] => mustCount.filter((what) => !counts.has(what))
+  const firstViolation = new AbortController()
   let done = 0
   let failed: CampaignResult | undefined
   try {
@@ -64,6 +65,7 @@ export async function crashCycles(
         cycleCount: campaignCycleCount,
         shim,
         isAggressive,
+        signal: firstViolation.signal,
         ...(mutant && { mutant }),
       }
       const result = await runCampaign(options)
@@ -71,6 +73,7 @@ export async function crashCycles(
       for (const [what, count] of result.counts) counts.set(what, (counts.get(what) ?? 0) + count)
       if (result.violation === undefined) return
       failed ??= result
+      firstViolation.abort()
       report(`seed ${each}: ${result.violation}`)
       report(`reproduce with: npm run crash -- --seed ${each} --cycles ${campaignCycleCount}`)
     }

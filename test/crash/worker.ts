@@ -3,6 +3,7 @@
  * reports its contents. On `go` it runs one of the simulator's actors (`src/sim/storage/storage-actor.ts`) per log.
  * Commands arrive on standard input, and reports go to file descriptor 3.
  */
+import { flushCompileCache } from 'node:module'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../src/base/random.ts'
@@ -19,6 +20,9 @@ import { ReportingModel } from './reporting-model.ts'
 const epochsPerCycle = 1000
 
 const pipe = 3
+
+// Node.js writes its compile cache at exit, but most workers are killed.
+flushCompileCache()
 
 const commands = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
 await run(JSON.parse(await nextCommand()) as WorkerConfig)
