@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
+import { server } from '../processes/bundled.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
 
 const tempDir = mkdtempSync(join(tmpdir(), 'sluice-folder-'))
@@ -32,11 +33,11 @@ afterAll(async () => {
 
 test('concurrent commands that start nodes keep track of every node', async () => {
   const dir = join(tempDir, 'three')
-  const cluster = new LocalCluster(dir)
+  const cluster = new LocalCluster(dir, server)
   try {
     await cluster.up({ nodeCount: 3, isSplit: false, ports: 'auto', set: [] })
     await cluster.down()
-    await Promise.all([1, 2, 3, 3].map(async (id) => new LocalCluster(dir).start(id)))
+    await Promise.all([1, 2, 3, 3].map(async (id) => new LocalCluster(dir, server).start(id)))
     const { nodes } = await cluster.status()
     expect(nodes.map(({ state }) => state)).toEqual(['running', 'running', 'running'])
   } finally {

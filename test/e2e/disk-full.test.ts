@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { afterAll, expect, test } from 'vitest'
 import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
+import { server } from '../processes/bundled.ts'
 import { type CommandResult, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
@@ -27,7 +28,7 @@ test.runIf(isMounted)(
   'a node with a full disk rejects writes, serves reads, and recovers when space is freed',
   async () => {
     const shape = { nodeCount: 1, isSplit: false, ports: 'auto', set: [] } as const
-    const { bootstrap } = await new LocalCluster(dir).up(shape)
+    const { bootstrap } = await new LocalCluster(dir, server).up(shape)
     const cli = async (args: readonly string[], input = ''): Promise<CommandResult> =>
       sluice([...args, '--bootstrap', bootstrap], { input })
     await cli(['topic', 'create', 'kept', '--partitions', '1'])

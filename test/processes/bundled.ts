@@ -9,8 +9,17 @@ const root = new URL('../../', import.meta.url)
 /** The path of the `sluice` command, which exists once `setup` has run. */
 export const command = fileURLToPath(new URL('dist/app/cli/main.js', root))
 
-/** Bundles the current sources. Runs before the tests that start processes, and before benchmarks. */
+/** The path of the server's entry point, for `LocalCluster`. */
+export const server = fileURLToPath(new URL('dist/app/server/main.js', root))
+
+let bundling: Promise<void> | undefined
+
+/** Bundles the current sources, once. Runs before each project of tests that start processes, and before benchmarks. */
 export async function setup(): Promise<void> {
+  await (bundling ??= bundleSources())
+}
+
+async function bundleSources(): Promise<void> {
   const path = new URL('scripts/entry/bundle.js', root).href
   const { bundle } = (await import(path)) as { readonly bundle: () => Promise<void> }
   await bundle()

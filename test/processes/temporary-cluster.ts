@@ -5,6 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { server } from './bundled.ts'
 import { sluice } from './command.ts'
 import { LocalCluster, type LocalClusterStatus } from '../../src/app/local-cluster/local-cluster.ts'
 
@@ -42,7 +43,7 @@ export async function startTemporaryCluster(
 ): Promise<TemporaryCluster> {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-cluster-'))
   const dir = join(parent, 'cluster')
-  const cluster = new LocalCluster(dir)
+  const cluster = new LocalCluster(dir, server)
   const remove = async (): Promise<void> => {
     await cluster.wipe().catch(() => undefined)
     await rm(parent, { recursive: true, force: true })

@@ -70,10 +70,12 @@ const host = '127.0.0.1'
 
 export class LocalCluster {
   readonly #dir: string
+  readonly #program: string | undefined
 
-  /** `dir` need not exist yet. */
-  constructor(dir: string) {
+  /** `dir` need not exist yet. `program` is the entry point of the nodes, by default the one of this build. */
+  constructor(dir: string, program?: string) {
     this.#dir = resolve(dir)
+    this.#program = program
   }
 
   /** Formats the directory if it is new, starts all stopped nodes, and waits until they are ready. */
@@ -237,7 +239,7 @@ export class LocalCluster {
     const stopped = state.nodes.filter(
       (node) => ids.includes(node.id) && processStateOf(node) === 'gone',
     )
-    const started = new Map(stopped.map((node) => [node.id, spawnNode(node.dir)]))
+    const started = new Map(stopped.map((node) => [node.id, spawnNode(node.dir, {}, this.#program)]))
     const nodes = state.nodes.map((node) => {
       const identity = started.get(node.id)?.identity
       return identity === undefined ? node : { ...node, process: identity }

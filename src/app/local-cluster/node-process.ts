@@ -16,7 +16,7 @@ export interface StartedNode {
 }
 
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-const program = fileURLToPath(new URL(`../server/main.${extension}`, import.meta.url))
+const ownProgram = fileURLToPath(new URL(`../server/main.${extension}`, import.meta.url))
 const pollMs = 10
 
 export function logFileOf(nodeDir: string): string {
@@ -38,10 +38,14 @@ function protectConfig(nodeDir: string): void {
   }
 }
 
-/** Starts the node in `nodeDir`, and appends its output to its log file. `variables` are added to its environment. */
+/**
+ * Starts the node in `nodeDir`, and appends its output to its log file. `variables` are added to its environment.
+ * `program` is the server's entry point.
+ */
 export function spawnNode(
   nodeDir: string,
   variables: Readonly<Record<string, string>> = {},
+  program = ownProgram,
 ): StartedNode {
   protectConfig(nodeDir)
   const logFile = logFileOf(nodeDir)
