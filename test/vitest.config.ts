@@ -1,8 +1,9 @@
 /**
  * The Vitest projects. Tests in `computing` are CPU-bound and do not depend on the host's clock. CI
  * (`scripts/check.ts`) runs them on the CPU time left over by the other tests, which mostly wait for disks, timers and
- * elections. Those other projects run in groups, one group after another. Within a group, three files run at once on
- * two cores. The chaos run starts first in its group, because projects are ordered by name.
+ * elections. Those other projects run in groups, one group after another. A cluster uses CPU time for as long as it
+ * runs, so its test costs more when other tests slow it down. The chaos and upgrade tests, whose clusters are under
+ * constant load, therefore run one file at a time, `processes` runs two, and the rest run three.
  *
  * Test files share workers, and with them the loaded modules and the code that V8 has optimised, because a fresh worker
  * costs more than most files take to run. Every test must therefore leave the process as it found it.
@@ -36,11 +37,24 @@ const withBrowser = 'test/e2e/{access,console*}.test.ts'
 /** This test saturates the host, so it runs alone. */
 const alone = 'test/e2e/failover-demo.test.ts'
 
+const upgrade = 'test/e2e/upgrade.test.ts'
+
 const computingOptions = {
   maxWorkers: 2,
   hookTimeout: 480_000,
-  // Clients warn about records that are too old for their topic, and these tests produce many of them.
-  execArgv: ['--disable-warning=SluiceWarning', '--min-semi-space-size=32'],
+  execArgv: [
+    // Clients warn about records that are too old for their topic, and these tests produce many of them.
+    '--disable-warning=SluiceWarning',
+    // Both cores are busy, so V8's background threads take their time from other tests. Collect garbage rarely and on
+    // the main thread, keep compiled code, and optimise only the hottest functions.
+    '--min-semi-space-size=32',
+    '--initial-old-space-size=512',
+    '--external-memory-accounted-in-global-limit',
+    '--single-threaded-gc',
+    '--no-flush-bytecode',
+    '--invocation-count-for-maglev=1000',
+    '--invocation-count-for-turbofan=20000',
+  ],
 }
 
 const bundled = 'test/processes/bundled.ts'
@@ -77,20 +91,22 @@ export default defineConfig({
     projects: [
       project('checks', 1, { include: checks, ...computingOptions }),
       project('computing', 1, { include: computing, exclude: checks, ...computingOptions }),
-      project('chaos', 2, { include: ['test/chaos/**/*.test.ts'] }),
-      project('processes', 2, {
+      project('chaos', 2, { include: ['test/chaos/**/*.test.ts'], maxWorkers: 1 }),
+      project('upgrade', 2, { globalSetup: bundled, include: [upgrade], maxWorkers: 1 }),
+      project('processes', 3, {
         globalSetup: bundled,
         include: ['test/{e2e,interop}/**/*.test.ts'],
-        exclude: [alone, withBrowser],
+        exclude: [alone, upgrade, withBrowser],
+        maxWorkers: 2,
       }),
-      project('browser', 3, { globalSetup: bundled, include: [withBrowser] }),
-      project('crash', 3, { include: ['test/crash/**/*.test.ts'] }),
-      project('quick', 3, {
+      project('browser', 4, { globalSetup: bundled, include: [withBrowser] }),
+      project('crash', 4, { include: ['test/crash/**/*.test.ts'] }),
+      project('quick', 4, {
         include: ['test/{unit,integration,contract}/**/*.test.ts'],
         exclude: computing,
         testTimeout: 30_000,
       }),
-      project('alone', 4, { globalSetup: bundled, include: [alone] }),
+      project('alone', 5, { globalSetup: bundled, include: [alone] }),
     ],
   },
 })

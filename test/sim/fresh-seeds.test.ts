@@ -26,7 +26,11 @@ const imports = [
   `${root}${failingSeeds.file}`,
 ]
 const sim = [...imports, 'scripts/sim.ts', '--fresh', '--scenario', 'raft']
-const env = { PATH: process.env['PATH'], SLUICE_SIM_MUTANT: JSON.stringify(failingSeeds) }
+const env = {
+  PATH: process.env['PATH'],
+  NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+  SLUICE_SIM_MUTANT: JSON.stringify(failingSeeds),
+}
 
 test('--fresh continues after a failure, and ends with the seed count and replay commands', () => {
   const { status, stdout } = spawnSync(process.execPath, [...sim, '--seeds', '8'], {

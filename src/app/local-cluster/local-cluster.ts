@@ -239,7 +239,9 @@ export class LocalCluster {
     const stopped = state.nodes.filter(
       (node) => ids.includes(node.id) && processStateOf(node) === 'gone',
     )
-    const started = new Map(stopped.map((node) => [node.id, spawnNode(node.dir, {}, this.#program)]))
+    const started = new Map(
+      stopped.map((node) => [node.id, spawnNode(node.dir, {}, this.#program)]),
+    )
     const nodes = state.nodes.map((node) => {
       const identity = started.get(node.id)?.identity
       return identity === undefined ? node : { ...node, process: identity }
