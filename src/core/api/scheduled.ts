@@ -129,6 +129,8 @@ const scheduledEntry = shape({
   value: optional(copiedBytes),
   valueBytes: count,
   deduplicationId: optional(text),
+  /** The result of `retryQueueOf` for the record. Older releases omit it. */
+  retryQueue: optional(text),
 })
 export type ScheduledEntry = Value<typeof scheduledEntry>
 

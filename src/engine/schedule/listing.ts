@@ -7,6 +7,7 @@ import {
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
 import { type ScheduleDescription } from '../../core/api/schedules.ts'
+import { retryQueueOf } from '../../core/record/retry-headers.ts'
 import { decodeEntry, hasSharedLane, type Entry } from '../../core/schedule/entry.ts'
 import { type ClockStamp } from '../../core/schedule/records.ts'
 import { describeSchedule } from '../../core/schedule/repeating.ts'
@@ -58,6 +59,7 @@ export async function listEntries(
     const entry = bytes && decodeEntry(bytes)
     if (entry === undefined || (entry.kind === 'dead') !== isDead) continue
     const { partition, principal, reason, name, value } = entry
+    const retryQueue = retryQueueOf(entry.headers)
     entries.push({
       id,
       partition,
@@ -66,6 +68,7 @@ export async function listEntries(
       ...(isDead && { reason }),
       ...previewOf(entry),
       ...(name !== undefined && { deduplicationId: name }),
+      ...(retryQueue !== undefined && { retryQueue }),
       valueBytes: value?.length ?? 0,
     })
   }

@@ -6,14 +6,15 @@ import { isAuthorizationError } from '../cluster/permissions.ts'
 import { existingTopic } from '../cluster/request-any-broker.ts'
 import { Consumer } from '../consumer/consumer.ts'
 import { SluiceError } from '../errors.ts'
-import { type DeadLetterTopicDeps, type StoredDeadLetter } from './dead-letter-topic.ts'
+import { type StoredDeadLetter } from './dead-letter-topic.ts'
+import { type TopicReadDeps } from './read-topic.ts'
 
 /**
  * Returns undefined if the original is gone or the caller may not read it. After a topic is recreated, another record
  * may have its offset, so a dead-letter record without a checksum has no known original.
  */
 export async function readOriginal(
-  { cluster, deadline }: DeadLetterTopicDeps,
+  { cluster, deadline }: TopicReadDeps,
   { topic, partition, offset, checksum }: StoredDeadLetter,
 ): Promise<StoredDeadLetter['record'] | undefined> {
   if (checksum === undefined || !Number.isSafeInteger(offset) || offset < 0) return undefined

@@ -5,16 +5,13 @@
  */
 import { textOf, utf8 } from '../../../base/bytes.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
-import { consumerDefaults } from '../../../core/config/client-defaults.ts'
 import { type ParsedDeadLetter, readDeadLetter } from '../../../core/record/dead-letter-headers.ts'
 import { requestAnyBroker, existingTopic } from '../cluster/request-any-broker.ts'
-import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
-import { Consumer } from '../consumer/consumer.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import { isAuthorizationError, type UsedResources } from '../cluster/permissions.ts'
 import { type Producer } from '../producer/producer.ts'
-import { withDeadline, type Deadline } from '../cluster/deadline.ts'
+import { readTopic, type TopicReadDeps } from './read-topic.ts'
 
 /** A record of a dead-letter topic, with its parsed headers. */
 export interface StoredDeadLetter extends ParsedDeadLetter {
@@ -33,26 +30,20 @@ type Range = [from: number, to: number]
 
 export type DeadLetterAction = 'list' | 'retry' | 'cancel'
 
-export interface DeadLetterTopicDeps {
-  readonly cluster: ClusterView
-  /** Returns the deadline for one request. */
-  readonly deadline: () => Deadline
-}
-
 export class DeadLetterTopic {
-  readonly #deps: DeadLetterTopicDeps
+  readonly #deps: TopicReadDeps
   readonly #topic: TopicDescription
   readonly #settledName: string
   #settledTopicExists = false
 
-  private constructor(deps: DeadLetterTopicDeps, topic: TopicDescription) {
+  private constructor(deps: TopicReadDeps, topic: TopicDescription) {
     this.#deps = deps
     this.#topic = topic
     this.#settledName = `${topic.name}.settled`
   }
 
   /** Resolves with undefined if the topic does not exist. */
-  static async open(deps: DeadLetterTopicDeps, name: string): Promise<DeadLetterTopic | undefined> {
+  static async open(deps: TopicReadDeps, name: string): Promise<DeadLetterTopic | undefined> {
     const topic = await existingTopic(deps.cluster, name, deps.deadline())
     return topic && new DeadLetterTopic(deps, topic)
   }
@@ -100,7 +91,7 @@ export class DeadLetterTopic {
     readSettled: () => Promise<Map<number, Range[]>>,
   ): AsyncGenerator<StoredDeadLetter> {
     let settled: Map<number, Range[]> | undefined
-    for await (const record of this.#read(this.#topic.name)) {
+    for await (const record of readTopic(this.#deps, this.#topic.name)) {
       const deadLetter = parseDeadLetter(record)
       if (deadLetter === undefined && settled === undefined) return
       settled ??= await readSettled()
@@ -159,7 +150,7 @@ export class DeadLetterTopic {
     this.#settledTopicExists =
       (await existingTopic(cluster, this.#settledName, deadline())) !== undefined
     if (!this.#settledTopicExists) return byPartition
-    for await (const record of this.#read(this.#settledName)) {
+    for await (const record of readTopic(this.#deps, this.#settledName)) {
       const { topicId, partition, ranges } = parseHandledRanges(record)
       if (topicId !== this.#topic.id) continue
       const known = byPartition.get(partition) ?? []
@@ -168,25 +159,6 @@ export class DeadLetterTopic {
     }
     for (const ranges of byPartition.values()) ranges.sort(([left], [right]) => right - left)
     return byPartition
-  }
-
-  /** Reads a topic to its end. Rejects with `TIMED_OUT` if no record arrives within the request timeout. */
-  async *#read(name: string): AsyncGenerator<StoredDeadLetter['record']> {
-    const { cluster, deadline } = this.#deps
-    const { clock } = cluster.ports
-    const consumer = new Consumer(cluster, { ...consumerDefaults, from: 'earliest' })
-    const batches = consumer.batches(name, { until: 'end' })
-    const why = (): unknown => cluster.waits.reason()
-    try {
-      for (;;) {
-        const ending = { clock, what: `reading ${name}`, outcome: 'refused', why } as const
-        const next = await withDeadline(batches.next(), deadline(), ending)
-        if (next.done === true) return
-        yield* next.value
-      }
-    } finally {
-      await consumer.close()
-    }
   }
 }
 

@@ -17,6 +17,7 @@ import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { type GroupAdmin, type GroupAdminDeps, type GroupDetail } from './group-admin.ts'
 import { formatSnapshot, parseSnapshot, type PurgeSnapshot } from './purge-snapshot.ts'
+import { requireOwnRetries, topicsOf } from './retry-ownership.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
 
 /** Options of `queues.purge`. */
@@ -82,18 +83,21 @@ export class QueueAdmin {
   /**
    * Discards the unfinished jobs of one share group, including those that wait for a retry. Other groups still receive
    * the topic's records, and dead-letter records are kept. Rejects with `NON_EMPTY_GROUP` while the group has workers,
-   * and with `GROUP_ID_NOT_FOUND` unless it is a share group.
+   * with `GROUP_ID_NOT_FOUND` unless it is a share group, and with `INVALID_ARGUMENT` if it would discard the jobs of
+   * another queue that uses the same retry topic.
    */
   async purge(given: NamedTopic, options: PurgeOptions): Promise<PurgedQueue> {
     checkPurge(options)
     const plan = await this.#plan(nameOf(given), options)
     const { topic, group, retryTopic, snapshot, call } = plan
     const { dryRun = false, scheduled = false } = options
+    if (retryTopic !== undefined) {
+      const deps = { ...this.#deps, deadline: (): Deadline => this.#deadline(call) }
+      await requireOwnRetries(deps, { topic, retryTopic, group, call })
+    }
     const pending = await this.#deps.scheduled.counts(call)
     const pendingOf = (name: string): number =>
       pending.find((each) => each.topic === name)?.waitingCount ?? 0
-    if (retryTopic !== undefined && pendingOf(retryTopic) > 0)
-      await this.#requireUnshared(retryTopic, plan)
     const cancel = async (name: string): Promise<number> =>
       dryRun ? pendingOf(name) : this.#cancelScheduled(name, plan)
     // This comes first, because the coordinator rejects it while the group has workers.
@@ -131,22 +135,6 @@ export class QueueAdmin {
           }
         : parseSnapshot(options.snapshot, topicId)
     return { topic, group, retryTopic: hasRetryTopic ? retryTopic : undefined, snapshot, call }
-  }
-
-  /** A listing does not show which group wrote a scheduled retry, so the retries of another group would be lost. */
-  async #requireUnshared(retryTopic: string, { group, call }: PurgePlan): Promise<void> {
-    const { groups } = this.#deps
-    for (const { groupId, type } of await groups.list(call)) {
-      if (type !== 'share' || groupId === group.group) continue
-      const other = await groups.describe(groupId, call).catch((cause: unknown) => {
-        if (cause instanceof SluiceError && cause.code === 'GROUP_ID_NOT_FOUND') return undefined
-        throw cause
-      })
-      if (other !== undefined && topicsOf(other).includes(retryTopic))
-        rejectOption(
-          `group ${groupId} also reads the retry topic ${retryTopic}, so a purge could cancel its retries. Give each queue its own retry.topic, then run: sluice group delete-offsets ${groupId} ${retryTopic}`,
-        )
-    }
   }
 
   /** Moves the group to `ends` in a topic, but never backward. Returns the number of unfinished records before them. */
@@ -243,8 +231,4 @@ function checkedRetryTopic(topic: string, detail: GroupDetail, options: PurgeOpt
       `group ${group} does not read ${unread}. Its topics: ${topics.length === 0 ? 'none' : topics.join(', ')}`,
     )
   return retryTopic
-}
-
-function topicsOf({ partitions }: GroupDetail): readonly string[] {
-  return [...new Set(partitions.map(({ topic }) => topic))]
 }

@@ -2,6 +2,7 @@
  * Runs one attempt of a queue record and decides how to acknowledge it. The broker counts deliveries, so any worker may
  * make the next attempt. `handler/` decides what follows a failure.
  */
+import { type RetryOwner } from '../../../core/record/retry-headers.ts'
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -23,7 +24,7 @@ import { type TopicHandle } from '../topic-handle.ts'
 import { type Admission } from './admission.ts'
 import { type Job, JobContext } from './job.ts'
 import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
-import { type OriginalRecord, originalOf, retryOf, type RetryOwner } from './retry-topic.ts'
+import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
 
 /** The acknowledgement that the worker sends for a record. */
 export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs'>

@@ -8,7 +8,13 @@ import { epoch, offset, partitionIndex } from '../../../base/id.ts'
 import { type NewTopic } from '../../../core/api/cluster-admin.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { nextOffset } from '../../../core/record/batch-header.ts'
-import { encodeBatch, type RecordHeader } from '../../../core/record/batch-writer.ts'
+import { encodeBatch } from '../../../core/record/batch-writer.ts'
+import {
+  ownerHeaderOf,
+  ownerOf,
+  retryHeaderName,
+  type RetryOwner,
+} from '../../../core/record/retry-headers.ts'
 import { type Notifier } from '../../runtime/notifier.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { isAuthorizationError, missingPermissions } from '../cluster/permissions.ts'
@@ -30,21 +36,8 @@ export interface OriginalRecord<K, V> {
   readonly owner?: RetryOwner | undefined
 }
 
-/** The queue that wrote a retry record. */
-export interface RetryOwner {
-  /** Differs from the ID of the topic that holds the record after mirroring or a restore, which change all topic IDs. */
-  readonly retryTopicId: string
-  readonly topic: string
-  readonly group: string
-}
-
-const headerName = 'sluice-retry'
-/** `TOPIC-ID:PARTITION:OFFSET ATTEMPTS TIMESTAMP`. The first field is the record's ID. */
+/** The retry header is `TOPIC-ID:PARTITION:OFFSET ATTEMPTS TIMESTAMP`. The first field is the record's ID. */
 const headerPattern = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,16})$/
-/** Follows `headerName`. Older workers reject any addition to that header, but drop the headers after it. */
-const ownerHeaderName = 'sluice-retry-queue'
-/** `RETRY-TOPIC-ID TOPIC GROUP`. Only a group ID can contain spaces. */
-const ownerPattern = /^(\S+) (\S+) (.+)$/s
 /**
  * The largest valid `max.message.bytes`. The limit of the queue's topic would be too low: a retry record has more
  * headers than its job, and a scheduled record is measured before compression.
@@ -66,14 +59,11 @@ export function retryOf<K, V>(
   next: { readonly priorAttempts: number; readonly delayMs: number },
 ): ProducerRecord<Uint8Array, Uint8Array | undefined> {
   const header = {
-    name: headerName,
+    name: retryHeaderName,
     value: utf8(`${id} ${next.priorAttempts} ${record.timestampMs}`),
   }
   const headers = [...record.headers, header]
-  if (owner !== undefined) {
-    const value = utf8(`${owner.retryTopicId} ${owner.topic} ${owner.group}`)
-    headers.push({ name: ownerHeaderName, value })
-  }
+  if (owner !== undefined) headers.push(ownerHeaderOf(owner))
   return { ...record.raw(), headers, delayMs: next.delayMs }
 }
 
@@ -84,7 +74,7 @@ export function originalOf<K, V>(
 ): OriginalRecord<K, V> | undefined {
   const { headers } = retried
   // Any later headers name the owner, or were added by a tracer when the retry record was sent.
-  const index = headers.findLastIndex(({ name }) => name === headerName)
+  const index = headers.findLastIndex(({ name }) => name === retryHeaderName)
   const header = headers[index]
   if (header?.value?.every((byte) => byte < 128) !== true) return undefined
   const [, id, partition, at, priorAttempts, timestampMs] =
@@ -102,15 +92,6 @@ export function originalOf<K, V>(
   const record = new BatchIterator(source, [{ stored, decompressed: undefined }], all).nextRecord()
   const owner = ownerOf(headers[index + 1])
   return record && { id, record, priorAttempts: Number(priorAttempts), owner }
-}
-
-function ownerOf(header: RecordHeader | undefined): RetryOwner | undefined {
-  if (header?.name !== ownerHeaderName || header.value === undefined) return undefined
-  // Any producer can write this header, and `TextDecoder` tolerates invalid UTF-8.
-  const [, retryTopicId, topic, group] =
-    ownerPattern.exec(new TextDecoder().decode(header.value)) ?? []
-  if (retryTopicId === undefined || topic === undefined || group === undefined) return undefined
-  return { retryTopicId, topic, group }
 }
 
 /**

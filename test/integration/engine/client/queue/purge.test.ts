@@ -3,9 +3,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { textOf } from '../../../../../src/base/bytes.ts'
+import { type ListScheduledResponse } from '../../../../../src/core/api/scheduled.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
 import { type QueueRunOptions } from '../../../../../src/engine/client/queue/queue-options.ts'
-import { startCluster } from '../start-cluster.ts'
+import { interceptedClient, startCluster } from '../start-cluster.ts'
 import { numbers } from './jobs.ts'
 
 const hourMs = 3_600_000
@@ -127,7 +128,7 @@ test('a purge that could discard other jobs than those meant is rejected, and ch
   const { snapshot } = await admin.queues.purge('busy', { group: 'busy', dryRun: true })
   for (const [topic, options, message] of [
     ['busy', { group: 'busy' }, 'has members: stop them first'],
-    ['one', { group: 'one', retryTopic: 'common' }, 'group two also reads the retry topic common'],
+    ['one', { group: 'one', retryTopic: 'common' }, 'jobs of topic two and group two'],
     ['one', { group: 'one', retryTopic: 'busy.busy.retry' }, 'does not read busy.busy.retry'],
     ['one', { group: 'one', retryTopic: 'one' }, "the queue's own topic"],
     ['one', { group: 'one', snapshot }, 'on the same topic'],
@@ -139,4 +140,75 @@ test('a purge that could discard other jobs than those meant is rejected, and ch
     await expect(admin.queues.purge(topic, options)).rejects.toThrow(message)
   expect(await state()).toEqual(before)
   await Promise.all([paused.close(), running])
+})
+
+test.each([
+  ['a retry topic of their choice', 'g1', 'g1.again'],
+  ["the first queue's default retry topic", 'g2', 'g2-a.g2.retry'],
+])(
+  'a purge is rejected while another queue of the group has retries in %s',
+  async (_, group, retryTopic) => {
+    const [own, other] = [`${group}-a`, `${group}-b`]
+    for (const name of [own, other]) {
+      await send(name, ['long'])
+      await work(name, group, 1, { retry: { topic: retryTopic } })
+    }
+    const expectRejected = async (): Promise<void> => {
+      const before = await unfinishedOf(group)
+      for (const dryRun of [true, false])
+        await expect(admin.queues.purge(own, { group, retryTopic, dryRun })).rejects.toThrow(
+          `jobs of topic ${other} and group ${group}`,
+        )
+      expect(await unfinishedOf(group)).toEqual(before)
+    }
+    await expectRejected()
+    for (const { scheduleId } of await admin.scheduled.list(retryTopic))
+      await admin.scheduled.deliverNow(scheduleId)
+    await cluster.waitUntil(async () => (await unfinishedOf(group)).lag === 2)
+    await expectRejected()
+
+    // The error message recommends this for discarding the retries of both queues.
+    await admin.queues.purge(retryTopic, { group, scheduled: true })
+    await send(own, ['long'])
+    await work(own, group, 1, { retry: { topic: retryTopic } })
+    expect(await admin.queues.purge(own, { group, retryTopic })).toMatchObject({ retryCount: 1 })
+  },
+)
+
+test.each([undefined, hourMs])(
+  "another queue's topic is not purged as a retry topic (delayMs: %s)",
+  async (delayMs) => {
+    const group = `mistaken-${delayMs}`
+    const [own, other] = [`${group}-a`, `${group}-b`]
+    for (const name of [own, other]) {
+      await send(name, ['done'])
+      await work(name, group, 1)
+    }
+    await send(other, ['waiting'], delayMs)
+    await expect(admin.queues.purge(own, { group, retryTopic: other })).rejects.toThrow(
+      'records that are not retries',
+    )
+  },
+)
+
+test('if a broker does not name the queue of a retry, a purge is rejected unless no other queue can have written it', async () => {
+  await using older = interceptedClient(cluster, async (api, forward) => {
+    const outcome = await forward()
+    if (api !== 'list-scheduled' || !outcome.ok) return outcome
+    const { topics, entries } = outcome.value as ListScheduledResponse
+    const unnamed = entries.map((entry) => ({ ...entry, retryQueue: undefined }))
+    return { ok: true, value: { topics, entries: unnamed } }
+  })
+  const fail = async (topic: string, group: string): Promise<void> => {
+    await send(topic, ['long'])
+    await work(topic, group, 1, { retry: { topic: 'old.again' } })
+  }
+  const purge = async () =>
+    older.admin.queues.purge('old-a', { group: 'old', retryTopic: 'old.again' })
+  await fail('old-a', 'old')
+  expect(await purge()).toMatchObject({ retryCount: 1 })
+  await fail('old-c', 'second')
+  await expect(purge()).rejects.toThrow('group second also reads the retry topic old.again')
+  await fail('old-b', 'old')
+  await expect(purge()).rejects.toThrow('group old also reads old-b')
 })

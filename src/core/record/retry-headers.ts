@@ -1,0 +1,48 @@
+/**
+ * The headers of a record in a queue's retry topic. One holds the job's identity and attempt count, and a second one
+ * names its queue. Workers write them (`engine/client/queue/retry-topic.ts`), and a purge checks them.
+ */
+import { utf8 } from '../../base/bytes.ts'
+import { type RecordHeader } from './batch-writer.ts'
+
+/** The queue that wrote a retry record. */
+export interface RetryOwner {
+  /** Differs from the ID of the topic that holds the record after mirroring or a restore, which change all topic IDs. */
+  readonly retryTopicId: string
+  readonly topic: string
+  readonly group: string
+}
+
+export const retryHeaderName = 'sluice-retry'
+/** Follows `retryHeaderName`. Older workers reject any addition to that header, but drop the headers after it. */
+const ownerHeaderName = 'sluice-retry-queue'
+/** `RETRY-TOPIC-ID TOPIC GROUP`. Only a group ID can contain spaces. */
+const ownerPattern = /^(\S+) (\S+) (.+)$/s
+/** Keeps a listing of scheduled records small, whatever headers a producer has written. */
+const queueLengthMax = 1024
+
+export function ownerHeaderOf({ retryTopicId, topic, group }: RetryOwner): RecordHeader {
+  return { name: ownerHeaderName, value: utf8(`${retryTopicId} ${topic} ${group}`) }
+}
+
+/** Decodes the header that follows the retry header. */
+export function ownerOf(header: RecordHeader | undefined): RetryOwner | undefined {
+  if (header?.name !== ownerHeaderName || header.value === undefined) return undefined
+  // Any producer can write this header, and `TextDecoder` tolerates invalid UTF-8.
+  const [, retryTopicId, topic, group] =
+    ownerPattern.exec(new TextDecoder().decode(header.value)) ?? []
+  if (retryTopicId === undefined || topic === undefined || group === undefined) return undefined
+  return { retryTopicId, topic, group }
+}
+
+/**
+ * Returns `TOPIC GROUP` of the queue that wrote a retry record, or an empty string for any other record. Returns
+ * undefined for a retry record whose queue is unknown, as when a worker of release 0.1 wrote it.
+ */
+export function retryQueueOf(headers: readonly RecordHeader[]): string | undefined {
+  const index = headers.findLastIndex(({ name }) => name === retryHeaderName)
+  if (index < 0) return ''
+  const owner = ownerOf(headers[index + 1])
+  const queue = owner && `${owner.topic} ${owner.group}`
+  return queue !== undefined && queue.length <= queueLengthMax ? queue : undefined
+}
