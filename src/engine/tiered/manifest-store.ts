@@ -35,9 +35,9 @@ export class LeadershipLostError extends Error {
   override readonly name = 'LeadershipLostError'
 }
 
-/** A replica's state while its topic did not use tiered storage. */
+/** A leader's state while its topic did not use tiered storage. */
 export interface UntieredState {
-  readonly leader: Leader | undefined
+  readonly leader: Leader
   readonly localStart: Offset
 }
 

@@ -39,8 +39,9 @@ interface ReplicaEntry {
   config: unknown
   tier: TieredPartition | undefined
   /**
-   * The replica's state at the last check, if tiered storage was off for its topic. Only a serving broker can know
-   * this, because a starting one replays old configs.
+   * The replica's state when it last led while tiered storage was off for its topic. Only a serving leader can know
+   * this. A starting broker replays old configs, and a follower takes its local start offset from a leader whose
+   * metadata may be newer.
    */
   untiered: UntieredState | undefined
   /** The log's size at the last sample, and its growth rate over the last few minutes. */
@@ -190,11 +191,12 @@ export class RemoteLogManager {
 
   /** Notifies the `TieredPartition` when its topic has enabled tiered storage. */
   #detectEnabling(entry: ReplicaEntry, { state, log }: HostedPartition): void {
+    const leader = state.leader()
     if (entry.tier?.isInUse() === true) {
       if (entry.untiered !== undefined) entry.tier.onEnabled(entry.untiered)
       entry.untiered = undefined
-    } else if (this.#deps.isServing())
-      entry.untiered = { leader: state.leader(), localStart: log.startOffset() }
+    } else if (leader !== undefined && this.#deps.isServing())
+      entry.untiered = { leader, localStart: log.startOffset() }
   }
 
   async #run(pollMs: number, signal: AbortSignal): Promise<void> {

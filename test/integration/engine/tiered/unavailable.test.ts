@@ -7,12 +7,14 @@ import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { SimObjectStore } from '../../../../src/sim/network/sim-object-store.ts'
+import { BrokerFixture } from '../broker/broker-fixture.ts'
+import { onCluster } from '../client/cluster-fixture.ts'
 import {
   numbers,
   withTieredCluster,
   storeSettings,
   tiered,
-  type TieredFixture,
+  TieredFixture,
 } from './tiered-fixture.ts'
 
 const recordCount = 6
@@ -144,26 +146,42 @@ test.each(outages)(
   },
 )
 
-test('a broker with the wrong store does not take over a topic that enabled tiered storage while it followed', async () => {
-  await withTieredCluster(3, async (fixture) => {
-    const { cluster } = fixture.on
-    const wrong = new SimObjectStore(cluster.scheduler)
-    const portOf = fixture.store.portOf.bind(fixture.store)
-    fixture.store.portOf = (process) =>
-      process.name === fixture.node(2).host ? wrong.portOf(process) : portOf(process)
-    fixture.restart([2])
-    await fixture.on.sleep(6000)
-    await fixture.admin.createTopic('t', { assignments: [[1, 2, 3]] })
-    await fixture.send(0, 5)
-    await fixture.on.sleep(1000)
-    await fixture.alter(tiered)
-    await fixture.awaitLocalStart([1, 2, 3], 5)
-    await fixture.failOver(1, 2)
-    await fixture.on.sleep(2000)
-    expect(fixture.replica(2)?.firstOffset()).toBe(0)
-    expect([...wrong.objects.keys()].filter((key) => key.endsWith('manifest.json'))).toEqual([])
-  })
-})
+test.each(['current', 'stale'])(
+  'a broker with the wrong store does not take over a topic that enabled tiered storage while it followed with %s metadata',
+  async (metadata) => {
+    const work = async (fixture: TieredFixture): Promise<void> => {
+      const { cluster } = fixture.on
+      const wrong = new SimObjectStore(cluster.scheduler)
+      const portOf = fixture.store.portOf.bind(fixture.store)
+      fixture.store.portOf = (process) =>
+        process.name === fixture.node(2).host ? wrong.portOf(process) : portOf(process)
+      fixture.restart([2])
+      await fixture.on.sleep(6000)
+      await fixture.admin.createTopic('t', { assignments: [[1, 2, 3]] })
+      await fixture.send(0, 5)
+      await fixture.on.sleep(1000)
+      for (const controller of metadata === 'stale' ? cluster.nodes.slice(3) : [])
+        cluster.network.links.cut(controller.host, fixture.node(2).host)
+      // Broker 2 may be unable to forward the request.
+      const changes = Object.entries(tiered).map(([key, value]) => ({ key, value }))
+      await new BrokerFixture(cluster, []).request(1, 'alter-configs', {
+        resources: [{ resource: { type: 'topic', name: 't' }, changes }],
+        validateOnly: false,
+      })
+      await fixture.awaitLocalStart([1, 2, 3], 5)
+      await fixture.on.sleep(500)
+      expect(fixture.replica(2)?.remote() === undefined).toBe(metadata === 'stale')
+      cluster.network.links.healAll()
+      await fixture.on.until(() => fixture.replica(2)?.remote() !== undefined)
+      await fixture.failOver(1, 2)
+      await fixture.on.sleep(2000)
+      expect(fixture.replica(2)?.firstOffset()).toBe(0)
+      expect([...wrong.objects.keys()].filter((key) => key.endsWith('manifest.json'))).toEqual([])
+    }
+    const settings = { ...storeSettings, 'broker.session.timeout.ms': '9000' }
+    await onCluster(3, async (on) => work(new TieredFixture(on)), { isSplit: true, settings })
+  },
+)
 
 test('a broker without its store deletes nothing until the operator discards the remote records', async () => {
   await withTieredCluster(1, async (fixture) => {
