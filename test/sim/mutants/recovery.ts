@@ -20,15 +20,15 @@ export const recoveryMutants: readonly Mutant[] = [
   {
     name: 'recovery: a replica on a replaced disk wins while the survivor is down',
     file: 'src/core/controller/election/unclean.ts',
-    find: 'isBestWiped: best !== undefined && isWiped(best),',
+    find: 'isBestWiped: best?.isWiped === true,',
     replacement: 'isBestWiped: false,',
     ...inOutage,
   },
   {
     name: 'recovery: an unclean election picks the first replica, not the longest log',
     file: 'src/core/controller/election/unclean.ts',
-    find: 'longest(logs.filter((each) => !isWiped(each))) ?? logs[0]',
-    replacement: 'logs.find((each) => !isWiped(each)) ?? logs[0]',
+    find: 'const best = longest(logs)',
+    replacement: 'const best = logs.find((each) => !each.isWiped) ?? logs[0]',
     ...inOutage,
   },
   {

@@ -83,7 +83,7 @@ function describeObstacle(
   if (obstacle === 'offline') return `None of its replicas is online. Start broker ${offline}.`
   if (obstacle === undefined || isForced) return undefined
   if (obstacle === 'pending') return `Broker ${pending} has not reported its log yet. Try again.`
-  return `Its online replicas are empty because they are new or their disks were replaced, and electing one would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${target.topic.name} --force`
+  return `Its best online replica is empty because it is new or its disk was replaced, and electing it would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${target.topic.name} --force`
 }
 
 function failed(

@@ -53,29 +53,25 @@ export function candidatesOf(election: ElectionContext): Candidates {
     const report = election.reportOf(replica)
     if (report === 'offline') continue
     if (report === 'pending') pending.push(replica)
-    logs.push({
-      replica,
-      log: typeof report === 'string' ? election.uncleanLogOf(replica) : report,
-    })
+    const log = typeof report === 'string' ? election.uncleanLogOf(replica) : report
+    const isNew = isLostLog(election.uncleanLogOf(replica)) || election.isBeingAdded(replica)
+    logs.push({ replica, log, isWiped: isNew && isEmpty(log) })
   }
-  const isWiped = ({ replica, log }: Candidate): boolean =>
-    (isLostLog(election.uncleanLogOf(replica)) || election.isBeingAdded(replica)) &&
-    log?.endOffset === 0
-  // A log of unknown length, on a broker of an older release, is preferred to one that is known to be wiped.
-  const best = longest(logs.filter((each) => !isWiped(each))) ?? logs[0]
+  const best = longest(logs)
   const live = logs.map(({ replica }) => replica)
   return {
     live,
     offline: election.replicas.filter((replica) => !live.includes(replica)),
     pending,
     best: best?.replica,
-    isBestWiped: best !== undefined && isWiped(best),
+    isBestWiped: best?.isWiped === true,
   }
 }
 
 /**
- * Why an unclean election has to wait. `wiped`: the only live replicas are new or on replaced disks, and the election would
- * erase the log of an offline replica when that returns.
+ * Why an unclean election has to wait. `wiped`: the best live replica is new or on a replaced disk, and the election would
+ * erase the log of an offline replica when that returns. Any other empty replica is elected, as in Kafka: the partition
+ * may never have had a record, and would then stay offline for nothing.
  */
 export function obstacleOf(candidates: Candidates): 'offline' | 'pending' | 'wiped' | undefined {
   const { live, offline, pending, isBestWiped } = candidates
@@ -87,13 +83,30 @@ export function obstacleOf(candidates: Candidates): 'offline' | 'pending' | 'wip
 
 interface Candidate {
   readonly replica: NodeId
+  /** Undefined if its length is unknown, as on a broker of an older release. */
   readonly log: LogEnd | undefined
+  readonly isWiped?: boolean
 }
 
 function longest(candidates: readonly Candidate[]): Candidate | undefined {
   let best: Candidate | undefined
   for (const candidate of candidates) {
-    if (best === undefined || compareLogs(candidate.log, best.log) > 0) best = candidate
+    if (best === undefined || compareCandidates(candidate, best) > 0) best = candidate
   }
   return best
+}
+
+/** A log of unknown length ranks below one with records, and above an empty one. A wiped log loses a tie. */
+function compareCandidates(left: Candidate, right: Candidate): number {
+  if (left.log !== undefined && right.log !== undefined) {
+    const byLog = compareLogs(left.log, right.log)
+    return byLog === 0 ? Number(right.isWiped === true) - Number(left.isWiped === true) : byLog
+  }
+  const rankOf = ({ log }: Candidate): number => (log === undefined ? 0 : isEmpty(log) ? -1 : 1)
+  return rankOf(left) - rankOf(right)
+}
+
+/** The end offset does not show this: a follower jumps to its leader's log start offset before it copies anything. */
+function isEmpty(log: LogEnd | undefined): boolean {
+  return log !== undefined && log.lastEpoch === undefined
 }
