@@ -20,6 +20,12 @@ export class ReadReplica {
   #failureCount = 0
   #leaderOnlyUntilMs = -Infinity
   #hasSentCorruptBatch = false
+  #isPinned = false
+
+  /** Makes the leader serve every fetch. Call this before the first one. */
+  pinToLeader(): void {
+    this.#isPinned = true
+  }
 
   /** The broker to fetch from, according to the latest metadata. Undefined if the partition has no leader. */
   brokerFor({ leader, leaderEpoch, isr }: PartitionLeader, nowMs: number): NodeId | undefined {
@@ -36,7 +42,7 @@ export class ReadReplica {
 
   /** Whether the leader must serve the next fetch itself. */
   isLeaderOnly(nowMs: number): boolean {
-    return nowMs < this.#leaderOnlyUntilMs
+    return this.#isPinned || nowMs < this.#leaderOnlyUntilMs
   }
 
   /** Applies the preferred read replica of a response. Returns true if the leader sent it, and false for a follower. */

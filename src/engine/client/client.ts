@@ -35,7 +35,8 @@ export interface ClientOptions {
   readonly clientId?: string
   /**
    * Rack or availability zone of this client, like Kafka's `client.rack`. If the brokers set `replica.selector.class`,
-   * consumers and Streams applications fetch from an in-sync replica whose `broker.rack` is the same. Default: none.
+   * consumers and Streams applications fetch from an in-sync replica whose `broker.rack` is the same. A Streams task
+   * with several input topics, such as a join, reads them from their leaders. Default: none.
    */
   readonly rack?: string
   /** Timeout for the initial connection to the cluster, in ms. Default 10 000. */

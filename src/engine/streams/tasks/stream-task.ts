@@ -110,6 +110,8 @@ export class StreamTask {
     )
     this.#sources = planned.topics.map((topic) => {
       const reader = new PartitionReader(topic.fullName, partitionIndex(partition))
+      // Inputs are merged by timestamp, and only a leader knows that an input has no older record to wait for.
+      if (planned.topics.length > 1) reader.replica.pinToLeader()
       return {
         topic,
         input: new PartitionInput(context.reading, reader, plan.schemas?.ofSource(topic.fullName)),
