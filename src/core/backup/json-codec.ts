@@ -1,30 +1,19 @@
 /** Encodes the documents of a restore point as JSON, and validates them against their shapes. Bytes are base64. */
 import { fromBase64, toBase64 } from '../../base/base64.ts'
-import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
+import { MalformedBytesError } from '../../base/bytes.ts'
+import { type JsonObject, parseChecksummed, withChecksum } from '../../base/checksummed-json.ts'
 import { isUuid } from '../../base/id.ts'
 import { type Kind } from '../api/shape.ts'
-
-type JsonObject = Readonly<Record<string, unknown>>
 
 const format = 1
 
 export function encodeDocument(document: object): Uint8Array {
-  return utf8(`${JSON.stringify({ format, ...document }, withBase64)}\n`)
+  return withChecksum(JSON.stringify({ format, ...document }, withBase64))
 }
 
 /** Throws `MalformedBytesError`. Unknown fields are ignored. */
 export function decodeDocument<T>(kind: Kind<T>, bytes: Uint8Array): T {
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(textOf(bytes))
-  } catch {
-    throw new MalformedBytesError('it is not JSON')
-  }
-  const found = isObject(parsed) ? parsed['format'] : undefined
-  if (found !== format)
-    throw new MalformedBytesError(
-      `it has format ${JSON.stringify(found)}, and this version reads format ${format}`,
-    )
+  const parsed = parseChecksummed(bytes, format)
   return decodeValue(kind, parsed, 'document') as T // decoder: checked against the kind
 }
 

@@ -1,9 +1,10 @@
 /**
  * Encodes and decodes the JSON documents in a bucket: manifests, manifest pages, committed offsets, deletion markers
  * and the inventory. They are JSON so that a backup can be read without Sluice. Decoders throw `MalformedBytesError`,
- * also for an unknown format version.
+ * also for an unknown format version or a wrong checksum.
  */
-import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
+import { MalformedBytesError } from '../../base/bytes.ts'
+import { type JsonObject, parseChecksummed, withChecksum } from '../../base/checksummed-json.ts'
 import * as kinds from '../api/shape.ts'
 import { type Inventory } from './inventory.ts'
 import { type Manifest, type StoredObject, type TopicSpec, unpaged } from './manifest.ts'
@@ -18,8 +19,6 @@ export interface StoredOffset {
   /** The group starts at the log start offset, wherever that is. */
   readonly isFromStart?: true
 }
-
-type JsonObject = Readonly<Record<string, unknown>>
 
 const format = 1
 
@@ -176,20 +175,11 @@ function nameIn(fields: JsonObject): string {
 }
 
 function encode(fields: object): Uint8Array {
-  return utf8(`${JSON.stringify({ format, ...fields })}\n`)
+  return withChecksum(JSON.stringify({ format, ...fields }))
 }
 
 function decode(bytes: Uint8Array): JsonObject {
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(textOf(bytes))
-  } catch {
-    throw new MalformedBytesError('it is not JSON')
-  }
-  const fields = objectOf(parsed)
-  const found = numberAt(fields, 'format')
-  if (found === format) return fields
-  throw new MalformedBytesError(`it has format ${found}, and this version reads format ${format}`)
+  return parseChecksummed(bytes, format)
 }
 
 function objectOf(value: unknown): JsonObject {

@@ -53,6 +53,8 @@ export interface TopicBackup extends TopicLocation {
   readonly manifests: ReadonlyMap<number, Manifest>
   /** Absent unless the topic was deleted in its cluster. */
   readonly deletedAtMs?: number
+  /** Set if the deletion marker is corrupt, in which case `deletedAtMs` is an estimate. */
+  readonly deletionProblem?: string
   /** The partitions whose manifest is corrupt, or missing although their objects exist. */
   readonly damaged: readonly BackupLoss[]
   /** Present if the backup comes from a restore point instead of tiered storage. */
@@ -214,16 +216,18 @@ export class BackupReader {
    * without it.
    */
   async inventory(clusterId: string): Promise<Inventory | undefined> {
+    return this.checkedInventory(clusterId).catch((cause: unknown) => {
+      if (cause instanceof ObjectStoreFault) return undefined
+      throw cause
+    })
+  }
+
+  /** Like `inventory`, but rejects if the inventory is unreadable. */
+  async checkedInventory(clusterId: string): Promise<Inventory | undefined> {
     const reading =
       this.#inventories.get(clusterId) ??
-      this.#withRetries(async () =>
-        this.#bucket.get(inventoryKey(clusterId), decodeInventory),
-      ).then(
-        (found) => found?.value,
-        (cause: unknown) => {
-          if (cause instanceof ObjectStoreFault) return undefined
-          throw cause
-        },
+      this.#withRetries(
+        async () => (await this.#bucket.get(inventoryKey(clusterId), decodeInventory))?.value,
       )
     this.#inventories.set(clusterId, reading)
     return reading
@@ -364,6 +368,7 @@ export class BackupReader {
       manifests,
       damaged,
       ...(deletedAtMs !== undefined && { deletedAtMs }),
+      ...(typeof deletion === 'string' && { deletionProblem: deletion }),
     }
   }
 

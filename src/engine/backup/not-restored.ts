@@ -10,6 +10,7 @@ import { type Admin } from '../client/admin/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { type BackupReader, type TopicBackup } from './backup-reader.ts'
+import { orDamage } from './point-reader.ts'
 import { type RestoredTopic } from './restore.ts'
 
 export interface NotRestored {
@@ -176,9 +177,10 @@ async function inventoryDifferences(
   { admin, backups }: ComparisonDeps,
   { clusterId, done, hasSchemas }: RestoredSource,
 ): Promise<readonly NotRestored[]> {
-  const inventory = await backups.inventory(clusterId)
-  if (inventory === undefined) {
-    const message = `The backup of cluster ${clusterId} has no readable inventory, so what it lacks cannot be listed. Topics without tiered storage, compacted topics, Streams changelogs, queue state, scheduled records, users, ACLs, quotas and cluster configuration are never restored. Reset each Streams application before you start it: sluice streams reset APPLICATION`
+  const inventory = await orDamage(backups.checkedInventory(clusterId))
+  if (inventory === undefined || typeof inventory === 'string') {
+    const reason = inventory === undefined ? '' : ` (${inventory})`
+    const message = `The backup of cluster ${clusterId} has no readable inventory${reason}, so what it lacks cannot be listed. Topics without tiered storage, compacted topics, Streams changelogs, queue state, scheduled records, users, ACLs, quotas and cluster configuration are never restored. Reset each Streams application before you start it: sluice streams reset APPLICATION`
     return [{ kind: 'unchecked', names: [], message }]
   }
   const isSameCluster = (await admin.describeCluster()).clusterId === clusterId

@@ -165,7 +165,9 @@ export function decryptCredentials(
 }
 
 /** Resolves to the error message if the object is corrupt or missing. */
-export async function orDamage<T extends object>(read: Promise<T>): Promise<T | string> {
+export async function orDamage<T extends object | undefined>(
+  read: Promise<T>,
+): Promise<T | string> {
   return read.catch((cause: unknown) => {
     if (cause instanceof ObjectStoreFault && cause.code === 'damaged') return cause.message
     throw cause

@@ -1,12 +1,13 @@
 /**
- * Checks a topic's backup without restoring it. It reads every block as a restore would, and validates the batches as
- * the broker that receives them would.
+ * Checks a backup without restoring it. It reads every document and block as a restore would, and validates the
+ * batches as the broker that receives them would.
  */
 import { offset } from '../../base/id.ts'
 import { validateImported } from '../../core/record/imported-batches.ts'
 import { endOf } from '../../core/tiered/manifest.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { type BackupLoss, type BackupReader, type TopicBackup } from './backup-reader.ts'
+import { orDamage } from './point-reader.ts'
 
 const partitionConcurrencyMax = 4
 
@@ -46,4 +47,40 @@ export async function verifyTopic(
     },
   )
   return [...backup.damaged, ...found.flat(), ...(await backups.groupOffsets(backup)).damaged]
+}
+
+/**
+ * Checks what only a tiered topic has: its deletion marker, and the records that an unclean election has set aside.
+ * Returns a message for each corrupt object. Rejects with `ObjectStoreFault`.
+ */
+export async function verifyRetained(
+  backups: BackupReader,
+  backup: TopicBackup,
+): Promise<readonly string[]> {
+  const problems = backup.deletionProblem === undefined ? [] : [backup.deletionProblem]
+  const preserved = await orDamage(backups.withPreservedManifests(backup))
+  if (typeof preserved === 'string') return [...problems, preserved]
+  for (const [partition, manifest] of preserved.manifests) {
+    if (manifest === backup.manifests.get(partition)) continue
+    for await (const { loss } of backups.batches(preserved, partition, manifest.start))
+      if (loss !== undefined) problems.push(loss.reason)
+  }
+  return problems
+}
+
+/**
+ * Checks the documents of a cluster that belong to no topic: its inventory, share groups and schemas. Returns a message
+ * for each kind that is corrupt. Rejects with `ObjectStoreFault`.
+ */
+export async function verifyClusterDocuments(
+  backups: BackupReader,
+  clusterId: string,
+): Promise<readonly string[]> {
+  const results: unknown[] = [
+    await orDamage(backups.checkedInventory(clusterId)),
+    await orDamage(backups.shareGroups(clusterId)),
+  ]
+  for (const topicId of await backups.registryIds(clusterId))
+    results.push(await orDamage(backups.registry({ clusterId, topicId })))
+  return results.filter((result) => typeof result === 'string')
 }

@@ -44,10 +44,16 @@ export class Bucket {
     key: string,
     decode: Decode<T>,
   ): Promise<{ readonly value: T; readonly version: string } | undefined> {
-    const found = await this.#call(`reading ${key}`, async (signal) => this.#store.get(key, signal))
-    return (
-      found && { value: this.decodeOrFault(key, () => decode(found.bytes)), version: found.version }
-    )
+    let previous: Uint8Array | undefined
+    for (let count = 1; ; count++) {
+      const found = await this.#call(`reading ${key}`, async (signal) =>
+        this.#store.get(key, signal),
+      )
+      if (found === undefined) return undefined
+      const decoded = this.#tryDecode(key, decode, { bytes: found.bytes, previous, count })
+      if (decoded !== undefined) return { ...decoded, version: found.version }
+      previous = found.bytes
+    }
   }
 
   /** Reads an object that a manifest references, or a range of it. */
@@ -55,14 +61,9 @@ export class Bucket {
     let previous: Uint8Array | undefined
     for (let count = 1; ; count++) {
       const bytes = await this.#bytesOf(key, range)
-      try {
-        return this.decodeOrFault(key, () => decode(bytes))
-      } catch (cause) {
-        if (!(cause instanceof ObjectStoreFault)) throw cause
-        if (!equalBytes(bytes, previous ?? bytes)) throw new ObjectStoreFault(cause.message)
-        if (count === corruptReadCountMin) throw cause
-        previous = bytes
-      }
+      const decoded = this.#tryDecode(key, decode, { bytes, previous, count })
+      if (decoded !== undefined) return decoded.value
+      previous = bytes
     }
   }
 
@@ -96,6 +97,27 @@ export class Bucket {
         `${key} in ${this.url} cannot be used: ${cause.message}`,
         'damaged',
       )
+    }
+  }
+
+  /** Decodes the result of the read number `count`. Returns undefined if the object must be read again. */
+  #tryDecode<T>(
+    key: string,
+    decode: Decode<T>,
+    read: {
+      readonly bytes: Uint8Array
+      readonly previous: Uint8Array | undefined
+      readonly count: number
+    },
+  ): { readonly value: T } | undefined {
+    const { bytes, previous = bytes, count } = read
+    try {
+      return { value: this.decodeOrFault(key, () => decode(bytes)) }
+    } catch (cause) {
+      if (!(cause instanceof ObjectStoreFault)) throw cause
+      if (!equalBytes(bytes, previous)) throw new ObjectStoreFault(cause.message)
+      if (count === corruptReadCountMin) throw cause
+      return undefined
     }
   }
 

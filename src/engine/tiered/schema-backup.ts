@@ -2,12 +2,12 @@
  * Uploads the schema registry for `sluice backup restore`. Records are unreadable without their schemas, and `_schemas`
  * is compacted, so it is not tiered. Its leader writes a single document whenever the registry has changed.
  *
- * Invariant: the write is conditional, and a leader never overwrites the document of a later leader.
+ * Invariant: the write is conditional, and a leader never overwrites the intact document of a later leader.
  */
 import {
-  decodeRegistrySnapshot,
   encodeRegistrySnapshot,
   type LeaderSnapshot,
+  storedLeaderEpoch,
 } from '../../core/schema/registry/snapshot.ts'
 import { schemasPrefix } from '../../core/tiered/keys.ts'
 import { type TierDeps } from './tier-deps.ts'
@@ -36,7 +36,7 @@ export class SchemaBackup {
     if (snapshot === undefined) return
     await ensureChecked()
     const key = `${schemasPrefix(clusterId)}${snapshot.topicId}.jsonl`
-    const found = await bucket.get(key, (bytes) => decodeRegistrySnapshot(bytes).leaderEpoch)
+    const found = await bucket.get(key, storedLeaderEpoch)
     const isDeposed = found !== undefined && found.value > snapshot.leaderEpoch
     if (
       isDeposed ||

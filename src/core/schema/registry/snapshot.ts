@@ -5,6 +5,13 @@
  * Invariant: a plan never changes an existing version and never assigns an ID to a second schema.
  */
 import { concatBytes, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
+import {
+  type JsonObject,
+  parseObject,
+  verifyChecksum,
+  withChecksum,
+} from '../../../base/checksummed-json.ts'
+import { crc32c } from '../../../base/crc32c.ts'
 import { offset } from '../../../base/id.ts'
 import { quoted } from '../limits.ts'
 import { registryCodec, type RegistryRecord, type StoredVersion } from './records.ts'
@@ -68,17 +75,18 @@ export function encodeRegistrySnapshot({ leaderEpoch, records }: RegistrySnapsho
     return { key: key && textOf(key), value: value && textOf(value) }
   })
   const head = { format, leaderEpoch, recordCount: records.length }
-  return concatBytes([head, ...lines].map((line) => utf8(`${JSON.stringify(line)}\n`)))
+  const body = lines.map(encodeLine)
+  return concatBytes([withChecksum(JSON.stringify(head), crcOf(body)), ...body])
 }
 
 /** Throws `MalformedBytesError`, also for a truncated snapshot. */
 export function decodeRegistrySnapshot(bytes: Uint8Array): RegistrySnapshot {
-  const [head, ...lines] = linesOf(bytes)
-  const { format: found, leaderEpoch, recordCount } = head ?? {}
-  if (typeof found === 'number' && found !== format)
-    throw new MalformedBytesError(`it has format ${found}, and this version reads format ${format}`)
+  const [head = {}, ...lines] = linesOf(bytes)
+  const { format: found, leaderEpoch, recordCount } = head
+  rejectOtherFormat(head)
   if (found !== format || typeof leaderEpoch !== 'number' || recordCount !== lines.length)
     throw new MalformedBytesError('it is not a complete copy of a schema registry')
+  verifyChecksum(head, crcOf(lines.map(encodeLine)))
   const records = lines.map(({ key, value }, index) => {
     const isText = typeof key === 'string' && typeof value === 'string'
     const record = isText ? registryCodec.decode({ key: utf8(key), value: utf8(value) }) : undefined
@@ -86,6 +94,21 @@ export function decodeRegistrySnapshot(bytes: Uint8Array): RegistrySnapshot {
     throw new MalformedBytesError(`its line ${index + 2} is not a schema registry record`)
   })
   return { leaderEpoch, records }
+}
+
+/**
+ * Returns the leader epoch of a stored snapshot, or -1 if it is corrupt, so that any leader replaces it. Throws
+ * `MalformedBytesError` for the snapshot of a newer release, which must not be replaced.
+ */
+export function storedLeaderEpoch(bytes: Uint8Array): number {
+  try {
+    return decodeRegistrySnapshot(bytes).leaderEpoch
+  } catch (cause) {
+    if (!(cause instanceof MalformedBytesError)) throw cause
+    const end = bytes.indexOf(newline)
+    rejectOtherFormat(parseObject(end < 0 ? bytes : bytes.subarray(0, end)) ?? {})
+    return -1
+  }
 }
 
 /**
@@ -147,14 +170,26 @@ function belongsToOtherSchema(target: Registry, id: number, checksum: number): b
   return checksums.some((one) => one !== undefined && one !== checksum)
 }
 
-function linesOf(bytes: Uint8Array): readonly Readonly<Record<string, unknown>>[] {
-  const lines: Record<string, unknown>[] = []
+function rejectOtherFormat({ format: found }: JsonObject): void {
+  if (typeof found === 'number' && found !== format)
+    throw new MalformedBytesError(`it has format ${found}, and this version reads format ${format}`)
+}
+
+function encodeLine(line: JsonObject): Uint8Array {
+  return utf8(`${JSON.stringify(line)}\n`)
+}
+
+function crcOf(lines: readonly Uint8Array[]): number {
+  return lines.reduce((crc, line) => crc32c(line, crc), 0)
+}
+
+function linesOf(bytes: Uint8Array): readonly JsonObject[] {
+  const lines: JsonObject[] = []
   for (let at = 0, end = bytes.indexOf(newline); end >= 0; end = bytes.indexOf(newline, at)) {
-    try {
-      lines.push({ ...(JSON.parse(textOf(bytes.subarray(at, end))) as object) }) // decoder
-    } catch {
+    const line = parseObject(bytes.subarray(at, end))
+    if (line === undefined)
       throw new MalformedBytesError(`its line ${lines.length + 1} is not JSON`)
-    }
+    lines.push(line)
     at = end + 1
   }
   return lines

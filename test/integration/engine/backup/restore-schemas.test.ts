@@ -1,8 +1,10 @@
 /** Tests that the schema registry is backed up to the bucket and restored with its schema IDs. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { textOf, utf8 } from '../../../../src/base/bytes.ts'
-import { decodeRegistrySnapshot } from '../../../../src/core/schema/registry/snapshot.ts'
+import {
+  decodeRegistrySnapshot,
+  encodeRegistrySnapshot,
+} from '../../../../src/core/schema/registry/snapshot.ts'
 import { BackupReader } from '../../../../src/engine/backup/backup-reader.ts'
 import { restoreSchemas } from '../../../../src/engine/backup/restore-schemas.ts'
 import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
@@ -151,8 +153,8 @@ test('the schema backup stays current through store faults and a failover, and n
       fixture.on.cluster.stop(fixture.node(leader ?? 0), 'kill')
       await schemas.register('a', recordOf('two'))
       await fixture.on.until(() => versionCount() === 2)
-      const later = textOf(uploaded(fixture)).replace(/"leaderEpoch":\d+/, '"leaderEpoch":99')
-      fixture.store.objects.set(fixture.keys('.jsonl')[0] ?? '', utf8(later))
+      const later = { ...decodeRegistrySnapshot(uploaded(fixture)), leaderEpoch: 99 }
+      fixture.store.objects.set(fixture.keys('.jsonl')[0] ?? '', encodeRegistrySnapshot(later))
       await schemas.register('a', recordOf('three'))
       await fixture.on.sleep(2000)
       expect(versionCount()).toBe(2)

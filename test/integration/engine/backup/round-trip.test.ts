@@ -249,7 +249,8 @@ test('a backup of an older release is restored, with a warning that its gaps can
       for (const key of fixture.keys('inventory.json')) objects.delete(key)
       for (const key of fixture.keys('.json')) {
         const text = textOf(present(objects.get(key), key))
-        objects.set(key, utf8(text.replaceAll(/,"metadata":"dropped"|,"generation":\d+/g, '')))
+        const newFields = /,"metadata":"dropped"|,"generation":\d+|,"checksum":"[\w:]+"/g
+        objects.set(key, utf8(text.replaceAll(newFields, '')))
       }
     },
     async (fixture) => {

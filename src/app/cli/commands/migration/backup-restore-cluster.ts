@@ -39,6 +39,8 @@ export async function restoreWholeCluster(
     )
     const isResumed = target.pointId?.startsWith(`${id ?? ''}/`) === true
     const { series, entry } = requirePoint(candidates, isResumed ? target.pointId : id)
+    const { problem } = found.find((one) => one.series === series) ?? {}
+    if (problem !== undefined) shell.note(`${problem}. The restore point was found by a listing.`)
     const point = await readPoint(series, entry)
     const credentials = flags.users === false ? undefined : decryptUsers(point, store.key)
     if (typeof credentials === 'string')

@@ -306,7 +306,8 @@ function checkSetAside(shell: Shell, selected: readonly TopicBackup[]): void {
 
 /** Says which topic was restored if it was a deleted topic, or one of several with the same name. */
 function noteChosenBackup(shell: Shell, backup: TopicBackup, { topics }: BackupListing): void {
-  const { spec, topicId, deletedAtMs } = backup
+  const { spec, topicId, deletedAtMs, deletionProblem } = backup
+  if (deletionProblem !== undefined) shell.note(`${deletionProblem}. No records are affected.`)
   const which = deletedAtMs === undefined ? topicId : `${topicId}, which was deleted`
   if (topics.filter((other) => other.spec.name === spec.name).length > 1)
     shell.note(

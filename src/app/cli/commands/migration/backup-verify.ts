@@ -12,7 +12,11 @@ import {
   readPoint,
   topicBackupOf,
 } from '../../../../engine/backup/point-reader.ts'
-import { verifyTopic } from '../../../../engine/backup/verify.ts'
+import {
+  verifyClusterDocuments,
+  verifyRetained,
+  verifyTopic,
+} from '../../../../engine/backup/verify.ts'
 import { type StoredSeries } from '../../../../engine/tiered/stored-series.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
 import { describeLoss } from '../../../operations/backup-summary.ts'
@@ -62,8 +66,14 @@ export async function verify(flags: VerifyFlags, command: Command): Promise<void
       problems: [],
     }
     await addTopic(shell, store, backup, row)
+    row.problems.push(...(await verifyRetained(store.backups, backup)))
     rows.push(row)
   }
+  // A restore point has its own copy of these documents.
+  const clusterIds = new Set(flags.point === undefined ? rows.map((row) => row.clusterId) : [])
+  const ofClusters: string[] = []
+  for (const clusterId of clusterIds)
+    ofClusters.push(...(await verifyClusterDocuments(store.backups, clusterId)))
   shell.endProgress()
   await shell.printTable(rows, {
     head: ['BACKUP', 'CLUSTER', 'READ', 'RESULT'],
@@ -76,6 +86,7 @@ export async function verify(flags: VerifyFlags, command: Command): Promise<void
     ...found.flatMap(({ problem }) => problem ?? []),
     ...tiered.unreadable.map(describeUnreadable),
     ...rows.flatMap((row) => row.problems),
+    ...ofClusters,
   ]
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
   if (rows.length === 0)
