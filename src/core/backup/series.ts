@@ -12,7 +12,8 @@
  * Invariant: restore point N references only objects with sequence N, and objects that restore point N - 1 references.
  */
 import { assert } from '../../base/assert.ts'
-import { MalformedBytesError } from '../../base/bytes.ts'
+import { MalformedBytesError, utf8 } from '../../base/bytes.ts'
+import { parseObject } from '../../base/checksummed-json.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { list, shape, text } from '../api/shape.ts'
 import { decodeDocument, encodeDocument } from './json-codec.ts'
@@ -64,9 +65,15 @@ export function documentName(
   return `${String(sequence).padStart(10, '0')}-${time}-${checksumOf(bytes)}-${uuid}.${kind}`
 }
 
-/** Returns the bytes of a document if they have the checksum in its name. Otherwise throws `MalformedBytesError`. */
+/**
+ * Returns the bytes of a document if they have the checksum in its name, as they are or without added whitespace.
+ * Otherwise throws `MalformedBytesError`.
+ */
 export function checkedDocument(name: string, bytes: Uint8Array): Uint8Array {
-  if (documentPattern.exec(name)?.[3] === checksumOf(bytes)) return bytes
+  const expected = documentPattern.exec(name)?.[3]
+  if (expected === checksumOf(bytes)) return bytes
+  const compact = utf8(`${JSON.stringify(parseObject(bytes) ?? {})}\n`)
+  if (expected === checksumOf(compact)) return compact
   throw new MalformedBytesError('it has a wrong checksum')
 }
 

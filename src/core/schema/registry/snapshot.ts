@@ -41,7 +41,9 @@ export interface RestorePlan {
 }
 
 const format = 1
+const incomplete = 'it is not a complete copy of a schema registry'
 const newline = 0x0a
+const blanks = utf8(' \t\r')
 
 /**
  * Returns the records that reproduce this state when replayed. The last ID comes first, so that a partial replay cannot
@@ -85,7 +87,7 @@ export function decodeRegistrySnapshot(bytes: Uint8Array): RegistrySnapshot {
   const { format: found, leaderEpoch, recordCount } = head
   rejectOtherFormat(head)
   if (found !== format || typeof leaderEpoch !== 'number' || recordCount !== lines.length)
-    throw new MalformedBytesError('it is not a complete copy of a schema registry')
+    throw new MalformedBytesError(incomplete)
   verifyChecksum(head, crcOf(lines.map(encodeLine)))
   const records = lines.map(({ key, value }, index) => {
     const isText = typeof key === 'string' && typeof value === 'string'
@@ -183,14 +185,18 @@ function crcOf(lines: readonly Uint8Array[]): number {
   return lines.reduce((crc, line) => crc32c(line, crc), 0)
 }
 
+/** Blank lines are skipped, and the last line needs no newline. */
 function linesOf(bytes: Uint8Array): readonly JsonObject[] {
   const lines: JsonObject[] = []
-  for (let at = 0, end = bytes.indexOf(newline); end >= 0; end = bytes.indexOf(newline, at)) {
-    const line = parseObject(bytes.subarray(at, end))
+  for (let at = 0, number = 1; at < bytes.length; number++) {
+    const found = bytes.indexOf(newline, at)
+    const text = bytes.subarray(at, found < 0 ? bytes.length : found)
+    at += text.length + 1
+    if (text.every((byte) => blanks.includes(byte))) continue
+    const line = parseObject(text)
     if (line === undefined)
-      throw new MalformedBytesError(`its line ${lines.length + 1} is not JSON`)
+      throw new MalformedBytesError(found < 0 ? incomplete : `its line ${number} is not JSON`)
     lines.push(line)
-    at = end + 1
   }
   return lines
 }

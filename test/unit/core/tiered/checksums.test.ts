@@ -3,7 +3,13 @@ import { isDeepStrictEqual } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import { MalformedBytesError, textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
-import { decodeHead, encodeHead } from '../../../../src/core/backup/series.ts'
+import {
+  checkedDocument,
+  decodeHead,
+  documentName,
+  encodeHead,
+} from '../../../../src/core/backup/series.ts'
+import { encodeDocument } from '../../../../src/core/backup/json-codec.ts'
 import {
   decodeRegistrySnapshot,
   encodeRegistrySnapshot,
@@ -67,6 +73,17 @@ describe.each<[string, unknown, Uint8Array, (bytes: Uint8Array) => unknown]>([
     const text = textOf(bytes)
     const older = text.replace(/,"checksum":"crc32c:\w+"/, '')
     const reformatted = `\uFEFF${text.replaceAll('\n', ' \r\n').replaceAll(/(?<!\\)":/g, '": ')}`
-    for (const form of [text, older, reformatted]) expect(decode(utf8(form))).toEqual(value)
+    for (const form of [text, older, reformatted, text.trimEnd(), `${text}\r\n\n`])
+      expect(decode(utf8(form))).toEqual(value)
   })
+})
+
+test('the checksum in the name of a restore point ignores whitespace, but not a changed value', () => {
+  const bytes = encodeDocument({ topics: ['orders'] })
+  const name = documentName('point', bytes, { sequence: 1, atMs: 5, uuid: 'A'.repeat(22) })
+  const indented = JSON.stringify(JSON.parse(textOf(bytes)), undefined, 2).replaceAll('\n', '\r\n')
+  expect(checkedDocument(name, utf8(indented))).toEqual(bytes)
+  expect(() => checkedDocument(name, utf8(indented.replace('orders', 'orderr')))).toThrow(
+    'checksum',
+  )
 })
