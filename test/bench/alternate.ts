@@ -1,6 +1,6 @@
 /**
- * Compares two measurements by alternating between them (A B A B …). Dirty pages are synced before each run, so that no
- * run pays for the writes of the previous one.
+ * Compares two measurements by alternating between them (A B, B A, …), so that neither always runs first. Dirty pages
+ * are synced before each run, so that no run pays for the writes of the previous one.
  */
 import { run } from './child.ts'
 import { median, type Row } from './row.ts'
@@ -25,7 +25,10 @@ export async function measureAlternating(comparison: Comparison, pairCount: numb
   const { ours, theirs, ...metric } = comparison
   const pairs: Pair[] = []
   for (let round = 0; round < pairCount; round++) {
-    const pair = { ours: await afterSync(ours), theirs: await afterSync(theirs) }
+    const pair =
+      round % 2 === 0
+        ? { ours: await afterSync(ours), theirs: await afterSync(theirs) }
+        : { theirs: await afterSync(theirs), ours: await afterSync(ours) }
     process.stderr.write(
       `  ${metric.name}: ${pair.ours.toFixed(1)}, ${pair.theirs.toFixed(1)} ${metric.unit}\n`,
     )

@@ -28,7 +28,7 @@ export const encryption: Suite = async ({ isQuick }) => {
   const running = await startTemporaryCluster({ nodeCount: 1, set })
   const stop = registerCleanup(async () => running[Symbol.asyncDispose]())
   const brokerPids = running.status.nodes.flatMap(({ pid }) => pid ?? [])
-  const [seconds, recordCount, pairCount] = isQuick ? [2, 500_000, 2] : [5, 2_000_000, 5]
+  const [seconds, recordCount, pairCount] = isQuick ? [2, 500_000, 2] : [5, 2_000_000, 4]
   await using client = new Client(plain)
   const costOf = async (listener: ListenerOptions, topic: string, work: Work): Promise<number> => {
     const result = await runLoad({

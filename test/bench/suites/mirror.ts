@@ -39,7 +39,7 @@ export const mirror: Suite = async ({ isQuick }) => {
     rows.push(
       await measureAlternating(
         { name, unit: 'MB/s', goal: 1, ours: runMirror, theirs: consume },
-        isQuick ? 1 : 3,
+        isQuick ? 1 : 4,
       ),
     )
     await sourceClient.admin.deleteTopic(topic)

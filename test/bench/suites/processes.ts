@@ -3,6 +3,7 @@
  * brokers of one node with that of the same topic on one broker. It then measures how evenly the brokers share the
  * load, and how their total throughput scales.
  */
+import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
@@ -15,6 +16,7 @@ import { measureAlternating } from '../alternate.ts'
 const brokerCountMax = 8
 const partitionCount = 24
 const recordBytes = 1024
+const deletionMs = 500
 /** Several brokers may use at most 1.1 times the CPU time of one. */
 const goal = 0.91
 
@@ -34,8 +36,13 @@ export const processes: Suite = async ({ isQuick }) => {
     const assignments = Array.from({ length: partitionCount }, (_, partition) =>
       ids.slice(partition % count, (partition % count) + 1),
     )
-    await client.admin.createTopic(topic, { assignments, config: { flush: 'interval' } })
-    return work(topic)
+    const config = { flush: 'interval', 'file.delete.delay.ms': '0' }
+    await client.admin.createTopic(topic, { assignments, config })
+    const result = await work(topic)
+    // Deleting the topic lets the next run reuse its pages. The cost of new pages varies more than the brokers' own.
+    await client.admin.deleteTopic(topic)
+    await pause(deletionMs)
+    return result
   }
   const produceTo = async (count: number): Promise<LoadResult> =>
     withTopic(count, async (topic) => {
@@ -57,7 +64,7 @@ export const processes: Suite = async ({ isQuick }) => {
     const name = `produce 1 KiB to ${count} brokers of a node vs one`
     const sides = { ours: async () => costOn(count), theirs: async () => costOn(1) }
     const compared = { name, unit: 'CPU s/GB', goal, isLowerBetter: true }
-    rows.push(await measureAlternating({ ...compared, ...sides }, isQuick ? 1 : 3))
+    rows.push(await measureAlternating({ ...compared, ...sides }, isQuick ? 1 : 4))
   }
   const before = pids.map(mainThreadSeconds)
   await produceTo(brokerCountMax)

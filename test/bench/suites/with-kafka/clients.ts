@@ -47,7 +47,7 @@ export const clients: Suite = async ({ isQuick }) => {
       ours: async () => rateOf('sluice'),
       theirs: async () => Math.max(await rateOf('kafkajs'), await rateOf('platformatic')),
     }
-    rows.push(await measureAlternating(comparison, isQuick ? 1 : 3))
+    rows.push(await measureAlternating(comparison, isQuick ? 1 : 4))
   }
   return rows
 }

@@ -54,7 +54,7 @@ export const streams: Suite = async ({ isQuick }) => {
       theirs: async () =>
         Number((await javaProgram('Streams', argsFor(theirs, theirWork), limitSeconds)).stdout),
     }
-    rows.push(await measureAlternating(comparison, isQuick ? 1 : 3))
+    rows.push(await measureAlternating(comparison, isQuick ? 1 : 4))
   }
   return rows
 }

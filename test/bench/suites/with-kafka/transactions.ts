@@ -19,7 +19,7 @@ type CommitMode = keyof typeof topics
 /** Reports the records per second of 16 producers in one process, each running one transaction at a time. */
 export const transactions: Suite = async ({ isQuick }) => {
   const [warmUpSeconds, seconds] = isQuick ? [1, 2] : [5, 8]
-  const pairCount = isQuick ? 1 : 3
+  const pairCount = isQuick ? 1 : 4
   await using clusters = await startClusterPair(3)
   const { ours, theirs } = clusters
   for (const server of [ours, theirs])
