@@ -24,6 +24,7 @@ import {
 import {
   clusterResource,
   brokerResource,
+  minInsyncReplicas,
   topicResource,
   type NodeConfigContext,
 } from '../../core/config/effective-config.ts'
@@ -299,7 +300,7 @@ export class ReplicaManager {
     const registration = topic.partitions[hosted.partition]
     if (registration === undefined) return
     const { ports, announcer, fetchers, background } = this.#deps
-    const { config, isRestoring, minIsrCount } = this.#configs.of(image, topic.name)
+    const { config, isRestoring } = this.#configs.of(image, topic.name)
     // Compaction may have been enabled after the replica was reassigned away.
     const mayBeCompacted = isCompacted(hosted.config()) || isCompacted(config)
     if (this.#isLeftOver(hosted, registration, mayBeCompacted)) {
@@ -312,9 +313,10 @@ export class ReplicaManager {
     hosted.hasUpToDateImage = this.#isUpToDate(image)
     if (hosted.configure(config))
       background.spawn('configure-log', async () => hosted.applyPolicy())
+    const replicaCount = originalReplicas(registration).length
     const changed = hosted.replay({
       registration,
-      minIsrCount: minIsrCount(originalReplicas(registration).length),
+      minIsrCount: minInsyncReplicas(image, { name: topic.name, replicaCount }),
       isUpToDate: hosted.hasUpToDateImage,
       nowMs: ports.clock.nowMs(),
     })

@@ -3,7 +3,6 @@
  * partitions at once, so a setting is resolved once per topic, not once per partition.
  */
 import {
-  minInsyncReplicas,
   topicConfig,
   topicResource,
   type NodeConfigContext,
@@ -18,7 +17,6 @@ interface ResolvedTopic {
   readonly source: MetadataImage['configs']
   readonly config: TopicConfig
   readonly isRestoring: boolean
-  readonly minIsrCount: (replicaCount: number) => number
 }
 
 const noConfigs = {}
@@ -46,14 +44,11 @@ export class TopicConfigs {
     const config =
       this.#configs.get(overrides ?? noConfigs) ?? topicConfig(image, this.#viewer, name)
     this.#configs.set(overrides ?? noConfigs, config)
-    const minIsrCounts: number[] = []
     this.#last = {
       name,
       source: configs,
       config,
       isRestoring: overrides?.[restoreKey] !== undefined,
-      minIsrCount: (replicaCount) =>
-        (minIsrCounts[replicaCount] ??= minInsyncReplicas({ configs }, { name, replicaCount })),
     }
     return this.#last
   }

@@ -87,7 +87,7 @@ function outcomeOf(view: ClusterView, target: ChangeTarget, intent: ChangeIntent
   const outcome = membersOf(view, target, intent)
   const { target: imagePartition, partition } = target
   const completed = completeReassignment(partition, outcome.isr, (replicaCount) =>
-    minIsrOf(view, imagePartition.topic.name, replicaCount),
+    minInsyncReplicas(view.image, { name: imagePartition.topic.name, replicaCount }),
   )
   if (completed === undefined) return outcome
   return membersOf(
@@ -103,7 +103,10 @@ function membersOf(
   intent: ChangeIntent,
 ): ChangeOutcome {
   const { replicas } = partition
-  const minIsr = minIsrOf(view, target.topic.name, originalReplicas(partition).length)
+  const minIsr = minInsyncReplicas(view.image, {
+    name: target.topic.name,
+    replicaCount: originalReplicas(partition).length,
+  })
   const mayStay = (id: NodeId): boolean =>
     id !== intent.unclean && id !== intent.leaving && isEligible(view.image, partition, id)
   const proposed = intent.newIsr ?? partition.isr
@@ -132,26 +135,6 @@ function membersOf(
     ? []
     : lost.filter((id) => !nextIsr.includes(id) && !nextElr.includes(id))
   return { assignment: partition, isr: nextIsr, elr: nextElr, lastKnownElr, elected }
-}
-
-/** The last result of `minIsrOf`. A decision visits the partitions of one topic after another. */
-let lastMinIsr:
-  | {
-      readonly configs: object
-      readonly name: string
-      readonly replicaCount: number
-      readonly count: number
-    }
-  | undefined
-
-function minIsrOf({ image }: ClusterView, name: string, replicaCount: number): number {
-  const { configs } = image
-  const last = lastMinIsr
-  if (last?.configs === configs && last.name === name && last.replicaCount === replicaCount)
-    return last.count
-  const count = minInsyncReplicas(image, { name, replicaCount })
-  lastMinIsr = { configs, name, replicaCount, count }
-  return count
 }
 
 const emptyChangeFieldCount = 3

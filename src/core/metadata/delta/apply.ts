@@ -6,7 +6,7 @@
  * Asserted invariants: a record refers only to existing topics and brokers; partition indexes have no gaps; the leader
  * is in the ISR; the ISR and ELR are disjoint subsets of the replicas.
  */
-import { assert, present } from '../../../base/assert.ts'
+import { assert, Defect, present } from '../../../base/assert.ts'
 import {
   brokerEpoch,
   epoch as epochOf,
@@ -259,15 +259,9 @@ class ImageBuilder {
   #changePartition(record: PartitionChangeRecord): void {
     const partitions = this.#mutablePartitions(record.topicId)
     const before = partitions[record.partition]
-    // This runs for every partition of a failed broker, so the message is built only on failure.
-    const changed = changedPartition(
-      before ??
-        present<PartitionRegistration>(
-          before,
-          `partition ${record.partition} of ${record.topicId}`,
-        ),
-      record,
-    )
+    if (before === undefined)
+      throw new Defect(`absent: partition ${record.partition} of ${record.topicId}`)
+    const changed = changedPartition(before, record)
     assertValidPartition(changed)
     partitions[record.partition] = changed
     for (const id of record.isr ?? []) this.#noteRejoinedIsr(id, record)
