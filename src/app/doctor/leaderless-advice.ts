@@ -4,7 +4,7 @@
  * recovery it is also named as the way to end the wait.
  */
 import { isRecovering } from '../../core/controller/cluster/recovery.ts'
-import { commandLine } from '../../core/web/command-line.ts'
+import { commandLine } from '../../base/command-line.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 
 /** The replication state that the advice depends on. */

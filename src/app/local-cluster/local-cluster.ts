@@ -5,7 +5,7 @@
  */
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { commandLine } from '../../core/web/command-line.ts'
+import { commandLine } from '../../base/command-line.ts'
 import { removeCluster, requireClusterOrEmpty } from './cluster-dir.ts'
 import { LocalClusterError } from './local-cluster-error.ts'
 import { type StartedNode, spawnNode, waitForExit, waitForReady } from './node-process.ts'

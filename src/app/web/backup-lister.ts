@@ -2,7 +2,7 @@
  * Lists the restore points and tiered topics in this node's object store, with the node's own credentials. A listing reads
  * one manifest per partition, so all callers share it. The caller of `recent` must filter the result by ACLs.
  */
-import { commandLine } from '../../core/web/command-line.ts'
+import { commandLine } from '../../base/command-line.ts'
 import { type BackupsView } from '../../core/web/operator-views.ts'
 import { HttpError } from '../../edge/http/routes.ts'
 import { BackupReader } from '../../engine/backup/backup-reader.ts'

@@ -1,5 +1,5 @@
 /** `sluice consume --share --group`: prints the records of a topic as a member of a share group. */
-import { commandLine } from '../../../core/web/command-line.ts'
+import { commandLine } from '../../../base/command-line.ts'
 import { withClient } from '../connect.ts'
 import { type MemberOptions, prepareOutput } from './consume-group.ts'
 import { CommandError } from '../../operations/failure.ts'

@@ -1,7 +1,7 @@
 /** The endpoints for users, ACLs and quotas. */
 import { counted } from '../../../base/counted.ts'
 import { aclKey, type Acl } from '../../../core/security/acl.ts'
-import { commandLine } from '../../../core/web/command-line.ts'
+import { commandLine } from '../../../base/command-line.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { entityOf } from '../../../engine/client/admin/quota-admin.ts'
 import { requirePermission } from '../status/visible-status.ts'

@@ -1,7 +1,7 @@
 /** The endpoints for groups, Streams applications and transactions. */
 import { counted } from '../../../base/counted.ts'
 import { offset } from '../../../base/id.ts'
-import { commandLine } from '../../../core/web/command-line.ts'
+import { commandLine } from '../../../base/command-line.ts'
 import { type GroupView, type TransactionView } from '../../../core/web/views.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { type GroupDetail, type ResetOffset } from '../../../engine/client/admin/group-admin.ts'

@@ -1,6 +1,6 @@
 /** The endpoints for scheduled records and dead-letter records. */
 import { counted } from '../../../base/counted.ts'
-import { commandLine } from '../../../core/web/command-line.ts'
+import { commandLine } from '../../../base/command-line.ts'
 import {
   type DeadLetterChoice,
   type DeadLetterList,

@@ -1,6 +1,6 @@
 /** The endpoints for schedules (repeating jobs). The leader of `__scheduled` validates every dry run. */
 import { utf8 } from '../../../base/bytes.ts'
-import { commandLine } from '../../../core/web/command-line.ts'
+import { commandLine } from '../../../base/command-line.ts'
 import { type EndpointRequest } from '../../../core/web/endpoints.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { recordOfJson, type RecordToSend } from '../../operations/json-record.ts'

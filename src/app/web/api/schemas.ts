@@ -9,7 +9,7 @@ import {
 } from '../../../core/api/schemas.ts'
 import { validateSubject } from '../../../core/schema/registry/registration.ts'
 import { subjectOf } from '../../../core/schema/wire-format.ts'
-import { commandLine, shellWord } from '../../../core/web/command-line.ts'
+import { commandLine, shellWord } from '../../../base/command-line.ts'
 import { type SubjectView, type VersionRow } from '../../../core/web/schema-views.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { type ClusterAccess } from '../cluster-access.ts'

@@ -1,6 +1,6 @@
 /** The endpoints for topics, their configuration and their records. */
 import { counted } from '../../../base/counted.ts'
-import { commandLine } from '../../../core/web/command-line.ts'
+import { commandLine } from '../../../base/command-line.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'

@@ -4,7 +4,7 @@
  * in either place.
  */
 import { retryQueueOf } from '../../../core/record/retry-headers.ts'
-import { commandLine } from '../../../core/web/command-line.ts'
+import { commandLine } from '../../../base/command-line.ts'
 import { SluiceError } from '../errors.ts'
 import { rejectOption } from '../handler/options.ts'
 import { defaultRetryTopic } from '../queue/retry-topic.ts'

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command } from 'commander'
-import { commandLine } from '../../../../core/web/command-line.ts'
+import { commandLine } from '../../../../base/command-line.ts'
 import { type PartitionMove } from '../../../../engine/client/admin/reassignment-admin.ts'
 import { type Client } from '../../../sdk/client.ts'
 import {

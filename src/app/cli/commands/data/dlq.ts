@@ -2,7 +2,7 @@
 import { type Command } from 'commander'
 import { counted } from '../../../../base/counted.ts'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
-import { commandLine } from '../../../../core/web/command-line.ts'
+import { commandLine } from '../../../../base/command-line.ts'
 import { type Admin } from '../../../../engine/client/admin/admin.ts'
 import {
   type DeadLetterChoice,

@@ -1,7 +1,7 @@
 /** `sluice queue purge`: discards the unfinished jobs of one share group, including their retries. */
 import { type Command } from 'commander'
 import { counted } from '../../../../base/counted.ts'
-import { commandLine } from '../../../../core/web/command-line.ts'
+import { commandLine } from '../../../../base/command-line.ts'
 import { type PurgedQueue } from '../../../../engine/client/admin/queue-admin.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { confirm } from '../../confirm.ts'

@@ -7,7 +7,7 @@ import {
   type ListTransactionsRequest,
   transactionStates,
 } from '../../../../core/api/transactions.ts'
-import { commandLine } from '../../../../core/web/command-line.ts'
+import { commandLine } from '../../../../base/command-line.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { UnresponsiveBrokers, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'

@@ -1,7 +1,7 @@
 /** `sluice cluster …`: manages a local cluster whose nodes are background processes on this host. */
 import { readFile } from 'node:fs/promises'
 import { type Command } from 'commander'
-import { commandLine } from '../../../../core/web/command-line.ts'
+import { commandLine } from '../../../../base/command-line.ts'
 import { fullDisks } from '../../../local-cluster/full-disks.ts'
 import { LocalCluster, type LocalClusterStatus } from '../../../local-cluster/local-cluster.ts'
 import { logFileOf } from '../../../local-cluster/node-process.ts'

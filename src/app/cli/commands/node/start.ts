@@ -1,6 +1,6 @@
 /** `sluice start`: runs one node in this process until it receives SIGTERM or SIGINT. */
 import { type Command } from 'commander'
-import { shellWord } from '../../../../core/web/command-line.ts'
+import { shellWord } from '../../../../base/command-line.ts'
 import { prepareProcess, tuneHeap } from '../../../server/prepare-process.ts'
 import { addBootstrapOptions, type BootstrapOptions, formatIfNew } from './format.ts'
 import { collect, Shell } from '../../shell.ts'

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { resolve } from 'node:path'
 import { type Command } from 'commander'
 import { subjectOf } from '../../../../core/certificate/distinguished-name.ts'
-import { commandLine } from '../../../../core/web/command-line.ts'
+import { commandLine } from '../../../../base/command-line.ts'
 import { type IssuedCertificate, createCa, issueCertificate } from '../../../../edge/tls/issue.ts'
 import { CertificateError } from '../../../../edge/tls/keystore.ts'
 import { CommandError } from '../../../operations/failure.ts'

@@ -1,6 +1,6 @@
 /** `sluice user …`: manages the users that authenticate with SASL/SCRAM. */
 import { type Command } from 'commander'
-import { commandLine } from '../../../../core/web/command-line.ts'
+import { commandLine } from '../../../../base/command-line.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { readNewPassword, readPassword } from '../../credentials.ts'

@@ -1,4 +1,4 @@
-/** Formats the `sluice` command that is equivalent to a change made through the JSON API, quoted for a POSIX shell. */
+/** Formats a `sluice` command for a message or an API response, quoted for a POSIX shell. */
 
 /** An option is omitted if it is undefined or false, is a bare flag if it is true, and is repeated for a list. */
 type Options = Readonly<Record<string, string | number | boolean | undefined | readonly string[]>>
