@@ -215,6 +215,8 @@ async function runComparison(): Promise<readonly Row[]> {
 }
 
 async function runSuites(): Promise<readonly Row[]> {
+  if (values.case.length > 0 && !positionals.includes('kafka-tools'))
+    usage('--case needs --against or the suite kafka-tools')
   const selected =
     positionals.length === 0
       ? Object.keys(suites).filter((name) => name !== 'endurance' && !(name in kafkaSuites))
