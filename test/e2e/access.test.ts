@@ -11,7 +11,7 @@ import { listOffsetsApi } from '../../src/core/wire/schemas/log.ts'
 import { saslAuthenticateApi, saslHandshakeApi } from '../../src/core/wire/schemas/security.ts'
 import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
 import { waitForMetadata } from '../processes/wait-for-metadata.ts'
-import { hasBrowser, launchBrowser } from '../processes/browser.ts'
+import { hasBrowser, launchBrowser, waitForLogin } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { WebApi } from '../processes/web-api.ts'
@@ -202,7 +202,7 @@ test.runIf(hasBrowser)(
     const args = ['console', '--no-open', '--dir', running.dir, '--user', 'admin']
     const link = (await sluice(args, { env: { SLUICE_PASSWORD: passwords.admin } })).stdout.trim()
     await page.goto(link)
-    await page.getByText('User:admin').waitFor()
+    await waitForLogin(page, 'admin')
     await page.getByRole('button', { name: 'Log out' }).click()
     await page.getByLabel('User').waitFor()
     await Promise.all([page.waitForResponse(/v1\/node/), page.goto(link)])

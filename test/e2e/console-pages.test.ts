@@ -13,7 +13,7 @@ import { StreamsApp, StreamsBuilder } from '../../src/app/streams/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { type BackupsView } from '../../src/core/web/operator-views.ts'
 import { until } from '../chaos/until.ts'
-import { hasBrowser, launchBrowser } from '../processes/browser.ts'
+import { hasBrowser, launchBrowser, waitForLogin } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import { openPage, walkPages } from '../processes/page-audit.ts'
 import { type ReverseProxy, startReverseProxy } from '../processes/reverse-proxy.ts'
@@ -233,7 +233,7 @@ describe.runIf(hasBrowser)('in the browser', () => {
     await page.keyboard.press('Tab')
     await page.keyboard.insertText(password)
     await page.keyboard.press('Enter')
-    await page.getByText(`User:${user}`, { exact: false }).last().waitFor()
+    await waitForLogin(page, user)
   }
 
   /** Presses Tab until the element has the focus. */

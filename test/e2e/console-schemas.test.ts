@@ -9,7 +9,7 @@ import { Client } from '../../src/app/sdk/index.ts'
 import { csvOf, lineOf } from '../../src/console/records/record-text.ts'
 import { type EndpointRequest } from '../../src/core/web/endpoints.ts'
 import { type ChangeView, type RecordView, type StepView } from '../../src/core/web/views.ts'
-import { hasBrowser, launchBrowser } from '../processes/browser.ts'
+import { hasBrowser, launchBrowser, waitForLogin } from '../processes/browser.ts'
 import { sluice } from '../processes/command.ts'
 import {
   longFetchTimeout,
@@ -250,7 +250,7 @@ async function expectSound(route: string, text: string): Promise<void> {
 async function logIn(user: string): Promise<void> {
   const { token } = await new WebApi(address, `${user}:${password}`).call('POST /session')
   await page.goto(`http://${address}/#session=${token}`)
-  await page.getByText(`User:${user}`).waitFor()
+  await waitForLogin(page, user)
 }
 
 test.runIf(hasBrowser)(

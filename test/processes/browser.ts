@@ -1,6 +1,6 @@
 /** Launches the locally installed Chromium with playwright-core, which does not bundle a browser. */
 import { existsSync } from 'node:fs'
-import { type Browser, chromium } from 'playwright-core'
+import { type Browser, chromium, type Page } from 'playwright-core'
 
 const candidatePaths = [
   process.env['CHROMIUM'] ?? '/usr/bin/chromium',
@@ -24,4 +24,9 @@ export async function launchBrowser(): Promise<Browser> {
       '--disable-sync',
     ],
   })
+}
+
+/** Waits for the console's user menu. The principal alone is ambiguous, because error messages also contain it. */
+export async function waitForLogin(page: Page, user: string): Promise<void> {
+  await page.getByText(`User:${user} Log out`).waitFor()
 }
