@@ -1,6 +1,7 @@
 /**
- * Controls that grpc-js 1.14 does not expose: receive windows on the server, read-ahead, and resetting a stream whose
- * peer does not read. This file uses private fields of grpc-js and Node, and a test fails if a new version breaks it.
+ * Controls that grpc-js 1.14 does not expose: receive windows on the server, read-ahead, a call's raw data, and
+ * resetting a stream whose peer does not read.
+ * This file uses private fields of grpc-js and Node, and a test fails if a new version breaks it.
  * `flow-control.ts` decides the window sizes.
  */
 import {
@@ -32,6 +33,14 @@ export const clientWindowOptions: ChannelOptions = {
 interface ServerInternals {
   readonly commonServerOptions: { settings?: Settings }
   readonly http2Servers: ReadonlyMap<Http2Server, unknown>
+}
+
+type DataHandler = (chunk: Buffer) => void
+
+/** The private members of a grpc-js server call that this file uses. */
+interface CallInternals {
+  readonly stream?: ServerHttp2Stream
+  handleDataFrame?: DataHandler
 }
 
 /**
@@ -107,10 +116,20 @@ export function resetStream(call: StreamingCall): void {
 
 /** The HTTP/2 stream that carries a call. */
 export function http2StreamOf(call: StreamingCall): ServerHttp2Stream {
-  const { call: inner } = call as unknown as {
-    readonly call?: { readonly stream?: ServerHttp2Stream }
-  }
-  return present(inner?.stream, 'grpc-js: the stream of a call')
+  return present(innerCallOf(call).stream, 'grpc-js: the stream of a call')
+}
+
+/** Sends the data of a call's stream to `receive` instead of grpc-js. Returns a function that passes data to grpc-js. */
+export function interceptData(call: StreamingCall, receive: DataHandler): DataHandler {
+  const inner = innerCallOf(call)
+  const original = present(inner.handleDataFrame, 'grpc-js: handleDataFrame').bind(inner)
+  inner.handleDataFrame = receive
+  return original
+}
+
+function innerCallOf(call: StreamingCall): CallInternals {
+  const { call: inner } = call as unknown as { readonly call?: CallInternals }
+  return present(inner, 'grpc-js: the inner call')
 }
 
 function internalsOf(server: Server): ServerInternals {

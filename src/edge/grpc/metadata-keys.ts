@@ -1,4 +1,4 @@
-/** The gRPC metadata keys that carry the Hello exchange of a unary call, and the SASL session of any call. */
+/** The gRPC metadata keys that carry the Hello exchange of a unary call, the SASL session and the call ID. */
 
 /** The client's serialized Hello. */
 export const helloKey = 'sluice-hello-bin'
@@ -11,3 +11,6 @@ export const helloRejectionKey = 'sluice-hello-refusal-bin'
 
 /** The session ID of a client that has authenticated on this connection. */
 export const sessionKey = 'sluice-session'
+
+/** Lets a client find the HTTP/2 stream of its own call. Servers ignore it. */
+export const callIdKey = 'sluice-call-id'

@@ -18,7 +18,6 @@ import { type WireMessage } from '../codec/protobuf.ts'
 import { Deadlines } from '../deadlines.ts'
 import { clientRequestCountMax, clientUnsentBytesMax, frameBytesMax } from '../limits.ts'
 import type { Mapping } from '../mapping/mapping.ts'
-import type { FramePool } from '../buffers/frame-pool.ts'
 import { type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
 
 /** Callbacks from a stream to the connection that owns it. */
@@ -42,7 +41,6 @@ export interface ClientStreamOptions<A extends ApiName> {
   readonly call: ClientDuplexStream<WireMessage, ResponseFrame<A>>
   readonly hello: WireMessage
   readonly clock: Clock
-  readonly frames: FramePool
   readonly target: CallTarget
   readonly owner: StreamOwner
 }
@@ -129,8 +127,6 @@ export class ClientStream<A extends ApiName> {
     this.#unsentBytes += frame.length
     this.#options.call.write(frame, () => {
       this.#unsentBytes -= frame.length
-      // If the stream has ended, the socket may still reference part of the frame, so its slab cannot be reused.
-      if (this.#fault === undefined) this.#options.frames.release(frame)
     })
   }
 

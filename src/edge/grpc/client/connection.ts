@@ -44,7 +44,7 @@ import {
   writeSaslMessage,
 } from '../auth/sasl-messages.ts'
 import { helloResponseKey, helloKey, helloRejectionKey, sessionKey } from '../metadata-keys.ts'
-import { unbufferedWriteOptions, type FramePool } from '../buffers/frame-pool.ts'
+import { fastPathOptions, openCall } from '../fast-path/client-call.ts'
 import { createChannelCredentials } from './channel-credentials.ts'
 import { breaksConnection, type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
 import { clientWindowOptions } from '../http2-internals.ts'
@@ -52,7 +52,6 @@ import { clientWindowOptions } from '../http2-internals.ts'
 export interface GrpcConnectionOptions {
   readonly connect: ConnectOptions
   readonly clock: Clock
-  readonly frames: FramePool
   readonly onResponse?: ((bytes: number) => void) | undefined
   /** Absent for a plaintext connection. */
   readonly tls?: ClientTls | undefined
@@ -99,7 +98,6 @@ export class Connection {
     const tls = options.tls && { ...options.tls, host, port, onFailure, onPossibleFailure }
     const credentials = createChannelCredentials({ unrefsSockets: role === 'client', tls })
     this.#client = new Client(`dns:${address}`, credentials, clientOptions(role))
-    options.frames.install(this.#client)
     const { authenticator } = options
     this.#gate =
       authenticator &&
@@ -219,7 +217,7 @@ export class Connection {
       return readResponseFrame(mapping, bytes)
     }
     const metadata = this.#withSession(new Metadata())
-    const call = this.#client.makeBidiStreamRequest(path, asBuffer, read, metadata)
+    const call = openCall(this.#client, path, metadata, read)
     const owner: StreamOwner = {
       onReceived: (response) => {
         this.#onReceived(response)
@@ -233,14 +231,14 @@ export class Connection {
         this.#onTimeout()
       },
     }
-    const { connect: options, frames } = this.#options
+    const { connect: options } = this.#options
     const target = this.#target
     // The timers of an SDK client's stream do not keep the process alive. A pending send or a wait for the next record
     // does.
     const clock =
       options.role === 'client' ? backgroundOf(this.#options.clock) : this.#options.clock
     const hello = this.#encodedHello(mapping).frame
-    const stream = new ClientStream({ mapping, call, hello, clock, frames, target, owner })
+    const stream = new ClientStream({ mapping, call, hello, clock, target, owner })
     this.#streams.set(api, stream)
     return stream
   }
@@ -371,15 +369,14 @@ export class Connection {
 const second = 1000
 
 /**
- * The grpc-js options: a dedicated connection, no retries (they would buffer every message), and no DNS lookups other
+ * The grpc-js options: a dedicated connection, no retries, and no DNS lookups other
  * than the host name. Keepalive pings detect a dead peer within 5 s between brokers, and within 25 s for clients.
  */
 function clientOptions(role: ConnectOptions['role']): ChannelOptions {
   return {
     ...clientWindowOptions,
-    ...unbufferedWriteOptions,
+    ...fastPathOptions,
     'grpc.use_local_subchannel_pool': 1,
-    'grpc.enable_retries': 0,
     'grpc.enable_channelz': 0,
     'grpc.enable_http_proxy': 0,
     'grpc.service_config_disable_resolution': 1,

@@ -20,9 +20,7 @@ import type {
 import { type ClientTls } from '../../tls/client-handshake.ts'
 import { Connection } from './connection.ts'
 import type { ClientAuthenticator } from '../auth/client-authenticator.ts'
-import { FramePool } from '../buffers/frame-pool.ts'
-import { freeClientReadBuffers } from '../buffers/read-buffers.ts'
-import { warnOfUntestedGrpc } from '../buffers/grpc-version.ts'
+import { warnOfUntestedGrpc } from '../fast-path/grpc-version.ts'
 
 export interface GrpcTransportOptions {
   readonly clock: Clock
@@ -43,7 +41,6 @@ const tlsWarningIntervalMs = 600_000
 /** Opens channels over gRPC. */
 export class GrpcTransport implements Transport {
   readonly #options: GrpcTransportOptions
-  readonly #frames = new FramePool()
   /**
    * When each TLS error was last logged as a warning. An untrusted node is retried constantly, so warnings are rate
    * limited.
@@ -53,14 +50,12 @@ export class GrpcTransport implements Transport {
   constructor(options: GrpcTransportOptions) {
     this.#options = options
     warnOfUntestedGrpc(options.telemetry)
-    freeClientReadBuffers()
   }
 
   /** Creates a channel to one endpoint. It does not connect until its first request. */
   connect(options: ConnectOptions): Channel {
     return new GrpcChannel(options, {
       ...this.#options,
-      frames: this.#frames,
       levelOf: (fault) => (options.role === 'broker' ? this.#levelOf(fault) : 'debug'),
     })
   }
@@ -96,7 +91,6 @@ export class GrpcTransport implements Transport {
 }
 
 interface ChannelDeps extends GrpcTransportOptions {
-  readonly frames: FramePool
   /** Returns the log level for a connection that ended with this fault. */
   readonly levelOf: (fault: TransportFault) => LogLevel
 }
@@ -136,12 +130,11 @@ class GrpcChannel implements Channel {
   }
 
   #connect(): Connection {
-    const { clock, telemetry, frames, tlsFor, authenticatorFor, levelOf } = this.#deps
+    const { clock, telemetry, tlsFor, authenticatorFor, levelOf } = this.#deps
     const { host, port } = this.#options
     const connection = new Connection({
       connect: this.#options,
       clock,
-      frames,
       onResponse: this.#deps.onResponse,
       tls: tlsFor?.(this.#options.listener),
       authenticator: authenticatorFor?.(this.#options.listener),

@@ -1,6 +1,6 @@
 /**
  * A minimal protobuf reader and writer for the messages that carry records. A message is sized first and then written
- * directly into the frame that grpc-js allocates, so record bytes are copied once. The reader returns views into the
+ * directly into its outgoing frame, so record bytes are copied once. The reader returns views into the
  * received frame. The writer omits fields that have their default value.
  *
  * It supports only what those messages need: integers from 0 to 2^53 − 1, strings, bytes, nested messages, and field

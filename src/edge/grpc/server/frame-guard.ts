@@ -11,8 +11,7 @@ import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type { ConnectionMemory } from '../../listener/memory-pool.ts'
 import { limitReadAhead } from '../http2-internals.ts'
-
-const prefixBytes = 5
+import { prefixBytes } from '../fast-path/message-reader.ts'
 
 export interface FrameGuardOptions {
   readonly memory: ConnectionMemory

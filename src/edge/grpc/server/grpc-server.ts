@@ -17,6 +17,7 @@ import type { ConnectionMemory } from '../../listener/memory-pool.ts'
 import { undecoded } from './admission.ts'
 import { type CallFrame, readCallFrame } from '../codec/frame.ts'
 import { asBuffer, type WireMessage } from '../codec/protobuf.ts'
+import { useFastPath } from '../fast-path/server-call.ts'
 import { limitDecompression } from './compressed-calls.ts'
 import { type Drainable, healthService, registerHealth } from './health.ts'
 import {
@@ -183,19 +184,15 @@ function register<A extends ApiName>(deps: GrpcServerDeps, api: A): void {
     server.register(path, handler, asBuffer, undecoded, 'unary')
     if (mapping.streamMethod === undefined) return
   }
+  const decode = (bytes: Buffer): CallFrame => readCallFrame(mapping.file, bytes)
   const handler: UntypedHandleCall = (call: ServerDuplexStream<CallFrame, WireMessage>): void => {
     const onEnded = (): void => {
       streams.delete(stream)
     }
+    useFastPath(call, decode)
     const stream = new ServerStream({ api, mapping, call, service, onEnded })
     streams.add(stream)
   }
   const streamPath = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
-  server.register(
-    streamPath,
-    handler,
-    asBuffer,
-    (bytes: Buffer) => readCallFrame(mapping.file, bytes),
-    'bidi',
-  )
+  server.register(streamPath, handler, asBuffer, decode, 'bidi')
 }

@@ -34,7 +34,6 @@ import type { ConnectionMemory } from '../../listener/memory-pool.ts'
 import type { AuthenticationFailure } from '../auth/sasl-sessions.ts'
 import type { Mapping } from '../mapping/mapping.ts'
 import { ServerRequestContext } from '../../listener/request-context.ts'
-import { writeResponse } from '../buffers/response-buffers.ts'
 import { sessionExpiredStatus } from '../status.ts'
 import { limitReadAhead, resetStream } from '../http2-internals.ts'
 
@@ -58,6 +57,7 @@ export interface ServerStreamOptions<A extends ApiName> {
 export class ServerStream<A extends ApiName> {
   readonly #options: ServerStreamOptions<A>
   readonly #running: Deadlines<RunningRequest>
+  readonly #peer: string
   readonly #memory: ConnectionMemory
   readonly #unwatch: () => void
   /** Releases the stream's large flow control window. */
@@ -78,7 +78,8 @@ export class ServerStream<A extends ApiName> {
       this.#expire(id, running)
     })
     const { call, service } = options
-    this.#memory = service.memoryOf(call.getPeer())
+    this.#peer = call.getPeer()
+    this.#memory = service.memoryOf(this.#peer)
     this.#unwatch = this.#memory.watch(() => {
       this.#updateBackpressure()
     })
@@ -135,7 +136,7 @@ export class ServerStream<A extends ApiName> {
       return
     }
     const response = acceptHello(hello, service.listen)
-    const identity = service.saslSessions.identify(call.getPeer(), call.metadata)
+    const identity = service.saslSessions.identify(this.#peer, call.metadata)
     const rejection = notServed(service, api)
     if (!response.ok) this.#rejectAndDrain(response)
     else if (rejection !== undefined) this.#rejectAndDrain(rejection)
@@ -159,7 +160,7 @@ export class ServerStream<A extends ApiName> {
     const timeoutMs = call.timeoutMs === 0 ? defaultTimeoutMs : call.timeoutMs
     const startMs = service.clock.nowMs()
     const deadlineAtMs = startMs + timeoutMs
-    const peer = stream.getPeer()
+    const peer = this.#peer
     // Checked for every request, because the SASL session may have expired.
     const identity = service.saslSessions.identify(peer, stream.metadata)
     if (!identity.ok) {
@@ -180,7 +181,7 @@ export class ServerStream<A extends ApiName> {
     this.#running.add(correlationId, { context, deadlineAtMs, frameBytes, responseBytes })
     this.#requestBytes += frameBytes
     if (api === 'produce' && this.#requestBytes > defaultWindowBytes / 2)
-      this.#releaseWindow ??= service.widen(stream.getPeer())
+      this.#releaseWindow ??= service.widen(peer)
     this.#memory.expect(responseBytes)
     const releaseBytes = this.#memory.holdForHandler(frameBytes)
     dispatch(service, { api, request, context }, (outcome) => {
@@ -231,7 +232,7 @@ export class ServerStream<A extends ApiName> {
     this.#unsentBytes += frame.length
     this.#memory.add(frame.length)
     this.#watchForStall(responseStallMsMax)
-    writeResponse(this.#options.call, frame, () => {
+    this.#options.call.write(frame, () => {
       if (this.#isFinished) return
       this.#writtenAtMs = clock.nowMs()
       this.#unsentBytes -= frame.length

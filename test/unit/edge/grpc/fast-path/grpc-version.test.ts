@@ -1,6 +1,6 @@
-/** The warning about a grpc-js version with which the buffer optimizations are off. */
+/** The warning about a grpc-js version with which the fast path is off. */
 import { expect, test } from 'vitest'
-import { warnOfUntestedGrpc } from '../../../../../src/edge/grpc/buffers/grpc-version.ts'
+import { warnOfUntestedGrpc } from '../../../../../src/edge/grpc/fast-path/grpc-version.ts'
 
 test('the pinned grpc-js version is the tested one, and another version is logged once', () => {
   const logged: unknown[] = []

@@ -1,6 +1,4 @@
-/**
- * The buffers of large responses, and of the disk reads they were built from, are freed once the socket has taken them.
- */
+/** The disk reads that a large response was built from are freed once it is serialized. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { trackBuffer } from '../../../../../src/base/buffer-refcount.ts'

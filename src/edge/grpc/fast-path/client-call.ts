@@ -1,0 +1,84 @@
+/**
+ * Opens a client's bidirectional call on the fast path. Node announces each new HTTP/2 stream on a diagnostics channel,
+ * and a metadata entry identifies its call. Where that channel does not exist (before Node 22.17), grpc-js carries the
+ * messages.
+ */
+import { randomUUID } from 'node:crypto'
+import { subscribe } from 'node:diagnostics_channel'
+import type { Http2Stream, OutgoingHttpHeaders } from 'node:http2'
+import type { Readable } from 'node:stream'
+import type { ChannelOptions, Client, ClientDuplexStream, Metadata } from '@grpc/grpc-js'
+import { asBuffer, type WireMessage } from '../codec/protobuf.ts'
+import { frameBytesMax } from '../limits.ts'
+import { callIdKey } from '../metadata-keys.ts'
+import { isTestedGrpc } from './grpc-version.ts'
+import { MessageReader } from './message-reader.ts'
+import { writeDirectly } from './message-writer.ts'
+import { ReadBuffers } from './read-buffers.ts'
+
+/**
+ * The options that a client needs for the fast path. A retry would move the call to another stream, and a message in
+ * the retry buffer counts as written, so a direct write could overtake it.
+ */
+export const fastPathOptions: ChannelOptions = {
+  'grpc.enable_retries': 0,
+  'grpc.per_rpc_retry_buffer_size': 0,
+}
+
+interface StreamCreated {
+  readonly stream: Http2Stream
+  readonly headers: OutgoingHttpHeaders
+}
+
+/** The calls that have no stream yet, by ID. */
+const connecting = new Map<string, (stream: Http2Stream) => void>()
+let isSubscribed = false
+
+/** The caller must listen for `data` immediately, and must never pause the call. */
+export function openCall<M>(
+  client: Client,
+  path: string,
+  metadata: Metadata,
+  decode: (bytes: Buffer) => M,
+): ClientDuplexStream<WireMessage, M> {
+  if (isTestedGrpc && !isSubscribed) subscribe('http2.client.stream.created', onStreamCreated)
+  isSubscribed = true
+  const id = randomUUID()
+  metadata.set(callIdKey, id)
+  const call = client.makeBidiStreamRequest(path, asBuffer, decode, metadata)
+  connecting.set(id, (stream) => {
+    writeDirectly(call, stream)
+    readDirectly(call, stream, decode)
+  })
+  call.once('status', () => connecting.delete(id))
+  return call
+}
+
+function onStreamCreated(message: unknown): void {
+  const { stream, headers } = message as StreamCreated // decoder: Node defines it
+  const id = String(headers[callIdKey])
+  connecting.get(id)?.(stream)
+  connecting.delete(id)
+}
+
+function readDirectly(
+  call: Readable,
+  stream: Http2Stream,
+  decode: (bytes: Buffer) => unknown,
+): void {
+  const push = stream.push.bind(stream)
+  const buffers = new ReadBuffers()
+  const reader = new MessageReader({
+    messageBytesMax: frameBytesMax,
+    decode,
+    deliver: (message) => call.emit('data', message),
+    fallBack: push,
+  })
+  const receive = (chunk: Buffer): boolean => {
+    reader.push(chunk)
+    if (reader.hasFallenBack) stream.push = push
+    else buffers.release(chunk)
+    return true
+  }
+  stream.push = (chunk: Buffer | null) => (chunk === null ? push(chunk) : receive(chunk))
+}

@@ -1,0 +1,77 @@
+/**
+ * Splits the data of an HTTP/2 stream into gRPC messages, and delivers each one synchronously. It handles only the
+ * common case. From the first message that is compressed, too large or undecodable, it passes all data to grpc-js, so
+ * that decompression and error statuses are implemented once.
+ */
+
+/** Length of the gRPC message prefix: a compression flag and the message length. */
+export const prefixBytes = 5
+
+export interface MessageReaderOptions<M> {
+  /** The buffer of a message is allocated as soon as its prefix arrives, so this also limits memory. */
+  readonly messageBytesMax: number
+  readonly decode: (bytes: Buffer) => M
+  readonly deliver: (message: M) => void
+  /** Passes data to grpc-js, beginning with the prefix of a message. */
+  readonly fallBack: (chunk: Buffer) => void
+}
+
+export class MessageReader<M> {
+  readonly #options: MessageReaderOptions<M>
+  readonly #prefix = Buffer.alloc(prefixBytes)
+  /** The message being received, or undefined until its prefix is complete. */
+  #body: Buffer | undefined
+  #filledBytes = 0
+  #hasFallenBack = false
+
+  constructor(options: MessageReaderOptions<M>) {
+    this.#options = options
+  }
+
+  /** Until this is true, no chunk is referenced after `push` has returned. */
+  get hasFallenBack(): boolean {
+    return this.#hasFallenBack
+  }
+
+  push(chunk: Buffer): void {
+    let at = 0
+    while (at < chunk.length && !this.#hasFallenBack) {
+      if (this.#body === undefined) this.#readPrefix(chunk[at++] ?? 0)
+      else {
+        const copiedBytes = chunk.copy(this.#body, this.#filledBytes, at)
+        this.#filledBytes += copiedBytes
+        at += copiedBytes
+      }
+      if (this.#body?.length === this.#filledBytes) this.#complete(this.#body)
+    }
+    if (at < chunk.length) this.#options.fallBack(chunk.subarray(at))
+  }
+
+  #readPrefix(byte: number): void {
+    this.#prefix[this.#filledBytes++] = byte
+    if (this.#filledBytes < prefixBytes) return
+    this.#filledBytes = 0
+    const length = this.#prefix.readUInt32BE(1)
+    if (this.#prefix[0] === 0 && length <= this.#options.messageBytesMax)
+      this.#body = Buffer.allocUnsafe(length)
+    else this.#fallBack(this.#prefix)
+  }
+
+  #complete(body: Buffer): void {
+    this.#body = undefined
+    this.#filledBytes = 0
+    let message: M
+    try {
+      message = this.#options.decode(body)
+    } catch {
+      this.#fallBack(Buffer.concat([this.#prefix, body]))
+      return
+    }
+    this.#options.deliver(message)
+  }
+
+  #fallBack(consumed: Buffer): void {
+    this.#hasFallenBack = true
+    this.#options.fallBack(consumed)
+  }
+}

@@ -1,0 +1,35 @@
+/**
+ * Puts a server's bidirectional call on the fast path. Its data still passes `frame-guard.ts` first, and pausing the
+ * call still pauses the HTTP/2 stream.
+ */
+import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js'
+import type { WireMessage } from '../codec/protobuf.ts'
+import { http2StreamOf, interceptData } from '../http2-internals.ts'
+import { defaultWindowBytes } from '../server/flow-control.ts'
+import { isTestedGrpc } from './grpc-version.ts'
+import { MessageReader } from './message-reader.ts'
+import { writeDirectly } from './message-writer.ts'
+
+/** Call this before the call has read or written a message. `decode` must be the deserializer of its method. */
+export function useFastPath<M>(
+  call: ServerDuplexStream<M, WireMessage>,
+  decode: (bytes: Buffer) => M,
+): void {
+  if (!isTestedGrpc) return
+  const stream = http2StreamOf(call)
+  call.sendMetadata(new Metadata())
+  writeDirectly(call, stream)
+  const reader: MessageReader<M> = new MessageReader({
+    // A declared length must not claim more memory than the peer could fill through the stream's window anyway.
+    messageBytesMax: defaultWindowBytes,
+    decode,
+    deliver: (message) => {
+      if (call.readableFlowing === true && call.readableLength === 0) call.emit('data', message)
+      // grpc-js resumes the stream when the call requests its next message.
+      else if (!call.push(message)) stream.pause()
+    },
+    fallBack: interceptData(call, (chunk) => {
+      if (!stream.closed && !call.destroyed) reader.push(chunk)
+    }),
+  })
+}

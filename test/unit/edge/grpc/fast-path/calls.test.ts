@@ -1,0 +1,145 @@
+/** Calls on the fast path, over real sockets, against plain grpc-js. These tests fail if a new grpc-js version breaks it. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { once } from 'node:events'
+import type { Duplex, Readable } from 'node:stream'
+import { Client, credentials, Metadata, type ServerDuplexStream, status } from '@grpc/grpc-js'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { fastPathOptions, openCall } from '../../../../../src/edge/grpc/fast-path/client-call.ts'
+import { useFastPath } from '../../../../../src/edge/grpc/fast-path/server-call.ts'
+import { clientWindowOptions, http2StreamOf } from '../../../../../src/edge/grpc/http2-internals.ts'
+import { asIs } from '../../../../bench/floor/bare-grpc.ts'
+import { deferred, waitTimeoutMs } from '../fixture.ts'
+import { bytesPath, serveBytes } from './byte-server.ts'
+
+type ServerCall = ServerDuplexStream<Buffer, Buffer>
+
+const kib = 1024
+const fastCall = (client: Client, decode = asIs) =>
+  openCall(client, bytesPath, new Metadata(), decode)
+const plainCall = (client: Client) => client.makeBidiStreamRequest(bytesPath, asIs, asIs)
+const echo = (call: ServerCall) => call.pipe(call)
+
+function fastEcho(call: ServerCall) {
+  useFastPath(call, asIs)
+  echo(call)
+}
+
+async function clientOf(handler: (call: ServerCall) => unknown, options = {}) {
+  const { port, server } = await serveBytes(handler)
+  const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), {
+    ...fastPathOptions,
+    ...options,
+  })
+  onTestFinished(() => {
+    client.close()
+    server.forceShutdown()
+  })
+  return client
+}
+
+/** Sends the messages at once and ends the call. Returns the responses. */
+async function exchange(call: Duplex, messages: readonly unknown[]) {
+  const responses: Buffer[] = []
+  call.on('data', (bytes: Buffer) => responses.push(bytes))
+  for (const message of messages) call.write(message)
+  call.end()
+  await once(call, 'end')
+  return responses
+}
+
+test.each([
+  ['a fast client and a plain server', fastCall, echo, {}],
+  ['a plain client and a fast server', plainCall, fastEcho, {}],
+  ['a fast client and a fast server', fastCall, fastEcho, {}],
+  ['a gzip client and a fast server', plainCall, fastEcho, { 'grpc.default_compression_algorithm': 2 }], // prettier-ignore
+])('%s exchange messages intact and in order', async (_, open, handler, options) => {
+  const client = await clientOf(handler, options)
+  const streams = [1, 2, 3].map(async (stream) => {
+    const messages = Array.from({ length: 60 }, (__, index) =>
+      Buffer.alloc((index ** 3 * 7 * stream) % (200 * kib), index * stream),
+    )
+    const responses = await exchange(open(client), messages)
+    const areEqual = responses.map((bytes, index) => bytes.equals(messages[index]))
+    expect(areEqual).toEqual(messages.map(() => true))
+  })
+  await Promise.all(streams)
+})
+
+test('a client reuses one slab for its large messages, and frees its read buffers', async () => {
+  const [slabs, reads] = [new Set(), new Set<ArrayBufferLike | undefined>()]
+  const client = await clientOf(echo, clientWindowOptions)
+  const watchReads = (message: unknown) => {
+    const { stream } = message as { stream: Readable }
+    const push = stream.push.bind(stream)
+    stream.push = (chunk: Buffer | null) => {
+      reads.add(chunk?.buffer)
+      return push(chunk)
+    }
+  }
+  subscribe('http2.client.stream.finish', watchReads)
+  onTestFinished(() => void unsubscribe('http2.client.stream.finish', watchReads))
+  const large = { length: 500 * kib, copy: (out: Buffer) => slabs.add(out.buffer) }
+  await exchange(fastCall(client), [Buffer.of(1), large, large, large, large])
+  expect(slabs.size).toBe(1)
+  expect([...reads].some((read) => read?.byteLength === 0)).toBe(true)
+})
+
+test('a server decodes small messages itself, until the first large one', async () => {
+  const lengths: number[] = []
+  const client = await clientOf((call) => {
+    useFastPath(call, (bytes) => {
+      lengths.push(bytes.length)
+      return bytes
+    })
+    echo(call)
+  })
+  const messages = [1, 60 * kib, 64 * kib, 2].map((length) => Buffer.alloc(length))
+  expect(await exchange(plainCall(client), messages)).toHaveLength(4)
+  expect(lengths).toEqual([1, 60 * kib])
+})
+
+test('a paused server call stops reading its stream, and loses nothing when it resumes', async () => {
+  const accepted = deferred<ServerCall>()
+  const client = await clientOf((call) => {
+    useFastPath(call, asIs)
+    call.once('data', () => {
+      accepted.resolve(call.pause())
+    })
+  })
+  const messages = Array.from({ length: 250 }, (_, index) => Buffer.alloc(4 * kib, index))
+  const responses = exchange(fastCall(client), messages)
+  const call = await accepted.promise
+  await vi.waitFor(() => {
+    expect(http2StreamOf(call).isPaused()).toBe(true)
+  }, waitTimeoutMs)
+  expect(call.readableLength).toBeLessThan(50)
+  echo(call)
+  expect((await responses).map(([fill]) => fill)).toEqual(messages.slice(1).map(([fill]) => fill))
+})
+
+test('an undecodable response ends the call with INTERNAL', async () => {
+  const call = fastCall(await clientOf(echo), () => {
+    throw new Error('undecodable')
+  })
+  await expect(exchange(call, [Buffer.of(1)])).rejects.toMatchObject({ code: status.INTERNAL })
+})
+
+const unserializable = {
+  length: 1,
+  byteLength: 1,
+  copy: () => expect.unreachable('unserializable'),
+}
+
+test('a request that cannot be serialized ends the call with INTERNAL', async () => {
+  const responses = exchange(fastCall(await clientOf(echo)), [Buffer.of(1), unserializable])
+  await expect(responses).rejects.toMatchObject({ code: status.INTERNAL })
+})
+
+test('a response that cannot be serialized ends the call with INTERNAL', async () => {
+  const client = await clientOf((call) => {
+    useFastPath(call, asIs)
+    call.write(Buffer.of(1))
+    call.write(unserializable)
+  })
+  await expect(exchange(fastCall(client), [])).rejects.toMatchObject({ code: status.INTERNAL })
+})
