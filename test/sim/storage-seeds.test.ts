@@ -5,8 +5,8 @@ import { runSeeds } from '../../src/sim/run-seeds.ts'
 import { harnessCrashPoints, fileCrashPoints } from '../../src/sim/storage/crash-points.ts'
 import { runStorageSeed } from '../../src/sim/storage/run-storage-seed.ts'
 
-test('12 storage seeds lose no acknowledged record and return no wrong byte', async () => {
-  const verdict = await runSeeds(runStorageSeed, { firstSeed: 20, seedCount: 12 }, openSimHost())
+test('15 storage seeds lose no acknowledged record and return no wrong byte', async () => {
+  const verdict = await runSeeds(runStorageSeed, { firstSeed: 17, seedCount: 15 }, openSimHost())
   expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['acknowledged']).toBeGreaterThan(10_000)
   expect(verdict.counts['power']).toBeGreaterThan(20)

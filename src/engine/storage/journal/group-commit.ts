@@ -26,7 +26,12 @@ import { type Extent, isShared } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type Checkpointer } from '../maintenance/checkpointer.ts'
 import { type IntervalFlush } from './interval-flush.ts'
-import { type TruncationEntry, groupHeadBytes, type JournalEntry } from './journal-group.ts'
+import {
+  type TruncationEntry,
+  groupHeadBytes,
+  type JournalEntry,
+  paddingOf,
+} from './journal-group.ts'
 import { type CommittedGroup, type GroupLocation, type JournalRing } from './journal-ring.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 
@@ -170,7 +175,8 @@ export class GroupCommit {
     const { bytes, location, isNewGeneration } = this.ring.encode(entries, bodiesBytes)
     // Checkpoint every log that keeps a journal file other than the newest two in use.
     if (isNewGeneration) this.#deps.checkpointer.checkpointAllSoon(this.ring.staleGenerations())
-    return { journaled, direct, location, slices: [bytes, ...bodies] }
+    const slices = [bytes, ...bodies, paddingOf(bytes.length + bodiesBytes)]
+    return { journaled, direct, location, slices }
   }
 
   /** True while appends must wait for journal capacity. Also triggers the checkpoints that free it. */

@@ -34,6 +34,7 @@ const magic = 0x534c4a47
 const formatNumber = 1
 const headerBytes = 64
 const entryBytes = 64
+const zeros = new Uint8Array(groupAlignBytes)
 const kinds = ['held', 'extent', 'truncate', 'restart', 'drop', 'start'] as const
 
 /**
@@ -105,6 +106,14 @@ export function groupHeadBytes(entryCount: number): number {
 /** Rounds up to the next group boundary. */
 export function aligned(bytes: number): number {
   return Math.ceil(bytes / groupAlignBytes) * groupAlignBytes
+}
+
+/**
+ * Returns the zeros that extend a group of this size to the next boundary. A write that ends inside a page must first
+ * read that page from disk, unless it is cached, and a recycled journal file often is not. Recovery ignores the zeros.
+ */
+export function paddingOf(groupBytes: number): Uint8Array {
+  return zeros.subarray(0, aligned(groupBytes) - groupBytes)
 }
 
 /** Encodes the header and entries. The returned `crc` goes into the next group's header. */
