@@ -2,11 +2,13 @@
  * An open file on the host. Reads and writes use explicit positions, and writes are vectored (`writev`). A durable file
  * is opened with O_DSYNC, which saves the thread pool round trip of a separate sync.
  */
+import { writev } from 'node:fs'
 import { type FileHandle } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type File } from '../../../engine/ports/file-store.ts'
 import { type Histogram } from '../../../engine/runtime/histogram.ts'
+import { Notifier } from '../../../engine/runtime/notifier.ts'
 import { toStorageFault, withStorageFault } from './file-fault.ts'
 
 /** Linux's limit on the buffers of one `writev` call. */
@@ -33,6 +35,8 @@ export class SystemFile implements File {
   readonly #path: string
   readonly #handle: FileHandle
   readonly #options: SystemFileOptions
+  readonly #written = new Notifier()
+  #writingCount = 0
   #isClosed = false
 
   constructor(path: string, handle: FileHandle, options: SystemFileOptions) {
@@ -55,19 +59,19 @@ export class SystemFile implements File {
   }
 
   async write(position: number, slices: readonly Uint8Array[]): Promise<void> {
-    // Every acknowledgement waits for a write, so this method does without the promises of `#run` and `#writeAll`.
+    // Every acknowledgement waits for a write, so this method does without the promises of `#run`.
     const { isDurable, syncsWrites, syncLatency } = this.#options
     const startMs = performance.now()
     try {
       this.#assertOpen('write')
       this.#assertWritable()
       let at = position
-      for (const group of splitIntoWrites(mergeAdjacent(slices))) {
-        const { bytesWritten } = await this.#handle.writev(group, at)
-        at += bytesWritten
-        const rest = skipBytes(group, bytesWritten)
-        if (rest.length > 0) at += await this.#writeAll(at, rest)
-      }
+      for (let rest of splitIntoWrites(mergeAdjacent(slices)))
+        while (rest.length > 0) {
+          const writtenBytes = await this.#writev(at, rest)
+          at += writtenBytes
+          rest = skipBytes(rest, writtenBytes)
+        }
       if (syncsWrites) await this.#handle.datasync()
       if (isDurable) syncLatency?.record(performance.now() - startMs)
     } catch (cause) {
@@ -93,27 +97,34 @@ export class SystemFile implements File {
       zeros ??= new Uint8Array(zeroBytes)
       let at = (await this.#handle.stat()).size
       while (at < length)
-        at += await this.#writeAll(at, [zeros.subarray(0, Math.min(zeroBytes, length - at))])
+        at += await this.#writev(at, [zeros.subarray(0, Math.min(zeroBytes, length - at))])
     })
   }
 
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
+    // A write that is still queued would go to the next file that gets this descriptor.
+    await this.#written.until(() => this.#writingCount === 0)
     await withStorageFault(`close ${this.#path}`, async () => this.#handle.close())
   }
 
-  /** Writes all slices, continuing after short writes. Returns the number of bytes written. */
-  async #writeAll(position: number, slices: readonly Uint8Array[]): Promise<number> {
-    let remaining = slices
-    let at = position
-    while (remaining.length > 0) {
-      const { bytesWritten } = await this.#handle.writev(remaining, at)
-      if (bytesWritten === 0) throw new StorageFault('io', `write ${this.#path}: nothing written`)
-      at += bytesWritten
-      remaining = skipBytes(remaining, bytesWritten)
-    }
-    return at - position
+  /**
+   * Makes one system call, which may be a short write, and returns the number of bytes written. The `writev` of a
+   * `FileHandle` allocates two native buffers per call, so this uses the descriptor.
+   */
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add turns before each acknowledgement
+  #writev(position: number, slices: readonly Uint8Array[]): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.#assertOpen('write')
+      writev(this.#handle.fd, slices, position, (cause, writtenBytes) => {
+        this.#writingCount -= 1
+        this.#written.notify()
+        if (cause === null && writtenBytes > 0) resolve(writtenBytes)
+        else reject(cause ?? new StorageFault('io', `write ${this.#path}: nothing written`))
+      })
+      this.#writingCount += 1
+    })
   }
 
   #assertOpen(operation: string): void {

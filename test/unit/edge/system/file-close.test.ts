@@ -1,0 +1,22 @@
+/** A file's descriptor stays open while writes use it. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { systemFileStore } from '../../../../src/edge/system/files/system-file-store.ts'
+
+test('closing a file waits for its writes in flight', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'sluice-close-'))
+  onTestFinished(async () => rm(directory, { recursive: true }))
+  const files = systemFileStore({ hasDurableOpen: true })
+  const file = await files.open(join(directory, 'a'), { mode: 'create', durable: true })
+  const bytes = new Uint8Array(256 * 1024)
+  let writtenCount = 0
+  const writes = Array.from({ length: 16 }, async (_, index) => {
+    await file.write(index * bytes.length, [bytes])
+    writtenCount += 1
+  })
+  await file.close()
+  expect(writtenCount).toBe(16)
+  await Promise.all(writes)
+})
