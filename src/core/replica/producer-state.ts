@@ -260,7 +260,13 @@ export class ProducerState {
 
   /** Applies one data batch. */
   replay(batch: ProducerBatch, nowMs: number): void {
-    const { producerId: id, producerEpoch: epoch, ...range } = batch
+    const { producerId: id, producerEpoch: epoch } = batch
+    const range: SequenceRange = {
+      firstSequence: batch.firstSequence,
+      recordCount: batch.recordCount,
+      baseOffset: batch.baseOffset,
+      appendTimeMs: batch.appendTimeMs,
+    }
     const known = this.#producers.get(id)
     if (known?.epoch !== epoch) {
       this.#producers.set(id, {

@@ -236,7 +236,7 @@ export class HostedPartition {
     this.counts.records += this.log.endOffset() - endBefore
     this.counts.bytes += bytes.length
     leader.appended(endBefore, nowMs)
-    return durable
+    return await durable
   }
 
   /** Appends fetched batches as a follower. Resolves when they are durable. */
@@ -245,7 +245,7 @@ export class HostedPartition {
     this.followerAppendAtMs = this.#clock.nowMs()
     const durable = this.log.appendFetched(bytes)
     this.producers.appended(bytes)
-    return durable
+    return await durable
   }
 
   /** True while appends are briefly paused for a switch of log directory. */
@@ -341,10 +341,10 @@ export class HostedPartition {
       partition,
       leaderEpoch,
       fetchOffset: log.endOffset(),
-      ...(lastFetchedEpoch !== undefined && { lastFetchedEpoch }),
       durableOffset: offset(Math.min(durableOffset, corruptFrom ?? durableOffset)),
       highWatermark: this.state.highWatermark(),
       logStartOffset: log.startOffset(),
+      ...(lastFetchedEpoch !== undefined && { lastFetchedEpoch }),
       ...(corruptFrom !== undefined && { isDamaged: true }),
       ...(isFull && { isFull }),
     }
