@@ -3,8 +3,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { type Release } from '../../../rolling/releases.ts'
 import { type Metric, rowOf } from '../../alternate.ts'
 import { startReleasedServer } from '../../cases/released-side.ts'
-import { startClusterPair } from '../../cluster-pair.ts'
-import { type KafkaServer } from '../../kafka/java.ts'
+import { type ClusterPair, startClusterPair } from '../../cluster-pair.ts'
 import { type Row, type Suite } from '../../row.ts'
 import { JavaTools } from '../../same-client/clients.ts'
 import { measure, type Sample, type Workload, workloads } from '../../same-client/workloads.ts'
@@ -19,7 +18,7 @@ export interface KafkaToolsOptions {
 
 /** A round is steady if it costs at least this share of the CPU time of the cheapest earlier round. */
 const steadyShare = 0.95
-/** A broker is warm after this many steady rounds in a row. One could be noise. */
+/** The clusters are warm once each has had this many steady rounds in a row. One could be noise. */
 const steadyRoundCount = 2
 const warmUpRoundsMax = 12
 const goal = 1.5
@@ -34,10 +33,7 @@ export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): S
       release && (async (nodeCount) => startReleasedServer(release, nodeCount)),
     )
     await using tools = await JavaTools.start()
-    if (!isQuick) {
-      await warmUp('Sluice', pair.ours, selected, tools)
-      await warmUp(release?.name ?? 'Kafka', pair.theirs, selected, tools)
-    }
+    if (!isQuick) await warmUp(pair, selected, tools)
     const rows: Row[] = []
     for (const workload of selected) {
       const rounds: Round[] = []
@@ -64,29 +60,32 @@ function scaled(workload: Workload, share: number): Workload {
   return { ...workload, recordCount: workload.recordCount * share }
 }
 
-/** Repeats shorter runs of the Java workloads until the broker's CPU time stops falling. */
+/**
+ * Repeats shorter runs of the Java workloads until the CPU time of both clusters has stopped falling. Both get the same
+ * number of rounds, because noise can make a cluster look steady while its JIT compiler is still at work.
+ */
 async function warmUp(
-  name: string,
-  server: KafkaServer,
+  pair: ClusterPair,
   selected: readonly Workload[],
   tools: JavaTools,
 ): Promise<void> {
   const java = selected.filter(({ client }) => client === 'java')
   const warming = java.length > 0 ? java : selected
-  let cheapest = Infinity
-  let steadyCount = 0
+  const clusters = sides.map((side) => ({ side, cheapest: Infinity, steadyCount: 0 }))
   for (let round = 1; round <= warmUpRoundsMax; round++) {
-    // The geometric mean gives each workload the same weight.
-    let cost = 1
-    for (const workload of warming)
-      cost *= (await measure(server, scaled(workload, 0.4), tools)).cpuSecondsPerGB
-    cost **= 1 / warming.length
-    process.stderr.write(`  warm-up ${round} of ${name}: ${cost.toFixed(1)} CPU s/GB\n`)
-    steadyCount = cost >= cheapest * steadyShare ? steadyCount + 1 : 0
-    if (steadyCount === steadyRoundCount) return
-    cheapest = Math.min(cheapest, cost)
+    for (const cluster of clusters) {
+      // The geometric mean gives each workload the same weight.
+      let cost = 1
+      for (const workload of warming)
+        cost *= (await measure(pair[cluster.side], scaled(workload, 0.4), tools)).cpuSecondsPerGB
+      cost **= 1 / warming.length
+      process.stderr.write(`  warm-up ${round}, ${cluster.side}: ${cost.toFixed(1)} CPU s/GB\n`)
+      cluster.steadyCount = cost >= cluster.cheapest * steadyShare ? cluster.steadyCount + 1 : 0
+      cluster.cheapest = Math.min(cluster.cheapest, cost)
+    }
+    if (clusters.every(({ steadyCount }) => steadyCount >= steadyRoundCount)) return
   }
-  process.stderr.write(`  ${name} was still getting faster after ${warmUpRoundsMax} rounds\n`)
+  process.stderr.write(`  a cluster was still getting faster after ${warmUpRoundsMax} rounds\n`)
 }
 
 function rowsOf({ title, recordsPerSecond }: Workload, rounds: readonly Round[]): readonly Row[] {
