@@ -50,6 +50,7 @@ export const releases: readonly Release[] = [
   { name: 'a7cfe02f', jobs: allJobs, level: 4, set: small },
   { name: '57bb21c1', jobs: allJobs, level: 4, set: small },
   { name: 'a07948d3', jobs: allJobs, level: 5, set: small },
+  { name: 'a8d63adc', jobs: allJobs, level: 5, set: small },
 ]
 
 export const lastRelease = present(releases.at(-1), 'a release')
