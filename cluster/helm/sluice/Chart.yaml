@@ -2,7 +2,7 @@ apiVersion: v2
 name: sluice
 description: A Kafka-compatible distributed event log and stream-processing platform
 type: application
-version: 0.3.1
-appVersion: 0.3.1
+version: 0.3.2
+appVersion: 0.3.2
 kubeVersion: '>=1.28.0-0'
 keywords: [kafka, streaming, queue]
