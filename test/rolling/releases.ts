@@ -51,6 +51,7 @@ export const releases: readonly Release[] = [
   { name: '57bb21c1', jobs: allJobs, level: 4, set: small },
   { name: 'a07948d3', jobs: allJobs, level: 5, set: small },
   { name: 'a8d63adc', jobs: allJobs, level: 5, set: small },
+  { name: '0b0817f1', jobs: allJobs, level: 5, set: small },
 ]
 
 export const lastRelease = present(releases.at(-1), 'a release')
