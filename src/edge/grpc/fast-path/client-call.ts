@@ -70,6 +70,7 @@ function readDirectly(
   const buffers = new ReadBuffers()
   const reader = new MessageReader({
     messageBytesMax: frameBytesMax,
+    trustsLength: true,
     decode,
     deliver: (message) => call.emit('data', message),
     fallBack: push,

@@ -8,8 +8,12 @@
 export const prefixBytes = 5
 
 export interface MessageReaderOptions<M> {
-  /** The buffer of a message is allocated as soon as its prefix arrives, so this also limits memory. */
   readonly messageBytesMax: number
+  /**
+   * Whether a message's buffer is allocated as soon as its prefix arrives. Otherwise that waits for the next chunk,
+   * which a server reads only after it has reserved the memory.
+   */
+  readonly trustsLength: boolean
   readonly decode: (bytes: Buffer) => M
   readonly deliver: (message: M) => void
   /** Passes data to grpc-js, beginning with the prefix of a message. */
@@ -21,6 +25,7 @@ export class MessageReader<M> {
   readonly #prefix = Buffer.alloc(prefixBytes)
   /** The message being received, or undefined until its prefix is complete. */
   #body: Buffer | undefined
+  #length = 0
   #filledBytes = 0
   #hasFallenBack = false
 
@@ -34,27 +39,36 @@ export class MessageReader<M> {
   }
 
   push(chunk: Buffer): void {
+    this.#growBody()
     let at = 0
     while (at < chunk.length && !this.#hasFallenBack) {
-      if (this.#body === undefined) this.#readPrefix(chunk[at++] ?? 0)
+      if (this.#body === undefined) this.#readPrefix(chunk[at++] ?? 0, chunk.length - at)
       else {
         const copiedBytes = chunk.copy(this.#body, this.#filledBytes, at)
         this.#filledBytes += copiedBytes
         at += copiedBytes
       }
-      if (this.#body?.length === this.#filledBytes) this.#complete(this.#body)
+      if (this.#body !== undefined && this.#filledBytes === this.#length) this.#complete(this.#body)
     }
     if (at < chunk.length) this.#options.fallBack(chunk.subarray(at))
   }
 
-  #readPrefix(byte: number): void {
+  #readPrefix(byte: number, followingBytes: number): void {
     this.#prefix[this.#filledBytes++] = byte
     if (this.#filledBytes < prefixBytes) return
     this.#filledBytes = 0
-    const length = this.#prefix.readUInt32BE(1)
-    if (this.#prefix[0] === 0 && length <= this.#options.messageBytesMax)
-      this.#body = Buffer.allocUnsafe(length)
+    const length = (this.#length = this.#prefix.readUInt32BE(1))
+    const { messageBytesMax, trustsLength } = this.#options
+    if (this.#prefix[0] === 0 && length <= messageBytesMax)
+      this.#body = Buffer.allocUnsafe(trustsLength ? length : Math.min(length, followingBytes))
     else this.#fallBack(this.#prefix)
+  }
+
+  #growBody(): void {
+    const start = this.#body
+    if (start === undefined || start.length === this.#length) return
+    this.#body = Buffer.allocUnsafe(this.#length)
+    this.#body.set(start)
   }
 
   #complete(body: Buffer): void {

@@ -5,23 +5,28 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js'
 import type { WireMessage } from '../codec/protobuf.ts'
 import { http2StreamOf, interceptData } from '../http2-internals.ts'
-import { defaultWindowBytes } from '../server/flow-control.ts'
 import { isTestedGrpc } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
 import { writeDirectly } from './message-writer.ts'
+import { ReadBuffers } from './read-buffers.ts'
 
-/** Call this before the call has read or written a message. `decode` must be the deserializer of its method. */
+/**
+ * Call this before the call has read or written a message. `decode` must be the deserializer of its method, and
+ * `messageBytesMax` the receive limit of its server.
+ */
 export function useFastPath<M>(
   call: ServerDuplexStream<M, WireMessage>,
   decode: (bytes: Buffer) => M,
+  messageBytesMax: number,
 ): void {
   if (!isTestedGrpc) return
   const stream = http2StreamOf(call)
   call.sendMetadata(new Metadata())
   writeDirectly(call, stream)
+  const buffers = new ReadBuffers()
   const reader: MessageReader<M> = new MessageReader({
-    // A declared length must not claim more memory than the peer could fill through the stream's window anyway.
-    messageBytesMax: defaultWindowBytes,
+    messageBytesMax,
+    trustsLength: false,
     decode,
     deliver: (message) => {
       if (call.readableFlowing === true && call.readableLength === 0) call.emit('data', message)
@@ -29,7 +34,9 @@ export function useFastPath<M>(
       else if (!call.push(message)) stream.pause()
     },
     fallBack: interceptData(call, (chunk) => {
-      if (!stream.closed && !call.destroyed) reader.push(chunk)
+      if (stream.closed || call.destroyed) return
+      reader.push(chunk)
+      if (!reader.hasFallenBack) buffers.release(chunk)
     }),
   })
 }

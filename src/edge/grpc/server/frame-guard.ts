@@ -50,6 +50,8 @@ class FrameGuard {
   #unreadBytes = 0
   #progressAtMs = 0
   #isReadRequested = true
+  /** After a pause, Node may not replenish the stream's window until a chunk has passed through the queue. */
+  #hasPaused = false
   #stopWaiting: (() => void) | undefined
   #untrackFrame: (() => void) | undefined
 
@@ -65,10 +67,16 @@ class FrameGuard {
     limitReadAhead(stream) // Otherwise Node accepts 64 KiB more than the window.
     const push = stream.push.bind(stream)
     stream.push = (chunk: unknown, encoding?: BufferEncoding) => {
+      if (this.#canSkipQueue(chunk)) {
+        stream.emit('data', chunk)
+        return true
+      }
+      this.#hasPaused = false
       const canPushMore = push(chunk, encoding)
       this.#updateUnread()
       return canPushMore
     }
+    stream.on('pause', () => (this.#hasPaused = true))
     stream.pause = () => {
       this.#isReadRequested = false
       this.#pause()
@@ -108,6 +116,16 @@ class FrameGuard {
     this.#releaseFrame()
     this.#countUnread(-this.#unreadBytes)
     this.#unreadBytes = 0
+  }
+
+  /**
+   * A chunk in the middle of a frame can skip the queue of a flowing stream, which costs a tick and a native call for
+   * every 16 KiB.
+   */
+  #canSkipQueue(chunk: unknown): boolean {
+    if (!(chunk instanceof Uint8Array) || chunk.length >= this.#remainingBytes) return false
+    const { readableFlowing, readableLength } = this.#stream
+    return !this.#hasPaused && readableFlowing === true && readableLength === 0
   }
 
   #updateUnread(): void {

@@ -59,6 +59,7 @@ interface GrpcServerDeps {
   readonly server: Server
   readonly service: GrpcListenerService
   readonly streams: Set<Drainable>
+  readonly frameBytesMax: number
 }
 
 export class GrpcServer {
@@ -102,7 +103,8 @@ export class GrpcServer {
       options.pubSub && listen.apis.includes('produce')
         ? registerPubSub(server, { ...options.pubSub, service, streams })
         : undefined
-    for (const api of apisOfServices(listen.apis)) register({ server, service, streams }, api)
+    for (const api of apisOfServices(listen.apis))
+      register({ server, service, streams, frameBytesMax }, api)
     registerAuthentication(server, service)
     registerHealth(server, { services, isServing: options.isServing ?? always, clock, streams })
     registerReflection(server, { services, streams })
@@ -176,7 +178,7 @@ function apisOfServices(apis: readonly ApiName[]): readonly ApiName[] {
 
 // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
 function register<A extends ApiName>(deps: GrpcServerDeps, api: A): void {
-  const { server, service, streams } = deps
+  const { server, service, streams, frameBytesMax } = deps
   const mapping: Mapping<A> = mappings[api]
   const path = `/${mapping.service}/${mapping.method}`
   if (mapping.kind === 'unary') {
@@ -189,7 +191,7 @@ function register<A extends ApiName>(deps: GrpcServerDeps, api: A): void {
     const onEnded = (): void => {
       streams.delete(stream)
     }
-    useFastPath(call, decode)
+    useFastPath(call, decode, frameBytesMax)
     const stream = new ServerStream({ api, mapping, call, service, onEnded })
     streams.add(stream)
   }

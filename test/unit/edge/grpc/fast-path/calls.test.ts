@@ -14,13 +14,14 @@ import { bytesPath, serveBytes } from './byte-server.ts'
 type ServerCall = ServerDuplexStream<Buffer, Buffer>
 
 const kib = 1024
+const messageBytesMax = 1024 * kib
 const fastCall = (client: Client, decode = asIs) =>
   openCall(client, bytesPath, new Metadata(), decode)
 const plainCall = (client: Client) => client.makeBidiStreamRequest(bytesPath, asIs, asIs)
 const echo = (call: ServerCall) => call.pipe(call)
 
 function fastEcho(call: ServerCall) {
-  useFastPath(call, asIs)
+  useFastPath(call, asIs, messageBytesMax)
   echo(call)
 }
 
@@ -84,24 +85,37 @@ test('a client reuses one slab for its large messages, and frees its read buffer
   expect([...reads].some((read) => read?.byteLength === 0)).toBe(true)
 })
 
-test('a server decodes small messages itself, until the first large one', async () => {
+test('a server decodes messages itself, until the first one over its limit', async () => {
   const lengths: number[] = []
   const client = await clientOf((call) => {
-    useFastPath(call, (bytes) => {
+    const decode = (bytes: Buffer) => {
       lengths.push(bytes.length)
       return bytes
-    })
+    }
+    useFastPath(call, decode, messageBytesMax)
     echo(call)
   })
-  const messages = [1, 60 * kib, 64 * kib, 2].map((length) => Buffer.alloc(length))
+  const messages = [1, messageBytesMax, messageBytesMax + 1, 2].map((length) =>
+    Buffer.alloc(length),
+  )
   expect(await exchange(plainCall(client), messages)).toHaveLength(4)
-  expect(lengths).toEqual([1, 60 * kib])
+  expect(lengths).toEqual([1, messageBytesMax])
+})
+
+test('a server frees its read buffers', async () => {
+  const reads: ArrayBufferLike[] = []
+  const client = await clientOf((call) => {
+    fastEcho(call)
+    http2StreamOf(call).on('data', (chunk: Buffer) => reads.push(chunk.buffer))
+  })
+  await exchange(plainCall(client), [Buffer.alloc(messageBytesMax)])
+  expect(reads.some((read) => read.byteLength === 0)).toBe(true)
 })
 
 test('a paused server call stops reading its stream, and loses nothing when it resumes', async () => {
   const accepted = deferred<ServerCall>()
   const client = await clientOf((call) => {
-    useFastPath(call, asIs)
+    useFastPath(call, asIs, messageBytesMax)
     call.once('data', () => {
       accepted.resolve(call.pause())
     })
@@ -137,7 +151,7 @@ test('a request that cannot be serialized ends the call with INTERNAL', async ()
 
 test('a response that cannot be serialized ends the call with INTERNAL', async () => {
   const client = await clientOf((call) => {
-    useFastPath(call, asIs)
+    useFastPath(call, asIs, messageBytesMax)
     call.write(Buffer.of(1))
     call.write(unserializable)
   })

@@ -21,28 +21,34 @@ test('no byte is lost, repeated or reordered, however the stream is split into c
     body: fc.uint8Array({ maxLength: 20, size: 'max' }),
   })
   const sizes = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 })
-  const property = fc.property(fc.array(message), sizes, (messages, chunkSizes) => {
-    const delivered: Buffer[] = []
-    const passedOn: Buffer[] = []
-    const reader = new MessageReader({
-      messageBytesMax,
-      decode,
-      deliver: (bytes) => delivered.push(bytes),
-      fallBack: (chunk) => passedOn.push(chunk),
-    })
-    const data = Buffer.concat(messages.map(frameOf))
-    for (let at = 0, index = 0; at < data.length; index++) {
-      const chunk = data.subarray(at, (at += chunkSizes[index % chunkSizes.length] ?? 1))
-      reader.push(chunk)
-      if (!reader.hasFallenBack) chunk.fill(0xff) // The caller may free it now.
-    }
-    const unusual = messages.findIndex(
-      ({ flag, body }) =>
-        flag !== 0 || body.length > messageBytesMax || body.length === undecodableLength,
-    )
-    const count = unusual < 0 ? messages.length : unusual
-    expect(delivered).toEqual(messages.slice(0, count).map(({ body }) => Buffer.from(body)))
-    expect(Buffer.concat(passedOn)).toEqual(Buffer.concat(messages.slice(count).map(frameOf)))
-  })
+  const property = fc.property(
+    fc.array(message),
+    sizes,
+    fc.boolean(),
+    (messages, chunkSizes, trustsLength) => {
+      const delivered: Buffer[] = []
+      const passedOn: Buffer[] = []
+      const reader = new MessageReader({
+        messageBytesMax,
+        trustsLength,
+        decode,
+        deliver: (bytes) => delivered.push(bytes),
+        fallBack: (chunk) => passedOn.push(chunk),
+      })
+      const data = Buffer.concat(messages.map(frameOf))
+      for (let at = 0, index = 0; at < data.length; index++) {
+        const chunk = data.subarray(at, (at += chunkSizes[index % chunkSizes.length] ?? 1))
+        reader.push(chunk)
+        if (!reader.hasFallenBack) chunk.fill(0xff) // The caller may free it now.
+      }
+      const unusual = messages.findIndex(
+        ({ flag, body }) =>
+          flag !== 0 || body.length > messageBytesMax || body.length === undecodableLength,
+      )
+      const count = unusual < 0 ? messages.length : unusual
+      expect(delivered).toEqual(messages.slice(0, count).map(({ body }) => Buffer.from(body)))
+      expect(Buffer.concat(passedOn)).toEqual(Buffer.concat(messages.slice(count).map(frameOf)))
+    },
+  )
   fc.assert(property, { numRuns: 500 })
 })

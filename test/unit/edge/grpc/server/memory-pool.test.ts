@@ -315,6 +315,27 @@ test('incomplete frames on a hundred streams use little memory and block no othe
   await listener.close({ graceMs: 0 })
 })
 
+test('a declared frame length is allocated only after its memory is reserved', async () => {
+  const listener = await serve(
+    { produce: async () => Promise.resolve(producedAt(1)) },
+    { heldBytesMax: 12 * mib },
+  )
+  const { port } = listener.endpoint
+  const session = connectHttp2(`http://127.0.0.1:${port}`)
+  session.on('error', () => undefined)
+  const declaredBytes = mib - 7
+  using allocate = vi.spyOn(Buffer, 'allocUnsafe')
+  for (let count = 0; count < 50; count++) begin(session, declaredBytes, 40 * kib)
+  const allocatedCount = await stableCount(
+    () => allocate.mock.calls.filter(([bytes]) => bytes === declaredBytes).length,
+    port,
+  )
+  expect(allocatedCount).toBeGreaterThan(0)
+  expect(allocatedCount).toBeLessThanOrEqual(12)
+  session.destroy()
+  await listener.close({ graceMs: 0 })
+})
+
 /** The metadata that a broker returns to a client that is not authorized for this topic. */
 function metadataWithout(name: string): MetadataResponse {
   const error = { code: 'TOPIC_AUTHORIZATION_FAILED', message: 'not for you' } as const
