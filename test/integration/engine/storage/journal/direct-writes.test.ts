@@ -1,6 +1,7 @@
 /** Tests which batches are written directly to a segment file, and which go through the journal. */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { offset } from '../../../../../src/base/id.ts'
+import { SimInode } from '../../../../../src/sim/disk/sim-inode.ts'
 import { createBatch, createLog } from '../../../../../src/sim/storage/storage-fixture.ts'
 import {
   withFixture,
@@ -62,6 +63,22 @@ test('appends to many logs during an in-flight write share one write', async () 
       )
       // The first append is written at once. The others wait for it, and share the next write.
       expect(faults.count('write') - before).toBeLessThanOrEqual(2)
+    },
+    { settings },
+  )
+})
+
+test('a small append is written as a whole page, so that the kernel need not read the page first', async () => {
+  await withFixture(
+    'padding',
+    async (world) => {
+      const log = await createLog(await world.open(), 0)
+      using write = vi.spyOn(SimInode.prototype, 'write')
+      await log.append(createBatch({ base: 0, tag: 'padded', bytes: 100, epoch: 1 }))
+      const ranges = write.mock.calls
+        .filter(([, slices]) => Buffer.concat(slices).includes('padded'))
+        .map(([position, slices]) => [position % (4 * kib), Buffer.concat(slices).length])
+      expect(ranges).toEqual([[0, 4 * kib]])
     },
     { settings },
   )
