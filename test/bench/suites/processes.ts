@@ -54,11 +54,13 @@ export const processes: Suite = async ({ isQuick }) => {
     const result = await produceTo(count)
     return (1000 * result.brokerCpuSeconds) / (megabytesPerSecond(result) * result.seconds)
   }
-  // Each process has to warm up its own JIT compiler, and a cold broker takes twice as long.
-  const warmUpCount = brokerCountMax * (isQuick ? 200_000 : 1_000_000)
-  await withTopic(brokerCountMax, async (topic) =>
-    fill(client, topic, { recordBytes }, warmUpCount),
-  )
+  // V8 fully optimizes a function after about 3,000 calls, so each process needs that many requests of 1 MiB. With less
+  // warm-up, the baseline would be the only optimized broker, because it takes part in every run.
+  const [warmUpRoundCount, warmUpCount] = isQuick ? [1, 200_000] : [5, 1_000_000]
+  for (let round = 0; round < warmUpRoundCount; round++)
+    await withTopic(brokerCountMax, async (topic) =>
+      fill(client, topic, { recordBytes }, brokerCountMax * warmUpCount),
+    )
   const rows: Row[] = []
   for (const count of [2, 4, brokerCountMax]) {
     const name = `produce 1 KiB to ${count} brokers of a node vs one`
@@ -79,6 +81,7 @@ export const processes: Suite = async ({ isQuick }) => {
     const name = `produce 1 KiB to ${count} brokers that run a tenth of the time each`
     rows.push({ name, value: megabytesPerSecond(result), unit: 'MB/s' })
   }
+  await client.close()
   await stop()
   return rows
 }
