@@ -7,6 +7,7 @@ import { nodeId, offset, partitionIndex, type TopicId } from '../../src/base/id.
 import { type Outcome } from '../../src/core/api/error-code.ts'
 import { type Acl } from '../../src/core/security/acl.ts'
 import { CoordinatorClient } from '../../src/engine/client/cluster/coordinator-client.ts'
+import { keepAlive } from '../../src/engine/runtime/background.ts'
 
 /** Settings that enable ACLs without authentication. */
 export const aclSettings = {
@@ -54,8 +55,13 @@ export async function addShareGroup(
   valueOf(await coordinator.request('share-group-heartbeat', join, forever))
   const partitions = [{ topicId: topic.id, partition, acknowledgements: [] }]
   const fetch = { ...member, waitMsMax: 0, bytesMax: 1024, recordCountMax: 1, partitions }
+  const cluster = client.connection()
+  // A request on a stream does not keep the process alive, so the benchmark would exit while it waits.
+  const timer = keepAlive(cluster.ports.clock)
   const { partitions: fetched } = valueOf(
-    await client.connection().request(nodeId(1), 'share-fetch', fetch, { timeoutMs: 60_000 }),
+    await cluster
+      .request(nodeId(1), 'share-fetch', fetch, { timeoutMs: 60_000 })
+      .finally(() => timer?.cancel()),
   )
   for (const { error } of fetched) if (error !== undefined) throw new Error(error.message)
   valueOf(
