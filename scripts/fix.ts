@@ -3,14 +3,12 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 
 const root = new URL('..', import.meta.url).pathname
+const lintFix = ['node_modules/oxlint/bin/oxlint', '--fix', '-c']
 const commands = [
   ['scripts/generate-grpc-types.ts'],
   ['scripts/docs.ts'],
-  ['node_modules/oxlint/bin/oxlint', '-c', 'scripts/lint/oxlint.json', '--fix'].concat([
-    'src',
-    'test',
-    'scripts',
-  ]),
+  [...lintFix, 'scripts/lint/oxlint.json', 'src', 'scripts'],
+  [...lintFix, 'scripts/lint/oxlint-tests.json', 'test'],
   ['node_modules/oxfmt/bin/oxfmt', '.'],
 ]
 let status = 0
