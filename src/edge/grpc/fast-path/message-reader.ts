@@ -7,11 +7,15 @@
 /** Length of the gRPC message prefix: a compression flag and the message length. */
 export const prefixBytes = 5
 
+/** An untrusted message's buffer is at most this many times the bytes received. One step suffices for 1 MiB. */
+const growthFactor = 64
+
 export interface MessageReaderOptions<M> {
   readonly messageBytesMax: number
   /**
-   * Whether a message's buffer is allocated as soon as its prefix arrives. Otherwise that waits for the next chunk,
-   * which a server reads only after it has reserved the memory.
+   * Whether a message's buffer is allocated as soon as its prefix arrives. If false, the buffer grows as further
+   * chunks arrive, which a server reads only after it has reserved the memory. A peer then cannot cause a large
+   * allocation with a few bytes, and repeat that on one stream after another.
    */
   readonly trustsLength: boolean
   readonly decode: (bytes: Buffer) => M
@@ -39,7 +43,7 @@ export class MessageReader<M> {
   }
 
   push(chunk: Buffer): void {
-    this.#growBody()
+    this.#growBody(this.#filledBytes + chunk.length)
     let at = 0
     while (at < chunk.length && !this.#hasFallenBack) {
       if (this.#body === undefined) this.#readPrefix(chunk[at++] ?? 0, chunk.length - at)
@@ -64,11 +68,11 @@ export class MessageReader<M> {
     else this.#fallBack(this.#prefix)
   }
 
-  #growBody(): void {
+  #growBody(receivedBytes: number): void {
     const start = this.#body
-    if (start === undefined || start.length === this.#length) return
-    this.#body = Buffer.allocUnsafe(this.#length)
-    this.#body.set(start)
+    if (start === undefined || start.length >= Math.min(this.#length, receivedBytes)) return
+    this.#body = Buffer.allocUnsafe(Math.min(this.#length, growthFactor * receivedBytes))
+    start.copy(this.#body, 0, 0, this.#filledBytes)
   }
 
   #complete(body: Buffer): void {

@@ -50,7 +50,7 @@ class FrameGuard {
   #unreadBytes = 0
   #progressAtMs = 0
   #isReadRequested = true
-  /** After a pause, Node may not replenish the stream's window until a chunk has passed through the queue. */
+  /** After a pause, Node might not replenish the window until a chunk has passed through the stream's read queue. */
   #hasPaused = false
   #stopWaiting: (() => void) | undefined
   #untrackFrame: (() => void) | undefined
@@ -119,8 +119,8 @@ class FrameGuard {
   }
 
   /**
-   * A chunk in the middle of a frame can skip the queue of a flowing stream, which costs a tick and a native call for
-   * every 16 KiB.
+   * A chunk in the middle of a frame can skip the read queue of a flowing stream. That queue costs a tick and a native
+   * call for every 16 KiB.
    */
   #canSkipQueue(chunk: unknown): boolean {
     if (!(chunk instanceof Uint8Array) || chunk.length >= this.#remainingBytes) return false

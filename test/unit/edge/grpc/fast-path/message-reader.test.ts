@@ -1,6 +1,7 @@
 /** The reader delivers the ordinary messages of a stream, and passes everything from the first other one to grpc-js. */
+import { randomBytes } from 'node:crypto'
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { MessageReader } from '../../../../../src/edge/grpc/fast-path/message-reader.ts'
 
 const messageBytesMax = 18
@@ -51,4 +52,24 @@ test('no byte is lost, repeated or reordered, however the stream is split into c
     },
   )
   fc.assert(property, { numRuns: 500 })
+})
+
+test('an untrusted length is allocated in proportion to the bytes that have arrived', () => {
+  const body = randomBytes(4 * 1024 * 1024)
+  const data = Buffer.concat([Buffer.of(0, 0, 0x40, 0, 0), body])
+  const delivered: Buffer[] = []
+  const reader = new MessageReader({
+    messageBytesMax: body.length,
+    trustsLength: false,
+    decode,
+    deliver: (bytes) => delivered.push(bytes),
+    fallBack: () => expect.unreachable(),
+  })
+  using allocate = vi.spyOn(Buffer, 'allocUnsafe')
+  for (let at = 0, end = 5; at < data.length; at = end, end = 2 * end - 4) {
+    reader.push(data.subarray(at, end))
+    expect(allocate.mock.lastCall?.[0]).toBeLessThanOrEqual(64 * end)
+  }
+  expect(delivered.map((bytes) => bytes.equals(body))).toEqual([true])
+  expect(allocate.mock.calls.length).toBeLessThanOrEqual(5)
 })
