@@ -19,8 +19,8 @@ export function prepareProcess(): void {
  *   collects too eagerly when there are many Buffers.
  * - The heap may grow to three times the live memory. With 1 MiB frames passing through a small heap, a full collection
  *   then runs once per 150 MB instead of once per 40 MB (produce at 1 KiB: 2.0 CPU s/GB instead of 2.7).
- * - The young generation grows in large steps. While it is small, it is collected so often that every frame in the tail
- *   cache is promoted, and only a full collection frees those. A factor of 64 would add up to 30 MiB to an idle node.
+ * - The young generation grows sixteenfold at a time. While it is small, it is collected so often that every frame in
+ *   the tail cache is promoted, and only a full collection frees those. Larger steps would cost idle nodes more memory.
  * - The young generation is collected when a quarter full. Under load it grows to 2 × 64 MiB, and the pages that are
  *   never touched do not become resident.
  */
