@@ -1,6 +1,6 @@
 /**
- * Provides the protobuf codecs. proto-loader parses a file when its service is first used, because the CLI needs only
- * one of them. The definitions are embedded in `protos.ts`, so that a program bundled into a single file still works.
+ * Loads protobuf definitions with proto-loader, on first use. They are embedded in `protos.ts`, so that a program
+ * bundled into a single file still works.
  */
 import { fromJSON, type Options, type PackageDefinition } from '@grpc/proto-loader'
 import { present } from '../../base/assert.ts'
@@ -28,14 +28,18 @@ export interface MessageCodec<In, Out> {
   readonly deserialize: (bytes: Buffer) => Out
 }
 
+/** Loads every type of a protobufjs JSON descriptor. */
+export function loadDefinitions(descriptor: object): PackageDefinition {
+  return fromJSON(descriptor, loadOptions)
+}
+
 const loaded = new Map<string, PackageDefinition>()
 
 /** Returns the definitions of a file under `proto/`. Each file is parsed once. */
 export function definitionsOf(path: string): PackageDefinition {
   let definitions = loaded.get(path)
   if (definitions === undefined) {
-    const json = present(protos[path], path)
-    definitions = fromJSON(JSON.parse(json) as Parameters<typeof fromJSON>[0], loadOptions)
+    definitions = loadDefinitions(JSON.parse(present(protos[path], path)) as object)
     loaded.set(path, definitions)
   }
   return definitions
@@ -44,14 +48,6 @@ export function definitionsOf(path: string): PackageDefinition {
 /** The path of a service's file under `proto/`. */
 export function pathOf(file: ServiceFile): string {
   return `sluice/v1/${file}.proto`
-}
-
-/** Returns the codec of a `sluice.v1` message. The caller supplies the matching generated types. */
-export function messageCodec<In extends object, Out>(
-  file: ServiceFile,
-  name: string,
-): MessageCodec<In, Out> {
-  return codecOf<In, Out>(pathOf(file), `sluice.v1.${name}`)
 }
 
 /** Returns the codec of a message, given its file and fully qualified name. */

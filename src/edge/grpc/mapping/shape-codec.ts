@@ -1,6 +1,7 @@
 /** Encodes and decodes a `core/api` shape by combining its translation with proto-loader's codec. */
 import { type Kind } from '../../../core/api/shape.ts'
-import { messageCodec, type ServiceFile } from '../proto.ts'
+import type { ServiceFile } from '../proto.ts'
+import { messageCodec } from './message-codec.ts'
 import { translationOf } from './translation.ts'
 import { wireTypesOf } from './wire-types.ts'
 

@@ -1,4 +1,4 @@
-/** Describes the messages and enums of a .proto file, in as much detail as translations and item counting need. */
+/** Describes the messages and enums of a .proto file, in as much detail as codecs, translations and item counting need. */
 import { present } from '../../../base/assert.ts'
 import { pathOf, type ServiceFile } from '../proto.ts'
 import { protos } from '../protos.ts'

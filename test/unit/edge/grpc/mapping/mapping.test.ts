@@ -11,7 +11,8 @@ import { type WireMessage } from '../../../../../src/edge/grpc/codec/protobuf.ts
 import { mappings } from '../../../../../src/edge/grpc/mapping/table.ts'
 import { apiNames } from '../../../../../src/core/api/operations.ts'
 import { type Mapping } from '../../../../../src/edge/grpc/mapping/mapping.ts'
-import { definitionsOf, messageCodec } from '../../../../../src/edge/grpc/proto.ts'
+import { messageCodec } from '../../../../../src/edge/grpc/mapping/message-codec.ts'
+import { definitionsOf } from '../../../../../src/edge/grpc/proto.ts'
 import { arbitraries, hello } from '../arbitraries.ts'
 
 const runs = { numRuns: 200 }

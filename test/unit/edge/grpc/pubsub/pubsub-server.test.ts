@@ -16,7 +16,7 @@ import { batchBytes, nextOffset, stampBatch } from '../../../../../src/core/reco
 import { partitionOfKey } from '../../../../../src/core/client/murmur2.ts'
 import { type Endpoint } from '../../../../../src/core/api/endpoint.ts'
 import { SocketListeners } from '../../../../../src/edge/listener/listeners.ts'
-import { messageCodec } from '../../../../../src/edge/grpc/proto.ts'
+import { messageCodec } from '../../../../../src/edge/grpc/mapping/message-codec.ts'
 import type * as wire from '../../../../../src/edge/grpc/messages.ts'
 import type { Written } from '../../../../../src/edge/grpc/messages.ts'
 import { type Authenticator } from '../../../../../src/engine/ports/security/authenticator.ts'

@@ -15,7 +15,7 @@ import {
   withCompressedRecords,
 } from '../../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
-import { messageCodec } from '../../../../../src/edge/grpc/proto.ts'
+import { messageCodec } from '../../../../../src/edge/grpc/mapping/message-codec.ts'
 import { cluster, serve, topic } from '../fixture.ts'
 
 const mib = 1024 * 1024
