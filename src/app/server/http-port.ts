@@ -1,9 +1,9 @@
 /**
  * A node's HTTP port. It opens before the node starts, so that health checks work during recovery, and is attached to
  * the node afterwards. The web server and its routes (`app/web`) are loaded by the first request that needs them, or
- * after a minute.
+ * within a minute.
  */
-import { randomBytes, timingSafeEqual } from 'node:crypto'
+import { randomBytes, randomInt, timingSafeEqual } from 'node:crypto'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { type Settings } from '../../core/config/settings.ts'
 import { anonymousRules } from '../../core/web/admission.ts'
@@ -16,8 +16,11 @@ import { httpProtection } from './http-protection.ts'
 import { type SystemNode } from './system-node.ts'
 
 const starting = 'This node is loading its log directories.'
-/** Delay before the routes are loaded and the history starts, so that this work does not compete with startup. */
-const historyAfterMs = 60_000
+/**
+ * Range of the delay before the routes are loaded and the history starts, so that this work does not compete with
+ * startup. Every status poll queries all brokers, so the jitter keeps brokers that started together from polling at once.
+ */
+const historyAfterMs = { min: 40_000, max: 60_000 } as const
 
 export class HttpPort {
   readonly #host: string
@@ -80,11 +83,12 @@ export class HttpPort {
   serve(started: SystemNode): void {
     this.#started = started
     this.#secretInHeap = watchHeapSecrets(started, this.#closed.signal)
+    const delayMs = randomInt(historyAfterMs.min, historyAfterMs.max)
     this.#timer = setTimeout(() => {
       this.#webOf(started).catch((cause: unknown) => {
         started.ports.telemetry.log('error', 'http-routes-not-loaded', { cause })
       })
-    }, historyAfterMs).unref()
+    }, delayMs).unref()
   }
 
   /**
