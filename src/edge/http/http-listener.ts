@@ -7,6 +7,7 @@ import { createServer as createPort, type Socket } from 'node:net'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type Metric } from '../../engine/ports/telemetry.ts'
 import { peekFirstBytes } from '../listener/bind.ts'
+import { systemClock } from '../system/system-clock.ts'
 import { type ServerTls, handshakeByte, peerOf, TlsAcceptor } from '../tls/tls-acceptor.ts'
 import { processMetrics, prometheusText, prometheusContentType } from './prometheus.ts'
 
@@ -46,11 +47,12 @@ const idleMsMax = 10_000
 /** Opens the port. Rejects with `TransportFault('refused')` if it is in use. */
 export async function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
   const connections = new Connections()
+  const scrape = createScraper(options.metrics)
   const server = createServer((request, response) => {
     const { socket } = request
     socket.setTimeout(0)
     // A connection counts as idle once its response is written, even if the client has not read it yet.
-    handleRequest(request, response, options)
+    handleRequest(request, response, options, scrape)
       .catch(() => response.destroy())
       .finally(connections.beginRequest(socket))
       .catch(() => undefined)
@@ -160,10 +162,11 @@ async function handleRequest(
   request: IncomingMessage,
   response: ServerResponse,
   options: HttpListenerOptions,
+  scrape: Scrape,
 ): Promise<void> {
   const [path = ''] = (request.url ?? '').split('?')
   if (path === '/livez') respond(response, 200, 'live')
-  else if (path === '/metrics') respondWithMetrics(response, options.metrics)
+  else if (path === '/metrics') respondWithMetrics(response, scrape)
   else if (path === '/readyz') {
     const reason = options.whyNotReady()
     if (reason === undefined) respond(response, 200, 'ready')
@@ -172,14 +175,25 @@ async function handleRequest(
   else await options.handler(request, response)
 }
 
-function respondWithMetrics(
-  response: ServerResponse,
-  metrics: HttpListenerOptions['metrics'],
-): void {
-  metrics().then(
-    (nodeMetrics) => {
+type Scrape = () => Promise<Buffer>
+
+/** Requests that arrive during a scrape share its result, so that their number does not multiply its cost. */
+function createScraper(metrics: HttpListenerOptions['metrics']): Scrape {
+  const clock = systemClock()
+  const collect: Scrape = async () =>
+    prometheusText([...(await metrics()), ...processMetrics()], clock)
+  let running: Promise<Buffer> | undefined
+  return async () =>
+    (running ??= collect().finally(() => {
+      running = undefined
+    }))
+}
+
+function respondWithMetrics(response: ServerResponse, scrape: Scrape): void {
+  scrape().then(
+    (text) => {
       response.writeHead(200, { 'content-type': prometheusContentType })
-      response.end(prometheusText([...nodeMetrics, ...processMetrics()]))
+      response.end(text)
     },
     () => {
       respond(response, 503, 'not ready')

@@ -1,26 +1,26 @@
 /** Formats metrics in the Prometheus text exposition format 0.0.4, and collects the process metrics. */
 import { performance } from 'node:perf_hooks'
-import { metricCatalog } from '../../engine/ports/metric-catalog.ts'
+import type { Clock } from '../../engine/ports/clock.ts'
+import { metricCatalog, type MetricName } from '../../engine/ports/metric-catalog.ts'
 import { type Metric, metric, type Sample } from '../../engine/ports/telemetry.ts'
+import { inSlices } from '../../engine/runtime/time-slicer.ts'
 import { openFileCount, openFileCountMax } from '../listener/open-files.ts'
 
 export const prometheusContentType = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** Formats all metrics that have samples. Metrics with the same name, which come from several processes, are merged. */
-export function prometheusText(metrics: readonly Metric[]): string {
-  const byName = new Map<string, Metric>()
-  for (const metric of metrics) {
-    const before = byName.get(metric.name)?.samples ?? []
-    byName.set(metric.name, { ...metric, samples: [...before, ...metric.samples] })
+export async function prometheusText(metrics: readonly Metric[], clock: Clock): Promise<Buffer> {
+  const byName = new Map<MetricName, readonly Sample[]>()
+  for (const { name, samples } of metrics)
+    if (samples.length > 0) byName.set(name, (byName.get(name) ?? []).concat(samples))
+  const parts: Buffer[] = []
+  for (const [name, samples] of byName) {
+    const { help, type } = metricCatalog[name]
+    parts.push(Buffer.from(`# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`))
+    for await (const slice of inSlices(samples, clock))
+      parts.push(Buffer.from(slice.map((sample) => `${name}${lineOf(sample)}\n`).join('')))
   }
-  return [...byName.values()]
-    .filter(({ samples }) => samples.length > 0)
-    .map(({ name, samples }) => {
-      const { help, type } = metricCatalog[name]
-      const lines = samples.map((sample) => `${name}${lineOf(sample)}`)
-      return [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...lines, ''].join('\n')
-    })
-    .join('')
+  return Buffer.concat(parts)
 }
 
 /** The CPU time, memory and file descriptors that this process uses. */
@@ -50,5 +50,6 @@ function lineOf({ suffix = '', labels = {}, value }: Sample): string {
 }
 
 function escaped(text: string): string {
+  if (!/[\\"\n]/.test(text)) return text
   return text.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n')
 }

@@ -2,15 +2,15 @@
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { firstLevel, metadataVersionFeature } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { isReassigning, originalReplicas } from '../../core/metadata/image/reassignment.ts'
 import { type Broker } from '../broker/broker.ts'
 import { type GroupPosition } from '../broker/group-positions.ts'
-import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type FileStore } from '../ports/file-store.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
 import { type TakenSnapshot } from '../quorum/snapshot-generator.ts'
 import { type Metric, metric, type Sample } from '../ports/telemetry.ts'
+import { replicaMetrics } from './replica-metrics.ts'
 
 /** Metrics of the active controller. Other nodes report only that they are not active. */
 export function controllerMetrics(image: MetadataImage, isActive: boolean): readonly Metric[] {
@@ -91,71 +91,16 @@ export async function metadataMetrics(
 export async function brokerMetrics(
   broker: Broker | undefined,
   image: MetadataImage,
+  clock: Clock,
 ): Promise<readonly Metric[]> {
   if (broker === undefined) return []
-  const hosted = [...broker.hosted()]
   return [
-    ...partitionMetrics(hosted),
-    ...topicMetrics(hosted),
+    ...(await replicaMetrics([...broker.hosted()], clock)),
     ...(await diskMetrics(broker, image)),
     ...broker.scheduleMetrics(),
     ...broker.mirrorMetrics(),
     ...broker.backupMetrics(),
     ...groupMetrics(await broker.groupPositions()),
-  ]
-}
-
-function partitionMetrics(hosted: readonly HostedPartition[]): readonly Metric[] {
-  const leaders = hosted.flatMap(({ state }) => state.leader() ?? [])
-  const total = (which: 'isrShrinks' | 'isrExpands'): number =>
-    hosted.reduce((sum, { counts }) => sum + counts[which], 0)
-  const isUnderReplicated = (leader: (typeof leaders)[number]): boolean => {
-    const { isr } = leader.registration()
-    return !originalReplicas(leader.registration()).every((id) => isr.includes(id))
-  }
-  return [
-    metric('kafka_server_replicamanager_partitioncount', hosted.length),
-    metric('kafka_server_replicamanager_leadercount', leaders.length),
-    metric(
-      'kafka_server_replicamanager_underreplicatedpartitions',
-      leaders.filter(isUnderReplicated).length,
-    ),
-    metric(
-      'kafka_server_replicamanager_reassigningpartitions',
-      leaders.filter((leader) => isReassigning(leader.registration())).length,
-    ),
-    metric(
-      'kafka_server_replicamanager_underminisrpartitioncount',
-      leaders.filter((leader) => !leader.hasEnoughInSync()).length,
-    ),
-    metric('kafka_server_replicamanager_isrshrinks_total', total('isrShrinks')),
-    metric('kafka_server_replicamanager_isrexpands_total', total('isrExpands')),
-  ]
-}
-
-function topicMetrics(hosted: readonly HostedPartition[]): readonly Metric[] {
-  const topics = new Map<string, { records: number; bytes: number }>()
-  for (const { topicName, counts } of hosted) {
-    const sum = topics.get(topicName) ?? { records: 0, bytes: 0 }
-    topics.set(topicName, {
-      records: sum.records + counts.records,
-      bytes: sum.bytes + counts.bytes,
-    })
-  }
-  const byTopic = (which: 'records' | 'bytes'): readonly Sample[] =>
-    [...topics].map(([topic, sum]) => ({ labels: { topic }, value: sum[which] }))
-  return [
-    metric('kafka_server_brokertopicmetrics_messagesin_total', byTopic('records')),
-    metric('kafka_server_brokertopicmetrics_bytesin_total', byTopic('bytes')),
-    metric(
-      'kafka_topic_partition_current_offset',
-      hosted
-        .filter(({ state }) => state.leader() !== undefined)
-        .map(({ topicName: topic, partition, state }) => ({
-          labels: { topic, partition: String(partition) },
-          value: state.highWatermark(),
-        })),
-    ),
   ]
 }
 

@@ -285,7 +285,7 @@ export class Node {
       ...(ports.metrics?.() ?? []),
       ...(await metadataMetrics(this.#images.current(), ports.files, pathsOf(settings).metadata)),
       ...controllerMetrics(this.#images.current(), this.#controller?.isActive() === true),
-      ...(await brokerMetrics(this.#broker?.broker(), this.#images.current())),
+      ...(await brokerMetrics(this.#broker?.broker(), this.#images.current(), ports.clock)),
       ...quorumMetrics(quorum, this.#snapshots?.latest(), ports.clock.nowMs()),
     ]
   }

@@ -67,3 +67,22 @@ export class TimeSlicer {
     this.#sinceMs = this.#clock.nowMs()
   }
 }
+
+/** A slice of this many items takes a millisecond or two, at a few microseconds each. */
+const sliceLengthMin = 500
+const sliceCountMax = 32
+
+/**
+ * Yields the items in slices, and yields to the event loop between them. Use it instead of `TimeSlicer` when a caller
+ * waits with a timeout: each pause lasts a whole turn of a busy event loop, so their number is limited.
+ */
+export async function* inSlices<T>(
+  items: readonly T[],
+  clock: Clock,
+): AsyncGenerator<readonly T[]> {
+  const length = Math.max(sliceLengthMin, Math.ceil(items.length / sliceCountMax))
+  for (let from = 0; from < items.length; from += length) {
+    if (from > 0) await sleep(clock, 0)
+    yield items.slice(from, from + length)
+  }
+}

@@ -1,0 +1,45 @@
+/** Computes the metrics of a broker's replicas at scrape time, in one pass that lets requests run in between. */
+import { isReassigning, originalReplicas } from '../../core/metadata/image/reassignment.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { type Clock } from '../ports/clock.ts'
+import { type Metric, metric, type Sample } from '../ports/telemetry.ts'
+import { inSlices } from '../runtime/time-slicer.ts'
+
+export async function replicaMetrics(
+  hosted: readonly HostedPartition[],
+  clock: Clock,
+): Promise<readonly Metric[]> {
+  const total = { underReplicated: 0, reassigning: 0, underMinIsr: 0, isrShrinks: 0, isrExpands: 0 }
+  const topics = new Map<string, { records: number; bytes: number }>()
+  const leaderOffsets: Sample[] = []
+  const add = ({ topicName: topic, partition, counts, state }: HostedPartition): void => {
+    total.isrShrinks += counts.isrShrinks
+    total.isrExpands += counts.isrExpands
+    const { records, bytes } = topics.get(topic) ?? { records: 0, bytes: 0 }
+    topics.set(topic, { records: records + counts.records, bytes: bytes + counts.bytes })
+    const leader = state.leader()
+    if (leader === undefined) return
+    const registration = leader.registration()
+    if (!originalReplicas(registration).every((id) => registration.isr.includes(id)))
+      total.underReplicated += 1
+    if (isReassigning(registration)) total.reassigning += 1
+    if (!leader.hasEnoughInSync()) total.underMinIsr += 1
+    const labels = { topic, partition: String(partition) }
+    leaderOffsets.push({ labels, value: state.highWatermark() })
+  }
+  for await (const slice of inSlices(hosted, clock)) slice.forEach(add)
+  const byTopic = (which: 'records' | 'bytes'): readonly Sample[] =>
+    [...topics].map(([topic, sum]) => ({ labels: { topic }, value: sum[which] }))
+  return [
+    metric('kafka_server_replicamanager_partitioncount', hosted.length),
+    metric('kafka_server_replicamanager_leadercount', leaderOffsets.length),
+    metric('kafka_server_replicamanager_underreplicatedpartitions', total.underReplicated),
+    metric('kafka_server_replicamanager_reassigningpartitions', total.reassigning),
+    metric('kafka_server_replicamanager_underminisrpartitioncount', total.underMinIsr),
+    metric('kafka_server_replicamanager_isrshrinks_total', total.isrShrinks),
+    metric('kafka_server_replicamanager_isrexpands_total', total.isrExpands),
+    metric('kafka_server_brokertopicmetrics_messagesin_total', byTopic('records')),
+    metric('kafka_server_brokertopicmetrics_bytesin_total', byTopic('bytes')),
+    metric('kafka_topic_partition_current_offset', leaderOffsets),
+  ]
+}
