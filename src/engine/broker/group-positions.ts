@@ -9,7 +9,6 @@ import { type ScheduledTopicCounts } from '../../core/api/scheduled.ts'
 import { type PartitionId, partitionKey } from '../../core/replica/fetch-session.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
-import { inSlices } from '../runtime/time-slicer.ts'
 import { consumerLag, scheduledBacklog } from '../../core/coordinator/lag.ts'
 import { type BrokerDeps } from './broker-deps.ts'
 
@@ -120,7 +119,7 @@ async function fetchScheduledCounts({
 
 /** Fetches the latest or earliest offsets, keyed by `partitionKey`. Omits partitions whose leader returns none. */
 export async function fetchOffsetBounds(
-  deps: Pick<BrokerDeps, 'metadata' | 'peerConnections' | 'ports'>,
+  deps: Pick<BrokerDeps, 'metadata' | 'peerConnections'>,
   positions: readonly PartitionId[],
   type: 'earliest' | 'latest' = 'latest',
 ): Promise<ReadonlyMap<string, Offset>> {
@@ -133,18 +132,15 @@ export async function fetchOffsetBounds(
     byLeader.set(leader, ofLeader.set(partitionKey({ topicId, partition }), { topicId, partition }))
   }
   const ends = new Map<string, Offset>()
-  const { clock } = deps.ports
-  const deadlineAtMs = clock.nowMs() + timeoutMs
   const requests = Array.from(byLeader, async ([leader, ids]) => {
-    for await (const slice of inSlices([...ids.values()], clock)) {
-      const partitions = slice.map((id) => ({ ...id, question: { type } }))
-      const call = { api: 'list-offsets', request: { partitions } } as const
-      const options = { timeoutMs: Math.max(1, Math.ceil(deadlineAtMs - clock.nowMs())) }
-      const outcome = await deps.peerConnections.request(leader, call, options)
-      if (outcome?.ok !== true) return
-      for (const each of outcome.value.partitions)
-        if (each.offset !== undefined) ends.set(partitionKey(each), each.offset)
-    }
+    const partitions = Array.from(ids.values(), (id) => ({
+      ...id,
+      question: { type },
+    }))
+    const call = { api: 'list-offsets', request: { partitions } } as const
+    const outcome = await deps.peerConnections.request(leader, call, { timeoutMs })
+    for (const each of outcome?.ok === true ? outcome.value.partitions : [])
+      if (each.offset !== undefined) ends.set(partitionKey(each), each.offset)
   })
   await Promise.all(requests)
   return ends

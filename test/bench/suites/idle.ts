@@ -9,6 +9,7 @@ import { isRetriable } from '../../../src/core/api/error-code.ts'
 import { anonymous } from '../../../src/core/api/request-context.ts'
 import { parseSettings } from '../../../src/core/config/parse.ts'
 import { readProperties } from '../../../src/core/config/properties.ts'
+import { pollIntervalMsMin } from '../../../src/core/web/poll-interval.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { cpuSeconds, residentMiB } from '../proc.ts'
 import { type Row, type Suite } from '../row.ts'
@@ -84,7 +85,8 @@ async function stored(percent: number, isQuick: boolean): Promise<readonly Row[]
 
 /** The CPU use of the processes as a percentage of one core, after a minute of rest. */
 async function idleCpuPercent(pids: readonly number[], isQuick: boolean): Promise<number> {
-  const watchMs = isQuick ? 5000 : 20_000
+  // Whole poll intervals, so that the status poll is neither missed nor overweighted.
+  const watchMs = isQuick ? 5000 : 2 * pollIntervalMsMin
   await pause(isQuick ? 10_000 : 60_000)
   const before = cpuSeconds(pids)
   await pause(watchMs)

@@ -7,6 +7,8 @@ import { measure, type Workload, workloads } from '../../same-client/workloads.t
 const brokerCount = 3
 /** In increasing order of cost, because a broker keeps the memory that it needed for an earlier load. */
 const names = ['low-rate', 'rate', 'many-rate', 'full']
+/** The target for one producer at 10,000 records/s: 400 MB. */
+const residentMiBMax = 381
 
 export const sizing: Suite = async ({ isQuick }) => {
   const server = await startSluiceServer(brokerCount)
@@ -26,7 +28,10 @@ export const sizing: Suite = async ({ isQuick }) => {
       rows.push(
         row('produced', megabytesPerSecond, 'MB/s'),
         row('CPU per broker', (sample.cpuSecondsPerGB * perBroker) / 1000, 'cores'),
-        row('peak memory of a broker', sample.residentMiB, 'MiB'),
+        {
+          ...row('peak memory of a broker', sample.residentMiB, 'MiB'),
+          ...(name === 'rate' && { atMost: residentMiBMax }),
+        },
         row('disk writes per broker', sample.writeFactor * perBroker, 'MB/s'),
       )
     }

@@ -9,12 +9,10 @@ import {
   type DescribeLogDirsResponse,
   type ObjectStoreState,
 } from '../../../../core/api/log-directories.ts'
-import { type PartitionId } from '../../../../core/replica/fetch-session.ts'
 import { isRemoteStorageEnabled } from '../../../../core/tiered/policy.ts'
 import { isStoreRequired } from '../../../../core/config/effective-config.ts'
 import { type LogDirectory } from '../../../storage/log-directory.ts'
 import { StorageFault } from '../../../ports/fault.ts'
-import { inSlices } from '../../../runtime/time-slicer.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 import { hasUpToDateImage } from '../not-hosted.ts'
 
@@ -38,14 +36,25 @@ async function describe(
 ): Promise<DescribedLogDir> {
   const { directoryId, path } = directory
   const logs: DescribedLog[] = []
-  for await (const slice of inSlices(directory.copies(), deps.ports.clock))
-    for (const { state } of slice) {
-      const log = describeLog(deps, directory, state, topicFilter)
-      if (log !== undefined) logs.push(log)
-    }
+  for (const replica of directory.copies()) {
+    const { topicId, partition, row, end } = replica.state
+    const topic = deps.metadata.current().topics.get(topicId)?.name
+    if (
+      topic === undefined ||
+      topicFilter?.has(topic) === false ||
+      directory.hasUnservedSource(row)
+    )
+      continue
+    const isFuture = row.role === 'future'
+    const hosted = deps.partitions.find({ topicId, partition })
+    const targetOffset = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
+    const bytes = replica.state.segments().reduce((sum, segment) => sum + segment.bytes, 0)
+    const offsetLag = Math.max(0, (targetOffset ?? end) - end)
+    logs.push({ topic, partition, bytes, endOffset: end, offsetLag, isFuture })
+  }
   const disk = await orUndefined(async () => directory.space())
   const scrub = directory.scrubProgress()
-  const objectStore = await objectStoreOf(deps, path)
+  const objectStore = objectStoreOf(deps, path)
   const more = {
     ...(disk && { disk }),
     ...(scrub && { scrub }),
@@ -54,46 +63,24 @@ async function describe(
   return { path, directoryId, state: directory.state(), ...more, logs }
 }
 
-/** Returns undefined for a log that was not requested, is not served, or was deleted since it was listed. */
-function describeLog(
-  deps: BrokerDeps,
-  directory: LogDirectory,
-  id: PartitionId,
-  topicFilter: ReadonlySet<string> | undefined,
-): DescribedLog | undefined {
-  const topic = deps.metadata.current().topics.get(id.topicId)?.name
-  if (topic === undefined || topicFilter?.has(topic) === false) return undefined
-  const state = directory.copyOf(id)?.state
-  if (state === undefined || directory.hasUnservedSource(id)) return undefined
-  const { partition, row, end } = state
-  const isFuture = row.role === 'future'
-  const hosted = deps.partitions.find(id)
-  const targetOffset = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
-  const bytes = state.segments().reduce((sum, segment) => sum + segment.bytes, 0)
-  const offsetLag = Math.max(0, (targetOffset ?? end) - end)
-  return { topic, partition, bytes, endOffset: end, offsetLag, isFuture }
-}
-
 /**
  * Also reports a topic with `remote.storage.enable` that is not being uploaded, because its owner relies on a backup.
  */
-async function objectStoreOf(
-  { tiers, partitions, metadata, ports }: BrokerDeps,
+function objectStoreOf(
+  { tiers, partitions, metadata }: BrokerDeps,
   path: string,
-): Promise<ObjectStoreState | undefined> {
-  const untiered = new Set<string>()
-  for await (const slice of inSlices([...partitions.all()], ports.clock))
-    for (const hosted of slice) {
-      const isEnabled = isRemoteStorageEnabled(metadata.current(), hosted.topicName)
-      if (isEnabled && partitions.find(hosted) === hosted && tiers?.of(hosted) === undefined)
-        untiered.add(hosted.topicName)
-    }
+): ObjectStoreState | undefined {
   const state = tiers?.stateOf(path)
+  const image = metadata.current()
+  const untiered = [...partitions.all()].filter(
+    (hosted) => isRemoteStorageEnabled(image, hosted.topicName) && tiers?.of(hosted) === undefined,
+  )
   const [first] = untiered
   if (first === undefined) return state
-  const affectedTopics = [...new Set([...(state?.affectedTopics ?? []), ...untiered])]
+  const names = untiered.map(({ topicName }) => topicName)
+  const affectedTopics = [...new Set([...(state?.affectedTopics ?? []), ...names])]
   if (state?.problem !== undefined) return { ...state, affectedTopics }
-  const unread = isStoreRequired(metadata.current())
+  const unread = isStoreRequired(image)
     ? '. Remote records cannot be read and retention is paused until you set it and restart the node'
     : ''
   const reason =
@@ -101,7 +88,7 @@ async function objectStoreOf(
       ? `remote.log.storage.url is not set${unread}`
       : 'it is compacted or internal, or metadata.version is below 4'
   const none = { url: '', storedBytes: 0, waitingBytes: 0, growthBytesPerSecond: 0, cacheBytes: 0 }
-  const problem = `topic ${first} has remote.storage.enable, but nothing of it is uploaded: ${reason}`
+  const problem = `topic ${first.topicName} has remote.storage.enable, but nothing of it is uploaded: ${reason}`
   return { ...(state ?? none), problem, affectedTopics }
 }
 
