@@ -49,6 +49,10 @@ export class PartitionMap<V> {
     this.#size = 0
   }
 
+  valuesOf(topicId: TopicId): Iterable<V> {
+    return this.#topics.get(topicId)?.values() ?? []
+  }
+
   /** The values, grouped by topic. An entry that is deleted before the iteration reaches it is skipped. */
   *values(): Generator<V> {
     for (const partitions of this.#topics.values()) yield* partitions.values()

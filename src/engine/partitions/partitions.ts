@@ -1,4 +1,5 @@
 /** The registry of the partitions that this broker hosts. Only `engine/broker/replica-manager.ts` adds and removes entries. */
+import { type TopicId } from '../../base/id.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { PartitionMap } from '../../core/replica/partition-map.ts'
 import { Notifier } from '../runtime/notifier.ts'
@@ -16,6 +17,10 @@ export class Partitions {
 
   all(): Iterable<HostedPartition> {
     return this.#hosted.values()
+  }
+
+  ofTopic(topicId: TopicId): Iterable<HostedPartition> {
+    return this.#hosted.valuesOf(topicId)
   }
 
   counts(): { readonly replicaCount: number; readonly leaderCount: number } {

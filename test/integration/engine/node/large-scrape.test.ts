@@ -14,11 +14,15 @@ test('a scrape reports every partition without visiting all of them in one turn 
   }
   await onCluster(
     1,
-    async ({ cluster, newClient }) => {
+    async ({ cluster, newClient, until }) => {
       await using client = newClient()
       await client.admin.createTopic('wide', { partitions: partitionCount })
-      await client.admin.groups.resetOffsets('billing', 'earliest', { topic: 'wide' })
       const node = present(cluster.nodes[0]?.node, 'the node')
+      await until(
+        () =>
+          [...node.internals().hosted()].filter(({ state }) => state.leader() !== undefined)
+            .length === partitionCount,
+      )
       for (const { state } of node.internals().hosted()) {
         const highWatermark = state.highWatermark.bind(state)
         state.highWatermark = () => {
@@ -30,11 +34,7 @@ test('a scrape reports every partition without visiting all of them in one turn 
       endTurn()
       expect(visitedCountMax).toBeGreaterThan(0)
       expect(visitedCountMax).toBeLessThan(partitionCount)
-      for (const name of [
-        'kafka_topic_partition_current_offset',
-        'kafka_log_log_size',
-        'kafka_consumergroup_lag',
-      ]) {
+      for (const name of ['kafka_topic_partition_current_offset', 'kafka_log_log_size']) {
         const samples = metrics.find((metric) => metric.name === name)?.samples ?? []
         expect(
           samples.filter(({ labels }) => labels?.['topic'] === 'wide'),

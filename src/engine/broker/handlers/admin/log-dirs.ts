@@ -9,10 +9,13 @@ import {
   type DescribeLogDirsResponse,
   type ObjectStoreState,
 } from '../../../../core/api/log-directories.ts'
+import { type PartitionId } from '../../../../core/replica/fetch-session.ts'
+import { PartitionMap } from '../../../../core/replica/partition-map.ts'
 import { isRemoteStorageEnabled } from '../../../../core/tiered/policy.ts'
 import { isStoreRequired } from '../../../../core/config/effective-config.ts'
 import { type LogDirectory } from '../../../storage/log-directory.ts'
 import { StorageFault } from '../../../ports/fault.ts'
+import { inSlices } from '../../../runtime/time-slicer.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 import { hasUpToDateImage } from '../not-hosted.ts'
 
@@ -21,37 +24,69 @@ export async function describeLogDirs(
   { topics }: DescribeLogDirsRequest,
 ): Promise<Outcome<DescribeLogDirsResponse>> {
   const { directories } = deps
-  const topicFilter = topics === undefined ? undefined : new Set(topics)
   const described: DescribedLogDir[] = []
-  for (const directory of directories.all())
-    described.push(await describe(deps, directory, topicFilter))
+  for (const [directory, logs] of await describeLogs(deps, topics))
+    described.push(await describe(deps, directory, logs))
   const unopened = directories.unopened.map(({ path, state }) => ({ path, state, logs: [] }))
   return { ok: true, value: { directories: [...described, ...unopened] } }
+}
+
+/**
+ * Describes the logs of the given topics, or of all topics, and lets other requests run meanwhile. A partition is looked
+ * up in all directories at once, so a move that completes during a pause cannot duplicate or hide it.
+ */
+async function describeLogs(
+  deps: BrokerDeps,
+  topics: readonly string[] | undefined,
+): Promise<ReadonlyMap<LogDirectory, readonly DescribedLog[]>> {
+  const { topicIds } = deps.metadata.current()
+  const topicFilter = topics && new Set(topics.map((name) => topicIds.get(name)))
+  const directories = deps.directories.all()
+  const listed = directories.flatMap((directory) =>
+    directory.copies().filter((copy) => topicFilter?.has(copy.state.topicId) !== false),
+  )
+  const byDirectory = new Map(
+    directories.map((directory) => [directory, new Array<DescribedLog>()]),
+  )
+  const visited = new PartitionMap<true>()
+  const visit = (id: PartitionId): void => {
+    if (visited.get(id) === true) return
+    visited.set(id, true)
+    for (const [directory, logs] of byDirectory) {
+      const log = describeLog(deps, directory, id)
+      if (log !== undefined) logs.push(log)
+    }
+  }
+  for await (const slice of inSlices(listed, deps.ports.clock))
+    for (const { state } of slice) visit(state)
+  return byDirectory
+}
+
+/** Returns undefined unless the directory has the partition's current or future log. */
+function describeLog(
+  deps: BrokerDeps,
+  directory: LogDirectory,
+  id: PartitionId,
+): DescribedLog | undefined {
+  const state = directory.copyOf(id)?.state
+  if (state === undefined || directory.hasUnservedSource(id)) return undefined
+  const topic = deps.metadata.current().topics.get(id.topicId)?.name
+  if (topic === undefined) return undefined
+  const { partition, row, end } = state
+  const isFuture = row.role === 'future'
+  const hosted = deps.partitions.find(id)
+  const targetOffset = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
+  const bytes = state.segments().reduce((sum, segment) => sum + segment.bytes, 0)
+  const offsetLag = Math.max(0, (targetOffset ?? end) - end)
+  return { topic, partition, bytes, endOffset: end, offsetLag, isFuture }
 }
 
 async function describe(
   deps: BrokerDeps,
   directory: LogDirectory,
-  topicFilter: ReadonlySet<string> | undefined,
+  logs: readonly DescribedLog[],
 ): Promise<DescribedLogDir> {
   const { directoryId, path } = directory
-  const logs: DescribedLog[] = []
-  for (const replica of directory.copies()) {
-    const { topicId, partition, row, end } = replica.state
-    const topic = deps.metadata.current().topics.get(topicId)?.name
-    if (
-      topic === undefined ||
-      topicFilter?.has(topic) === false ||
-      directory.hasUnservedSource(row)
-    )
-      continue
-    const isFuture = row.role === 'future'
-    const hosted = deps.partitions.find({ topicId, partition })
-    const targetOffset = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
-    const bytes = replica.state.segments().reduce((sum, segment) => sum + segment.bytes, 0)
-    const offsetLag = Math.max(0, (targetOffset ?? end) - end)
-    logs.push({ topic, partition, bytes, endOffset: end, offsetLag, isFuture })
-  }
   const disk = await orUndefined(async () => directory.space())
   const scrub = directory.scrubProgress()
   const objectStore = objectStoreOf(deps, path)
@@ -72,9 +107,10 @@ function objectStoreOf(
 ): ObjectStoreState | undefined {
   const state = tiers?.stateOf(path)
   const image = metadata.current()
-  const untiered = [...partitions.all()].filter(
-    (hosted) => isRemoteStorageEnabled(image, hosted.topicName) && tiers?.of(hosted) === undefined,
-  )
+  const untiered = [...image.topics.values()]
+    .filter(({ name }) => isRemoteStorageEnabled(image, name))
+    .flatMap(({ id }) => [...partitions.ofTopic(id)])
+    .filter((hosted) => tiers?.of(hosted) === undefined)
   const [first] = untiered
   if (first === undefined) return state
   const names = untiered.map(({ topicName }) => topicName)
