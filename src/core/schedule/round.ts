@@ -25,13 +25,8 @@ import {
   type Sender,
 } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
-import {
-  deduplicationKey,
-  type ScheduleRecord,
-  type DeliveryBatch,
-  type ClockStamp,
-} from './records.ts'
-import { timeFor } from './schedule-clock.ts'
+import { deduplicationKey, type ScheduleRecord, type DeliveryBatch } from './records.ts'
+import { type ClockReading, timeFor } from './schedule-clock.ts'
 import { nameOf, type Lane, type LaneRow, type Schedule } from './schedule.ts'
 
 /** The maximum number of entries in one delivery batch. */
@@ -75,7 +70,7 @@ export class Round {
   readonly deadLettered = new Map<string, { readonly topic: string; count: number }>()
   readonly #schedule: Schedule
   readonly #validator: EntryValidator
-  readonly #now: ClockStamp
+  readonly #now: ClockReading
   readonly #index: NameIndex
   readonly #changed = new Set<Offset>()
   /** The entries with a name that this round has rewritten, and the names that it has assigned or released. */
@@ -87,7 +82,7 @@ export class Round {
   readonly #startedTargets = new Set<string>()
   #entryBytes = 0
 
-  constructor(schedule: Schedule, validator: EntryValidator, now: ClockStamp, index: NameIndex) {
+  constructor(schedule: Schedule, validator: EntryValidator, now: ClockReading, index: NameIndex) {
     this.#index = index
     this.#schedule = schedule
     this.#validator = validator
@@ -98,7 +93,7 @@ export class Round {
     return this.#validator
   }
 
-  get now(): ClockStamp {
+  get now(): ClockReading {
     return this.#now
   }
 

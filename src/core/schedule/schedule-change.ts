@@ -124,7 +124,7 @@ function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outco
   const target = round.validator.writable(client, topic)
   if (!target.ok) return target
   const old = before?.repeat
-  const timing = timingOf(definition, old?.timing, round.now.timeOfDayMs)
+  const timing = timingOf(definition, old?.timing, round.now.acceptedMs)
   const next = nextOccurrence(round, timing, old?.lastAtMs)
   if (!next.ok) return next
   const keepsNext = old !== undefined && (timing === old.timing || old.nextAtMs === undefined)
@@ -173,9 +173,12 @@ function withPause(round: Round, schedule: Entry, isPaused: boolean): Outcome<En
     : next
 }
 
-/** This leader's clock may be behind the one that produced the last occurrence. */
+/**
+ * This leader's clock may be behind the one that produced the last occurrence. A backward jump counts only once it is
+ * accepted, because after its correction the schedule would catch up on times when it was paused or did not exist.
+ */
 function nextOccurrence({ now }: Round, timing: Timing, lastAtMs = 0): Outcome<number> {
-  return occurrenceAfter(timing, Math.max(now.timeOfDayMs, lastAtMs))
+  return occurrenceAfter(timing, Math.max(now.acceptedMs, lastAtMs))
 }
 
 /** Another caller alone is no change, unless the schedule is blocked: its owner may have lost a permission. */

@@ -43,6 +43,12 @@ export class AcceptedWallClock {
   }
 }
 
+/** The times that a leader decides by. */
+export interface ClockReading extends ClockStamp {
+  /** The accepted wall-clock time. It is later than `timeOfDayMs` during a backward jump that may still be corrected. */
+  readonly acceptedMs: number
+}
+
 export class ScheduleClock {
   readonly #wallClock: AcceptedWallClock
   /** The offset of the elapsed time from the monotonic clock. */
@@ -56,9 +62,9 @@ export class ScheduleClock {
   }
 
   /** Reads both clocks to decide what is due. */
-  read(moment: Moment): ClockStamp {
+  read(moment: Moment): ClockReading {
     const { elapsedMs, timeOfDayMs } = this.stamp(moment)
-    return { elapsedMs, timeOfDayMs: Math.min(timeOfDayMs, moment.wallMs) }
+    return { elapsedMs, timeOfDayMs: Math.min(timeOfDayMs, moment.wallMs), acceptedMs: timeOfDayMs }
   }
 
   /** Reads both clocks for the log. Unlike `read`, it also ignores a backward jump that is not yet accepted. */

@@ -16,7 +16,7 @@ import { resolveIncoming, ResolvedTime } from '../../core/schedule/deduplication
 import { scheduleCodec, type DeliveryBatch, type ClockStamp } from '../../core/schedule/records.ts'
 import { occurrenceCountMax, produceOccurrences } from '../../core/schedule/repeating.ts'
 import { Round, deliveryEntryCountMax, type StoredEntry } from '../../core/schedule/round.ts'
-import { stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
+import { type ClockReading, stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type LeaderLog } from '../state-machine/leader-log.ts'
 import { type Change } from './changes.ts'
@@ -30,7 +30,7 @@ export interface DispatcherOptions {
   /** Must have replayed the entire log. */
   readonly index: ScheduleIndex
   readonly epoch: Epoch
-  readonly now: () => ClockStamp
+  readonly now: () => ClockReading
   readonly stamp: () => ClockStamp
   /** Requests another call to `step`. */
   readonly wake: () => void

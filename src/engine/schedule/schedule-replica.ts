@@ -8,8 +8,11 @@ import { type Moment } from '../../base/ages.ts'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
-import { type ClockStamp } from '../../core/schedule/records.ts'
-import { ScheduleClock, type AcceptedWallClock } from '../../core/schedule/schedule-clock.ts'
+import {
+  type ClockReading,
+  ScheduleClock,
+  type AcceptedWallClock,
+} from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { Backoff } from '../runtime/backoff.ts'
@@ -61,7 +64,7 @@ export class ScheduleReplica {
     })
   }
 
-  now(): ClockStamp {
+  now(): ClockReading {
     return this.#clock.read(this.#moment())
   }
 

@@ -112,6 +112,45 @@ test('a clock that is set back repeats no occurrence', async () => {
   })
 })
 
+// Simulator seed 19, scenario `later`.
+test.each([
+  ['created', { cron: '* * * * * *' }],
+  ['created', { everyMs: 1000 }],
+  ['resumed', { cron: '* * * * * *' }],
+  ['resumed', { everyMs: 1000 }],
+])(
+  'a schedule that is %s while the clock is briefly behind has no earlier occurrence (%j)',
+  async (action, timing) => {
+    await onSchedule(1, async ({ client, arrivals, sleep, until, setClocks, wallMs }) => {
+      const { schedules } = client.admin
+      const definition = { ...timing, value: 'x' }
+      if (action === 'resumed') {
+        await schedules.upsert('jobs', 'a', definition)
+        await schedules.pause('jobs', 'a')
+      }
+      await sleep(10_000)
+      const [earlierCount, startMs] = [arrivals.length, wallMs()]
+      setClocks(-8000)
+      await (action === 'resumed'
+        ? schedules.resume('jobs', 'a')
+        : schedules.upsert('jobs', 'a', definition))
+      setClocks(0)
+      await until(() => arrivals.length > earlierCount)
+      expect((await occurrences(client))[earlierCount]).toBeGreaterThan(startMs)
+    })
+  },
+)
+
+test('a schedule that is created after the clock has been set back for 30 s follows that clock', async () => {
+  await onSchedule(1, async ({ client, arrivals, sleep, setClocks }) => {
+    setClocks(-3_600_000)
+    await sleep(40_000)
+    await client.admin.schedules.upsert('jobs', 'a', everySecond)
+    await sleep(2500)
+    expect(arrivals).toHaveLength(2)
+  })
+})
+
 test('invalid schedules are rejected at the call, by name', async () => {
   await onSchedule(
     1,
