@@ -226,7 +226,9 @@ export class ReplicaFetchSessions {
         resolve(response)
       }
       const expire = (): void => {
-        respond({ partitions: [] })
+        // Send a delayed high watermark update now. Its own timer could fire between two fetches every time.
+        if (state.watermarkTimer !== undefined) this.#tryComplete(state, true)
+        if (state.delayed === delayed) respond({ partitions: [] })
       }
       const { copyAfterMs } = request
       const acceptsAtMs = copyAfterMs === 0 ? 0 : clock.nowMs() + copyAfterMs
