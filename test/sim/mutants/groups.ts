@@ -63,9 +63,11 @@ export const groupMutants: readonly Mutant[] = [
     ...defaults,
     name: 'offsets expire while the group has members',
     file: `${group}/offsets.ts`,
-    find: 'if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })',
-    replacement: '',
-    firstSeed: 1122,
+    // Either of the two checks protects most groups, so the mutant skips both.
+    find: `if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })
+  const { groups, settings, topics } = view`,
+    replacement: 'const { groups, settings, topics } = view\n  if (false)',
+    firstSeed: 1212,
     seedCountMax: 10,
   },
   {

@@ -42,7 +42,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     file: state,
     find: '?? outOfOrder(append, next)',
     replacement: `?? { type: 'accept' }`,
-    firstSeed: 1007,
+    firstSeed: 1028,
     seedCountMax: 10,
   },
   {

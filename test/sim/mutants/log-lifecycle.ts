@@ -23,7 +23,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a timestamp in the future is not treated as the current time',
-    firstSeed: 12,
+    firstSeed: 1108,
     seedCountMax: 3,
     file: 'src/base/ages.ts',
     find: 'return Math.max(nowMs - entry.sinceMs, byWallMs)',
@@ -282,8 +282,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     name: 'DescribeLogDirs lists the old log of a move as a replica',
     file: 'src/engine/broker/handlers/admin/log-dirs.ts',
-    find: `||
-      directory.hasUnservedSource(row)`,
+    find: ' || directory.hasUnservedSource(id)',
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,

@@ -136,8 +136,11 @@ export const tieredMutants: readonly Mutant[] = [
   {
     name: 'a restore gets an acknowledgement for batches that the log rejected',
     file: 'src/engine/broker/handlers/admin/restore-records.ts',
-    find: 'appender.awaitCommit(hosted, appended, ',
-    replacement: 'appender.awaitCommit(hosted, { ...appended, endOffset: log.endOffset() }, ',
+    // The failed write also ends the leadership, so either check alone prevents the acknowledgement.
+    find: `appended, context.deadlineAtMs)
+  if (!isCommitted || hosted.state.leader() !== leader)`,
+    replacement: `{ ...appended, endOffset: log.endOffset() }, context.deadlineAtMs)
+  if (!isCommitted)`,
     scenario: 'tiered',
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/broker/storage/rejected-appends.test.ts',
