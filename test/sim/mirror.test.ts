@@ -29,3 +29,11 @@ test('the logs of a mirror are read only when no node is about to close them', a
   const { violations } = await runMirrorSeed({ seed: 179832960792905, host: openSimHost() })
   expect(violations).toEqual([])
 })
+
+test.each([
+  ['a diverged log of the right length', 179852722530123],
+  ['an empty log after a reassignment', 179852722530390],
+])('a replica with %s is checked only after it has caught up', async (_, seed) => {
+  const { violations } = await runMirrorSeed({ seed, host: openSimHost() })
+  expect(violations).toEqual([])
+})

@@ -108,18 +108,12 @@ function isSame(copy: Uint8Array, original: Uint8Array): boolean {
 }
 
 /**
- * Reads all replicas of a topic with full checksum verification, and returns true if one is corrupt. An ordinary read
+ * Reads the replicas with full checksum verification, and returns true if one is corrupt. An ordinary read
  * verifies only batch headers, and leaves a flipped bit in a record for the consumer's checksum to find.
  */
-export async function detectsCorruption(
-  cluster: Parameters<typeof replicasOf>[0],
-  topic: string,
-  partitionCount: number,
-): Promise<boolean> {
+export async function detectsCorruption(replicas: readonly HostedPartition[]): Promise<boolean> {
   try {
-    for (let partition = 0; partition < partitionCount; partition++)
-      for (const { log } of replicasOf(cluster, topic, partition))
-        await readBatches(log, log.endOffset(), true)
+    for (const { log } of replicas) await readBatches(log, log.endOffset(), true)
     return false
   } catch (cause) {
     if (cause instanceof StorageFault && cause.code === 'corrupt') return true

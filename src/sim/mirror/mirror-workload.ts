@@ -15,6 +15,7 @@ import { type Random } from '../../base/random.ts'
 import { type MirroredTopicStatus } from '../../core/api/mirrors.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
+import { type HostedPartition } from '../../engine/partitions/hosted-partition.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
@@ -172,7 +173,6 @@ export class MirrorWorkload implements ScenarioWorkload {
       if (topic !== undefined && lagging === undefined && isComplete) return topic
       throw new SluiceError('TIMED_OUT', JSON.stringify({ left: lagging, missing }))
     })
-    await this.#awaitReplicated(source.name, partitions.length)
     for (const { partition, state, endOffset = 0, message = '' } of partitions) {
       const log = (source.replaced ?? source.topic).logs[partition]
       if (log === undefined) continue
@@ -183,7 +183,7 @@ export class MirrorWorkload implements ScenarioWorkload {
         isStopped ? !isReplaced && !source.mayStop.has(log) : isReplaced || source.mustStop.has(log)
       )
         this.#report('M3', `orders-${partition} is ${state} ${message}`)
-      for (const hosted of replicasOf(this.#context.cluster, source.name, partition))
+      for (const hosted of await this.#awaitReplicated(source.name, partition))
         this.#violations.push(
           ...(await checkMirrorLog(hosted, log, {
             endOffset: isStopped ? hosted.log.endOffset() : endOffset,
@@ -213,14 +213,13 @@ export class MirrorWorkload implements ScenarioWorkload {
     const { partitions = [], areGroupsBehind = false } = status ?? {}
     if (isComplete && (areGroupsBehind || partitions.length !== topic.logs.length))
       this.#report('M1', `${name} was promoted as ${JSON.stringify(status)}`)
-    await this.#awaitReplicated(name, partitions.length)
     if (isComplete || status?.report !== undefined) await this.#checkConfig(source)
     const producer = this.#client.producer()
     for (const { partition, endOffset = 0, openTransactionCount } of partitions) {
       const log = topic.logs[partition]
       if (log === undefined) continue
       if (openTransactionCount > 0) this.#context.count('aborted by promotions')
-      for (const hosted of replicasOf(this.#context.cluster, name, partition))
+      for (const hosted of await this.#awaitReplicated(name, partition))
         this.#violations.push(
           ...checkProducerState(hosted),
           ...(await checkMirrorLog(hosted, log, { endOffset, isWhole: isComplete })),
@@ -276,25 +275,31 @@ export class MirrorWorkload implements ScenarioWorkload {
     }
   }
 
-  /** Waits until all replicas of a topic are online and have the same end offset. */
-  async #awaitReplicated(topic: string, partitionCount: number): Promise<void> {
+  /** Waits until all replicas of a partition are online and have the committed log, and returns them. */
+  async #awaitReplicated(topic: string, partition: number): Promise<readonly HostedPartition[]> {
     const { cluster, monitor, isStopping } = this.#context
-    const isReplicated = (_: unknown, partition: number): boolean => {
-      const replicas = replicasOf(cluster, topic, partition)
+    let replicas: readonly HostedPartition[] = []
+    const isReplicated = (): boolean => {
+      replicas = replicasOf(cluster, topic, partition)
       const end = monitor.highWatermarkOf(topic, partition)
+      // A diverged log can have the right length, so the replica must also know that its end is committed.
       const isDone = replicas.every(
-        ({ log, producers }) =>
-          log.endOffset() === end && producers.isCurrent() && log.corruptFrom() === undefined,
+        ({ log, producers, state }) =>
+          log.endOffset() === end &&
+          state.highWatermark() === end &&
+          producers.isCurrent() &&
+          log.corruptFrom() === undefined,
       )
       return isDone && replicas.length === replicas[0]?.state.registration()?.replicas.length
     }
     // Bits may have flipped in data that has not been read since. Reading it finds them, and the replica is rebuilt.
     do {
       await this.#until(
-        `the replicas of ${topic}`,
-        () => !isStopping() && Array.from({ length: partitionCount }).every(isReplicated),
+        `the replicas of ${topic}-${partition}`,
+        () => !isStopping() && isReplicated(),
       )
-    } while (await detectsCorruption(cluster, topic, partitionCount))
+    } while (await detectsCorruption(replicas))
+    return replicas
   }
 
   /** Retries a call until it succeeds. */
