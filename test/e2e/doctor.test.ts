@@ -10,6 +10,7 @@ import { apiVersionsApi, metadataApi } from '../../src/core/wire/schemas/cluster
 import { WireWriter } from '../../src/core/wire/writer.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
+import { freePort } from '../processes/free-port.ts'
 
 const servers: Server[] = []
 
@@ -82,9 +83,7 @@ test.each<[string, () => Server, string]>([
 })
 
 test('an advertised address with no listener is explained, with exit status 1', async () => {
-  const gone = createServer()
-  const gonePort = await portOf(gone)
-  gone.close()
+  const gonePort = await freePort()
   const port = await portOf(clusterAt('127.0.0.1', gonePort))
   const { status, stdout } = await sluice(['doctor', 'connect', `127.0.0.1:${port}`])
   expect(status).toBe(1)

@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { TestCluster } from '../../src/app/testkit/index.ts'
+import { freePort } from '../processes/free-port.ts'
 
 const root = new URL('../..', import.meta.url).pathname
 /** Returns the first code block of a page that contains this text. */
@@ -29,12 +30,12 @@ afterAll(async () => {
 })
 
 /** Writes a program to a file. Only the import paths and the bootstrap address differ from what a reader would run. */
-function programFile(program: string): string {
+function programFile(program: string, bootstrap = running.bootstrap): string {
   const file = join(mkdtempSync(join(directory, 'program-')), 'example.mts')
   const placed = program
     .replace("'sluice'", `'${root}/src/app/sdk/index.ts'`)
     .replace("'sluice/streams'", `'${root}/src/app/streams/index.ts'`)
-    .replace('127.0.0.1:7092', running.bootstrap)
+    .replace('127.0.0.1:7092', bootstrap)
   writeFileSync(file, placed)
   return file
 }
@@ -110,9 +111,7 @@ test('the earthquake example joins a stream with a table, and the price example 
 })
 
 test('without a cluster, the README’s program says what to do', async () => {
-  const file = programFile(firstProgram)
-  await running.close()
-  const [, stderr] = await outputOf(file)
+  const [, stderr] = await outputOf(programFile(firstProgram, `127.0.0.1:${await freePort()}`))
   const advice =
     /no broker responded at .*: check the address, or start a cluster: npx sluice cluster up/
   const [warning = '', ...others] = stderr.split('\n')

@@ -1,11 +1,12 @@
 /** Finds a free TCP port for a test. */
-import { createServer } from 'node:net'
+import { planNodes } from '../../src/app/local-cluster/plan.ts'
 
-/** Returns a loopback port that was free a moment ago. Another process may take it before the caller does. */
+/**
+ * Returns a loopback port that has no listener, and that no concurrent test can take. It is reserved like the ports of
+ * a local cluster, outside the ephemeral range: the kernel gives a closed ephemeral port to the next listener on port 0.
+ */
 export async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const address = server.address()
-  await new Promise((resolve) => server.close(resolve))
-  return typeof address === 'object' && address !== null ? address.port : 0
+  const [node] = await planNodes({ nodeCount: 1, isSplit: false, ports: 'auto' })
+  if (node === undefined) throw new Error('the plan has no node')
+  return node.ports.http
 }

@@ -1,6 +1,6 @@
 /** Test fixtures that open a listener and a channel over real sockets on a free port. */
 import { once } from 'node:events'
-import { createServer, type Server } from 'node:net'
+import { type Server } from 'node:net'
 import { type ApiName, type Apis } from '../../../../src/core/api/apis.ts'
 import { type Outcome, reject } from '../../../../src/core/api/error-code.ts'
 import { type Hello } from '../../../../src/core/api/hello.ts'
@@ -234,13 +234,4 @@ export async function listenOn(server: Server, port: number): Promise<number> {
   await once(server, 'listening')
   const address = server.address()
   return typeof address === 'object' && address !== null ? address.port : 0
-}
-
-/** Returns a port that has no listener. */
-export async function freePort(): Promise<number> {
-  const server = createServer()
-  const port = await listenOn(server, 0)
-  server.close()
-  await once(server, 'close')
-  return port
 }

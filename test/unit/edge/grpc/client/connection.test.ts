@@ -3,11 +3,11 @@ import { createServer } from 'node:net'
 import { expect, test } from 'vitest'
 import { reject } from '../../../../../src/core/api/error-code.ts'
 import { GrpcTransport } from '../../../../../src/edge/grpc/client/transport.ts'
+import { freePort } from '../../../../processes/free-port.ts'
 import {
   connect,
   deferred,
   faultCodeOf,
-  freePort,
   hangingHandlers,
   listenOn,
   pair,
