@@ -25,6 +25,7 @@ import { encodeEntry, type Entry, type Sender, type Timing } from './entry.ts'
 import { scheduleKey } from './records.ts'
 import { describeSchedule, occurrenceOf, repeatOf, withRepeat } from './repeating.ts'
 import { type Round } from './round.ts'
+import { jumpConfirmMs } from './schedule-clock.ts'
 import { occurrenceAfter } from './timing.ts'
 
 /** Returns the rejection of a request that is invalid whatever the partition stores. */
@@ -125,6 +126,8 @@ function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outco
   if (!target.ok) return target
   const old = before?.repeat
   const timing = timingOf(definition, old?.timing, round.now.acceptedMs)
+  const jump = timing === old?.timing ? undefined : rejectDuringClockJump(round)
+  if (jump !== undefined) return jump
   const next = nextOccurrence(round, timing, old?.lastAtMs)
   if (!next.ok) return next
   const keepsNext = old !== undefined && (timing === old.timing || old.nextAtMs === undefined)
@@ -167,7 +170,7 @@ function withPause(round: Round, schedule: Entry, isPaused: boolean): Outcome<En
   const repeat = repeatOf(schedule)
   if (isPaused === (repeat.nextAtMs === undefined)) return { ok: true, value: schedule }
   if (isPaused) return { ok: true, value: withRepeat(schedule, { ...repeat, nextAtMs: undefined }) }
-  const next = nextOccurrence(round, repeat.timing, repeat.lastAtMs)
+  const next = rejectDuringClockJump(round) ?? nextOccurrence(round, repeat.timing, repeat.lastAtMs)
   return next.ok
     ? { ok: true, value: withRepeat(schedule, { ...repeat, nextAtMs: next.value }) }
     : next
@@ -179,6 +182,17 @@ function withPause(round: Round, schedule: Entry, isPaused: boolean): Outcome<En
  */
 function nextOccurrence({ now }: Round, timing: Timing, lastAtMs = 0): Outcome<number> {
   return occurrenceAfter(timing, Math.max(now.acceptedMs, lastAtMs))
+}
+
+/**
+ * A schedule cannot start until a large backward jump is accepted or corrected. If it started from the old time and the
+ * jump lasted, its first occurrence would be late by the size of the jump.
+ */
+function rejectDuringClockJump({ now }: Round): Rejection | undefined {
+  const jumpMs = now.acceptedMs - now.timeOfDayMs
+  if (jumpMs <= jumpConfirmMs) return undefined
+  const message = `the broker’s clock was set back by ${Math.round(jumpMs / 1000)} s, so a schedule cannot start yet: retry in ${jumpConfirmMs / 1000} s`
+  return reject('NOT_READY', message)
 }
 
 /** Another caller alone is no change, unless the schedule is blocked: its owner may have lost a permission. */

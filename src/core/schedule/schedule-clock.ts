@@ -1,8 +1,9 @@
 /**
  * The two clocks that determine when the records of one `__scheduled` partition are due, as tracked by one replica.
  *
- * - Wall-clock time, for `deliverAtMs`. A backward jump takes effect immediately. A forward jump takes effect only
- *   after 30 s, because a delivery cannot be undone. All replicas on a broker share this clock.
+ * - Wall-clock time, for `deliverAtMs`. A backward jump delays deliveries immediately, but affects the start of a
+ *   schedule only after 30 s. A forward jump takes effect only after 30 s, because a delivery cannot be undone. All
+ *   replicas on a broker share this clock.
  * - Elapsed time, for `delayMs`. It follows the monotonic clock, so wall-clock jumps do not affect it. The leader
  *   periodically writes it to the log as a stamp, and followers synchronize to those stamps. Only a replica that has
  *   not seen a stamp arrive, such as after a restart, uses the wall clock to estimate the age of the last one.
@@ -15,7 +16,7 @@ import { type ClockStamp } from './records.ts'
 /** A clock adjustment up to this size does not count as a jump. */
 export const stepMsMax = 1000
 /** A jump is accepted once it has persisted for this long. */
-const jumpConfirmMs = 30_000
+export const jumpConfirmMs = 30_000
 
 /**
  * A broker's wall-clock time without the jumps that are not yet accepted. It is tracked from the start of the broker,

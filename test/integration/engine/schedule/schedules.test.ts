@@ -141,6 +141,37 @@ test.each([
   },
 )
 
+test.each(['created', 'changed', 'resumed'])(
+  'a schedule that is %s just after the clock was set back an hour follows the new time',
+  async (action) => {
+    await onSchedule(1, async ({ client, arrivals, sleep, setClocks }) => {
+      const { schedules } = client.admin
+      const cron = { cron: '* * * * * *', value: 'x' }
+      await client.admin.createTopic('other')
+      await schedules.upsert('other', 'a', { everyMs: 86_400_000, value: 'x' })
+      if (action !== 'created')
+        await schedules.upsert('jobs', 'a', { everyMs: 86_400_000, value: 'x' })
+      if (action === 'resumed') {
+        await schedules.pause('jobs', 'a')
+        await schedules.upsert('jobs', 'a', cron)
+      }
+      setClocks(-3_600_000)
+      await sleep(2000)
+      const start = async (timeoutMs: number) =>
+        action === 'resumed'
+          ? schedules.resume('jobs', 'a', { timeoutMs })
+          : schedules.upsert('jobs', 'a', everySecond, { timeoutMs })
+      await expect(start(2000)).rejects.toThrow('clock was set back by 3600 s')
+      expect(
+        await schedules.upsert('other', 'a', { everyMs: 86_400_000, value: 'x' }),
+      ).toMatchObject({ outcome: 'unchanged' })
+      await start(60_000)
+      await sleep(2500)
+      expect(arrivals.length).toBeGreaterThanOrEqual(2)
+    })
+  },
+)
+
 test('a schedule that is created after the clock has been set back for 30 s follows that clock', async () => {
   await onSchedule(1, async ({ client, arrivals, sleep, setClocks }) => {
     setClocks(-3_600_000)
