@@ -145,7 +145,7 @@ const shareProgress = shape({
   /** The share-partition start offset. All earlier records are complete. */
   startOffset: offset,
   leaderEpoch: epoch,
-  /** The partition's end offset. This and `lag` are absent if the leader did not report it. */
+  /** The partition's end offset. This and `lag` are absent unless the leader reported both ends of the log. */
   endOffset: optional(offset),
   /** Records that are not complete, including those in flight. */
   lag: optional(count),

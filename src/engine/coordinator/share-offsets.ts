@@ -101,7 +101,12 @@ export class ShareOffsets {
     ])
     const partitions = states.map((state) => {
       const key = partitionKey(state)
-      return progressOf(state, { start: starts.get(key) ?? 0, end: ends.get(key) })
+      const start = starts.get(key)
+      // Without the log start offset, the lag would include deleted records.
+      return progressOf(
+        state,
+        start === undefined ? { start: 0, end: undefined } : { start, end: ends.get(key) },
+      )
     })
     return { ok: true, value: { partitions } }
   }
