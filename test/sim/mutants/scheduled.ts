@@ -150,6 +150,7 @@ export const scheduledMutants: readonly Mutant[] = [
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'this.#resolvedTime.deliverable(entries)',
     replacement: 'entries',
+    stagedIn: 'test/integration/engine/schedule/deduplication.test.ts',
   },
   {
     ...defaults,

@@ -4,6 +4,27 @@ import { acl, onSchedule, secured } from './schedule-fixture.ts'
 
 const dayMs = 86_400_000
 
+test('an acknowledged replacement behind a backlog prevents the delivery of the record that it replaces', async () => {
+  await onSchedule(1, async ({ producer, sleep, setClocks, wallMs, values }) => {
+    const id = { deduplicationId: 'a', ifPending: 'replace' } as const
+    await producer.send('jobs', { value: 'old', deliverAtMs: wallMs() + 2000, ...id })
+    await sleep(500)
+    // Correcting the clock later makes the old record due at once, while the backlog is still unresolved.
+    setClocks(-20_000)
+    await sleep(3000)
+    const backlog = Array.from({ length: 8000 }, (_, at) => ({
+      value: '',
+      delayMs: dayMs,
+      deduplicationId: String(at),
+    }))
+    await producer.sendMany('jobs', [...backlog, { value: 'new', delayMs: 500, ...id }])
+    await producer.flush()
+    setClocks(0)
+    await sleep(5000)
+    expect(values()).toEqual(['new'])
+  })
+})
+
 test('an ID keeps or replaces the pending record, cancels it, and is free again afterwards', async () => {
   await onSchedule(
     1,
