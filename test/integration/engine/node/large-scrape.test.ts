@@ -45,3 +45,14 @@ test('a scrape reports every partition without visiting all of them in one turn 
     { watch: { inspect: endTurn } },
   )
 })
+
+test('a scrape reports the lag of a group in every partition of a wide topic', async () => {
+  await onCluster(1, async ({ cluster, newClient }) => {
+    await using client = newClient()
+    await client.admin.createTopic('wide', { partitions: partitionCount })
+    await client.admin.groups.resetOffsets('billing', 'earliest', { topic: 'wide' })
+    const metrics = await present(cluster.nodes[0]?.node, 'the node').metrics()
+    const lags = metrics.find(({ name }) => name === 'kafka_consumergroup_lag')
+    expect(lags?.samples).toHaveLength(partitionCount)
+  })
+})
