@@ -10,12 +10,12 @@ const partition = partitionIndex(0)
 
 test('the lag excludes deleted records, and is absent if the log start offset is unavailable', async () => {
   let failsEarliest = false
-  const between: Interceptor = async (api, forward, request) => {
+  const interceptor: Interceptor = async (api, forward, request) => {
     if (failsEarliest && api === 'list-offsets' && JSON.stringify(request).includes('earliest'))
       throw new TransportFault('disconnected', 'the connection is reset')
     return forward()
   }
-  const play = async (fixture: BrokerFixture): Promise<void> => {
+  const scenario = async (fixture: BrokerFixture): Promise<void> => {
     await fixture.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
     await fixture.sleep(500)
     const created = await Promise.all(
@@ -28,8 +28,9 @@ test('the lag excludes deleted records, and is absent if the log start offset is
     const topicId = await fixture.topic('jobs', [leader])
     await fixture.produce(leader, topicId, { values: ['0', '1', '2'] })
     const partitions = [{ topicId, partition, startOffset: offset(0) }]
-    while (!(await fixture.request(coordinator, 'alter-share-offsets', { groupId, partitions })).ok)
-      await fixture.sleep(50)
+    expect(
+      await fixture.request(coordinator, 'alter-share-offsets', { groupId, partitions }),
+    ).toMatchObject({ ok: true })
     await fixture.request(leader, 'delete-records', {
       partitions: [{ topicId, partition, before: offset(2) }],
       waitMsMax: 5000,
@@ -46,8 +47,8 @@ test('the lag excludes deleted records, and is absent if the log start offset is
     'offsets.topic.num.partitions': '1',
     'share.coordinator.state.topic.num.partitions': '1',
   }
-  await withBrokers(2, play, settings, (_, __, ports) => ({
+  await withBrokers(2, scenario, settings, (_, __, ports) => ({
     ...ports,
-    transport: interceptedTransport(ports.transport, between),
+    transport: interceptedTransport(ports.transport, interceptor),
   }))
 })
