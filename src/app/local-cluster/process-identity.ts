@@ -66,10 +66,12 @@ function observeInProc(pid: number): ObservedProcess | undefined {
   } catch {
     return undefined
   }
-  // Field 2 is the name, which may contain spaces and parentheses. Field 3 is the state and field 22 the start time.
+  // Field 2 is the name, which may contain spaces and parentheses. Field 3 is the state, field 20 the number of
+  // threads and field 22 the start time.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   const [state = 'Z'] = fields
-  if (state === 'Z' || state === 'X') return undefined
+  // The state is that of the main thread. The process holds its file locks and ports until its last thread has exited.
+  if (state === 'X' || (state === 'Z' && Number(fields[17] ?? 0) <= 1)) return undefined
   return { birth: `ticks:${fields[19] ?? ''}`, isPaused: state === 'T' }
 }
 
