@@ -52,6 +52,7 @@ export const releases: readonly Release[] = [
   { name: 'a07948d3', jobs: allJobs, level: 5, set: small },
   { name: 'a8d63adc', jobs: allJobs, level: 5, set: small },
   { name: '0b0817f1', jobs: allJobs, level: 5, set: small },
+  { name: '32781f14', jobs: allJobs, level: 5, set: small },
 ]
 
 export const lastRelease = present(releases.at(-1), 'a release')
