@@ -14,6 +14,7 @@ import {
 import { requireLevel } from '../../core/metadata/features.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
+import { Backoff } from '../runtime/backoff.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type StoredSeries } from '../tiered/stored-series.ts'
 import {
@@ -37,17 +38,20 @@ const sweepIntervalMsMax = 3_600_000
 export class BackupManager {
   readonly participant: BackupParticipant
   readonly #deps: BackupDeps
+  readonly #backoff: Backoff
   /** The wall-clock time of the newest known restore point. */
   #newestAtMs: number | undefined
   /** When this broker found backups enabled (monotonic clock). */
   #enabledAtMs: number | undefined
   #checkedAtMs = -Infinity
-  #failureCount = 0
+  /** The delay before the next check. Undefined unless the last one failed. */
+  #retryMs: number | undefined
   #sweptAtMs = -Infinity
   #isSweeping = false
 
   constructor(deps: BackupDeps) {
     this.#deps = deps
+    this.#backoff = new Backoff({ initialMs: retryMsMin, maxMs: checkMsMax }, deps.ports.entropy)
     this.participant = new BackupParticipant(deps)
   }
 
@@ -82,10 +86,7 @@ export class BackupManager {
   #isCheckDue(): boolean {
     const idleMs = this.#deps.ports.clock.nowMs() - this.#checkedAtMs
     const idleMsMax = Math.min(checkMsMax, this.#intervalMs())
-    if (this.#failureCount > 0)
-      return (
-        idleMs >= Math.min(checkMsMax, retryMsMin * 2 ** (this.#failureCount - 1), 4 * idleMsMax)
-      )
+    if (this.#retryMs !== undefined) return idleMs >= Math.min(this.#retryMs, 4 * idleMsMax)
     return idleMs >= idleMsMax || (this.#isCoordinator() && this.#isPointDue())
   }
 
@@ -93,13 +94,15 @@ export class BackupManager {
     const { clock, telemetry } = this.#deps.ports
     try {
       await this.#check()
-      this.#failureCount = 0
+      this.#backoff.reset()
+      this.#retryMs = undefined
     } catch (cause) {
       const reason = reasonOf(cause)
-      this.#failureCount += 1
+      this.#retryMs = this.#backoff.nextMs()
+      const attemptCount = this.#backoff.failureCount
       // Any leader change fails an attempt, so only a repeated failure deserves attention.
-      const level = this.#failureCount > 1 ? 'warn' : 'info'
-      telemetry.log(level, 'restore-point-failed', { attemptCount: this.#failureCount, reason })
+      const level = attemptCount > 1 ? 'warn' : 'info'
+      telemetry.log(level, 'restore-point-failed', { attemptCount, reason })
     }
     this.#checkedAtMs = clock.nowMs()
   }
