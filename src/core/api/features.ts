@@ -57,4 +57,4 @@ export type UpdateFeaturesRequest = Value<typeof updateFeatures.request>
 export type UpdateFeaturesResponse = Value<typeof updateFeatures.response>
 
 /** The highest `metadata.version` of this build. A new cluster starts at it, and at the first level of other features. */
-export const metadataVersionMax = 5
+export const metadataVersionMax = 6

@@ -34,6 +34,12 @@ export const extensionsLevel = 4
  */
 export const schedulesLevel = 5
 
+/**
+ * Enables partial restore points, which older builds cannot read, and the origins of restored and mirrored topics, which
+ * they would ignore.
+ */
+export const continuityLevel = 6
+
 /** Builds that support this level serve consumers as followers (KIP-392), whichever level is finalized. */
 const followerReadsLevel = 5
 

@@ -11,7 +11,7 @@ function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerReque
     clusterId: clusterId(idOf('cluster')),
     incarnationId: incarnationId(idOf('life')),
     endpoints: [{ listener: 'CLIENT', host: 'h', port: 1 }],
-    features: [{ name: 'metadata.version', min: 1, max: 5 }],
+    features: [{ name: 'metadata.version', min: 1, max: 6 }],
     directories: [
       {
         directoryId: idOf('dir') as never,
@@ -43,7 +43,7 @@ test('a wrong cluster ID, missing directories or listeners, and an unsupported v
   expect(codeOf({ clusterId: clusterId(idOf('other')) })).toBe('INCONSISTENT_CLUSTER_ID')
   expect(codeOf({ directories: [] })).toBe('INVALID_REQUEST')
   expect(codeOf({ endpoints: [] })).toBe('INVALID_REQUEST')
-  expect(codeOf({ features: [{ name: 'metadata.version', min: 6, max: 7 }] })).toBe(
+  expect(codeOf({ features: [{ name: 'metadata.version', min: 7, max: 8 }] })).toBe(
     'UNSUPPORTED_VERSION',
   )
 })
