@@ -1,6 +1,6 @@
 /** Writes a cluster's state as the file of `sluice apply`. The output is sorted, so that exports can be compared. */
 import { aclKey, clusterName } from '../../core/security/acl.ts'
-import { isOperationalKey, ownedTopics, type State } from './plan.ts'
+import { isOperationalKey, ownershipOf, type State } from './plan.ts'
 import { aclFields, labelOf } from './spec.ts'
 
 function sorted<T>(items: readonly T[], keyOf: (item: T) => string): readonly T[] {
@@ -18,8 +18,11 @@ export function exportState(state: State): object {
   )
   const byName = (wanted: string): Map<string, object> =>
     new Map(configs.filter(({ type }) => type === wanted).map(({ name, values }) => [name, values]))
-  const [owned, topicConfigs] = [ownedTopics(state), byName('topic')]
-  const topics = sorted(state.topics, ({ name }) => name).filter(({ name }) => !owned.has(name))
+  const ownership = ownershipOf(state)
+  const topicConfigs = byName('topic')
+  const topics = sorted(state.topics, ({ name }) => name).filter(
+    ({ name }) => !ownership.isManaged(name),
+  )
   const acls = sorted(state.acls, aclKey).map(
     ({ principal, operation, resourceType, name, patternType, host, permission }) => ({
       principal,

@@ -5,6 +5,9 @@ import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { type DescribeResourcesResponse } from '../../core/api/describe-resources.ts'
 import { topicMarkerSetting } from '../../core/config/settings/remote-settings.ts'
 import { validateAcl } from '../../core/controller/security/validate-acl.ts'
+import { type GroupFacts } from '../../core/ownership/evidence.ts'
+import { deadLetterKey } from '../../core/ownership/names.ts'
+import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
 import { AclIndex } from '../../core/security/acl-index.ts'
 import { type Acl, aclKey, requestOperations } from '../../core/security/acl.ts'
 import { type ConfigSpec, labelOf, sectionOf, type Spec } from './spec.ts'
@@ -14,6 +17,8 @@ export interface State extends DescribeResourcesResponse {
   /** `isCurrent`: the user has the password that the file refers to. */
   readonly users: readonly { readonly name: string; readonly isCurrent: boolean }[]
   readonly acls: readonly Acl[]
+  /** Undefined if a broker did not list its groups. */
+  readonly groups: readonly GroupFacts[] | undefined
 }
 
 type Action =
@@ -29,8 +34,6 @@ type Action =
 /** `text` has one line per difference, which starts with `+`, `~` or `-`. */
 export type Change = Action & { readonly line: number; readonly text: readonly string[] }
 
-export const deadLetterKey = 'errors.deadletterqueue.topic.name'
-
 /** Settings that reassignments, drains and the controller maintain. They are neither exported nor pruned. */
 export function isOperationalKey(key: string): boolean {
   return (
@@ -40,22 +43,18 @@ export function isOperationalKey(key: string): boolean {
   )
 }
 
-/** The topics that brokers, mirrors, queues and Streams applications create. They are neither exported nor pruned. */
-export function ownedTopics({ topics }: State): ReadonlySet<string> {
-  const names = new Set(topics.map(({ name }) => name))
-  const owned = topics.filter(({ name, isMirror }) => {
-    // A foreign-key join has a pair of topics.
-    const join = /^(.+)-(subscriptions|answers)$/.exec(name)?.[1]
-    if (join !== undefined && names.has(`${join}-subscriptions`) && names.has(`${join}-answers`))
-      return true
-    return (
-      isMirror ||
-      /^__|^_schemas$|\..+\.retry$|\.settled$|-(changelog|repartition|subscription-(registration|response)-topic)$/.test(
-        name,
-      )
-    )
+/** Managed topics are neither exported nor pruned on their own. */
+export function ownershipOf({ topics, configs, groups, auditTopic }: State): TopicOwnership {
+  const stored = new Map(configs.map(({ resource, values }) => [labelOf(resource), values]))
+  return new TopicOwnership({
+    topics: topics.map(({ name, isMirror }) => ({
+      name,
+      isMirror,
+      configs: stored.get(labelOf({ type: 'topic', name })) ?? {},
+    })),
+    groups,
+    auditTopic,
   })
-  return new Set(owned.map(({ name }) => name))
 }
 
 /** Throws for a difference that no change can remove. */
@@ -177,7 +176,6 @@ function planDeletions(spec: Spec, state: State): readonly Change[] {
     if (line !== undefined) changes.push({ ...action, line, text: [`- ${what}`] })
   }
   const kept = new Set([
-    ...ownedTopics(state),
     state.auditTopic,
     ...spec.configs.flatMap(({ resource }) => (resource.type === 'topic' ? resource.name : [])),
     ...(spec.sections.has('groups') ? spec.configs : state.configs).map(
@@ -189,8 +187,13 @@ function planDeletions(spec: Spec, state: State): readonly Change[] {
     ['_*', ...spec.keepTopics].some((one) =>
       one.endsWith('*') ? name.startsWith(one.slice(0, -1)) : one === name,
     )
+  const ownership = ownershipOf(state)
+  const pruned = ownership.deletedWith(
+    state.topics.flatMap(({ name }) => (isKept(name) || ownership.isManaged(name) ? [] : name)),
+    isKept,
+  )
   for (const { name, id } of state.topics)
-    if (!isKept(name))
+    if (pruned.has(name))
       add('topics', { type: 'delete-topic', name }, `topic ${name} and its records (ID ${id})`)
   const users = new Set(spec.users.map(({ name }) => name))
   for (const { name } of state.users)

@@ -3,14 +3,16 @@ import { present } from '../../base/assert.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type AnyBrokerApi } from '../../core/api/operations.ts'
+import { deadLetterKey } from '../../core/ownership/names.ts'
 import { clusterName } from '../../core/security/acl.ts'
 import { credentialOf, scramMechanisms } from '../../core/security/scram.ts'
 import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
+import { listGroupFacts } from '../../engine/client/admin/group-facts.ts'
 import { deadlineOf } from '../../engine/client/cluster/deadline.ts'
 import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
 import { CommandError, describeFailure } from '../operations/failure.ts'
 import { type Client } from '../sdk/client.ts'
-import { type Change, deadLetterKey, type State } from './plan.ts'
+import { type Change, type State } from './plan.ts'
 import { type Spec, type UserSpec } from './spec.ts'
 import { lineError } from './yaml-tree.ts'
 
@@ -64,6 +66,7 @@ export class Reconciler {
       ...described,
       users,
       acls: wants('acls') && described.hasAuthorizer ? await admin.acls.list() : [],
+      groups: wants('topics') ? await listGroupFacts(this.#client, this.#timeoutMs) : undefined,
     }
   }
 

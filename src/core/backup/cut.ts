@@ -18,13 +18,11 @@
  */
 import { partitionIndex } from '../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../api/backup.ts'
-import { isInternalTopic, scheduledTopic } from '../api/internal-topics.ts'
+import { scheduledTopic } from '../api/internal-topics.ts'
 import { schemasTopic } from '../api/schemas.ts'
-import { ownTopics } from '../client/own-topics.ts'
-import { topicResource } from '../config/effective-config.ts'
-import { restoreKey } from '../config/settings/remote-settings.ts'
-import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
+import { type TopicImage } from '../metadata/image/image.ts'
 import { partitionKey } from '../replica/fetch-session.ts'
+import { type CutTopics } from './selection.ts'
 
 export type CutStep = BackupStepRequest['step']
 
@@ -38,40 +36,10 @@ export const cutSteps: readonly CutStep[] = [
   'resume',
 ]
 
-/** The topics that take part in a cut. */
-export interface CutTopics {
-  /** The topics whose records are copied. */
-  readonly copied: readonly TopicImage[]
-  /** The coordinators' topics, whose state is read instead. */
-  readonly coordinators: readonly TopicImage[]
-}
-
 /** Returns the step in which the end offsets of a topic are read. */
 export function samplingStep(topicName: string): CutStep {
   if (topicName === scheduledTopic) return 'scheduled'
   return topicName === schemasTopic ? 'resume' : 'topics'
-}
-
-/**
- * Selects the topics that match, except those that are being restored. The internal topics of a Streams application
- * are selected together, because changelogs without their repartition topics would give wrong results without an error.
- */
-export function cutTopics(image: MetadataImage, matches: (name: string) => boolean): CutTopics {
-  const all = [...image.topics.values()]
-  const names = all.map(({ name }) => name).filter((name) => !isInternalTopic(name))
-  const selected = new Set(names.filter((name) => matches(name)))
-  for (const name of selected.size < names.length ? names : []) {
-    const id = /^(.+)-tasks$/.exec(name)?.[1]
-    const own = id === undefined ? [] : ownTopics({ id }, [], names)
-    if (own.some((each) => selected.has(each))) for (const each of own) selected.add(each)
-  }
-  selected.add(scheduledTopic).add(schemasTopic)
-  const isRestoring = (name: string): boolean =>
-    image.configs.get(topicResource(name))?.[restoreKey] !== undefined
-  return {
-    copied: all.filter(({ name }) => selected.has(name) && !isRestoring(name)),
-    coordinators: all.filter(({ name }) => isInternalTopic(name) && name !== scheduledTopic),
-  }
 }
 
 /** Returns the name of a partition without a leader, which makes a cut impossible. */

@@ -71,11 +71,6 @@ export class Topology {
   }
 }
 
-/** Returns the name of a store's changelog topic. */
-export function changelogTopic(applicationId: string, store: Pick<StoreSpec, 'name'>): string {
-  return `${applicationId}-${store.name}-changelog`
-}
-
 function createSubtopology(
   id: number,
   nodes: readonly GraphNode[],

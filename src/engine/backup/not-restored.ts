@@ -4,8 +4,8 @@
  */
 import { isInternalTopic, scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
+import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
 import { countedKinds, type Inventory } from '../../core/tiered/inventory.ts'
-import { idsOverlap, ownTopics } from '../../core/client/own-topics.ts'
 import { type Admin } from '../client/admin/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
@@ -206,18 +206,20 @@ function absentTopics(
     readonly hasSchemas: boolean
   },
 ): readonly NotRestored[] {
-  const allNames = topics.map(({ name }) => name)
+  const ownership = new TopicOwnership({
+    topics: topics.map(({ name }) => ({ name })),
+    groups: [...groups].map((id) => ({ id })),
+  })
   const remaining = new Map(absent.map((topic) => [topic.name, topic]))
   const found: NotRestored[] = []
   for (const group of groups) {
-    const others = [...groups].filter((id) => idsOverlap(id, group)).map((id) => ({ id }))
-    const own = ownTopics({ id: group }, others, allNames).filter((name) => remaining.has(name))
+    const own = ownership.applicationTopics(group).filter((name) => remaining.has(name))
     for (const name of own) remaining.delete(name)
     found.push(
       ...listing(
         'streams-state',
         `Streams application ${group} has its offsets back, but not the state in`,
-        own.filter((name) => name !== `${group}-tasks`),
+        own.filter((name) => ownership.ownerOf(name)?.role !== 'tasks'),
         `Before you start it, make it rebuild its state from its input: sluice streams reset ${group}`,
       ),
     )

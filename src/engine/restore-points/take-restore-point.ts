@@ -5,15 +5,10 @@
 import { present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../../core/api/backup.ts'
-import {
-  type CutStep,
-  cutSteps,
-  cutTopics,
-  findLeaderless,
-  findUncovered,
-} from '../../core/backup/cut.ts'
+import { type CutStep, cutSteps, findLeaderless, findUncovered } from '../../core/backup/cut.ts'
 import { encodeDocument } from '../../core/backup/json-codec.ts'
 import { credentialsOf, pointDocumentOf } from '../../core/backup/restore-point.ts'
+import { cutTopics, withCompanionNames } from '../../core/backup/selection.ts'
 import { nextSequence, type PointEntry, pointEntryOf, withPoint } from '../../core/backup/series.ts'
 import { parseBackupTopics } from '../../core/config/backup-topics.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
@@ -45,8 +40,8 @@ export async function takeRestorePoint(
   if (leaderless !== undefined) throw new AttemptFailure(`${leaderless} has no leader`)
   await requireStore(deps).ensureChecked()
   const [sequence, atMs] = [nextSequence(head.points), ports.clock.wallMs()]
-  const plan = { attemptId: ports.entropy.uuid(), ...series.location, sequence, topics }
-  const brokers = new Brokers(deps, plan)
+  const plan = { attemptId: ports.entropy.uuid(), ...series.location, sequence }
+  const brokers = new Brokers(deps, { ...plan, topics: withCompanionNames(before, topics) })
   try {
     let responses: readonly BackupStepResponse[] = []
     for (const step of cutSteps) responses = await brokers.perform(step)

@@ -4,10 +4,10 @@
  * `deliverNow` standing in for the hour.
  */
 import { textOf } from '../../base/bytes.ts'
+import { defaultRetryTopic } from '../../core/ownership/names.ts'
 import { contentChecksum, readDeadLetter } from '../../core/record/dead-letter-headers.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
-import { defaultRetryTopic } from '../../engine/client/queue/retry-topic.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { RetryChecker } from '../checker/retry-checker.ts'

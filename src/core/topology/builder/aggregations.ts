@@ -4,6 +4,7 @@
  */
 import { copyWith } from '../../../base/deep-copy.ts'
 import { windowedSerde, type Serde, type Windowed } from '../../../base/serde.ts'
+import { internalName } from '../../ownership/names.ts'
 import { storeNameOf, type GraphNode } from '../graph.ts'
 import { type Operator } from '../operator.ts'
 import { aggregate, type Aggregation } from '../operators/aggregate.ts'
@@ -62,7 +63,7 @@ export function aggregateInputs<K, A, O extends AggregateOptions<A>>(
   }
   const isShared = inputs.length > 1
   const streams = inputs.map(({ plan }, at) => {
-    const topic = `${store}${isShared ? `-${at + 1}` : ''}-repartition`
+    const topic = internalName(`${store}${isShared ? `-${at + 1}` : ''}`, 'repartition')
     // A count only needs to know whether a value is present.
     const repartitioned = kind === 'count' ? { ...plan, value: presenceSerde } : plan
     return plan.isRekeyed

@@ -2,6 +2,7 @@
  * Implements `KGroupedTable`: count, reduce and aggregate over a regrouped table, always through a repartition topic.
  */
 import { int64Serde, type Serde } from '../../../base/serde.ts'
+import { internalName } from '../../ownership/names.ts'
 import { storeNameOf, type Graph, type GraphNode } from '../graph.ts'
 import { aggregateTable, changeSerde, type TableAggregation } from '../operators/table-aggregate.ts'
 import { materializablePlan, storesOf } from '../operators/table.ts'
@@ -99,7 +100,7 @@ export class GroupedTable<K, V> implements KGroupedTable<K, V> {
         isRekeyed: true,
         topics: [],
       },
-      { name: `${store}-repartition`, operator: name, needsKey: true },
+      { name: internalName(store, 'repartition'), operator: name, needsKey: true },
     )
     const value = requireSerde(options.value, name, 'values')
     const spec = tableStore(store, key, value)

@@ -4,6 +4,7 @@
  */
 import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
+import { internalName } from '../../ownership/names.ts'
 import { checkName, type GraphNode, storeNameOf } from '../graph.ts'
 import { joinStore, joinStreams, type JoinWindow } from '../operators/stream-join.ts'
 import { joinStreamTable, recordBuffer } from '../operators/stream-table-join.ts'
@@ -99,7 +100,7 @@ function withTable(
   }
   const plan = stream.isRekeyed
     ? addRepartition(stream, {
-        name: `${String(topicName)}-repartition`,
+        name: internalName(String(topicName), 'repartition'),
         operator: name,
         needsKey: !isLeft,
       })
@@ -144,7 +145,11 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
   const keepsUnmatchedLeft = kind !== 'join'
   const keepsUnmatchedRight = kind === 'outerJoin'
   const repartitionIfNeeded = (plan: Plan, side: string, needsKey: boolean): Plan => {
-    const topic = { name: `${store}-${side}-repartition`, operator: name, needsKey }
+    const topic = {
+      name: internalName(`${store}-${side}`, 'repartition'),
+      operator: name,
+      needsKey,
+    }
     return plan.isRekeyed ? addRepartition(plan, topic) : plan
   }
   const one = repartitionIfNeeded(left, 'left', !keepsUnmatchedLeft)

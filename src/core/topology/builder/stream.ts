@@ -1,6 +1,7 @@
 /** Implements `KStream`. Each method adds an operator to the graph and returns the resulting stream or table. */
 import { copyOf } from '../../../base/deep-copy.ts'
 import { type Serde } from '../../../base/serde.ts'
+import { internalName } from '../../ownership/names.ts'
 import { checkName } from '../graph.ts'
 import { type Operator } from '../operator.ts'
 import { type Present } from '../record.ts'
@@ -170,7 +171,7 @@ export class Stream<K, V> implements KStream<K, V> {
       )
     }
     const plan = { ...this.#plan, key: options.key ?? key, value: options.value ?? value }
-    const topic = { name: `${operator}-repartition`, operator, needsKey: true }
+    const topic = { name: internalName(operator, 'repartition'), operator, needsKey: true }
     return this.#dsl.stream(addRepartition(plan, { ...topic, partitionCount: options.partitions }))
   }
 
@@ -217,7 +218,7 @@ export class Stream<K, V> implements KStream<K, V> {
     const store = checkName(given, 'the store of a toTable')
     const stream = { ...this.#plan, key: options.key ?? this.#plan.key }
     const value = options.value ?? (this.#plan.value as Serde<Present<V>> | undefined) // the serde never sees a tombstone
-    const topic = { name: `${store}-repartition`, operator: name, needsKey: true }
+    const topic = { name: internalName(store, 'repartition'), operator: name, needsKey: true }
     const plan = stream.isRekeyed ? addRepartition(stream, topic) : stream
     const rows = materializablePlan({
       // If the table is materialized, `build` checks that both serdes are present.

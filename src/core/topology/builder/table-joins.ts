@@ -2,6 +2,7 @@
  * Adds table-table joins to the graph: primary-key joins, and foreign-key joins (KIP-213) with their subscription and
  * response topics.
  */
+import { internalName } from '../../ownership/names.ts'
 import { checkName, storeNameOf } from '../graph.ts'
 import {
   propagateRightChanges,
@@ -136,11 +137,11 @@ function foreignKeyJoin(
   const functions = [joiner, foreignKey]
 
   const subscriptionTopic = {
-    name: `${store}-subscriptions`,
+    name: internalName(store, 'subscriptions'),
     key: rightKey,
     value: subscriptionSerde<unknown>(key),
   }
-  const subscriptionSpec = subscriptionStore(`${store}-subscriptions`, key, rightKey)
+  const subscriptionSpec = subscriptionStore(internalName(store, 'subscriptions'), key, rightKey)
   const subscribeNode = graph.add(subscribe({ ...config, foreignKey, foreignKeySerde: rightKey }), {
     name: `${name}-subscribe`,
     parents: [left.node],
@@ -161,7 +162,8 @@ function foreignKeyJoin(
     parents: [right.node],
     stores: () => [subscriptionSpec],
   })
-  const responseTopic = { name: `${store}-answers`, key, value: responseSerde<unknown>(rightValue) }
+  const answers = internalName(store, 'answers')
+  const responseTopic = { name: answers, key, value: responseSerde<unknown>(rightValue) }
   const parents = [respondNode, rightChangeNode]
   addInternalSink(left, responseTopic, { operator: name, parents, isResponse: true })
   const resolveNode = graph.add(resolveResponses(config, leftView, joiner), {

@@ -5,6 +5,7 @@
  */
 import { textOf, utf8 } from '../../../base/bytes.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
+import { settledTopic, settledTopicConfigs } from '../../../core/ownership/names.ts'
 import { type ParsedDeadLetter, readDeadLetter } from '../../../core/record/dead-letter-headers.ts'
 import { requestAnyBroker, existingTopic } from '../cluster/request-any-broker.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
@@ -39,7 +40,7 @@ export class DeadLetterTopic {
   private constructor(deps: TopicReadDeps, topic: TopicDescription) {
     this.#deps = deps
     this.#topic = topic
-    this.#settledName = `${topic.name}.settled`
+    this.#settledName = settledTopic(topic.name)
   }
 
   /** Resolves with undefined if the topic does not exist. */
@@ -109,8 +110,7 @@ export class DeadLetterTopic {
    */
   async prepare(): Promise<void> {
     if (this.#settledTopicExists) return
-    const configs = { 'retention.ms': '-1', 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
-    const topics = [{ name: this.#settledName, partitionCount: 1, configs }]
+    const topics = [{ name: this.#settledName, partitionCount: 1, configs: settledTopicConfigs }]
     const { cluster, deadline } = this.#deps
     const request = { topics, validateOnly: false }
     const created = await requestAnyBroker(cluster, 'create-topics', request, {

@@ -5,9 +5,9 @@
  */
 import { retryQueueOf } from '../../../core/record/retry-headers.ts'
 import { commandLine } from '../../../base/command-line.ts'
+import { defaultRetryTopic } from '../../../core/ownership/names.ts'
 import { SluiceError } from '../errors.ts'
 import { rejectOption } from '../handler/options.ts'
-import { defaultRetryTopic } from '../queue/retry-topic.ts'
 import { type CallOptions } from '../records.ts'
 import { type GroupAdmin, type GroupDetail } from './group-admin.ts'
 import { readTopic, type TopicReadDeps } from './read-topic.ts'

@@ -3,6 +3,7 @@
  * keeps their metadata current until `release`, and creates the retry topic when it is first needed.
  */
 import { type TopicDescription } from '../../../core/api/metadata.ts'
+import { defaultRetryTopic } from '../../../core/ownership/names.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type Deadline } from '../cluster/deadline.ts'
@@ -12,7 +13,7 @@ import { SluiceError } from '../errors.ts'
 import { nameOf } from '../topic-handle.ts'
 import { needsRetryTopic } from './job-processor.ts'
 import { type QueueRunOptions } from './queue-options.ts'
-import { awaitRetryTopic, defaultRetryTopic, prepareRetryTopic } from './retry-topic.ts'
+import { awaitRetryTopic, prepareRetryTopic } from './retry-topic.ts'
 import { type SharedTopic } from './share-fetcher.ts'
 
 interface QueueSpec<K, V> extends SharedTopic<K, V> {

@@ -7,6 +7,7 @@ import { textOf, utf8 } from '../../../base/bytes.ts'
 import { epoch, offset, partitionIndex } from '../../../base/id.ts'
 import { type NewTopic } from '../../../core/api/cluster-admin.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
+import { retryTopicConfigs } from '../../../core/ownership/names.ts'
 import { nextOffset } from '../../../core/record/batch-header.ts'
 import { encodeBatch } from '../../../core/record/batch-writer.ts'
 import {
@@ -38,20 +39,10 @@ export interface OriginalRecord<K, V> {
 
 /** The retry header is `TOPIC-ID:PARTITION:OFFSET ATTEMPTS TIMESTAMP`. The first field is the record's ID. */
 const headerPattern = /^([\w-]{22}:(\d{1,9}):(\d{1,15})) (\d{1,9}) (-?\d{1,16})$/
-/**
- * The largest valid `max.message.bytes`. The limit of the queue's topic would be too low: a retry record has more
- * headers than its job, and a scheduled record is measured before compression.
- */
-const messageBytesMax = 67_108_864
 /** How often a worker looks for a retry topic that did not exist at its start. */
 const lookupIntervalMs = 30_000
 /** The interval while ACLs deny access, because brokers audit each denial. */
 const deniedLookupIntervalMs = 600_000
-
-/** The name of a queue's retry topic, unless `retry.topic` is set. */
-export function defaultRetryTopic(topic: string, group: string): string {
-  return `${topic}.${group}.retry`
-}
 
 /** The record to send to the retry topic. */
 export function retryOf<K, V>(
@@ -184,8 +175,7 @@ function retryTopicSpec(
     ),
     configs: {
       ...Object.fromEntries([...configs].filter(([key]) => copied.includes(key))),
-      'cleanup.policy': 'delete',
-      'max.message.bytes': String(messageBytesMax),
+      ...retryTopicConfigs,
       'retention.ms': String(limit('retention.ms')),
       'retention.bytes': String(Math.max(-1, bytes)),
     },

@@ -11,7 +11,8 @@ import {
   type TaskSets,
   type TopologySpec,
 } from '../../../core/api/streams-groups.ts'
-import { changelogTopic, type Topology } from '../../../core/topology/topology.ts'
+import { changelogTopic, repartitionTopicConfig } from '../../../core/ownership/names.ts'
+import { type Topology } from '../../../core/topology/topology.ts'
 import {
   type CoordinatorCallOptions,
   type CoordinatorClient,
@@ -23,7 +24,7 @@ import {
 } from '../../client/group/membership.ts'
 import { type ReportedOffsets } from './task-offset-tracker.ts'
 import { type PlannedTask } from '../plan/task-plan.ts'
-import { repartitionTopicConfig, changelogConfig } from '../plan/task-planner.ts'
+import { changelogConfig } from '../plan/task-planner.ts'
 
 /** The tasks assigned to one member, as indexes in the plan. */
 export interface TaskAssignment {

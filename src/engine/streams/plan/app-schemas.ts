@@ -3,8 +3,9 @@
  * under the subjects of their changelogs. An application whose store could not read its existing rows therefore fails
  * at startup, with an error that names the incompatible field.
  */
+import { changelogTopic } from '../../../core/ownership/names.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
-import { changelogTopic, type Topology } from '../../../core/topology/topology.ts'
+import { type Topology } from '../../../core/topology/topology.ts'
 import { subjectOf } from '../../../core/schema/wire-format.ts'
 import { type ClusterView } from '../../client/cluster/cluster-view.ts'
 import { schemaCacheOf } from '../../client/schemas/schema-cache.ts'

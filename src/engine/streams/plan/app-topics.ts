@@ -1,8 +1,8 @@
 /** Finds the internal topics of an application, for tools that do not have its topology. */
-import { idsOverlap, type KnownApplication, ownTopics } from '../../../core/client/own-topics.ts'
+import { idsOverlap } from '../../../core/ownership/streams-topics.ts'
+import { TopicOwnership } from '../../../core/ownership/topic-ownership.ts'
+import { readGroupFacts } from '../../client/admin/group-facts.ts'
 import { type ListOptions } from '../../client/cluster/request-all-brokers.ts'
-import { CoordinatorClient } from '../../client/cluster/coordinator-client.ts'
-import { errorOfRejection } from '../../client/errors.ts'
 import { type StreamsClient } from '../streams-options.ts'
 
 const describeTimeoutMs = 30_000
@@ -14,24 +14,17 @@ export async function findAppTopics(
   options: ListOptions = {},
 ): Promise<readonly string[]> {
   const { admin } = client
-  const [topics, groups] = await Promise.all([admin.listTopics(), admin.groups.list(options)])
-  const known = await Promise.all(
-    groups
-      .filter(({ groupId }) => groupId === applicationId || idsOverlap(groupId, applicationId))
-      .map(async ({ groupId: id, type }) => (type === 'streams' ? describe(client, id) : { id })),
-  )
-  return ownTopics(
-    known.find(({ id }) => id === applicationId) ?? { id: applicationId },
-    known.filter(({ id }) => id !== applicationId),
-    topics.map(({ name }) => name),
-  )
-}
-
-async function describe(client: StreamsClient, id: string): Promise<KnownApplication> {
   const cluster = client.connection()
-  const calls = new CoordinatorClient(cluster, { type: 'group', key: id })
+  const [topics, listed] = await Promise.all([admin.listTopics(), admin.groups.list(options)])
+  const related = listed.filter(
+    ({ groupId }) => groupId === applicationId || idsOverlap(groupId, applicationId),
+  )
   const atMs = cluster.ports.clock.nowMs() + describeTimeoutMs
-  const outcome = await calls.request('describe-groups', { groupIds: [id] }, { atMs })
-  if (!outcome.ok) throw errorOfRejection(outcome)
-  return { id, topology: outcome.value.groups[0]?.topology }
+  const known = await readGroupFacts(cluster, related, { atMs })
+  // The caller names the application, so its topics are found even after its group has expired.
+  const groups = known.some(({ id }) => id === applicationId)
+    ? known
+    : [...known, { id: applicationId }]
+  const ownership = new TopicOwnership({ topics: topics.map(({ name }) => ({ name })), groups })
+  return ownership.applicationTopics(applicationId)
 }

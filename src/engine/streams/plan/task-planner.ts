@@ -2,10 +2,17 @@
  * Plans a topology's tasks from the topics in the cluster, and creates the missing internal topics, like
  * `InternalTopicManager` in Kafka Streams. All processes of an application compute the same task list.
  */
+import {
+  applicationTopic,
+  changelogTopic,
+  repartitionTopicConfig,
+  tasksTopic,
+  tasksTopicConfigs,
+} from '../../../core/ownership/names.ts'
 import { planPartitions } from '../../../core/topology/partitions.ts'
 import { type StoreSpec } from '../../../core/topology/stores/store.ts'
 import { TopologyError } from '../../../core/topology/topology-error.ts'
-import { changelogTopic, type Subtopology, type Topology } from '../../../core/topology/topology.ts'
+import { type Subtopology, type Topology } from '../../../core/topology/topology.ts'
 import { SluiceError } from '../../client/errors.ts'
 import { requirePermissions } from '../../client/cluster/permissions.ts'
 import { awaitTopic } from '../../client/cluster/topic-lookup.ts'
@@ -14,8 +21,6 @@ import { fetchLimits } from './topic-limits.ts'
 import { ChangelogTopicCheck } from '../state/changelog-checks.ts'
 import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './task-plan.ts'
 
-/** The configuration of repartition topics. Records are purged once processed, never because of their timestamps. */
-export const repartitionTopicConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const
 /** Changelogs retain windows for a day longer than stores do, because an application may be stopped for a while. */
 const extraRetentionMs = 86_400_000
 /** The maximum number of topic configurations that are described concurrently. */
@@ -29,7 +34,7 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   const { applicationId } = deps
   const internal = new Set(topology.internalTopics.map(({ name }) => name))
   const fullNameOf = (name: string): string =>
-    internal.has(name) ? `${applicationId}-${name}` : name
+    internal.has(name) ? applicationTopic(applicationId, name) : name
   const found = new Map<string, TaskTopic>()
   const { subtopologies, globals } = topology
   const all = [...subtopologies, ...(globals === undefined ? [] : [globals])]
@@ -84,7 +89,7 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
       ? one.part.id - other.part.id
       : one.partition - other.partition,
   )
-  const tasksTopic = await ensureTasksTopic(tasks.length, deps)
+  const ofTasks = await ensureTasksTopic(tasks.length, deps)
   const changelogs = tasks.flatMap((task) => [...task.changelogs.values()])
   const written = new Set([
     ...subtopologies.flatMap(({ sinkTopics }) => sinkTopics).map(fullNameOf),
@@ -95,15 +100,15 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
       return [name, await fetchLimits(name, deps.admin)] as const
     }),
   )
-  return { tasks, tasksTopic, globalTopics: globals ? topicsOf(globals) : [], fullNameOf, limits }
+  const globalTopics = globals ? topicsOf(globals) : []
+  return { tasks, tasksTopic: ofTasks, globalTopics, fullNameOf, limits }
 }
 
 /** Creates the tasks topic, or adds partitions to it if the topology has grown. Surplus partitions have no task. */
 async function ensureTasksTopic(taskCount: number, deps: PlanDeps): Promise<TaskTopic> {
   const { admin, applicationId } = deps
-  const name = `${applicationId}-tasks`
-  // Query requests and responses (`query-channel.ts`) are useless after a minute.
-  const config = { 'retention.ms': '600000' }
+  const name = tasksTopic(applicationId)
+  const config = tasksTopicConfigs
   await admin.createTopic(name, { partitions: taskCount, ifNotExists: true, config })
   const topic = await findTopic(name, name, deps)
   if (topic.partitionCount >= taskCount) return topic

@@ -4,6 +4,7 @@
  * on.
  */
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
+import { tasksTopic } from '../../../core/ownership/names.ts'
 import {
   type ChangelogRange,
   dependsOn,
@@ -93,7 +94,7 @@ async function legacyStores(
   calls: CoordinatorClient,
   { cluster, applicationId, deadline }: PlanDeps,
 ): Promise<(changelogName: string) => boolean> {
-  if ((await existingTopic(cluster, `${applicationId}-tasks`, deadline)) === undefined)
+  if ((await existingTopic(cluster, tasksTopic(applicationId), deadline)) === undefined)
     return () => true
   const outcome = await calls.request('describe-groups', { groupIds: [applicationId] }, deadline)
   const { subtopologies = [] } = (outcome.ok ? outcome.value.groups[0]?.topology : undefined) ?? {}

@@ -4,6 +4,11 @@ import { expect, test } from 'vitest'
 import { exportState } from '../../../../src/app/apply/export.ts'
 import { lockoutsOf, planChanges, type State } from '../../../../src/app/apply/plan.ts'
 import { parseSpec } from '../../../../src/app/apply/spec.ts'
+import {
+  retryTopicConfigs,
+  settledTopicConfigs,
+  tasksTopicConfigs,
+} from '../../../../src/core/ownership/names.ts'
 
 function stateOf(names: readonly string[], more: object = {}): State {
   const topics = names.map((name) => ({ name, id: name, partitionCount: 1, replicationFactor: 1 }))
@@ -18,19 +23,26 @@ function stateOf(names: readonly string[], more: object = {}): State {
 }
 
 test('the plan from one export to another is their difference, without feature-owned topics', async () => {
-  const names = fc.subarray(['a', 'no', '007', 'null', 'b.c'])
-  const owned = [
-    '_schemas',
-    'a.g.retry',
-    'x-changelog',
-    'x-answers',
-    'x-subscriptions',
-    'a.settled',
-  ]
+  const names = fc.subarray(['a', 'no', '007', 'null', 'b.c', 'product-changelog', 'a.retry'])
+  const compacted = { 'cleanup.policy': 'compact' }
+  const ownedConfigs = {
+    _schemas: {},
+    'q.g.retry': { ...retryTopicConfigs, 'retention.ms': '-1', 'retention.bytes': '-1' },
+    'x-tasks': tasksTopicConfigs,
+    'x-counts-changelog': compacted,
+    'x-join-answers': {},
+    'x-join-subscriptions': {},
+    'q.dead.settled': settledTopicConfigs,
+  }
+  const owned = Object.keys(ownedConfigs)
+  const configs = Object.entries(ownedConfigs).map(([name, values]) => ({
+    resource: { type: 'topic', name },
+    values,
+  }))
   await fc.assert(
     fc.asyncProperty(names, names, fc.boolean(), async (from, to, prunes) => {
       const spec = await parseSpec(JSON.stringify(exportState(stateOf(to))))
-      const changes = planChanges(spec, stateOf([...from, ...owned]), prunes)
+      const changes = planChanges(spec, stateOf([...from, ...owned], { configs }), prunes)
       expect(changes.map(({ text }) => /^. topic [^ :]+/.exec(text.join())?.[0])).toEqual([
         ...to
           .filter((name) => !from.includes(name))

@@ -4,12 +4,13 @@
  */
 import { expect, test } from 'vitest'
 import { serde, StreamsBuilder, topic, windows } from '../../../../src/app/streams/index.ts'
+import { changelogTopic } from '../../../../src/core/ownership/names.ts'
 import { changelogStages } from '../../../../src/core/topology/changelog-order.ts'
 import { type OutputRecord } from '../../../../src/core/topology/record.ts'
 import { planPartitions } from '../../../../src/core/topology/partitions.ts'
 import { MemoryRows } from '../../../../src/core/topology/stores/rows.ts'
 import { Task } from '../../../../src/core/topology/task.ts'
-import { changelogTopic, type Topology } from '../../../../src/core/topology/topology.ts'
+import { type Topology } from '../../../../src/core/topology/topology.ts'
 
 const words = topic('words', { key: serde.string, value: serde.string })
 

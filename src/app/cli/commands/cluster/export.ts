@@ -2,7 +2,7 @@
 import { type Command } from 'commander'
 import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
 import { exportState } from '../../../apply/export.ts'
-import { ownedTopics } from '../../../apply/plan.ts'
+import { ownershipOf } from '../../../apply/plan.ts'
 import { Reconciler } from '../../../apply/reconciler.ts'
 import { withClient } from '../../connect.ts'
 import { Shell } from '../../shell.ts'
@@ -23,6 +23,10 @@ async function run(_: object, command: Command): Promise<void> {
   const { stringify } = await import('yaml')
   const file = exportState(state)
   shell.printResult(file, stringify(file, { lineWidth: 0 }).trimEnd())
-  const owned = [...ownedTopics(state)].filter((name) => !isInternalTopic(name))
+  const ownership = ownershipOf(state)
+  const owned = state.topics
+    .map(({ name }) => name)
+    .filter((name) => ownership.isManaged(name) && !isInternalTopic(name))
+    .toSorted()
   if (owned.length > 0) shell.note(`Omitted topics that features create: ${owned.join(', ')}.`)
 }

@@ -16,6 +16,7 @@ import { CommandError, describeFailure } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
 import { topicOfSubject } from '../../../../core/access/guards/schemas.ts'
 import { extensionsLevel, metadataVersionFeature } from '../../../../core/metadata/features.ts'
+import { tasksTopic } from '../../../../core/ownership/names.ts'
 import { resetTargetOf } from '../../../operations/positions.ts'
 
 const help = `
@@ -88,7 +89,6 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
   const { group, topics } = await withClientWarnIfStale(shell, async (client) =>
     find(client, id, { onSilentBroker: () => undefined }),
   )
-  const tasksTopic = `${id}-tasks`
   const activeTaskIds = activeTaskIdsOf(group)
   const members = group.members.map(({ memberId, clientId, host, assignment, tasks: all = [] }) => {
     const named = (role: GroupTask['role']): readonly string[] =>
@@ -103,7 +103,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
     return { id: memberId, clientId, host, tasks, taskIds, copies }
   })
   const partitions = group.partitions
-    .filter(({ topic }) => topic !== tasksTopic)
+    .filter(({ topic }) => topic !== tasksTopic(id))
     .map(({ topic, partition, committed = null, end, lag }) => {
       return { topic, partition, committed, end, lag, isOwn: topics.includes(topic) }
     })

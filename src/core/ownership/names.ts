@@ -1,0 +1,62 @@
+/**
+ * The names and configs that features give to the topics they create. `topic-ownership.ts` recognizes those topics by
+ * both, so a feature must take them from here.
+ */
+
+export type TopicConfigs = Readonly<Record<string, string>>
+
+/** The last part of the name of a Streams application's internal topic. */
+export type StreamsRole = 'changelog' | 'repartition' | 'subscriptions' | 'answers'
+
+/** The name of a queue's retry topic, unless `retry.topic` is set. */
+export function defaultRetryTopic(topic: string, group: string): string {
+  return `${topic}.${group}.retry`
+}
+
+/**
+ * A retry topic has these configs and an explicit retention. The size limit is the largest valid one: a retry record
+ * has more headers than its job, and a scheduled record is measured before compression.
+ */
+export const retryTopicConfigs = {
+  'cleanup.policy': 'delete',
+  'max.message.bytes': '67108864',
+} as const
+
+/** The topic that lists the retried and deleted records of a dead-letter topic. */
+export function settledTopic(deadLetterTopic: string): string {
+  return `${deadLetterTopic}.settled`
+}
+
+export const settledTopicConfigs = {
+  'retention.ms': '-1',
+  'retention.bytes': '-1',
+  'cleanup.policy': 'delete',
+} as const
+
+/** The group config that names the dead-letter topic to which brokers write for a share group. */
+export const deadLetterKey = 'errors.deadletterqueue.topic.name'
+
+/** The topic that carries the interactive queries of a Streams application. */
+export function tasksTopic(applicationId: string): string {
+  return applicationTopic(applicationId, 'tasks')
+}
+
+/** Query requests and responses are useless after a minute. */
+export const tasksTopicConfigs = { 'retention.ms': '600000' } as const
+
+/** The name that an internal topic has within its topology, such as `totals-repartition`. */
+export function internalName(operator: string, role: StreamsRole): string {
+  return `${operator}-${role}`
+}
+
+/** The name that an internal topic has in the cluster. */
+export function applicationTopic(applicationId: string, name: string): string {
+  return `${applicationId}-${name}`
+}
+
+export function changelogTopic(applicationId: string, store: { readonly name: string }): string {
+  return applicationTopic(applicationId, internalName(store.name, 'changelog'))
+}
+
+/** Records of a repartition topic are purged once processed, never because of their timestamps. */
+export const repartitionTopicConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const

@@ -1,0 +1,112 @@
+/**
+ * Recognizes the internal topics of Streams applications, Sluice's and Kafka's. Names alone are ambiguous:
+ * `billing-eu-totals-changelog` may be the store `eu-totals` of `billing`, `totals` of `billing-eu`, or a user's topic.
+ */
+import { type Evidence, prefixesOf, type TopicFacts, type TopicOwner } from './evidence.ts'
+import {
+  internalName,
+  repartitionTopicConfig,
+  type StreamsRole,
+  tasksTopic,
+  tasksTopicConfigs,
+} from './names.ts'
+
+/** A topic that is named like an internal one. `stem` is `APPLICATION-OPERATOR`. */
+interface Candidate extends TopicFacts {
+  readonly stem: string
+  readonly role: StreamsRole
+}
+
+const roleOfEnding: Readonly<Record<string, StreamsRole>> = {
+  changelog: 'changelog',
+  repartition: 'repartition',
+  subscriptions: 'subscriptions',
+  answers: 'answers',
+  'subscription-registration-topic': 'subscriptions',
+  'subscription-response-topic': 'answers',
+}
+const internalPattern = new RegExp(`^(.+-.+?)-(${Object.keys(roleOfEnding).join('|')})$`)
+/** Kafka Streams gives an operator such a name unless the topology names it. */
+const generatedNamePattern = /^(.+?)-(?:KSTREAM|KTABLE|COGROUPKSTREAM)-/
+
+/**
+ * A topic that a topology declares belongs to that application, and one that a topology reads belongs to none. Any
+ * other, such as the changelog of a removed store, belongs to the application with the longest matching ID.
+ */
+export function streamsOwners({ topics, groups = [] }: Evidence): Map<string, TopicOwner> {
+  const subtopologies = groups.flatMap(({ id, topology }) =>
+    (topology?.subtopologies ?? []).map((subtopology) => ({ ...subtopology, id })),
+  )
+  const inputs = new Set(subtopologies.flatMap(({ sourceTopics }) => sourceTopics))
+  const names = new Set(topics.map(({ name }) => name))
+  const others = topics.filter(({ name }) => !inputs.has(name))
+  const candidates = others.flatMap((topic) => candidateOf(topic, names) ?? [])
+  const configured = candidates.filter(hasConfigsOfRole)
+  const withState = new Set(configured.flatMap(({ stem }) => prefixesOf(stem, '-')))
+  const groupTypes = new Map(groups.map(({ id, type }) => [id, type]))
+  const owners = new Map<string, TopicOwner>()
+  const own = (name: string, role: TopicOwner['role'], id: string | undefined): void => {
+    owners.set(name, { role, parents: [], groups: id === undefined ? [] : [id] })
+  }
+
+  const applications = new Set(groups.flatMap(({ id, type }) => (type === 'streams' ? id : [])))
+  for (const { name, configs } of others) {
+    const [id] = prefixesOf(name, '-')
+    if (id === undefined || name !== tasksTopic(id)) continue
+    const isConfigured =
+      configs === undefined
+        ? groupTypes.has(id)
+        : configs['retention.ms'] === tasksTopicConfigs['retention.ms']
+    if (!isConfigured && !applications.has(id) && !withState.has(id)) continue
+    applications.add(id)
+    own(name, 'tasks', id)
+  }
+  for (const { name } of configured) {
+    const id = generatedNamePattern.exec(name)?.[1]
+    if (id !== undefined) applications.add(id)
+  }
+
+  for (const candidate of candidates) {
+    const { name, stem, role, configs } = candidate
+    const isConfigured = hasConfigsOfRole(candidate)
+    // An operator may limit the retention of a repartition topic, but a changelog must be compacted.
+    if (role === 'changelog' && !isConfigured) continue
+    // Kafka Streams has no tasks topic and uses a classic group by default.
+    const id = prefixesOf(stem, '-').find(
+      (prefix) =>
+        applications.has(prefix) ||
+        (isConfigured && groupTypes.has(prefix) && groupTypes.get(prefix) !== 'share'),
+    )
+    // Kafka Streams sets this on every internal topic, which identifies it after its group has expired.
+    const isOfKafkaStreams = isConfigured && configs?.['message.timestamp.type'] === 'CreateTime'
+    if (id !== undefined || isOfKafkaStreams) own(name, role, id)
+  }
+
+  for (const { id, changelogTopics, repartitionSourceTopics } of subtopologies) {
+    for (const { name } of changelogTopics) if (names.has(name)) own(name, 'changelog', id)
+    for (const { name } of repartitionSourceTopics)
+      if (names.has(name)) own(name, candidateOf({ name }, names)?.role ?? 'repartition', id)
+  }
+  return owners
+}
+
+/** True if topics of one application could be mistaken for those of the other. */
+export function idsOverlap(one: string, other: string): boolean {
+  return one.startsWith(`${other}-`) || other.startsWith(`${one}-`)
+}
+
+function candidateOf(topic: TopicFacts, names: ReadonlySet<string>): Candidate | undefined {
+  const [, stem, ending = ''] = internalPattern.exec(topic.name) ?? []
+  const role = roleOfEnding[ending]
+  if (stem === undefined || role === undefined) return undefined
+  // A foreign-key join has both topics.
+  if (ending === 'answers' && !names.has(internalName(stem, 'subscriptions'))) return undefined
+  return { ...topic, stem, role }
+}
+
+function hasConfigsOfRole({ role, configs }: Candidate): boolean {
+  if (configs === undefined) return true
+  return role === 'changelog'
+    ? configs['cleanup.policy']?.includes('compact') === true
+    : configs['retention.ms'] === repartitionTopicConfig['retention.ms']
+}

@@ -1,0 +1,58 @@
+/** Reads what `core/ownership` needs to know about a cluster's groups. */
+import { type ListedGroup } from '../../../core/api/consumer-groups.ts'
+import { type GroupFacts } from '../../../core/ownership/evidence.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { CoordinatorClient } from '../cluster/coordinator-client.ts'
+import { type Deadline } from '../cluster/deadline.ts'
+import { isAuthorizationError } from '../cluster/permissions.ts'
+import { errorOfRejection } from '../errors.ts'
+import { topicsById } from '../group/topics-by-id.ts'
+import { type GroupAdmin } from './group-admin.ts'
+
+const concurrencyMax = 8
+
+interface ListingClient {
+  readonly admin: { readonly groups: Pick<GroupAdmin, 'list'> }
+  readonly connection: () => ClusterView
+}
+
+/** Returns undefined if a broker does not list its groups, because a missing group would count as evidence. */
+export async function listGroupFacts(
+  client: ListingClient,
+  timeoutMs: number,
+): Promise<readonly GroupFacts[] | undefined> {
+  const silent: unknown[] = []
+  const onSilentBroker = (broker: unknown): number => silent.push(broker)
+  const listed = await client.admin.groups.list({ timeoutMs, onSilentBroker })
+  if (silent.length > 0) return undefined
+  const cluster = client.connection()
+  return readGroupFacts(cluster, listed, { atMs: cluster.ports.clock.nowMs() + timeoutMs })
+}
+
+/** Adds the topology of each streams group and the topics of each share group, if the caller may describe them. */
+export async function readGroupFacts(
+  cluster: ClusterView,
+  groups: readonly Pick<ListedGroup, 'groupId' | 'type'>[],
+  deadline: Deadline,
+): Promise<readonly GroupFacts[]> {
+  const hasQueues = groups.some(({ type }) => type === 'share')
+  const names = hasQueues ? await topicsById(cluster, deadline) : undefined
+  return mapBounded(concurrencyMax, groups, async ({ groupId: id, type }): Promise<GroupFacts> => {
+    const calls = new CoordinatorClient(cluster, { type: 'group', key: id })
+    if (type !== 'streams' && type !== 'share') return { id, type }
+    const outcome =
+      type === 'streams'
+        ? await calls.request('describe-groups', { groupIds: [id] }, deadline)
+        : await calls.request('describe-share-offsets', { groupId: id }, deadline)
+    if (!outcome.ok) {
+      const error = errorOfRejection(outcome)
+      if (error.code === 'GROUP_ID_NOT_FOUND' || isAuthorizationError(error)) return { id, type }
+      throw error
+    }
+    const { value } = outcome
+    if ('groups' in value) return { id, type, topology: value.groups[0]?.topology }
+    const topics = value.partitions.flatMap(({ topicId }) => names?.get(topicId)?.name ?? [])
+    return { id, type, topics: [...new Set(topics)] }
+  })
+}
