@@ -41,7 +41,12 @@ export function streamsOwners({ topics, groups = [] }: Evidence): Map<string, To
   const names = new Set(topics.map(({ name }) => name))
   const others = topics.filter(({ name }) => !inputs.has(name))
   const candidates = others.flatMap((topic) => candidateOf(topic, names) ?? [])
-  const configured = candidates.filter(hasConfigsOfRole)
+  // An aggregation's pair of topics is evidence too, whatever has become of their configs.
+  const isLikely = (one: Candidate): boolean =>
+    hasConfigsOfRole(one) ||
+    (names.has(internalName(one.stem, 'changelog')) &&
+      names.has(internalName(one.stem, 'repartition')))
+  const configured = candidates.filter(isLikely)
   const withState = new Set(configured.flatMap(({ stem }) => prefixesOf(stem, '-')))
   const groupTypes = new Map(groups.map(({ id, type }) => [id, type]))
   const owners = new Map<string, TopicOwner>()
@@ -68,7 +73,7 @@ export function streamsOwners({ topics, groups = [] }: Evidence): Map<string, To
 
   for (const candidate of candidates) {
     const { name, stem, role, configs } = candidate
-    const isConfigured = hasConfigsOfRole(candidate)
+    const isConfigured = isLikely(candidate)
     // An operator may limit the retention of a repartition topic, but a changelog must be compacted.
     if (role === 'changelog' && !isConfigured) continue
     // Kafka Streams has no tasks topic and uses a classic group by default.
