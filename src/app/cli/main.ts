@@ -7,6 +7,7 @@ import { packageVersion } from '../../edge/system/package-version.ts'
 import { commands as described } from './command-table.ts'
 import { clientVariables, optionVariables } from '../config/client-variables.ts'
 import { CommandError, describeFailure, exitStatus } from '../operations/failure.ts'
+import { reportIgnoredInput } from './ignored-input.ts'
 import { withOptionHint } from './kafka-options.ts'
 import { createProgram } from './program.ts'
 import { escapeControls } from './terminal-escape.ts'
@@ -52,6 +53,7 @@ async function run(argv: readonly string[]): Promise<void> {
       if (name === called) (await load()).addCommand(program)
       else program.command(name).description(summary)
     }
+    reportIgnoredInput(program)
     const isKnown = called === undefined || called === 'help' || Object.hasOwn(commands, called)
     // For an unknown command, `--help` would print the general help instead of an error.
     const words = isKnown ? argv : argv.filter((word) => word !== '--help' && word !== '-h')

@@ -12,7 +12,8 @@ Examples:
 
 The options above are global: they may come before or after any command.
 Exit status: 0 success, 1 failure, 2 usage error, 3 timeout, 130 interrupted.
-With --json, stderr has at most one JSON value, with "error", or "warning" if the result may be stale.`
+An option that is not marked as repeatable takes its last value, with a warning if there are several.
+With --json, stderr has at most one JSON value, with "error", or "warning" if the result may be stale or input was ignored.`
 
 const globalOptionsNote = 'Global options such as --bootstrap and --json: sluice --help'
 

@@ -8,7 +8,7 @@ import { CommandError, exitStatus } from '../operations/failure.ts'
 import { type TlsFiles, tlsFilesOf } from './tls.ts'
 import { type CommandCredentials, credentialsOf } from './credentials.ts'
 import { escapeControls } from './terminal-escape.ts'
-import { storeWarning, type Warning } from './warning.ts'
+import { warn, type Warning } from './warning.ts'
 import { watchReader } from './closed-output.ts'
 
 /** The options that may come before or after any command. */
@@ -107,8 +107,7 @@ export class Shell {
 
   /** Like `note`, but with `--json` it is reported as `warning` in the JSON value on stderr. */
   warn(warning: Warning): void {
-    if (this.options.json && !this.options.quiet) storeWarning(this.#command, warning)
-    else this.note(warning.message)
+    warn(this.#command, warning)
   }
 
   /** Prints a progress line that the next call overwrites. Does nothing unless stderr is a terminal. */

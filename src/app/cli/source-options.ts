@@ -10,7 +10,11 @@ import {
   sourceMechanisms,
   type SourceTls,
 } from '../../core/api/mirrors.ts'
-import { readProperties, escapeWarnings } from '../../core/config/properties.ts'
+import {
+  readProperties,
+  overrideWarnings,
+  propertiesWarnings,
+} from '../../core/config/properties.ts'
 import { unquoted } from '../../core/config/value.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
 import { rejectInvalidOauthOptions } from '../../core/metadata/mirror-oauth-options.ts'
@@ -21,11 +25,11 @@ import { readIssuerCa } from '../../edge/tls/issuer-truststore.ts'
 import { CertificateError } from '../../edge/tls/keystore.ts'
 import { decodeText } from '../../base/encoding.ts'
 import { CommandError } from '../operations/failure.ts'
-import { type Shell } from './shell.ts'
+import { collect, type Shell } from './shell.ts'
 
 export interface SourceOptions {
   readonly from?: string
-  readonly fromConfig?: string
+  readonly fromConfig?: readonly string[]
 }
 
 export const fromOption = [
@@ -34,7 +38,8 @@ export const fromOption = [
 ] as const
 export const fromConfigOption = [
   '--from-config <file>',
-  'Kafka client properties for the source cluster (security.protocol, sasl.…, ssl.…)',
+  'Kafka client properties for the source cluster (security.protocol, sasl.…, ssl.…; repeatable)',
+  collect,
 ] as const
 
 type Properties = Readonly<Record<string, string | undefined>>
@@ -43,12 +48,15 @@ const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 const kafkaPort = 9092
 
 export function sourceAccessOf(
-  { from: given, fromConfig }: SourceOptions,
+  { from: given, fromConfig = [] }: SourceOptions,
   shell: Pick<Shell, 'note'>,
 ): SourceAccess {
-  const text = fromConfig === undefined ? '' : readText(fromConfig)
-  for (const note of escapeWarnings(text, fromConfig ?? '')) shell.note(note)
-  const properties = withoutQuotes(readProperties(text), shell)
+  const files = fromConfig.map((path) => ({ path, text: readText(path) }))
+  const ofFiles = files.map(({ path, text }) => ({ where: path, values: readProperties(text) }))
+  const warnings = files.flatMap(({ path, text }) => propertiesWarnings(text, path))
+  for (const note of [...warnings, ...overrideWarnings(ofFiles)]) shell.note(note)
+  const merged = Object.fromEntries(ofFiles.flatMap(({ values }) => Object.entries(values)))
+  const properties = withoutQuotes(merged, shell)
   const addresses = given ?? properties['bootstrap.servers']
   if (addresses === undefined) throw usageError('Specify the source cluster: --from HOST:PORT.')
   const from = addresses
@@ -64,7 +72,7 @@ export function sourceAccessOf(
   const stray = Object.keys(properties).find((key) => /^(sasl|ssl)\./.test(key))
   if (isPlain && stray !== undefined)
     throw usageError(
-      `${fromConfig ?? ''} sets ${stray}, which has no effect without security.protocol. Add that setting.`,
+      `${fromConfig.join(' or ')} sets ${stray}, which has no effect without security.protocol. Add that setting.`,
     )
   const access = {
     from,

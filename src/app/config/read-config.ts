@@ -1,6 +1,6 @@
 /**
- * Reads a node's configuration. In order of precedence, the sources are `--set` flags, environment variables, a
- * `.properties` or YAML file, and defaults. Every command that starts, formats or describes a node uses this module.
+ * Reads a node's configuration. In order of precedence, the sources are `--set` flags, environment variables,
+ * `.properties` or YAML files, and defaults. Every command that starts, formats or describes a node uses this module.
  */
 import { readFile, stat } from 'node:fs/promises'
 import {
@@ -9,17 +9,23 @@ import {
   type SettingLayer,
   type SourcedSetting,
 } from '../../core/config/parse.ts'
-import { readProperties, escapeWarnings } from '../../core/config/properties.ts'
+import {
+  overrideWarnings,
+  propertiesWarnings,
+  readProperties,
+  repeatedKeyWarnings,
+} from '../../core/config/properties.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
+import { repeated } from '../../base/repeated.ts'
 import { decodeText } from '../../base/encoding.ts'
 import { advertisedListenerWarnings } from './advertised-listeners.ts'
 import { clientVariables } from './client-variables.ts'
 import { applyKafkaDefaults } from './kafka-defaults.ts'
 
 export interface ConfigInput {
-  /** Path of a `.properties`, `.yaml` or `.yml` file. */
-  readonly file?: string | undefined
+  /** Paths of `.properties`, `.yaml` or `.yml` files. A later file overrides an earlier one. */
+  readonly file?: string | readonly string[] | undefined
   /** The `--set` flags, each as `key=value`. */
   readonly set?: readonly string[]
 }
@@ -54,13 +60,15 @@ export async function readConfig(input: ConfigInput): Promise<LoadedConfig> {
   const notes = unknownVariables.map(
     (name) => `The environment variable ${name} is not a known setting.`,
   )
-  if (input.file !== undefined) {
-    const { layer, remarks: fileWarnings } = await fileLayer(input.file)
+  const files: SettingLayer[] = []
+  for (const path of [input.file ?? []].flat()) {
+    const { layer, remarks: fileWarnings } = await fileLayer(path)
     notes.push(...fileWarnings)
-    if (Object.keys(layer.values).length === 0)
-      notes.push(`The file ${input.file} contains no settings.`)
-    layers.push(layer)
+    if (Object.keys(layer.values).length === 0) notes.push(`The file ${path} contains no settings.`)
+    files.push(layer)
   }
+  notes.push(...overrideWarnings(files))
+  layers.push(...files.toReversed())
   const parsed = parseSettings(layers)
   if (!parsed.ok) throw invalid(parsed.message)
   const adapted = applyKafkaDefaults(parsed, layers)
@@ -84,10 +92,21 @@ async function fileLayer(
   const decoded = decodeText(await bytesOf(path))
   if (!decoded.ok) throw invalid(`The file ${path} ${decoded.reason}.`)
   const text = decoded.text.replaceAll(/\r\n?/g, '\n') // a lone CR would not end a YAML comment
-  const isYaml = /\.ya?ml$/i.test(path)
-  const values = isYaml ? await readYaml(text, path) : readProperties(text)
-  const notes = isYaml ? [] : escapeWarnings(text, path)
-  return { layer: { source: 'file', where: path, values }, remarks: notes }
+  const layer = { source: 'file', where: path } as const
+  if (!/\.ya?ml$/i.test(path))
+    return {
+      layer: { ...layer, values: readProperties(text) },
+      remarks: propertiesWarnings(text, path),
+    }
+  // `a.b` and `b` nested in `a` are different keys in YAML, but the same setting.
+  const entries = await readYaml(text, path)
+  return {
+    layer: { ...layer, values: Object.fromEntries(entries) },
+    remarks: repeatedKeyWarnings(
+      entries.map(([key]) => key),
+      path,
+    ),
+  }
 }
 
 async function bytesOf(path: string): Promise<Uint8Array> {
@@ -104,13 +123,19 @@ async function bytesOf(path: string): Promise<Uint8Array> {
   )
 }
 
-async function readYaml(text: string, path: string): Promise<Readonly<Record<string, string>>> {
+type Entry = readonly [key: string, value: string]
+
+async function readYaml(text: string, path: string): Promise<readonly Entry[]> {
   const { parseDocument, visit } = await import('yaml')
   let document: unknown
   try {
     // All values stay strings: a rack named 007 must not become the number 7, nor `on` a boolean.
     const parsed = parseDocument(text, { schema: 'failsafe', uniqueKeys: false })
     const [error] = parsed.errors
+    if (error?.code === 'MULTIPLE_DOCS')
+      throw new Error(
+        'it has several documents. Merge them, or pass each in a separate --config file',
+      )
     if (error !== undefined) throw error
     // The library's own duplicate check is quadratic, and takes seconds for a few thousand keys.
     visit(parsed, {
@@ -124,24 +149,19 @@ async function readYaml(text: string, path: string): Promise<Readonly<Record<str
     const sentence = `The file ${path} is not YAML: ${reason.replace(/:$/, '')}`
     throw new StartFailure('INVALID_CONFIG', sentence, { cause })
   }
-  const values = new Map<string, string>()
   const isEmpty = document === null || document === undefined || document === ''
   if (!isEmpty && (typeof document !== 'object' || Array.isArray(document)))
     throw invalid(`The file ${path} is not a YAML mapping (key: value).`)
-  if (!isEmpty) flatten(document, [], values)
-  return Object.fromEntries(values)
+  return isEmpty ? [] : flatten(document, [])
 }
 
 function checkUnique(keys: readonly string[]): void {
-  const seen = new Set<string>()
-  for (const key of keys) {
-    if (seen.has(key)) throw new Error(`duplicate key ${key}`)
-    seen.add(key)
-  }
+  const [key] = repeated(keys)
+  if (key !== undefined) throw new Error(`duplicate key ${key}`)
 }
 
 /** Joins nested keys with dots, and list items with the setting's separator. */
-function flatten(node: unknown, path: readonly string[], values: Map<string, string>): void {
+function flatten(node: unknown, path: readonly string[]): readonly Entry[] {
   const key = path.join('.')
   if (path.length > depthMax)
     throw invalid(`Setting ${path.slice(0, 3).join('.')}… is nested in itself.`)
@@ -149,13 +169,12 @@ function flatten(node: unknown, path: readonly string[], values: Map<string, str
     if (node.some((item) => typeof item === 'object' && item !== null))
       throw invalid(`Setting ${key} must be a list of strings.`)
     // Distinguished names contain commas.
-    values.set(key, node.map(String).join(key === 'super.users' ? ';' : ','))
-  } else if (typeof node === 'object' && node !== null) {
-    for (const [name, child] of Object.entries(node)) flatten(child, [...path, name], values)
-  } else {
-    const text = typeof node === 'string' ? node : ''
-    values.set(key, /^(~|null)$/i.test(text) ? '' : text)
+    return [[key, node.map(String).join(key === 'super.users' ? ';' : ',')]]
   }
+  if (typeof node === 'object' && node !== null)
+    return Object.entries(node).flatMap(([name, child]) => flatten(child, [...path, name]))
+  const text = typeof node === 'string' ? node : ''
+  return [[key, /^(~|null)$/i.test(text) ? '' : text]]
 }
 
 function checkRoles(settings: Settings): void {

@@ -29,7 +29,7 @@ export async function serveFromArguments(argv: readonly string[]): Promise<void>
     const { values } = parseArgs({
       args: [...argv],
       options: {
-        config: { type: 'string', short: 'c' },
+        config: { type: 'string', short: 'c', multiple: true },
         set: { type: 'string', multiple: true },
       },
     })

@@ -98,6 +98,7 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   if (securityError !== undefined) return { ok: false, message: securityError }
   const warnings = [
     ...layers.flatMap(ignoredKeyWarnings),
+    ...given.flatMap(shadowedAliasWarnings),
     ...listenerCaseWarnings(values),
     ...selectorWarnings(values),
   ]
@@ -274,6 +275,22 @@ function selectorWarnings({ 'replica.selector.class': selector }: Settings): rea
   return [
     `Setting replica.selector.class is ignored, because Sluice cannot load ${selector}: consumers fetch from the leader. To let them fetch from followers, set it to ${rackAwareSelector}.`,
   ]
+}
+
+/** These aliases also have an effect beside the setting that they stand for. */
+const independentAliases = ['security.inter.broker.protocol', 'controller.quorum.voters']
+
+function shadowedAliasWarnings(given: {
+  readonly layer: SettingLayer
+  readonly values: ReadonlyMap<AnyKey, RawValue>
+}): readonly string[] {
+  const { values, where, nameOf = identity } = given.layer
+  return Object.entries(kafkaAliases).flatMap(([name, { key, convert }]) => {
+    const [value, used] = [values[name], given.values.get(key)]
+    if (value === undefined || used === undefined || independentAliases.includes(name)) return []
+    if (convert(unquoted(value)) === used.raw) return []
+    return `Setting ${nameOf(name)} in ${where} is ignored, because ${used.name} takes precedence.`
+  })
 }
 
 function ignoredKeyWarnings({ values, where, nameOf = identity }: SettingLayer): readonly string[] {

@@ -3,6 +3,7 @@
  * server.properties. Entries are `key=value`, `key: value` or `key value`, comments start with `#` or `!`, and a
  * backslash escapes a character or continues a line. The last entry for a key wins. Any string survives a round trip.
  */
+import { repeated } from '../../base/repeated.ts'
 
 /** The format's whitespace characters. Any other, such as a no-break space, is part of a key or value. */
 const whitespace = ' \\t\\f'
@@ -19,22 +20,60 @@ export function readProperties(text: string): Readonly<Record<string, string>> {
 /**
  * Only keys of this form are shown in warnings. Any other could be the rest of a password that was split across lines.
  */
-const shownKey = /^[a-z]+(\.[a-z0-9_-]+)+$/
+const shownKey = /^([a-z]+(\.[a-z0-9_-]+)+|listeners)$/
+
+/** The escapes that the format defines or that Java writes. Before any other character, a backslash is dropped. */
+const knownEscape = /\\(?:u[0-9a-fA-F]{4}|[tnrf\\ \t=:#!])/g
+
+/** For each key whose effective entry loses a backslash, the characters that follow the lost ones. */
+export function droppedEscapes(text: string): ReadonlyMap<string, string> {
+  const dropped = [...new Map(entriesIn(text))].map(([key, value]) => {
+    const escapes = `${key}=${value}`.replaceAll(knownEscape, '').match(/(?<=\\)[^]/g) ?? []
+    return [key, escapes.join('')] as const
+  })
+  return new Map(dropped.filter(([, characters]) => characters !== ''))
+}
 
 /**
- * Returns a warning for each entry with a `\u` that is not followed by four hex digits, as in `C:\users`. Java rejects
- * such a file, but earlier Sluice releases accept it, so it is still read. Values are not shown, because they can be
- * passwords.
+ * Warns about what `readProperties` drops: a backslash that escapes nothing, and all but the last entry for a key.
+ * Values are not shown, because they can be passwords.
  */
-export function escapeWarnings(text: string, path: string): readonly string[] {
-  const isMalformed = (part: string): boolean =>
-    /\\u(?![0-9a-fA-F]{4})/.test(part.replaceAll('\\\\', '.'))
-  return entriesIn(text)
-    .filter((parts) => parts.some(isMalformed))
-    .map(
-      ([key]) =>
-        `${shownKey.test(key) ? key : 'A line'} in ${path} has a \\u without four hex digits. Sluice reads it as u, and Kafka rejects it. Write a backslash as \\\\.`,
-    )
+export function propertiesWarnings(text: string, path: string): readonly string[] {
+  const ofEscapes = [...droppedEscapes(text)].map(([key, characters]) => {
+    // Java rejects `C:\users`, but earlier Sluice releases accept it, so it is still read.
+    const problem = characters.includes('u')
+      ? 'a \\u without four hex digits. Sluice reads it as u, and Kafka rejects it'
+      : 'a backslash that the properties format drops'
+    return `${shownKey.test(key) ? key : 'A line'} in ${path} has ${problem}. Write a backslash as \\\\.`
+  })
+  const keys = entriesIn(text).map(([key]) => unescape(key))
+  return [...ofEscapes, ...repeatedKeyWarnings(keys, path)]
+}
+
+export function repeatedKeyWarnings(keys: readonly string[], path: string): readonly string[] {
+  return repeated(keys).map(
+    (key) => `${labelOf(key)} is set more than once in ${path}. Only the last value is used.`,
+  )
+}
+
+/** Warns about each key to which a later file gives another value. */
+export function overrideWarnings(
+  files: readonly { readonly where: string; readonly values: Readonly<Record<string, string>> }[],
+): readonly string[] {
+  const seen = new Map<string, { readonly where: string; readonly value: string }>()
+  return files.flatMap(({ where, values }) =>
+    Object.entries(values).flatMap(([key, value]) => {
+      const earlier = seen.get(key)
+      seen.set(key, { where, value })
+      return earlier === undefined || earlier.value === value
+        ? []
+        : `${labelOf(key)} in ${earlier.where} is overridden by ${where}.`
+    }),
+  )
+}
+
+function labelOf(key: string): string {
+  return shownKey.test(key) ? key : 'A key'
 }
 
 /** Writes one `key=value` line per entry. */

@@ -15,7 +15,7 @@ afterAll(() => {
 function accessOf(content: string | Uint8Array): unknown {
   const fromConfig = join(dir, 'client.properties')
   writeFileSync(fromConfig, content)
-  return sourceAccessOf({ fromConfig }, { note: () => undefined })
+  return sourceAccessOf({ fromConfig: [fromConfig] }, { note: () => undefined })
 }
 
 const head = 'bootstrap.servers=a:9092,b:9092\nsecurity.protocol=SASL_PLAINTEXT\n'
@@ -29,7 +29,7 @@ function oauthOf(option: string, line = ''): { readonly login: unknown; readonly
   writeFileSync(fromConfig, head + lines.join('\n'))
   const notes: string[] = []
   return {
-    login: sourceAccessOf({ fromConfig }, { note: (note) => notes.push(note) }).login,
+    login: sourceAccessOf({ fromConfig: [fromConfig] }, { note: (note) => notes.push(note) }).login,
     notes,
   }
 }

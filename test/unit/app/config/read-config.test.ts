@@ -147,3 +147,24 @@ test.each(['SLUICE_TOKEN_FILE', 'SLUICE_TLS_KEY_PASSWORD'])(
     expect((await readConfig({})).remarks.join('\n')).not.toContain(name)
   },
 )
+
+test('a key that is set twice, in one file or in two, takes its last value with a warning', async () => {
+  for (const [content, name] of [
+    ['broker.rack=a\nbroker.rack b', 'twice.properties'],
+    ['broker.rack: a\nbroker:\n  rack: b', 'twice.yaml'],
+  ] as const) {
+    const { settings, remarks } = await read(content, name)
+    expect(settings['broker.rack']).toBe('b')
+    expect(remarks).toEqual([expect.stringContaining('broker.rack is set more than once in')])
+  }
+  const [first, second] = [join(scratch, 'first.properties'), join(scratch, 'second.yaml')]
+  writeFileSync(first, 'node.id=7\nbroker.rack=a')
+  writeFileSync(second, 'broker.rack: b')
+  expect(await readConfig({ file: [first, second] })).toMatchObject({
+    settings: { 'node.id': 7, 'broker.rack': 'b' },
+    remarks: [`broker.rack in ${first} is overridden by ${second}.`],
+  })
+  await expect(read('node.id: 1\n---\nbroker.rack: a', 'a.yaml')).rejects.toThrow(
+    'several documents',
+  )
+})

@@ -131,6 +131,7 @@ test('Kafka aliases are converted, and Kafka settings without effect produce a w
   })
   expect(parsed.warnings).toEqual([
     'Kafka settings in node.properties that are accepted but ignored: num.io.threads, sasl.kerberos.service.name.',
+    'Setting log.retention.hours in node.properties is ignored, because log.retention.minutes takes precedence.',
   ])
   const own = parseSettings([file({ 'log.retention.hours': '2', 'log.retention.ms': '7' })])
   expect(own).toMatchObject({ settings: { 'log.retention.ms': 7 } })

@@ -7,11 +7,12 @@ import { type ConfigResource } from '../../../../core/api/cluster-admin.ts'
 import { declarationOf } from '../../../../core/config/parse.ts'
 import { hidden, isSecret, displaySettingValue } from '../../../../core/config/value.ts'
 import { superUserWarnings } from '../../../../core/controller/security/validate-acl.ts'
-import { parseKeyValue, readConfig } from '../../../config/read-config.ts'
+import { parseKeyValue } from '../../../config/read-config.ts'
 import { areDown, brokersDown, withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { printConfigWarnings } from '../../config-warnings.ts'
+import { configOption, readNodeConfig } from '../../node-config.ts'
 import { collect, Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
@@ -36,7 +37,7 @@ export function addCommand(program: Command): void {
   config
     .command('show')
     .description('Show the settings that a node would start with')
-    .option('-c, --config <file>', 'configuration file (.properties or YAML)')
+    .option(...configOption)
     .option('--set <key=value>', 'override a setting (repeatable)', collect)
     .option('--source', 'show the source of each value')
     .action(show)
@@ -59,20 +60,14 @@ export function addCommand(program: Command): void {
 }
 
 async function show(
-  options: { config?: string; set?: readonly string[]; source?: boolean },
+  options: { config?: readonly string[]; set?: readonly string[]; source?: boolean },
   command: Command,
 ): Promise<void> {
-  const {
-    settings,
-    sourced,
-    remarks: notes,
-  } = await readConfig({
-    file: options.config,
-    set: options.set ?? [],
-  })
-  const withSource = options.source === true
   const shell = Shell.of(command)
-  for (const note of [...notes, ...superUserWarnings(settings['super.users'])]) shell.note(note)
+  const input = { file: options.config, set: options.set ?? [] }
+  const { settings, sourced } = await readNodeConfig(shell, input)
+  const withSource = options.source === true
+  for (const note of superUserWarnings(settings['super.users'])) shell.note(note)
   await shell.printTable(
     sourced.map(({ key, value, source, where }) => ({
       key,
@@ -97,11 +92,13 @@ async function get(
   ...[, command]: [object, Command]
 ): Promise<void> {
   const shell = Shell.of(command)
-  if (type === 'clients') return getClients(shell)
   const { resource, rest } = resourceOf(
     type,
     [name, key].flatMap((word) => word ?? []),
   )
+  if (rest.length > 1)
+    throw new CommandError('USAGE', `Specify at most one key: sluice config get ${type} KEY`)
+  if (type === 'clients') return getClients(shell, rest[0])
   const entries = await withClientWarnIfStale(shell, async (client) =>
     client.admin.describeConfig(resource),
   )
@@ -122,14 +119,14 @@ async function get(
   })
 }
 
-/** Prints the quota overrides of all client IDs. */
-async function getClients(shell: Shell): Promise<void> {
+/** Prints the quota overrides of all client IDs, or only those of one quota. */
+async function getClients(shell: Shell, only: string | undefined): Promise<void> {
   const quotas = await withClientWarnIfStale(shell, async (client) =>
     client.admin.describeClientQuotas(),
   )
   const overrides = [...quotas].flatMap(([clientId, entries]) =>
     entries
-      .filter(({ source }) => source === 'client')
+      .filter(({ source, key }) => source === 'client' && key === (only ?? key))
       .map(({ key, value }) => ({ clientId, key, value })),
   )
   await shell.printTable(overrides, {

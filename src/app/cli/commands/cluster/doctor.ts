@@ -9,7 +9,7 @@ import { probeTimeoutMs, gatherCluster } from '../../../doctor/gather-cluster.ts
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { printFindings } from '../../findings.ts'
-import { Shell } from '../../shell.ts'
+import { collect, Shell } from '../../shell.ts'
 import type { SourceOptions } from '../../source-options.ts'
 import { clientTls } from '../../tls.ts'
 
@@ -37,7 +37,11 @@ export function addCommand(program: Command): void {
     .command('migrate')
     .description('Check a Kafka cluster for anything that would not work or not migrate')
     .option('--from <host:port,…>', 'bootstrap brokers of the source cluster')
-    .option('--from-config <file>', 'Kafka client properties for the source cluster')
+    .option(
+      '--from-config <file>',
+      'Kafka client properties for the source cluster (repeatable)',
+      collect,
+    )
     .option('--topics <pattern>', 'topics to mirror', '.*')
     .option('--except <pattern>', 'topics to exclude')
     .action(migrate)

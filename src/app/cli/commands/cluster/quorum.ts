@@ -9,7 +9,7 @@ import {
   type ReplicaKey,
 } from '../../../../core/api/quorum.ts'
 import { type SurvivingLog } from '../../../../engine/node/recover-quorum.ts'
-import { readConfig } from '../../../config/read-config.ts'
+import { readNodeConfig } from '../../node-config.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
@@ -89,7 +89,11 @@ export function addCommand(program: Command): void {
   quorum
     .command('recover')
     .description('Rebuild the quorum from one surviving controller after a majority is lost')
-    .option('-c, --config <file>', 'configuration file of this node, which must be stopped')
+    .option(
+      '-c, --config <file>',
+      'configuration file of this node, which must be stopped (repeatable)',
+      collect,
+    )
     .option('--set <key=value>', 'override a setting (repeatable)', collect)
     .option(
       '--lost-brokers <ids>',
@@ -101,7 +105,7 @@ export function addCommand(program: Command): void {
 }
 
 interface RecoverOptions {
-  readonly config?: string
+  readonly config?: readonly string[]
   readonly set?: readonly string[]
   readonly lostBrokers?: string
   readonly yes?: boolean
@@ -114,7 +118,7 @@ async function recover(options: RecoverOptions, command: Command): Promise<void>
     import('../../../../engine/node/recover-quorum.ts'),
     import('../../../server/storage-ports.ts'),
   ])
-  const { settings } = await readConfig({ file: options.config, set: options.set ?? [] })
+  const { settings } = await readNodeConfig(shell, { file: options.config, set: options.set ?? [] })
   let found: SurvivingLog | undefined
   const isRecovered = await recoverQuorum({
     ports: storagePorts(),

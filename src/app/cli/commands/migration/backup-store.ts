@@ -25,7 +25,7 @@ export interface StoreOptions {
   readonly store?: string
   readonly endpoint?: string
   readonly region?: string
-  readonly nodeConfig?: string
+  readonly nodeConfig?: readonly string[]
   readonly cluster?: string
   readonly keyFile?: string
 }

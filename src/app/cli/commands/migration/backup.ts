@@ -99,7 +99,11 @@ function withStore(command: Command): Command {
       'endpoint of an S3-compatible store (env SLUICE_REMOTE_LOG_STORAGE_ENDPOINT)',
     )
     .option('--region <name>', 'region of the bucket (env AWS_REGION)')
-    .option('--node-config <file>', 'read the URL, endpoint and region from a node configuration')
+    .option(
+      '--node-config <file>',
+      'read the URL, endpoint and region from a node configuration (repeatable)',
+      collect,
+    )
     .option('--cluster <id>', 'only the backups of this cluster')
 }
 

@@ -1,4 +1,5 @@
 /** Parses the `--add-scram` option of `sluice format`, which has the syntax of kafka-storage.sh. */
+import { repeated } from '../../../../base/repeated.ts'
 import { type UserScramCredentialRecord } from '../../../../core/metadata/records/security.ts'
 import { iterationsMax, iterationsMin, scramMechanisms } from '../../../../core/security/scram.ts'
 import { newCredential } from '../../../../engine/client/admin/security-admin.ts'
@@ -13,9 +14,12 @@ export async function initialUsers(
   note: (text: string) => void,
 ): Promise<readonly UserScramCredentialRecord[]> {
   const { systemPasswords } = await import('../../../../edge/system/security/system-passwords.ts')
+  const users = texts.map((text) => parseScramUser(text, note))
+  for (const user of repeated(users.map(({ name, mechanism }) => `${name} for ${mechanism}`)))
+    note(`Warning: --add-scram gives ${user} more than once. Only the last password is used.`)
   return Promise.all(
-    texts.map(async (text): Promise<UserScramCredentialRecord> => {
-      const { mechanism, name, password, iterations } = parseScramUser(text, note)
+    users.map(async (user): Promise<UserScramCredentialRecord> => {
+      const { mechanism, name, password, iterations } = user
       const credential = await newCredential(systemPasswords, mechanism, { password, iterations })
       return { type: 'user-scram-credential', name, mechanism, ...credential }
     }),

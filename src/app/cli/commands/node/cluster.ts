@@ -6,7 +6,9 @@ import { fullDisks } from '../../../local-cluster/full-disks.ts'
 import { LocalCluster, type LocalClusterStatus } from '../../../local-cluster/local-cluster.ts'
 import { logFileOf } from '../../../local-cluster/node-process.ts'
 import { type Readiness, readinessOf } from '../../../local-cluster/readiness.ts'
+import { readState } from '../../../local-cluster/state-file.ts'
 import { confirm } from '../../confirm.ts'
+import { warnIfClusterExists } from '../../ignored-input.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
@@ -121,6 +123,8 @@ async function up(options: UpOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   if (options.ports !== 'default' && options.ports !== 'auto')
     throw new CommandError('USAGE', `--ports takes default or auto, not '${options.ports}'.`)
+  if ((await readState(options.dir)) !== undefined)
+    warnIfClusterExists(command, ['processes', 'set'])
   shell.progress('Starting …')
   const state = await new LocalCluster(options.dir).up({
     nodeCount:

@@ -7,6 +7,7 @@ import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { type Command } from 'commander'
+import { warnIfClusterExists } from '../../ignored-input.ts'
 import { type Node } from '../../../../engine/node/node.ts'
 import { StartFailure } from '../../../../engine/node/start-failure.ts'
 import { removeCluster, requireClusterOrEmpty } from '../../../local-cluster/cluster-dir.ts'
@@ -40,11 +41,12 @@ export function addCommand(program: Command): void {
     .addHelpText('after', '\nExamples:\n  sluice dev\n  sluice dev --brokers 1 --memory')
     .action(async (options: DevOptions, command: Command) => {
       prepareProcess()
-      await dev(options, Shell.of(command))
+      await dev(options, command)
     })
 }
 
-async function dev(options: DevOptions, shell: Shell): Promise<void> {
+async function dev(options: DevOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
   shell.catchInterrupt()
   const { signal } = shell
   const interrupted = new Promise<void>((resolve) => {
@@ -58,7 +60,9 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
   const nodes: Node[] = []
   const ports: HttpPort[] = []
   try {
-    const state = (await openState(dir)) ?? (await create(dir, options))
+    const known = await openState(dir)
+    if (known !== undefined) warnIfClusterExists(command, ['brokers', 'set'])
+    const state = known ?? (await create(dir, options))
     await Promise.all(
       state.nodes.map(async ({ dir: own }) => nodes.push(await startNode(own, signal, ports))),
     )

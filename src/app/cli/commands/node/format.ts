@@ -6,9 +6,9 @@ import { type Command } from 'commander'
 import { clusterId, directoryId, isUuid, nodeId } from '../../../../base/id.ts'
 import { type Settings } from '../../../../core/config/settings.ts'
 import { type FormattedNode, type InitialController } from '../../../../engine/node/format-node.ts'
-import { readConfig } from '../../../config/read-config.ts'
 import { initialUsers } from './add-scram.ts'
 import { CommandError } from '../../../operations/failure.ts'
+import { configOption, readNodeConfig } from '../../node-config.ts'
 import { collect, Shell } from '../../shell.ts'
 
 /** The options that bootstrap a node: its cluster ID, and the cluster's initial voters and users. */
@@ -22,7 +22,7 @@ export interface BootstrapOptions {
 }
 
 interface FormatOptions extends BootstrapOptions {
-  readonly config?: string
+  readonly config?: readonly string[]
   readonly set?: readonly string[]
   readonly ignoreFormatted?: boolean
 }
@@ -61,7 +61,7 @@ export function addCommand(program: Command): void {
       .description(
         'Format the storage directories of a new node. Never changes a non-empty directory.',
       )
-      .option('-c, --config <file>', 'configuration file (.properties or YAML)')
+      .option(...configOption)
       .option('--set <key=value>', 'override a setting (repeatable)', collect),
   )
     .option('--ignore-formatted', 'skip directories that are already formatted for this node')
@@ -72,7 +72,7 @@ export function addCommand(program: Command): void {
 }
 
 async function format(options: FormatOptions, shell: Shell): Promise<void> {
-  const { settings } = await readConfig({ file: options.config, set: options.set ?? [] })
+  const { settings } = await readNodeConfig(shell, { file: options.config, set: options.set ?? [] })
   const { cluster, formatted } = await formatWith(settings, options, shell)
   shell.printResult(
     {
@@ -119,6 +119,11 @@ async function formatWith(
     throw new CommandError(
       'USAGE',
       '--standalone creates a quorum and --no-initial-controllers joins an existing one. Use only one of them.',
+    )
+  if (typeof options.initialControllers === 'string' && options.standalone === true)
+    throw new CommandError(
+      'USAGE',
+      '--standalone makes this node the only voter, and --initial-controllers lists the voters. Use only one of them.',
     )
   const initialControllers =
     options.standalone === true

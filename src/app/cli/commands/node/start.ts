@@ -3,10 +3,11 @@ import { type Command } from 'commander'
 import { shellWord } from '../../../../base/command-line.ts'
 import { prepareProcess, tuneHeap } from '../../../server/prepare-process.ts'
 import { addBootstrapOptions, type BootstrapOptions, formatIfNew } from './format.ts'
+import { configOption } from '../../node-config.ts'
 import { collect, Shell } from '../../shell.ts'
 
 interface StartOptions extends BootstrapOptions {
-  readonly config?: string
+  readonly config?: readonly string[]
   readonly set?: readonly string[]
   readonly formatIfNew?: boolean
 }
@@ -15,9 +16,9 @@ export function addCommand(program: Command): void {
   const start = program
     .command('start')
     .description(
-      'Run one node until SIGTERM or Ctrl-C. Prints one READY line on stdout and logs on stderr.',
+      'Run one node until SIGTERM or Ctrl-C. When it is ready, prints one line on stdout that starts with "sluice ready". Logs go to stderr.',
     )
-    .option('-c, --config <file>', 'configuration file (.properties or YAML)')
+    .option(...configOption)
     .option(
       '--set <key=value>',
       'override a setting of the environment or the file (repeatable)',
@@ -55,7 +56,7 @@ export function addCommand(program: Command): void {
  */
 function withConfigOptions(cause: unknown, { config, set }: StartOptions): unknown {
   if (!(cause instanceof Error) || !cause.message.endsWith(' --ignore-formatted')) return cause
-  if (config !== undefined) cause.message += ` --config ${shellWord(config)}`
+  for (const file of config ?? []) cause.message += ` --config ${shellWord(file)}`
   if (set !== undefined) cause.message += ' --set KEY=VALUE'
   return cause
 }

@@ -39,6 +39,7 @@ Examples:
   sluice acl add --principal User:bob --consumer --topic orders --group billing
   sluice acl add --principal User:eve --operation read --topic audit. --prefixed
   sluice acl add --principal User:eve --operation read --topic audit.pay --deny
+  sluice acl remove --principal User:ann --producer --topic orders
   sluice acl remove --principal User:ann
   sluice acl suggest --principal User:bob --since 15m`
 
@@ -52,7 +53,10 @@ export function addCommand(program: Command): void {
     .option('--producer', 'add the ACLs that a producer needs on the topic')
     .option('--consumer', 'add the ACLs that a consumer needs on the topic and the group')
     .action(add)
-  withFilter(acl.command('remove').description('Remove all matching ACLs')).action(remove)
+  withFilter(acl.command('remove').description('Remove all matching ACLs'))
+    .option('--producer', 'remove the ACLs that add --producer adds with the same options')
+    .option('--consumer', 'remove the ACLs that add --consumer adds with the same options')
+    .action(remove)
   acl
     .command('suggest')
     .description('Suggest ACLs for recently denied requests (requires audit.log.topic)')
@@ -86,10 +90,25 @@ async function list(options: AclOptions, command: Command): Promise<void> {
 }
 
 async function add(options: AclOptions, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const entries = entriesOf(options, shell)
+  await withClient(shell, async ({ admin }) => admin.acls.add(entries))
+  await printAcls(shell, entries)
+}
+
+/** The exact ACLs that the options describe. */
+function entriesOf(options: AclOptions, shell: Shell): readonly Acl[] {
   const { principal, host = '*', deny } = options
   if (principal === undefined)
     throw new CommandError('USAGE', 'Specify the principal: --principal User:NAME.')
-  const entries = bindingsOf(options).map(([resource, operation]): Acl => ({
+  const bindings = bindingsOf(options)
+  for (const { resourceType: type } of resourcesOf(options))
+    if (!bindings.some(([{ resourceType }]) => resourceType === type))
+      shell.warn({
+        code: 'INPUT_IGNORED',
+        message: `Warning: --${type} has no effect with --${options.producer === true ? 'producer' : 'consumer'}. Give it an --operation in a separate command.`,
+      })
+  return bindings.map(([resource, operation]): Acl => ({
     ...resource,
     patternType: patternOf(options),
     principal,
@@ -97,19 +116,17 @@ async function add(options: AclOptions, command: Command): Promise<void> {
     operation,
     permission: deny === true ? 'deny' : 'allow',
   }))
-  const shell = Shell.of(command)
-  await withClient(shell, async ({ admin }) => admin.acls.add(entries))
-  await printAcls(shell, entries)
 }
 
 async function remove(options: AclOptions, command: Command): Promise<void> {
-  const filters = filtersOf(options)
+  const shell = Shell.of(command)
+  const isPreset = options.producer === true || options.consumer === true
+  const filters = isPreset ? entriesOf(options, shell) : filtersOf(options)
   if (filters.some((filter) => Object.keys(filter).length === 0))
     throw new CommandError(
       'USAGE',
       'Specify which ACLs to remove: --principal User:NAME, --topic NAME, …',
     )
-  const shell = Shell.of(command)
   const removed = await withClient(shell, async ({ admin }) => {
     const all: Acl[] = []
     for (const filter of filters) all.push(...(await admin.acls.remove(filter)))
