@@ -10,6 +10,7 @@ import { describeUnreadable } from '../../engine/backup/choose-backups.ts'
 import { listSeries } from '../../engine/backup/point-reader.ts'
 import { type ObjectStore, ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { Bucket } from '../../engine/tiered/bucket.ts'
+import { briefBudgetMs } from '../../engine/tiered/store-retries.ts'
 import {
   type BackupSummary,
   describeLoss,
@@ -76,7 +77,7 @@ export class BackupLister {
 
   async #list(): Promise<Listing> {
     const { settings, ports } = this.#shared.started
-    const { clock } = ports
+    const { clock, entropy } = ports
     const url = settings['remote.log.storage.url']
     const listedAtMs = clock.wallMs()
     if (url !== '') this.#store ??= await ports.openObjectStore?.(settings)
@@ -85,8 +86,9 @@ export class BackupLister {
       return { url: '', listedAtMs, backups: [], problems: [], restorePoints }
     }
     const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(listingMsMax)])
-    const bucket = new Bucket({ store: this.#store, clock, timeoutMs: storeTimeoutMs, signal })
-    const reader = new BackupReader(bucket, clock)
+    const limits = { timeoutMs: storeTimeoutMs, retryBudgetMs: briefBudgetMs }
+    const bucket = new Bucket({ store: this.#store, clock, entropy, signal, ...limits })
+    const reader = new BackupReader(bucket)
     const { topics, unreadable } = await reader.list()
     const problems = [
       ...unreadable.map((one) => ({ ...one, message: describeUnreadable(one) })),
@@ -95,7 +97,7 @@ export class BackupLister {
       ),
     ]
     const backups = (await summarizeBackups(reader, topics)).map((row) => this.#viewOf(row))
-    const restorePoints = await listSeries(bucket, clock)
+    const restorePoints = await listSeries(bucket)
       .then(async (found) => summarizePoints(found, 'newest'))
       .catch((cause: unknown) => {
         if (cause instanceof ObjectStoreFault) return cause

@@ -25,6 +25,8 @@ const internalDirectory = '.sluice'
 const tempFileAgeMsMax = 3_600_000
 const lockRetryMs = 2
 
+const operatorCodes = ['EACCES', 'EPERM', 'EROFS', 'ENOENT', 'ENOTDIR', 'EISDIR']
+
 export class DirectoryStore implements ObjectStore {
   readonly url: string
   readonly #root: string
@@ -178,7 +180,9 @@ export class DirectoryStore implements ObjectStore {
         cause instanceof ObjectStoreFault
       )
         throw cause
-      throw new ObjectStoreFault(`${operation} in ${this.url} failed: ${cause.message}`)
+      const needsOperator = operatorCodes.includes(systemCodeOf(cause))
+      const message = `${operation} in ${this.url} failed: ${cause.message}`
+      throw new ObjectStoreFault(message, 'failed', needsOperator)
     }
   }
 }

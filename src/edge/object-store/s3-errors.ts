@@ -71,7 +71,11 @@ export function isWrongRegion({ name, status }: S3Error): boolean {
 }
 
 /** A permanent rejection still has the code `failed`, because an operator can correct it while the node runs. */
-export function faultOf(error: S3Error, operation: string, url: string): ObjectStoreFault {
+export function faultOf(
+  error: S3Error,
+  operation: string,
+  { url, hasResponded }: { readonly url: string; readonly hasResponded: boolean },
+): ObjectStoreFault {
   const { name, message, region } = error
   if (name === 'NotImplemented')
     return new ObjectStoreFault(
@@ -87,5 +91,7 @@ export function faultOf(error: S3Error, operation: string, url: string): ObjectS
   const permanence = isPermanent(error) ? '. The error is permanent until its cause is fixed' : ''
   return new ObjectStoreFault(
     `${operation} in ${url} failed (${reason})${permanence}${hint === undefined ? '' : `: ${hint}`}`,
+    'failed',
+    isPermanent(error) || !hasResponded,
   )
 }

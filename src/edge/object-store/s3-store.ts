@@ -69,6 +69,8 @@ export class S3Store implements ObjectStore {
   #checksum: ChecksumAlgorithm | undefined
   /** The form of ETag that `If-Match` needs. Undefined until such a write has succeeded. */
   #tagForm: 'verbatim' | 'unquoted' | undefined
+  /** Until the store has responded once, a request without a response suggests a wrong endpoint. */
+  #hasResponded = false
 
   private constructor(address: S3Address, client: S3Client, region: Region) {
     this.url = address.url
@@ -159,7 +161,11 @@ export class S3Store implements ObjectStore {
     )
   }
 
-  async list(prefix: string, abortSignal: AbortSignal): Promise<readonly string[]> {
+  async list(
+    prefix: string,
+    abortSignal: AbortSignal,
+    onPage?: () => void,
+  ): Promise<readonly string[]> {
     const { Bucket, Key: Prefix } = this.#locationOf(prefix)
     const keys: string[] = []
     let token: string | undefined
@@ -170,7 +176,11 @@ export class S3Store implements ObjectStore {
       )
       keys.push(...(page?.Contents ?? []).map((object) => object.Key))
       keys.push(...(page?.CommonPrefixes ?? []).map((directory) => directory.Prefix))
+      // The timeout restarts with each page, so it would not end such a listing.
+      if (token !== undefined && page?.NextContinuationToken === token)
+        throw new ObjectStoreFault(`${this.url} repeats a page when listing /${prefix}`, 'unfit')
       token = page?.NextContinuationToken
+      onPage?.()
     } while (token !== undefined && token !== '')
     // Web consoles create an empty object for each directory name, which is dropped here.
     return keys
@@ -252,19 +262,22 @@ export class S3Store implements ObjectStore {
     work: () => Promise<T>,
   ): Promise<T | undefined> {
     try {
-      return await work().catch(async (cause: unknown) => {
+      const result = await work().catch(async (cause: unknown) => {
         const error = s3ErrorOf(cause)
         if (this.#region.isConfigured || !isWrongRegion(error) || error.region === undefined)
           throw cause
         this.#region.name = error.region
         return work()
       })
+      this.#hasResponded = true
+      return result
     } catch (cause) {
       if (cause instanceof ObjectStoreFault) throw cause
       const error = s3ErrorOf(cause)
+      this.#hasResponded ||= error.status > 0
       if (expected.includes(error.name)) return undefined
       if (error.name === 'InvalidRange') throw this.#truncatedFault(operation)
-      throw faultOf(error, operation, this.url)
+      throw faultOf(error, operation, { url: this.url, hasResponded: this.#hasResponded })
     }
   }
 }

@@ -37,12 +37,10 @@ import {
   type StoredObject,
   type TopicSpec,
 } from '../../core/tiered/manifest.ts'
-import { type Clock } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { sliceRun, maxOffset, indexOfBatch, minOffset } from '../storage/log/run.ts'
 import { type Bucket } from '../tiered/bucket.ts'
-import { withStoreRetries } from '../tiered/store-retries.ts'
 import { type StoredManifest, StoredPartition } from '../tiered/stored-partition.ts'
 import { type StoredSeries } from '../tiered/stored-series.ts'
 
@@ -106,12 +104,10 @@ const concurrencyMax = 8
 
 export class BackupReader {
   readonly #bucket: Bucket
-  readonly #clock: Clock
   readonly #inventories = new Map<string, Promise<Inventory | undefined>>()
 
-  constructor(bucket: Bucket, clock: Clock) {
+  constructor(bucket: Bucket) {
     this.#bucket = bucket
-    this.#clock = clock
   }
 
   /** Lists all topics of all clusters. A corrupt topic does not hide the others. */
@@ -145,7 +141,7 @@ export class BackupReader {
     for (const [partition, { setAside }] of backup.manifests) {
       const stored = this.#partition(backup, partition)
       const found = await mapBounded(1, setAside, async ({ name }) =>
-        this.#withRetries(async () => stored.load(name)),
+        this.#bucket.retried(async () => stored.load(name)),
       )
       const copies = found.flatMap((one) => one?.manifest ?? [])
       const [longest] = copies.toSorted((one, other) => endOf(other) - endOf(one))
@@ -192,7 +188,7 @@ export class BackupReader {
   }> {
     if (backup.point !== undefined) return { groupOffsets: backup.point.groupOffsets, damaged: [] }
     const prefix = topicPrefix(backup) + groupsDirectory
-    const names = await this.#withRetries(async () => this.#bucket.list(prefix))
+    const names = await this.#bucket.retried(async () => this.#bucket.list(prefix))
     // A directory that was browsed or copied may also contain unrelated files.
     const files = names.filter((name) => /^\d+\.json$/.test(name))
     const found = await mapBounded(concurrencyMax, files, async (name) =>
@@ -226,7 +222,7 @@ export class BackupReader {
   async checkedInventory(clusterId: string): Promise<Inventory | undefined> {
     const reading =
       this.#inventories.get(clusterId) ??
-      this.#withRetries(
+      this.#bucket.retried(
         async () => (await this.#bucket.get(inventoryKey(clusterId), decodeInventory))?.value,
       )
     this.#inventories.set(clusterId, reading)
@@ -240,10 +236,10 @@ export class BackupReader {
 
   async shareGroups(clusterId: string): Promise<readonly string[]> {
     const prefix = shareGroupsPrefix(clusterId)
-    const names = await this.#withRetries(async () => this.#bucket.list(prefix))
+    const names = await this.#bucket.retried(async () => this.#bucket.list(prefix))
     const files = names.filter((name) => /^\d+\.json$/.test(name))
     const found = await mapBounded(concurrencyMax, files, async (name) =>
-      this.#withRetries(async () => this.#bucket.get(prefix + name, decodeShareGroups)),
+      this.#bucket.retried(async () => this.#bucket.get(prefix + name, decodeShareGroups)),
     )
     return [...new Set(found.flatMap((one) => one?.value ?? []))].toSorted()
   }
@@ -253,13 +249,15 @@ export class BackupReader {
    * recreated.
    */
   async registryIds(clusterId: string): Promise<readonly string[]> {
-    const names = await this.#withRetries(async () => this.#bucket.list(schemasPrefix(clusterId)))
+    const names = await this.#bucket.retried(async () =>
+      this.#bucket.list(schemasPrefix(clusterId)),
+    )
     return names.map((name) => name.replace(/\.jsonl$/, '')).filter(isUuid)
   }
 
   async registry({ clusterId, topicId }: TopicLocation): Promise<RegistrySnapshot> {
     const key = `${schemasPrefix(clusterId)}${topicId}.jsonl`
-    return this.#withRetries(async () => this.#bucket.read(key, decodeRegistrySnapshot))
+    return this.#bucket.retried(async () => this.#bucket.read(key, decodeRegistrySnapshot))
   }
 
   async *#readBlocks(
@@ -323,7 +321,7 @@ export class BackupReader {
    */
   async #topic(location: TopicLocation): Promise<TopicBackup | undefined> {
     const prefix = topicPrefix(location)
-    const names = await this.#withRetries(async () => this.#bucket.list(prefix))
+    const names = await this.#bucket.retried(async () => this.#bucket.list(prefix))
     const partitions = names
       .filter((name) => /^\d{1,9}\/$/.test(name))
       .map((name) => parseInt(name))
@@ -386,7 +384,7 @@ export class BackupReader {
   }
 
   async #idsBelow(prefix: string): Promise<readonly string[]> {
-    const names = await this.#withRetries(async () => this.#bucket.list(prefix))
+    const names = await this.#bucket.retried(async () => this.#bucket.list(prefix))
     return names.map((name) => name.slice(0, -1)).filter(isUuid)
   }
 
@@ -400,14 +398,10 @@ export class BackupReader {
   /** Returns the result of `work`, or an error message that names the corrupt object if it hits one. */
   async #orCorruption<T extends object | undefined>(work: () => Promise<T>): Promise<T | string> {
     try {
-      return await this.#withRetries(work)
+      return await this.#bucket.retried(work)
     } catch (cause) {
       if (cause instanceof ObjectStoreFault && cause.code === 'damaged') return cause.message
       throw cause
     }
-  }
-
-  async #withRetries<T>(work: () => Promise<T>): Promise<T> {
-    return withStoreRetries(this.#clock, work)
   }
 }

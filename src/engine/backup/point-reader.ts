@@ -23,12 +23,10 @@ import {
   pointsDirectory,
 } from '../../core/backup/series.ts'
 import { endOf, type Manifest } from '../../core/tiered/manifest.ts'
-import { type Clock } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { type Cipher } from '../ports/security/cipher.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { type Bucket } from '../tiered/bucket.ts'
-import { withStoreRetries } from '../tiered/store-retries.ts'
 import { StoredSeries } from '../tiered/stored-series.ts'
 import { type BackupLoss, type TopicBackup } from './backup-reader.ts'
 
@@ -58,15 +56,15 @@ export function pointId({ location }: StoredSeries, { sequence }: PointEntry): s
 }
 
 /** Lists the series of all clusters that have a restore point. */
-export async function listSeries(bucket: Bucket, clock: Clock): Promise<readonly FoundSeries[]> {
+export async function listSeries(bucket: Bucket): Promise<readonly FoundSeries[]> {
   const idsBelow = async (prefix: string): Promise<readonly string[]> => {
-    const names = await withStoreRetries(clock, async () => bucket.list(prefix))
+    const names = await bucket.retried(async () => bucket.list(prefix))
     return names.map((name) => name.slice(0, -1)).filter(isUuid)
   }
   const found: FoundSeries[] = []
   for (const clusterId of await idsBelow(''))
     for (const seriesId of await idsBelow(backupsPrefix(clusterId)))
-      found.push(await readSeries(new StoredSeries({ bucket, clock }, { clusterId, seriesId })))
+      found.push(await readSeries(new StoredSeries(bucket, { clusterId, seriesId })))
   return found.filter(({ points }) => points.length > 0)
 }
 

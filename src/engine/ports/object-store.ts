@@ -15,10 +15,13 @@ export class ObjectStoreFault extends Error {
    * works, but one object is missing, truncated or corrupt.
    */
   readonly code: 'failed' | 'unfit' | 'damaged'
+  /** The cause is probably a wrong address or a missing permission, which waiting does not fix. */
+  readonly needsOperator: boolean
 
-  constructor(message: string, code: ObjectStoreFault['code'] = 'failed') {
+  constructor(message: string, code: ObjectStoreFault['code'] = 'failed', needsOperator = false) {
     super(message)
     this.code = code
+    this.needsOperator = needsOperator
   }
 }
 
@@ -65,7 +68,11 @@ export interface ObjectStore {
   readonly remove: (key: string, signal: AbortSignal) => Promise<void>
   /**
    * Returns the sorted names directly under a prefix, which must be empty or end in `/`. Names that have children end
-   * in `/`.
+   * in `/`. A store that needs several requests calls `onPage` after each one.
    */
-  readonly list: (prefix: string, signal: AbortSignal) => Promise<readonly string[]>
+  readonly list: (
+    prefix: string,
+    signal: AbortSignal,
+    onPage?: () => void,
+  ) => Promise<readonly string[]>
 }

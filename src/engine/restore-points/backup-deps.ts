@@ -76,9 +76,7 @@ export function requireStore({ store, viewer }: BackupDeps): BackupStore {
 }
 
 export function openSeries(deps: BackupDeps, seriesId: string): StoredSeries {
-  const { ports, background, clusterId } = deps
-  const access = { ...requireStore(deps), clock: ports.clock, signal: background.signal }
-  return new StoredSeries(access, { clusterId, seriesId })
+  return new StoredSeries(requireStore(deps).bucket, { clusterId: deps.clusterId, seriesId })
 }
 
 /** Resolves to undefined if the object is corrupt or missing. */

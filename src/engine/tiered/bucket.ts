@@ -1,16 +1,22 @@
 /**
  * Wraps the `ObjectStore` port for tiered storage and backups. No call outlasts its timeout or its owner, whatever the
  * store does, and undecodable bytes become a fault that names their key. Every method rejects with `ObjectStoreFault`,
- * and none retries a failed request.
+ * and only `retried` repeats a failed request.
  */
 import { equalBytes, MalformedBytesError } from '../../base/bytes.ts'
 import { type Clock } from '../ports/clock.ts'
+import { type Entropy } from '../ports/entropy.ts'
 import { type ByteRange, type ObjectStore, ObjectStoreFault } from '../ports/object-store.ts'
+import { withStoreRetries } from './store-retries.ts'
 
 export interface BucketOptions {
   readonly store: ObjectStore
   readonly clock: Clock
+  readonly entropy: Entropy
+  /** The timeout of one request, such as one page of a listing. */
   readonly timeoutMs: number
+  /** How long `retried` continues by default. */
+  readonly retryBudgetMs?: number
   /** Cancels all calls. */
   readonly signal: AbortSignal
 }
@@ -84,7 +90,15 @@ export class Bucket {
 
   /** See `ObjectStore.list`. */
   async list(prefix: string): Promise<readonly string[]> {
-    return this.#call(`listing /${prefix}`, async (signal) => this.#store.list(prefix, signal))
+    return this.#call(`listing /${prefix}`, async (signal, restartTimeout) =>
+      this.#store.list(prefix, signal, restartTimeout),
+    )
+  }
+
+  /** Repeats `work` while it rejects with a transient fault, until the budget is spent or the owner ends. */
+  async retried<T>(work: () => Promise<T>, budgetMs = this.#options.retryBudgetMs): Promise<T> {
+    const { clock, entropy, signal } = this.#options
+    return withStoreRetries({ clock, entropy, signal, budgetMs }, work)
   }
 
   /** Runs `decode` on data that was read from `key`, and turns a `MalformedBytesError` into a `damaged` fault. */
@@ -135,7 +149,10 @@ export class Bucket {
     )
   }
 
-  async #call<T>(action: string, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #call<T>(
+    action: string,
+    call: (signal: AbortSignal, restartTimeout: () => void) => Promise<T>,
+  ): Promise<T> {
     const { clock, timeoutMs, signal } = this.#options
     if (signal.aborted) throw new ObjectStoreFault(`${action} in ${this.url} was cancelled`)
     const abort = new AbortController()
@@ -147,10 +164,14 @@ export class Bucket {
         abort.abort()
       }
     })
-    const timer = clock.after(timeoutMs, cancel)
+    let timer = clock.after(timeoutMs, cancel)
+    const restartTimeout = (): void => {
+      timer.cancel()
+      if (!abort.signal.aborted) timer = clock.after(timeoutMs, cancel)
+    }
     this.#inFlight.add(cancel)
     try {
-      return await Promise.race([cancelled, call(abort.signal)])
+      return await Promise.race([cancelled, call(abort.signal, restartTimeout)])
     } finally {
       timer.cancel()
       this.#inFlight.delete(cancel)

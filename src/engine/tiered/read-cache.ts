@@ -9,6 +9,7 @@
  */
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { type Ports } from '../ports/ports.ts'
+import { Backoff } from '../runtime/backoff.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 
 /** Describes an entry and how to load it. */
@@ -43,11 +44,11 @@ interface CacheEntry<T> {
 
 const graceMs = 2000
 const idleMsMax = 60_000
-const retryMs = 100
-const retryMsMax = 3000
+const backoffOptions = { initialMs: 100, maxMs: 3000 }
 
 export class ReadCache<T> {
   readonly #ports: Pick<Ports, 'clock' | 'telemetry'>
+  readonly #backoff: Backoff
   readonly #background: Lifecycle
   readonly #bytesMax: number
   /** Ordered from least to most recently used. */
@@ -55,10 +56,14 @@ export class ReadCache<T> {
   #bytes = 0
 
   constructor(
-    parts: { readonly ports: Pick<Ports, 'clock' | 'telemetry'>; readonly background: Lifecycle },
+    parts: {
+      readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
+      readonly background: Lifecycle
+    },
     bytesMax: number,
   ) {
     this.#ports = parts.ports
+    this.#backoff = new Backoff(backoffOptions, parts.ports.entropy)
     this.#background = parts.background
     this.#bytesMax = bytesMax
   }
@@ -144,7 +149,7 @@ export class ReadCache<T> {
         if (!(fault instanceof ObjectStoreFault) || signal.aborted) throw fault
         if (entry.failureCount === 0)
           telemetry.log('warn', 'old-records-not-read', { key, reason: fault.message })
-        const pauseMs = Math.min(retryMsMax, retryMs * 2 ** entry.failureCount++)
+        const pauseMs = this.#backoff.afterMs(entry.failureCount++)
         entry.phase = { type: 'failed', fault, retryAtMs: clock.nowMs() + pauseMs }
         entry.pinnedUntilMs = clock.nowMs()
       }

@@ -74,6 +74,7 @@ export class RemoteLogManager {
     const bucket = new Bucket({
       store: check.store,
       clock: ports.clock,
+      entropy: ports.entropy,
       timeoutMs: viewer.settings['remote.log.request.timeout.ms'],
       signal: background.signal,
     })

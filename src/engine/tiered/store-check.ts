@@ -31,10 +31,12 @@ export class StoreCheck {
   /** Rejects with an `ObjectStoreFault` whose code is `unfit`. Any other fault is logged, and the node starts. */
   static async atStart(store: ObjectStore, node: CheckingNode): Promise<StoreCheck> {
     const check = new StoreCheck(store, node)
-    const { clock, telemetry } = node.ports
+    const { clock, entropy, telemetry } = node.ports
     const { signal } = new AbortController()
     try {
-      await check.ensurePassed(new Bucket({ store, clock, signal, timeoutMs: startTimeoutMs }))
+      await check.ensurePassed(
+        new Bucket({ store, clock, entropy, signal, timeoutMs: startTimeoutMs }),
+      )
     } catch (cause) {
       if (!(cause instanceof ObjectStoreFault) || cause.code === 'unfit') throw cause
       telemetry.log('error', 'object-store-failed', { reason: cause.message })

@@ -18,10 +18,8 @@ import {
   sequenceOf,
 } from '../../core/backup/series.ts'
 import { type Manifest } from '../../core/tiered/manifest.ts'
-import { type Clock } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { type Bucket } from './bucket.ts'
-import { withStoreRetries } from './store-retries.ts'
 import { StoredPartition } from './stored-partition.ts'
 
 export interface SeriesHead {
@@ -31,33 +29,29 @@ export interface SeriesHead {
   readonly version: string | undefined
 }
 
-interface SeriesAccess {
-  readonly bucket: Bucket
-  readonly clock: Clock
-  /** Ends the retries. */
-  readonly signal?: AbortSignal
-}
-
 export class StoredSeries {
   readonly location: SeriesLocation
   readonly prefix: string
-  readonly #access: SeriesAccess
+  readonly #bucket: Bucket
 
-  constructor(access: SeriesAccess, location: SeriesLocation) {
-    this.#access = access
+  constructor(bucket: Bucket, location: SeriesLocation) {
+    this.#bucket = bucket
     this.location = location
     this.prefix = seriesPrefix(location)
   }
 
-  async head(): Promise<SeriesHead> {
-    const { bucket } = this.#access
-    const found = await this.retried(async () => bucket.get(this.prefix + headName, decodeHead))
+  async head(retryBudgetMs?: number): Promise<SeriesHead> {
+    const bucket = this.#bucket
+    const found = await bucket.retried(
+      async () => bucket.get(this.prefix + headName, decodeHead),
+      retryBudgetMs,
+    )
     return { points: found?.value ?? [], version: found?.version }
   }
 
   /** Returns false if the head no longer has `version`. A write without a response may have taken effect. */
   async swapHead(points: readonly PointEntry[], version: string | undefined): Promise<boolean> {
-    const { bucket } = this.#access
+    const bucket = this.#bucket
     const write = async (): Promise<string | undefined> =>
       bucket.swap(this.prefix + headName, encodeHead(points), version)
     if ((await this.retried(write)) !== undefined) return true
@@ -67,7 +61,7 @@ export class StoredSeries {
   async read<T>(kind: Kind<T>, name: string): Promise<T> {
     const key = this.#checkedKey(this.prefix + pointsDirectory, name)
     const decode = (bytes: Uint8Array): T => decodeDocument(kind, checkedDocument(name, bytes))
-    return this.retried(async () => this.#access.bucket.read(key, decode))
+    return this.retried(async () => this.#bucket.read(key, decode))
   }
 
   /** Returns the document's name. */
@@ -79,12 +73,12 @@ export class StoredSeries {
     const bytes = encodeDocument(document)
     const name = documentName(kind, bytes, of)
     const key = this.prefix + pointsDirectory + name
-    await this.retried(async () => this.#access.bucket.put(key, [bytes]))
+    await this.retried(async () => this.#bucket.put(key, [bytes]))
     return name
   }
 
   partition(of: { readonly topicId: string; readonly partition: number }): StoredPartition {
-    return new StoredPartition(this.#access.bucket, `${this.prefix}${of.topicId}/${of.partition}/`)
+    return new StoredPartition(this.#bucket, `${this.prefix}${of.topicId}/${of.partition}/`)
   }
 
   async manifest(stored: StoredPartition, name: string): Promise<Manifest> {
@@ -97,16 +91,16 @@ export class StoredSeries {
 
   /** Lists a directory of the series, such as `points/`. */
   async list(directory: string): Promise<readonly string[]> {
-    return this.retried(async () => this.#access.bucket.list(this.prefix + directory))
+    return this.retried(async () => this.#bucket.list(this.prefix + directory))
   }
 
   async retried<T>(work: () => Promise<T>): Promise<T> {
-    return withStoreRetries(this.#access.clock, work, this.#access.signal)
+    return this.#bucket.retried(work)
   }
 
   /** A name comes from another document, and must not escape its directory. */
   #checkedKey(prefix: string, name: string): string {
-    return this.#access.bucket.decodeOrFault(prefix, () => {
+    return this.#bucket.decodeOrFault(prefix, () => {
       if (sequenceOf(name) !== undefined) return prefix + name
       throw new MalformedBytesError('a restore point refers to an object outside its directory')
     })

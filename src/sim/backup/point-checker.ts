@@ -51,12 +51,13 @@ export async function openPoint(
   const bucket = new Bucket({
     store,
     clock,
+    entropy: { random: () => 0, uuid: () => '' }, // only retries use it, and a single reader needs no jitter
     timeoutMs: 60_000,
     signal: new AbortController().signal,
   })
-  const { series, points } = present((await listSeries(bucket, clock))[0], 'a series')
+  const { series, points } = present((await listSeries(bucket))[0], 'a series')
   const point = await readPoint(series, present(points.at(index), 'a restore point'))
-  return { backups: new BackupReader(bucket, clock), point }
+  return { backups: new BackupReader(bucket), point }
 }
 
 export async function checkPoint({ backups, point }: OpenPoint): Promise<{

@@ -74,10 +74,9 @@ export class RestoreCheck {
   async check(): Promise<readonly Violation[]> {
     const { machine, ports } = this.#context.cluster.clientMachine()
     const store = this.#copy.portOf(present(machine.process(), 'the process of the restore'))
-    const { clock } = ports
+    const { clock, entropy } = ports
     const backups = new BackupReader(
-      new Bucket({ store, clock, timeoutMs, signal: new AbortController().signal }),
-      clock,
+      new Bucket({ store, clock, entropy, timeoutMs, signal: new AbortController().signal }),
     )
     const { topics, unreadable } = await backups.list()
     const violations = [...unreadable, ...topics.flatMap(({ damaged }) => damaged)].map(

@@ -46,10 +46,10 @@ const copy = await createBackup()
 
 async function restore(fixture: TieredFixture, bytes = copy): ReturnType<typeof restoreSchemas> {
   fixture.store.objects.set(key, bytes)
-  const { clock, openObjectStore } = fixture.on.cluster.clientPorts()
+  const { clock, entropy, openObjectStore } = fixture.on.cluster.clientPorts()
   const store = present(await openObjectStore?.(fixture.node(1).settings), 'a store')
   const { signal } = new AbortController()
-  const backups = new BackupReader(new Bucket({ store, clock, signal, timeoutMs: 1000 }), clock)
+  const backups = new BackupReader(new Bucket({ store, clock, entropy, signal, timeoutMs: 1000 }))
   return restoreSchemas(fixture.client, { backups, clusterId })
 }
 

@@ -74,7 +74,13 @@ test('a leader that does not know it is deposed deletes no object of its success
     const ports = fixture.on.cluster.clientPorts()
     const store = present(await ports.openObjectStore?.(fixture.node(1).settings), 'a store')
     const { signal } = new AbortController()
-    const bucket = new Bucket({ store, clock: ports.clock, signal, timeoutMs: 1000 })
+    const bucket = new Bucket({
+      store,
+      clock: ports.clock,
+      entropy: ports.entropy,
+      signal,
+      timeoutMs: 1000,
+    })
     const prefix = objects[0]?.replace(/[^/]*$/, '') ?? ''
     const own = objectName('records', {
       base: offset(1),

@@ -140,10 +140,10 @@ export class TieredFixture {
 
   /** Opens the store as a backup, and returns the first topic in it. */
   async openBackup(): Promise<{ backups: BackupReader; backup: TopicBackup }> {
-    const { clock, openObjectStore } = this.on.cluster.clientPorts()
+    const { clock, entropy, openObjectStore } = this.on.cluster.clientPorts()
     const store = present(await openObjectStore?.(this.node(1).settings), 'a store')
     const { signal } = new AbortController()
-    const backups = new BackupReader(new Bucket({ store, clock, signal, timeoutMs: 1000 }), clock)
+    const backups = new BackupReader(new Bucket({ store, clock, entropy, signal, timeoutMs: 1000 }))
     return { backups, backup: present((await backups.list()).topics[0], 'a backup') }
   }
 

@@ -6,6 +6,7 @@ import { type CredentialsDocument } from '../../../../core/backup/restore-point.
 import { openObjectStore, storeAddressOf } from '../../../../edge/object-store/open-store.ts'
 import { systemCipher } from '../../../../edge/system/security/system-cipher.ts'
 import { systemClock } from '../../../../edge/system/system-clock.ts'
+import { systemEntropy } from '../../../../edge/system/system-entropy.ts'
 import { BackupReader, type BackupListing } from '../../../../engine/backup/backup-reader.ts'
 import {
   choosePoint,
@@ -54,10 +55,10 @@ export async function openBackupStore(shell: Shell, options: StoreOptions): Prom
   const store = await openObjectStore({ url, endpoint, region }).catch((cause: unknown) => {
     throw cause instanceof ObjectStoreFault ? new CommandError('USAGE', cause.message) : cause
   })
-  const clock = systemClock()
+  const [clock, entropy] = [systemClock(), systemEntropy()]
   const timeoutMs = shell.options.timeoutMs ?? defaultTimeoutMs
-  const bucket = new Bucket({ store, clock, timeoutMs, signal: shell.signal })
-  const backups = new BackupReader(bucket, clock)
+  const bucket = new Bucket({ store, clock, entropy, timeoutMs, signal: shell.signal })
+  const backups = new BackupReader(bucket)
   const { cluster, keyFile } = options
   const isChosen = ({ clusterId }: { readonly clusterId: string }): boolean =>
     cluster === undefined || clusterId === cluster
@@ -72,7 +73,7 @@ export async function openBackupStore(shell: Shell, options: StoreOptions): Prom
       return { topics: topics.filter(isChosen), unreadable: unreadable.filter(isChosen) }
     },
     series: async () =>
-      (await listSeries(bucket, clock)).filter(({ series }) => isChosen(series.location)),
+      (await listSeries(bucket)).filter(({ series }) => isChosen(series.location)),
   }
 }
 
