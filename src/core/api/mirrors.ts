@@ -356,6 +356,8 @@ const scannedTopic = shape({
   sourceTopicId: optional(text),
   partitionCount: count,
   configs: mirroredConfigs,
+  /** The origins of the source's topic, if that is itself a restored or mirrored topic of Sluice. */
+  origins: optional(text),
 })
 export type ScannedTopic = Value<typeof scannedTopic>
 

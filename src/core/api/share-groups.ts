@@ -9,6 +9,7 @@ import {
   epoch,
   error,
   list,
+  nonEmptyList,
   trueOrAbsent,
   offset,
   optional,
@@ -105,6 +106,11 @@ const sharePartitionFetched = shape({
   acquired: list(acquiredRange),
   /** The batches that contain the acquired records. The member must skip any other records in them. */
   records,
+  /**
+   * For a worker that reads a restored or mirrored topic: the topics in which its records were first written, oldest
+   * first (`core/config/record-origins.ts`).
+   */
+  origins: nonEmptyList(shape({ topicId, endOffset: offset })),
 })
 export type SharePartitionFetched = Value<typeof sharePartitionFetched>
 

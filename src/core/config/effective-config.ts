@@ -8,6 +8,7 @@
  * the image, never from a node's config file. The first controller copies the value in its file into the image.
  */
 import { present } from '../../base/assert.ts'
+import { originsKey, originsSetting } from './record-origins.ts'
 import { type Setting } from './define.ts'
 import { topicMarkerSetting } from './settings/remote-settings.ts'
 import { settings, type SettingKey, type Settings } from './settings.ts'
@@ -177,7 +178,11 @@ export function describeTopicConfig(
     const synonyms = found.synonyms.map((one) => (one.value === '-1' ? { ...one, value } : one))
     return { ...found, key, value, synonyms }
   })
-  return [...known, ...ignored]
+  // Tools copy or remove the overrides of a topic, but leave a read-only default alone.
+  const origins = [overrides[originsKey] ?? []]
+    .flat()
+    .map((value) => effective([{ key: originsKey, value, source: 'default' }], originsSetting))
+  return [...known, ...ignored, ...origins]
 }
 
 /**

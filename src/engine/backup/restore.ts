@@ -12,6 +12,12 @@ import { offset, partitionIndex, type Offset, type TopicId } from '../../base/id
 import { type ConfigEntry } from '../../core/api/cluster-admin.ts'
 import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
 import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
+import {
+  closeOrigins,
+  formatOrigins,
+  originsKey,
+  originsOfCopy,
+} from '../../core/config/record-origins.ts'
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
 import { countHosts } from '../../core/metadata/hosts.ts'
 import { encodeGap } from '../../core/record/producer-reset.ts'
@@ -60,6 +66,8 @@ export interface RestoredTopic {
   readonly groupsLeftOut: readonly { readonly group: string; readonly reason: string }[]
   /** Configs in the backup that were not applied, because they refer to brokers of the source cluster. */
   readonly settingsLeftOut: readonly string[]
+  /** False if the cluster is below `metadata.version` 6, so that a queue gives the records new IDs. */
+  readonly keepsRecordIds: boolean
   /** The losses that this run skipped. */
   readonly skipped: readonly BackupLoss[]
 }
@@ -139,6 +147,10 @@ class Restore {
         `Topic ${name} exists, and a restore never overwrites a topic: delete it, or restore under another name with --as`,
       )
     await this.#configure(config)
+    const origins = config.find(({ key }) => key === originsKey)?.value
+    // The backup of a live cluster may have grown since the run that created the topic.
+    if (progress !== copied && origins !== undefined && origins !== this.#origins())
+      await admin.alterConfig(resource, { [originsKey]: this.#origins() })
     const { id, partitions: described } = await this.#retryUnknownTopic(async () =>
       admin.describeTopic(name),
     )
@@ -166,7 +178,8 @@ class Restore {
       )
       .map(([key]) => key)
       .toSorted()
-    return { name, partitions, ...groups, settingsLeftOut, skipped }
+    const keepsRecordIds = origins !== undefined
+    return { name, partitions, ...groups, settingsLeftOut, keepsRecordIds, skipped }
   }
 
   /** Records a loss. Returns true if the restore skips it and continues. */
@@ -181,14 +194,33 @@ class Restore {
     const { admin, backup, name, options } = this.#deps
     const { spec } = backup
     const { brokers } = await admin.describeCluster()
-    const kept = Object.entries(spec.configs).filter(([key]) => !sourceOnlyPattern.test(key))
-    await admin.createTopic(name, {
-      partitions: spec.partitionCount,
-      replicationFactor:
-        options.replicationFactor ?? Math.min(spec.replicationFactor, countHosts(brokers)),
-      config: { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source },
-      ifNotExists: true,
+    const kept = Object.entries(spec.configs).filter(
+      ([key]) => !sourceOnlyPattern.test(key) && key !== originsKey,
+    )
+    const config = { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source }
+    const create = async (more: Readonly<Record<string, string>>): Promise<unknown> =>
+      admin.createTopic(name, {
+        partitions: spec.partitionCount,
+        replicationFactor:
+          options.replicationFactor ?? Math.min(spec.replicationFactor, countHosts(brokers)),
+        config: { ...config, ...more },
+        ifNotExists: true,
+      })
+    await create({ [originsKey]: this.#origins() }).catch(async (cause: unknown) => {
+      // The cluster is below `metadata.version` 6, or of a release that does not know the config.
+      if (!(cause instanceof SluiceError) || !cause.message.includes(originsKey)) throw cause
+      return create({})
     })
+  }
+
+  /** The records of the backup keep their IDs. Later offsets belong to the new topic. */
+  #origins(): string {
+    const { topicId, spec, manifests } = this.#deps.backup
+    const ends = Array.from({ length: spec.partitionCount }, (_, partition) => {
+      const manifest = manifests.get(partition)
+      return manifest === undefined ? offset(0) : endOf(manifest)
+    })
+    return formatOrigins(closeOrigins(originsOfCopy(topicId, spec.configs[originsKey]), ends))
   }
 
   /**

@@ -8,6 +8,7 @@ import {
   type ScannedTopic,
   type SyncMirrorRequest,
 } from '../../core/api/mirrors.ts'
+import { originsKey } from '../../core/config/record-origins.ts'
 import { planConfigs } from '../../core/mirror/configs.ts'
 import { type MirrorSelection, type Matches, summarizeNames } from '../../core/mirror/names.ts'
 import { planAcls } from '../../core/mirror/acls.ts'
@@ -139,7 +140,13 @@ async function scanTopics(
     const planned = planConfigs(name, configs)
     for (const one of planned.skipped) differences.push({ kind: 'config', topic: name, ...one })
     for (const key of planned.sourceOnlyKeys) sourceOnly.push({ topic: name, key })
-    const topic = { name, partitionCount: partitions.length, configs: planned.configs }
+    const origins = configs.find((config) => config.name === originsKey)?.value ?? undefined
+    const topic = {
+      name,
+      partitionCount: partitions.length,
+      configs: planned.configs,
+      ...(origins !== undefined && { origins }),
+    }
     if (!planned.isSafe)
       skipped.push({ name, reason: planned.skipped.map(({ message }) => message).join(' ') })
     else if (partitions.length === 0)

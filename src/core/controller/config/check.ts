@@ -12,6 +12,7 @@ import { backupSettings } from '../../config/settings/backup-settings.ts'
 import { groupSettings } from '../../config/settings/group-settings.ts'
 import { classifyKafkaKey, isIgnoredDynamicKey } from '../../config/kafka-keys.ts'
 import { nearestWord } from '../../config/nearest.ts'
+import { originsKey, originsSetting } from '../../config/record-origins.ts'
 import { settings } from '../../config/settings.ts'
 import {
   ignoredNodeSetting,
@@ -49,6 +50,7 @@ export function settingOf(
   key: string,
 ): { readonly ok: true; readonly setting: Setting } | Rejection {
   if (resource.type === 'topic') {
+    if (key === originsKey) return { ok: true, setting: originsSetting }
     const setting = isTopicSettingKey(key)
       ? settings[topicSettings[key]]
       : ownEntry(ignoredTopicSettings, key)

@@ -21,6 +21,7 @@ import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView } from '../decision.ts'
 import { rejectBackupConfigs } from './backup.ts'
+import { rejectOrigins } from './origins.ts'
 
 type Configs = Readonly<Record<string, string | undefined>>
 
@@ -39,7 +40,8 @@ export function rejectRemote(
       `${restoreKey} cannot be set on an existing topic: only a new topic can be restored.`,
     )
   const versionRejection = startsRestore ? requireExtensions(view.image, 'A restore') : undefined
-  return versionRejection ?? rejectStorage(view, { before: before ?? {}, after })
+  const change = { before: before ?? {}, after }
+  return versionRejection ?? rejectOrigins(view.image, change) ?? rejectStorage(view, change)
 }
 
 /** The controller's configuration file may lack the URL that the brokers have. */

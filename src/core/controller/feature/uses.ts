@@ -5,6 +5,7 @@ import { needsMetadataVersion4 } from '../../config/client-quotas.ts'
 import { backupLevel, seriesKey } from '../../config/settings/backup-settings.ts'
 import { groupResourcePrefix } from '../../config/settings/group-settings.ts'
 import {
+  continuityLevel,
   extensionsLevel,
   reassignmentLevel,
   schedulesLevel,
@@ -14,6 +15,7 @@ import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isReassigning } from '../../metadata/image/reassignment.ts'
 import { oauthOptionsLevel } from '../../metadata/mirror-oauth-options.ts'
 import { usesRestorePoints } from '../config/backup.ts'
+import { usesOrigins } from '../config/origins.ts'
 import { usesObjectStore } from '../config/tiered-storage.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'
@@ -102,6 +104,18 @@ const uses: readonly FeatureUse[] = [
     level: backupLevel,
     isUsedIn: usesRestorePoints,
     message: `Older nodes do not support restore points. Remove backup.topics from the nodes' files and restart them, then unset every backup.* cluster config, with ${seriesKey} last.`,
+  },
+  {
+    // The controller cannot see whether the series has a partial restore point.
+    level: continuityLevel,
+    isUsedIn: usesRestorePoints,
+    message: `Older nodes cannot read a series with partial restore points. Remove backup.topics from the nodes' files and restart them, then unset every backup.* cluster config, with ${seriesKey} last.`,
+  },
+  {
+    level: continuityLevel,
+    isUsedIn: usesOrigins,
+    message:
+      'Older nodes would change the record IDs of restored and mirrored topics. Delete those topics first.',
   },
 ]
 

@@ -23,6 +23,7 @@ import { mirrorStateAt, topicsOfMirror } from '../../metadata/image/mirrors.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../../metadata/records/mirror.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { decided } from '../../state-machine/state-machine.ts'
+import { promotedOriginRecords } from '../config/origins.ts'
 import { deletedTopicRecords } from '../config/tiered-storage.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { rejectSchemasTopic } from '../topics/schema-rules.ts'
@@ -82,6 +83,7 @@ export function decideNoteCopies(
   for (const { topicId, sourceEnds, areGroupsBehind } of done) {
     const topic = present(draft.view().image.mirrors.topics.get(topicId), `topic ${topicId}`)
     const report = reports.get(topicId)
+    draft.add(promotedOriginRecords(draft.view().image, topicId))
     draft.add([{ ...topic, sourceEnds, areGroupsBehind, phase: 'promoted' }])
     if (report !== undefined) draft.add([promotionReportRecord(topic, report)])
   }

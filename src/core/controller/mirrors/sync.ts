@@ -15,6 +15,7 @@ import { type Acl, aclKey, matchesResource, wildcardPrincipal } from '../../secu
 import { requireOauthOptionsLevel } from '../../metadata/mirror-oauth-options.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { decideAlterConfigs } from '../config/alter.ts'
+import { mirrorOriginRecords } from '../config/origins.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { validateAcl } from '../security/validate-acl.ts'
 import { type SoftState } from '../soft-state.ts'
@@ -141,9 +142,10 @@ function nameConflictMessage(names: readonly string[]): string {
 
 function create(
   draft: Draft,
-  { name, partitionCount, configs, sourceTopicId }: ScannedTopic,
+  scanned: ScannedTopic,
   context: Pick<SoftState, 'newTopicId'> & { readonly sourceId: string },
 ): readonly string[] {
+  const { name, partitionCount, configs, sourceTopicId } = scanned
   const values = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
   const request = { topics: [{ name, partitionCount, configs: values }], validateOnly: false }
   const decision = decideCreateTopics(draft.view(), request, context)
@@ -155,6 +157,7 @@ function create(
   if (error !== undefined) return [`${name} is not mirrored: ${error.message}`]
   draft.add([
     ...decision.records,
+    ...mirrorOriginRecords(draft.view().image, scanned, { isNew: true }),
     {
       type: 'mirrored-topic',
       topicId: present(topicId, 'the id of a new topic'),
@@ -204,8 +207,10 @@ export function isSameTopic(
 export function syncConfigs(
   draft: Draft,
   mirrored: MirroredTopicRecord,
-  { name, configs, sourceTopicId: knownId }: ScannedTopic,
+  scanned: ScannedTopic,
 ): readonly string[] {
+  const { name, configs, sourceTopicId: knownId } = scanned
+  draft.add(mirrorOriginRecords(draft.view().image, scanned, { isNew: false }))
   const before = new Map(mirrored.configs.map(({ key, value }) => [key, value]))
   const unset = [...before.keys()].filter((old) => !configs.some(({ key }) => key === old))
   const changes = [

@@ -30,6 +30,7 @@ import { Notifier } from '../../runtime/notifier.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { LeaderShareGroup } from './leader-share-group.ts'
 import { LeaderSharePartition } from './leader-share-partition.ts'
+import { OriginCache } from './origin-cache.ts'
 
 /** After a disconnect, a member's locks expire this soon unless it renews them over another connection. */
 const reconnectGraceMs = 3000
@@ -68,6 +69,7 @@ interface MemberConnection {
 
 export class SharePartitionManager {
   readonly #deps: BrokerDeps
+  readonly #origins = new OriginCache()
   readonly #groups = new Map<string, LeaderShareGroup>()
   readonly #connections = new WeakMap<AbortSignal, MemberConnection>()
   #connectionCount = 0
@@ -120,7 +122,11 @@ export class SharePartitionManager {
     const isUnsaved = ({ share, version }: PartitionCall): boolean =>
       share?.saveError(version) !== undefined
     if (leaving.length > 0 || partitionCalls.some(isUnsaved)) await group.save()
-    return partitionCalls.flatMap((item) => responseOf(item, call))
+    const image = this.#deps.metadata.current()
+    return partitionCalls.flatMap((item) => {
+      const hosted = holder.isWorker && item.acquisition ? item.share?.hosted : undefined
+      return responseOf(item, call, hosted && this.#origins.of(image, hosted))
+    })
   }
 
   /** Acquires records, waiting if none is available. */
@@ -289,6 +295,7 @@ async function acquireFrom(
 function responseOf(
   item: PartitionCall,
   { holder, context }: ShareCall,
+  origins: SharePartitionFetched['origins'],
 ): readonly SharePartitionFetched[] {
   const { entry, share, lost } = item
   const unsaved = share?.saveError(item.version)
@@ -306,5 +313,5 @@ function responseOf(
   const { topicId, partition } = entry
   const { acquired = [], records = [] } = acquisition ?? {}
   const errors = { ...(error && { error }), ...(acknowledgeError && { acknowledgeError }) }
-  return [{ topicId, partition, ...errors, lost, acquired, records }]
+  return [{ topicId, partition, ...errors, lost, acquired, records, ...(origins && { origins }) }]
 }

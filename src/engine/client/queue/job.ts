@@ -4,6 +4,7 @@
  */
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { type AcquiredRange } from '../../../core/api/share-groups.ts'
+import { type PartitionOrigin } from '../../../core/config/record-origins.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import {
@@ -38,6 +39,8 @@ export class Job<K, V> {
   /** Increases if the record is redelivered to this worker while it still holds it. */
   deliveryCount: number
   acquiredAtMs = 0
+  /** The topic in which the record was first written. It differs from the source's after a restore or in a mirror. */
+  originId: TopicId
   /** True once the lock has expired. Another worker may have the record. */
   isLost = false
   /** True once a warning has reported that the handler is stuck. */
@@ -54,6 +57,7 @@ export class Job<K, V> {
     from: { readonly deliveryCount: number; readonly restorer: RecordRestorer<K, V> },
   ) {
     this.source = source
+    this.originId = source.topicId
     this.record = record
     this.deliveryCount = from.deliveryCount
     this.#restorer = from.restorer
@@ -128,11 +132,12 @@ export async function openDelivery<K, V>(
   response: {
     readonly acquired: readonly AcquiredRange[]
     readonly records: readonly Uint8Array[]
+    readonly origins?: readonly PartitionOrigin[]
   },
   { signal, stalled, budgetBytes }: OpenOptions,
 ): Promise<Delivery<K, V>> {
   const { ports } = cluster
-  const { acquired } = response
+  const { acquired, origins } = response
   const reader = new PartitionReader(source.topic.name, source.partition)
   reader.seek(offset(0))
   for (const run of response.records) {
@@ -163,8 +168,11 @@ export async function openDelivery<K, V>(
     for (let record = records.nextRecord(); record !== undefined; record = records.nextRecord()) {
       while ((acquired[at]?.last ?? Infinity) < record.offset) at += 1
       const range = acquired[at]
-      if (range !== undefined && range.first <= record.offset)
-        jobs.push(jobOf(record, range.deliveryCount))
+      if (range === undefined || range.first > record.offset) continue
+      const job = jobOf(record, range.deliveryCount)
+      const origin = origins?.find(({ endOffset }) => job.record.offset < endOffset)
+      if (origin !== undefined) job.originId = origin.topicId
+      jobs.push(job)
     }
   }
   return { jobs, gaps: gapsOf(acquired, jobs), unopened: [], inflatedBytes }

@@ -47,6 +47,7 @@ test('an empty cluster gets records, configs and committed offsets capped at the
         groups: ['quick', 'slow'],
         groupsLeftOut: [],
         settingsLeftOut: ['leader.replication.throttled.replicas'],
+        keepsRecordIds: true,
         skipped: [],
       })
       const committed = async (group: string) =>

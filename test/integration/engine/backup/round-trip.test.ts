@@ -104,7 +104,9 @@ async function observe(fixture: TieredFixture) {
   return {
     records,
     starts: (await fixture.admin.listOffsets('t', { type: 'earliest' })).map((one) => one.offset),
-    config: (await fixture.admin.describeConfig(topic)).map(({ key, value }) => [key, value]),
+    config: (await fixture.admin.describeConfig(topic))
+      .filter(({ isReadOnly }) => !isReadOnly)
+      .map(({ key, value }) => [key, value]),
     commits: await Promise.all(groups.map(async (group) => commitsOf(fixture, group))),
   }
 }
