@@ -136,6 +136,8 @@ export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - JKS keystores and truststores are rejected. Convert them to PKCS12 or PEM.
 - Java plug-ins cannot be loaded: authorizers other than StandardAuthorizer, policies, config providers, principal builders and metric reporters. There is no JMX; use [\`/metrics\`](metrics.md).
 - Controller listeners do not speak Kafka’s protocol (KIP-919). Give tools \`--bootstrap-server\` instead of \`--bootstrap-controller\`.
+- By default the broker does not decompress a batch only to validate it. It checks the batch’s CRC and header, and trusts its max timestamp unless that is unset, before the first timestamp or too far in the future. A faulty producer can therefore store a compressed batch that consumers cannot decode, or whose records a lookup by time misses. Set \`sluice.record.validation=full\` on the topic or the cluster to check every record, as Kafka does. The records of uncompressed batches are always checked.
+- Batches with misnumbered record offsets, a wrong record length, the LogAppendTime attribute or a delete horizon are rejected. Kafka repairs or ignores some of these defects.
 - Sluice cannot open Kafka’s data directories. [Mirror the topics](../migration/from-kafka.md) instead.
 - A client with an untrusted certificate may see only a closed connection instead of a TLS alert. The node’s log gives the reason.
 - A member with a pattern subscription gets the matching topics in its first assignment, not one heartbeat later.

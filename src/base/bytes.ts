@@ -15,6 +15,7 @@ export class MalformedBytesError extends Error {
 const encoder = new TextEncoder()
 // `ignoreBOM` preserves a leading U+FEFF instead of stripping it.
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const lenientDecoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
 /**
  * Encodes a string as UTF-8. The fast path for short ASCII strings, which covers most keys, is six times as fast as
@@ -38,6 +39,11 @@ export function textOf(bytes: Uint8Array): string {
   } catch {
     throw new MalformedBytesError('not UTF-8')
   }
+}
+
+/** Decodes UTF-8, with U+FFFD in place of each invalid sequence. */
+export function lenientTextOf(bytes: Uint8Array): string {
+  return shortAscii(bytes) ?? lenientDecoder.decode(bytes)
 }
 
 /** Scratch arrays for `shortAscii`, one per string length. */

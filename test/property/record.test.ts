@@ -134,10 +134,7 @@ test('arbitrary bytes from a client fail validation without throwing', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (noise, looksRight) => {
       if (looksRight && noise.length > 16) noise[16] = 2
-      expect(
-        validateBatches(noise, { batchBytesMax: 1000, timestampMinMs: 0, timestampMaxMs: Infinity })
-          .ok,
-      ).toBe(false)
+      expect(validateBatches(noise, 1000).ok).toBe(false)
     }),
     { numRuns: 500 },
   )

@@ -135,6 +135,12 @@ export function stampBatch(
   setInt32(bytes, at + 12, stamp.leaderEpoch)
 }
 
+/** Sets the max timestamp and recomputes the CRC. */
+export function setMaxTimestamp(bytes: Uint8Array, at: number, timestampMs: number): void {
+  setInt64(bytes, at + 35, timestampMs)
+  setInt32(bytes, at + 17, crc32c(bytes.subarray(at + crcFrom, at + batchBytes(bytes, at))))
+}
+
 /**
  * The header fields other than offset and leader epoch. The default is an uncompressed data batch without a producer
  * ID.

@@ -3,7 +3,7 @@
  * slices key, value and headers out of the batch on access. A valid CRC does not prove that the producer encoded its
  * records correctly, so malformed records throw `MalformedBytesError`, and never anything else.
  */
-import { ByteReader, MalformedBytesError, textOf } from '../../base/bytes.ts'
+import { lenientTextOf, MalformedBytesError } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
 import {
   baseOffset,
@@ -17,7 +17,6 @@ import {
 } from './batch-header.ts'
 import { type RecordHeader } from './batch-writer.ts'
 
-const headerBytesMin = 2
 const varintBytesMax = 10
 
 /** The most headers that a broker decodes for one record. A hostile batch could declare one for every two bytes. */
@@ -220,17 +219,42 @@ export function readHeaders(
   to: number,
   countMax: number,
 ): readonly RecordHeader[] {
-  if (bytes[from] === 0 && from + 1 === to) return [] // A new array, because the caller may add to it.
-  const reader = new ByteReader(bytes.subarray(from, to))
   const headers: RecordHeader[] = []
-  const count = reader.count(headerBytesMin)
-  for (let index = 0; index < count; index++) {
-    if (index === countMax) return headers
-    const name = textOf(reader.bytes(reader.varint()))
-    const length = reader.varint()
-    if (length < -1) throw new MalformedBytesError('a header of negative length')
-    headers.push({ name, value: length < 0 ? undefined : reader.bytes(length) })
-  }
-  if (reader.remaining > 0) throw new MalformedBytesError('bytes after the last header')
+  if (bytes[from] === 0 && from + 1 === to) return headers
+  walkHeaders(bytes, from, to, (name, value) => {
+    // Kafka accepts any bytes as a name, so one that is not UTF-8 must not make its record unreadable.
+    if (headers.length < countMax) headers.push({ name: lenientTextOf(name), value })
+    return headers.length < countMax
+  })
   return headers
+}
+
+/**
+ * Checks the framing of the headers between a cursor's `headersAt` and `recordEnd`, and returns their number. It
+ * allocates nothing without `visit`, which returns false to stop. Throws `MalformedBytesError` if they are malformed.
+ */
+export function walkHeaders(
+  bytes: Uint8Array,
+  from: number,
+  to: number,
+  visit?: (name: Uint8Array, value: Uint8Array | undefined) => boolean,
+): number {
+  const count = varintAt(bytes, from)
+  if (count < 0) throw new MalformedBytesError('a negative number of headers')
+  let at = afterVarint(bytes, from)
+  for (let index = 0; index < count; index++) {
+    const nameAt = afterVarint(bytes, at)
+    const nameEnd = nameAt + varintAt(bytes, at)
+    const valueAt = afterVarint(bytes, nameEnd)
+    const valueBytes = varintAt(bytes, nameEnd)
+    if (nameEnd < nameAt || valueBytes < -1)
+      throw new MalformedBytesError('a header of negative length')
+    at = valueBytes > 0 ? valueAt + valueBytes : valueAt
+    if (at > to) throw new MalformedBytesError('a header extends past the end of its record')
+    if (visit === undefined) continue
+    const value = valueBytes < 0 ? undefined : bytes.subarray(valueAt, at)
+    if (!visit(bytes.subarray(nameAt, nameEnd), value) && index + 1 < count) return count
+  }
+  if (at !== to) throw new MalformedBytesError('bytes after the last header')
+  return count
 }

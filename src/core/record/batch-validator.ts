@@ -1,6 +1,6 @@
 /**
  * Validates produced batches before the leader assigns their offsets, like Kafka's LogValidator. It checks only headers
- * and CRCs. `record-validator.ts` validates the records when a batch has to be decoded.
+ * and CRCs. `record-validator.ts` validates the records, including their timestamps.
  */
 import {
   baseTimestampMs,
@@ -13,7 +13,6 @@ import {
   isTransactional,
   lastOffset,
   baseOffset,
-  maxTimestampMs,
   producerId,
   recordCount,
   unknownCodec,
@@ -36,37 +35,19 @@ export interface BatchRejection {
   readonly wrongRecords?: readonly number[]
 }
 
-export interface ValidatedBatches {
-  readonly ok: true
-  readonly batchCount: number
-  readonly recordCount: number
-}
-
-/** The topic's limits for a batch. */
-export interface BatchLimits {
-  readonly batchBytesMax: number
-  /** The range of valid timestamps, in ms since the Unix epoch. -1 is always accepted. */
-  readonly timestampMinMs: number
-  readonly timestampMaxMs: number
-}
-
 /** The most batches for one partition in one request. Kafka's clients send one, and the SDK up to 1 MiB of them. */
 export const batchCountMax = 100_000
 
 /** Length, attributes, timestamp, offset, key, value and header count take at least one byte each. */
 const recordBytesMin = 7
 
-/** The remedy in the error message for a timestamp that is too old. */
-export const tooOldAdvice = 'correct the producer’s clock or raise message.timestamp.before.max.ms'
-
-/** Validates one or more consecutive complete batches. */
+/** Validates one or more consecutive complete batches. Returns undefined if all are valid. */
 export function validateBatches(
   bytes: Uint8Array,
-  limits: BatchLimits,
-): ValidatedBatches | BatchRejection {
+  batchBytesMax: number,
+): BatchRejection | undefined {
   if (bytes.length === 0)
     return rejectBatch('INVALID_RECORD', 'no batch was sent: send at least one')
-  let records = 0
   let batches = 0
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     batches += 1
@@ -74,13 +55,12 @@ export function validateBatches(
       const message = `more than ${batchCountMax} batches were sent for one partition: send fewer in one request`
       return rejectBatch('INVALID_RECORD', message)
     }
-    const rejected = validateOne(bytes, at, limits)
+    const rejected = validateOne(bytes, at, batchBytesMax)
     if (rejected !== undefined) {
       return rejectBatch(rejected.code, `${batchName(batches, at)} ${rejected.message}`)
     }
-    records += recordCount(bytes, at)
   }
-  return { ok: true, batchCount: batches, recordCount: records }
+  return undefined
 }
 
 /** Identifies a batch in an error message. `number` starts at 1. */
@@ -95,9 +75,8 @@ export function rejectBatch(code: BatchRejection['code'], message: string): Batc
 function validateOne(
   bytes: Uint8Array,
   at: number,
-  limits: BatchLimits,
+  batchBytesMax: number,
 ): BatchRejection | undefined {
-  const { batchBytesMax } = limits
   const problem = verifyBatch(bytes, at)
   if (problem === unknownCodec) {
     const known = 'use none, gzip, snappy, lz4 or zstd'
@@ -127,10 +106,10 @@ function validateOne(
     const message = `claims ${count} records in ${length} bytes: correct the record count`
     return rejectBatch('INVALID_RECORD', message)
   }
-  return validateAttributes(bytes, at) ?? validateTimestamps(bytes, at, limits)
+  return validateAttributes(bytes, at)
 }
 
-/** Rejects attributes that only brokers may set, and producer IDs that no cluster allocates. */
+/** Rejects attributes that only brokers may set, and values that no producer can have. */
 function validateAttributes(bytes: Uint8Array, at: number): BatchRejection | undefined {
   if (isControl(bytes, at)) {
     const advice = 'which only brokers can write: clear that bit'
@@ -148,36 +127,9 @@ function validateAttributes(bytes: Uint8Array, at: number): BatchRejection | und
     const advice = 'request one with InitProducerId'
     return rejectBatch('INVALID_RECORD', `has a producer ID that was never allocated: ${advice}`)
   }
-  return undefined
-}
-
-function validateTimestamps(
-  bytes: Uint8Array,
-  at: number,
-  { timestampMinMs, timestampMaxMs }: BatchLimits,
-): BatchRejection | undefined {
-  const first = baseTimestampMs(bytes, at)
-  const max = maxTimestampMs(bytes, at)
-  if (hasLogAppendTime(bytes, at) || !isTimestamp(first) || !isTimestamp(max)) {
+  if (hasLogAppendTime(bytes, at) || !Number.isSafeInteger(baseTimestampMs(bytes, at))) {
     const advice = 'send CreateTime in ms since the Unix epoch, or -1'
     return rejectBatch('INVALID_TIMESTAMP', `has an invalid timestamp or timestamp type: ${advice}`)
   }
-  const latest = Math.max(first, max)
-  if (latest > timestampMaxMs) {
-    const advice = 'correct the producer’s clock or raise message.timestamp.after.max.ms'
-    return rejectBatch(
-      'INVALID_TIMESTAMP',
-      `has timestamp ${latest}, too far in the future: ${advice}`,
-    )
-  }
-  const earliest = Math.min(first, max)
-  if (earliest !== -1 && earliest < timestampMinMs) {
-    const found = `has timestamp ${earliest}, too far in the past`
-    return rejectBatch('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)
-  }
   return undefined
-}
-
-function isTimestamp(timestampMs: number): boolean {
-  return timestampMs >= -1 && Number.isSafeInteger(timestampMs)
 }

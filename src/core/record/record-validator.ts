@@ -1,59 +1,106 @@
 /**
- * Validates the individual records of a produced batch against its header and the topic's rules. A leader does this
- * only when it has to decode the batch anyway. The work is incremental, because a batch may hold a million records and
- * must not block the event loop.
+ * Validates the individual records of a produced batch against its header and the topic's rules, and derives the
+ * header's max timestamp from them, as Kafka does. The work can be incremental, because a batch may hold a million
+ * records and must not block the event loop.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
-import { baseOffset, maxTimestampMs, recordCount } from './batch-header.ts'
-import { headerCountMax, readHeaders, RecordCursor } from './batch-reader.ts'
-import { rejectBatch, tooOldAdvice, type BatchRejection } from './batch-validator.ts'
+import {
+  baseOffset,
+  baseTimestampMs,
+  batchBytes,
+  compression,
+  maxTimestampMs,
+  setMaxTimestamp,
+} from './batch-header.ts'
+import { headerCountMax, RecordCursor, walkHeaders } from './batch-reader.ts'
+import { batchName, rejectBatch, type BatchRejection } from './batch-validator.ts'
 
 /** The topic's rules for individual records. */
 export interface RecordRules {
   /** True for compacted topics. */
   readonly needsKeys: boolean
-  /** The earliest valid timestamp, in ms since the Unix epoch. -1 is always accepted. */
+  /** The range of valid timestamps, in ms since the Unix epoch. -1 is always accepted. */
   readonly timestampMinMs: number
+  readonly timestampMaxMs: number
 }
-
-const defaultRules: RecordRules = { needsKeys: false, timestampMinMs: 0 }
 
 /** The most invalid records that one response lists. */
 const reportedCountMax = 1000
 
 /** Validating this many headers takes about as long as validating one record. */
-const headersPerRecord = 10
+const headersPerRecord = 2
+
+/**
+ * Whether the max timestamp of a compressed batch can be stored without reading its records. Some clients leave it
+ * unset, and lookups by time and retention would then miss the batch.
+ */
+export function hasPlausibleMaxTimestamp(
+  bytes: Uint8Array,
+  at: number,
+  rules: RecordRules,
+): boolean {
+  const maxMs = maxTimestampMs(bytes, at)
+  return maxMs >= 0 && maxMs >= baseTimestampMs(bytes, at) && maxMs <= rules.timestampMaxMs
+}
+
+/** Validates the records of the uncompressed batches among those that passed `validateBatches`, in one step. */
+export function validateUncompressed(
+  bytes: Uint8Array,
+  rules: RecordRules,
+): BatchRejection | undefined {
+  for (let at = 0, number = 1; at < bytes.length; at += batchBytes(bytes, at), number++) {
+    if (compression(bytes, at) !== 'none') continue
+    const verdict = new RecordValidator(bytes, at, rules).step(Infinity)
+    if (typeof verdict !== 'string')
+      return { ...verdict, message: `${batchName(number, at)} ${verdict.message}` }
+  }
+  return undefined
+}
 
 /** The validation of one batch. Call `step` until it no longer returns `more`. */
 export class RecordValidator {
-  readonly #cursor: RecordCursor
-  readonly #count: number
+  readonly #bytes: Uint8Array
+  readonly #at: number
+  readonly #cursor = new RecordCursor()
   readonly #baseOffset: number
-  readonly #declaredMaxMs: number
   readonly #rules: RecordRules
   /** The indexes of the first records without a key, if the topic requires keys. */
   readonly #keylessIndexes: number[] = []
   #recordIndex = 0
-  /** The number of validated records. A record with many headers counts as several. */
-  #workCount = 0
   #maxMs = -1
 
-  /** `plain` is the decompressed records section of the verified batch at `at`. */
-  constructor(bytes: Uint8Array, at: number, plain: Uint8Array, rules = defaultRules) {
-    this.#cursor = new RecordCursor().openInflated(bytes, at, plain)
+  /** The batch at `at` must be verified. If it is compressed, `plain` is its decompressed records section. */
+  constructor(bytes: Uint8Array, at: number, rules: RecordRules, plain?: Uint8Array) {
+    if (plain === undefined) this.#cursor.open(bytes, at)
+    else this.#cursor.openInflated(bytes, at, plain)
+    this.#bytes = bytes
+    this.#at = at
     this.#rules = rules
-    this.#count = recordCount(bytes, at)
     this.#baseOffset = baseOffset(bytes, at)
-    this.#declaredMaxMs = maxTimestampMs(bytes, at)
   }
 
-  /** Validates up to `countMax` records. Returns `more` if records remain, `sound` if all are valid, or a rejection. */
+  /**
+   * Validates up to `countMax` records. Returns `more` if records remain, a rejection, or `sound` once all are valid
+   * and the header has their max timestamp.
+   */
   step(countMax: number): 'more' | 'sound' | BatchRejection {
+    const cursor = this.#cursor
+    const { needsKeys, timestampMinMs, timestampMaxMs } = this.#rules
     try {
-      for (const end = this.#workCount + countMax; this.#workCount < end;) {
-        if (!this.#cursor.next()) return this.#finish()
-        const rejected = this.#validateRecord()
-        if (rejected !== undefined) return rejected
+      for (let workCount = 0; workCount < countMax; workCount++) {
+        if (!cursor.next()) return this.#finish()
+        const { bytes, timestampMs, headersAt, recordEnd } = cursor
+        if (cursor.offset !== this.#baseOffset + this.#recordIndex) return this.#wrongOffset()
+        const isInRange = timestampMs >= timestampMinMs && timestampMs <= timestampMaxMs
+        if (!isInRange && timestampMs !== -1) return this.#wrongTimestamp()
+        const hasHeaders = bytes[headersAt] !== 0 || headersAt + 1 !== recordEnd
+        const headerCount = hasHeaders ? walkHeaders(bytes, headersAt, recordEnd) : 0
+        if (headerCount > headerCountMax) return this.#tooManyHeaders()
+        workCount += Math.floor(headerCount / headersPerRecord)
+        if (needsKeys && cursor.keyBytes < 0 && this.#keylessIndexes.length < reportedCountMax)
+          this.#keylessIndexes.push(this.#recordIndex)
+        if (timestampMs > this.#maxMs) this.#maxMs = timestampMs
+        this.#recordIndex += 1
       }
       return 'more'
     } catch (cause) {
@@ -63,44 +110,33 @@ export class RecordValidator {
     }
   }
 
-  #validateRecord(): BatchRejection | undefined {
-    const { bytes, offset, timestampMs, keyBytes, headersAt, recordEnd } = this.#cursor
-    const lacksKey = this.#rules.needsKeys && keyBytes < 0
-    if (lacksKey && this.#keylessIndexes.length < reportedCountMax)
-      this.#keylessIndexes.push(this.#recordIndex)
-    if (offset !== this.#baseOffset + this.#recordIndex) {
-      const found = `record ${this.#recordIndex} has offset delta ${offset - this.#baseOffset}`
-      return rejectBatch(
-        'INVALID_RECORD',
-        `has invalid record offsets, ${found}: number them from 0`,
-      )
-    }
-    if (timestampMs !== -1 && timestampMs < this.#rules.timestampMinMs) {
-      const found = `has timestamp ${timestampMs} in record ${this.#recordIndex}, too far in the past`
-      return rejectBatch('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)
-    }
-    const headerCount = readHeaders(bytes, headersAt, recordEnd, headerCountMax + 1).length
-    if (headerCount > headerCountMax) {
-      const found = `has more than ${headerCountMax} headers in record ${this.#recordIndex}`
-      return rejectBatch('INVALID_RECORD', `${found}: send fewer`)
-    }
-    this.#workCount += 1 + Math.floor(headerCount / headersPerRecord)
-    if (timestampMs > this.#maxMs) this.#maxMs = timestampMs
-    this.#recordIndex += 1
-    return undefined
+  #wrongOffset(): BatchRejection {
+    const found = `record ${this.#recordIndex} has offset delta ${this.#cursor.offset - this.#baseOffset}`
+    return rejectBatch('INVALID_RECORD', `has invalid record offsets, ${found}: number them from 0`)
+  }
+
+  #wrongTimestamp(): BatchRejection {
+    const { timestampMs } = this.#cursor
+    const [side, limit] =
+      timestampMs < this.#rules.timestampMinMs ? ['past', 'before'] : ['future', 'after']
+    const found = `has timestamp ${timestampMs} in record ${this.#recordIndex}, too far in the ${side}`
+    const advice = `correct the producer’s clock or raise message.timestamp.${limit}.max.ms`
+    return rejectBatch('INVALID_TIMESTAMP', `${found}: ${advice}`)
+  }
+
+  #tooManyHeaders(): BatchRejection {
+    const found = `has more than ${headerCountMax} headers in record ${this.#recordIndex}`
+    return rejectBatch('INVALID_RECORD', `${found}: send fewer`)
   }
 
   #finish(): 'sound' | BatchRejection {
-    const [first] = this.#keylessIndexes
+    const first = this.#keylessIndexes[0]
     if (first !== undefined) {
       const message = `has no key in record ${first}: a compacted topic requires a key`
       return { ...rejectBatch('INVALID_RECORD', message), wrongRecords: this.#keylessIndexes }
     }
-    if (this.#maxMs === this.#declaredMaxMs || this.#count === 0) return 'sound'
-    const found = `its header says ${this.#declaredMaxMs}, its records ${this.#maxMs}`
-    return rejectBatch(
-      'INVALID_TIMESTAMP',
-      `has an incorrect max timestamp, ${found}: correct the header`,
-    )
+    if (this.#maxMs !== maxTimestampMs(this.#bytes, this.#at))
+      setMaxTimestamp(this.#bytes, this.#at, this.#maxMs)
+    return 'sound'
   }
 }

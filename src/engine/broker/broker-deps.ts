@@ -8,17 +8,17 @@ import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { supportsExtensions } from '../../core/metadata/features.ts'
 import { rackAwareSelector } from '../../core/config/settings/replication-settings.ts'
-import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
 import { LogMoveManager } from '../partitions/log-move-manager.ts'
+import { LogValidator } from '../partitions/log-validator.ts'
 import { Partitions } from '../partitions/partitions.ts'
 import { ProducerMaintenance } from '../partitions/producer-maintenance.ts'
 import { Purgatory } from '../partitions/purgatory.ts'
-import { Recompressor } from '../partitions/recompressor.ts'
 import { StorageFailureHandler } from '../partitions/storage-failure-handler.ts'
 import { TransactionVerifier } from '../partitions/transaction-verifier.ts'
 import { TimestampLookup } from '../partitions/timestamp-lookup.ts'
+import { WritePolicies } from '../partitions/write-policies.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Leadership, type Quorum } from '../quorum/raft-driver.ts'
@@ -34,6 +34,7 @@ import { type StoreCheck } from '../tiered/store-check.ts'
 import { MissingStore } from '../tiered/missing-store.ts'
 import { type RemoteLogManager } from '../tiered/remote-log-manager.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
+import { NewLeaders } from './new-leaders.ts'
 import { NodeConnection } from './node-connection.ts'
 import { ReplicationQuotaManager } from './replication/replication-quota-manager.ts'
 import { AlterPartitionManager } from './replication/alter-partition-manager.ts'
@@ -47,6 +48,7 @@ import { ReplicaManager } from './replica-manager.ts'
 import { RegistrationState } from './registration-state.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
 import { createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
+import { featureWritePolicies } from './write-policy-wiring.ts'
 
 export interface BrokerOptions {
   readonly ports: Ports
@@ -69,7 +71,8 @@ export interface BrokerOptions {
 export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly addPartitions: AddPartitionsToTransaction
   readonly verifier: TransactionVerifier
-  readonly recompressor: Recompressor
+  readonly logValidator: LogValidator
+  readonly newLeaders: NewLeaders
   readonly schemas: SchemaRegistry
   readonly timestampLookup: TimestampLookup
   readonly producerIds: ProducerIdManager
@@ -96,6 +99,7 @@ interface BaseDeps {
   readonly registrationState: RegistrationState
   readonly peers: Peers
   readonly partitions: Partitions
+  readonly writePolicies: WritePolicies
   readonly purgatory: Purgatory
   readonly announcer: Announcer
   readonly throttle: ReplicationQuotaManager
@@ -141,16 +145,18 @@ export function createBrokerDeps(options: BrokerOptions): BrokerDeps {
   const controllerChanged = quorum.leadershipChanged
   const addPartitions: AddPartitionsToTransaction = async (request, deadlineAtMs) =>
     addPartitionsToTransaction(base, request, deadlineAtMs)
+  const replicationDeps = createReplicationDeps(options, base, leaderDeps)
   const deps: Omit<BrokerDeps, 'schedules'> = {
     ...base,
     ...leaderDeps,
-    ...createReplicationDeps(options, base, leaderDeps),
+    ...replicationDeps,
     addPartitions,
     verifier: new TransactionVerifier(addPartitions, {
       isAuthorizationEnabled: options.authorizer !== undefined,
     }),
     schemas,
-    recompressor: new Recompressor({ ...ports, time: base.time }),
+    logValidator: new LogValidator({ ...ports, time: base.time }),
+    newLeaders: new NewLeaders({ ...base, ...leaderDeps, ...replicationDeps }),
     timestampLookup: new TimestampLookup(ports),
     producerIds: new ProducerIdManager({
       clock: ports.clock,
@@ -164,7 +170,9 @@ export function createBrokerDeps(options: BrokerOptions): BrokerDeps {
     controllerChanged,
     readMetadataLog: async (from) => quorum.committed.read(from),
   }
-  return { ...deps, schedules: createSchedules(deps, options.authorizer) }
+  const schedules = createSchedules(deps, options.authorizer)
+  base.writePolicies.add(featureWritePolicies({ schedules, schemas }))
+  return { ...deps, schedules }
 }
 
 function createBaseDeps(options: BrokerOptions): BaseDeps {
@@ -219,6 +227,7 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
       send: async (to, call, limits) => peerConnections.request(to, call, limits),
     }),
     partitions: new Partitions(),
+    writePolicies: new WritePolicies(() => metadata.current()),
     announcer: new Announcer(purgatory),
     adminConnection: newConnection(),
     isrConnection: newConnection(),
@@ -274,7 +283,7 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
     producerMaintenance,
     registrationState,
     localId: identity.nodeId,
-    readOnly: ({ topicId }) => rejectMirrorWrite(base.metadata.current(), topicId),
+    writePolicies: base.writePolicies,
   })
   const sessions = new ReplicaFetchSessions({
     clock,

@@ -89,7 +89,7 @@ export class ReplicaManager {
   /** Notified after each applied image. */
   readonly applied = new Notifier()
   /** Notified after each applied image, and when a log has been created. */
-  readonly #logsChanged = new Notifier()
+  readonly logsChanged = new Notifier()
   /** The image that was applied last or is being applied. Logs that open later start from it. */
   #image: MetadataImage = emptyImage
   #appliedOffset = emptyImage.offset
@@ -104,9 +104,7 @@ export class ReplicaManager {
     this.#configs = new TopicConfigs(deps.viewer)
     this.#creator = new LogCreator(deps)
     this.leaderless = new LeaderlessLogs(deps.identity.nodeId, (id) =>
-      this.#opening.size > 0 && this.#opening.has(partitionKey(id))
-        ? 'creating'
-        : this.#partitions.find(id)?.log,
+      this.isOpening(id) ? 'creating' : this.#partitions.find(id)?.log,
     )
   }
 
@@ -130,18 +128,13 @@ export class ReplicaManager {
       this.#appliedOffset = publication.image.offset
       this.#deps.announcer.flush()
       this.applied.notify()
-      this.#logsChanged.notify()
+      this.logsChanged.notify()
     }
   }
 
-  /** Waits until `untilMs` at most for a log to be created. Clients can learn of a partition before its log exists. */
-  async awaitLog(id: PartitionId, untilMs: number): Promise<void> {
-    const { metadata, ports } = this.#deps
-    const isDone = (): boolean =>
-      this.#partitions.find(id) !== undefined ||
-      (this.#appliedOffset >= metadata.current().offset && !this.#opening.has(partitionKey(id)))
-    const { clock } = ports
-    await this.#logsChanged.until(isDone, { timeout: { clock, ms: untilMs - clock.nowMs() } })
+  /** Whether the replica's log is being created. */
+  isOpening(id: PartitionId): boolean {
+    return this.#opening.size > 0 && this.#opening.has(partitionKey(id))
   }
 
   /** The replicas whose actual directory must be reported to the controller. */
@@ -364,7 +357,7 @@ export class ReplicaManager {
       if (log === undefined) return
       if (this.#isReplica(this.#image, log)) this.#host(topicName, log)
       else await this.#dropLog(log, signal)
-      this.#logsChanged.notify()
+      this.logsChanged.notify()
     })
   }
 

@@ -24,6 +24,7 @@ import { type HostedPartition } from './hosted-partition.ts'
 import { type ProducerMaintenance } from './producer-maintenance.ts'
 import { type Purgatory } from './purgatory.ts'
 import { type StorageFailureHandler } from './storage-failure-handler.ts'
+import { type WritePolicies } from './write-policies.ts'
 
 /** The longest wait for followers to confirm a read. After that the client should rediscover the coordinator. */
 const confirmMsMax = 5000
@@ -45,8 +46,7 @@ export interface AppenderDeps {
   readonly storage: StorageFailureHandler
   readonly producerMaintenance: ProducerMaintenance
   readonly registrationState: BrokerLiveness
-  /** Returns a rejection for a partition that accepts only imported batches. By default every partition is writable. */
-  readonly readOnly?: (hosted: HostedPartition) => Rejection | undefined
+  readonly writePolicies: WritePolicies
 }
 
 /**
@@ -73,9 +73,7 @@ export class Appender {
 
   /** Returns a rejection if the partition accepts only imported batches, whose offsets any other batch would take. */
   readOnly(hosted: HostedPartition): Rejection | undefined {
-    if (!hosted.isRestoring) return this.#deps.readOnly?.(hosted)
-    const message = `Topic ${hosted.topicName} is being restored from a backup, and accepts records once sluice backup restore has finished`
-    return reject('POLICY_VIOLATION', message)
+    return this.#deps.writePolicies.of(hosted).readOnly
   }
 
   /** Like `checkAppend`, for `appendImported` and `finishImport`. */

@@ -31,6 +31,7 @@ import { type LogPolicy } from '../storage/log-policy.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { type RemoteRecords } from './remote-records.ts'
 import { ProducerStateManager } from './producer-state-manager.ts'
+import { type WritePolicy } from './write-policy.ts'
 
 const pollIntervalMs = 2
 const commitPollMs = 50
@@ -73,6 +74,8 @@ export class HostedPartition {
   followerAppendAtMs = -Infinity
   /** True while the partition accepts only records from a backup. */
   isRestoring = false
+  /** The cache of `WritePolicies`. */
+  writePolicy: WritePolicy | undefined
   /** True if the last applied image contained this incarnation's registration. */
   hasUpToDateImage = false
   /**
@@ -177,6 +180,7 @@ export class HostedPartition {
   configure(config: TopicConfig): boolean {
     const before = this.#policy
     this.#config = config
+    this.writePolicy = undefined
     if (!this.hasUpToDateImage) return false
     this.#policy = logPolicy(config)
     return !isSamePolicy(before, this.#policy)

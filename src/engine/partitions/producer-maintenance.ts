@@ -47,6 +47,10 @@ export class ProducerMaintenance {
     })
   }
 
+  isLoading(hosted: HostedPartition): boolean {
+    return this.#loading.has(hosted)
+  }
+
   /** Takes snapshots and expires producers until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (let round = 1; !signal.aborted; round++) {

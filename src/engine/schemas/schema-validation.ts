@@ -1,6 +1,6 @@
 /**
  * Broker-side schema validation (`sluice.schema.validation`). Checks the schema ID of each record in a batch that the
- * repacker has decompressed, without decoding payloads, and yields to the event loop periodically. A subject's IDs are
+ * `LogValidator` has decoded, without decoding payloads, and yields to the event loop periodically. A subject's IDs are
  * cached briefly. An unknown ID always triggers a lookup, so a schema is accepted as soon as it is registered.
  */
 import { RecentMap } from '../../base/recent-map.ts'

@@ -145,7 +145,10 @@ test.each(segments)(
         expect(header.verifyBatch(compressed, 0)).toBeUndefined()
         expect(await plainOf(compressed)).toEqual(plain)
       }
-      expect(new RecordValidator(batch, 0, plain).step(1000)).toBe('sound')
+      const rules = { needsKeys: false, timestampMinMs: 0, timestampMaxMs: Infinity }
+      const validated = Uint8Array.from(batch)
+      expect(new RecordValidator(validated, 0, rules, plain).step(1000)).toBe('sound')
+      expect(validated).toEqual(Uint8Array.from(batch))
     }
   },
 )

@@ -25,7 +25,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a duplicate batch is appended again',
     firstSeed: 8,
-    file: 'src/engine/broker/handlers/produce.ts',
+    file: 'src/engine/broker/handlers/produce-append.ts',
     find: `if (verdict.type === 'accept') return 'new'`,
     replacement: "if (verdict.type !== 'refuse') return 'new'",
   },

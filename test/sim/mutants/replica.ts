@@ -117,7 +117,7 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader transfers leadership although it has the only copy of acks=1 records',
-    file: 'src/engine/broker/handlers/produce.ts',
+    file: 'src/engine/broker/handlers/produce-append.ts',
     find: "if (acks !== 'all') leader.ackedWithoutReplication",
     replacement: 'if (acks === 0) leader.ackedWithoutReplication',
     scenario: 'cluster',
@@ -199,7 +199,7 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'a leader accepts acks=1 records during a leadership transfer',
-    file: 'src/engine/broker/handlers/produce.ts',
+    file: 'src/engine/broker/handlers/produce-append.ts',
     find: 'if (leader.isTransferringLeadership())',
     replacement: 'if (false)',
     scenario: 'cluster',

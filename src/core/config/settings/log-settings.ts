@@ -91,6 +91,12 @@ export const logSettings = {
     ['producer', 'none', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'],
     'Compression codec of stored batches. producer keeps the producer’s codec; uncompressed is an alias of none.',
   ),
+  'sluice.record.validation': choice(
+    'topic',
+    'uncompressed',
+    ['uncompressed', 'full'],
+    'Which produced batches have their records validated. With full, the broker also decompresses every compressed batch, as Kafka does, so that a faulty producer cannot store one that consumers fail to decode.',
+  ),
   'log.dir.reserve.bytes': int(
     'static',
     -1,

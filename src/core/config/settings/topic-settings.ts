@@ -26,6 +26,7 @@ export const topicSettings = {
   'min.compaction.lag.ms': 'log.cleaner.min.compaction.lag.ms',
   'max.compaction.lag.ms': 'log.cleaner.max.compaction.lag.ms',
   'delete.retention.ms': 'log.cleaner.delete.retention.ms',
+  'sluice.record.validation': 'sluice.record.validation',
   'sluice.schema.validation': 'sluice.schema.validation',
   'sluice.schema.key.validation': 'sluice.schema.key.validation',
   'leader.replication.throttled.replicas': 'leader.replication.throttled.replicas',

@@ -44,7 +44,8 @@ export const produce = kafkaApi(produceApi, {
         ...(request.transactionalId !== null && { transactionalId: request.transactionalId }),
         ...(version < addsPartitionsFrom && { addsPartitions: true }),
       },
-      timeoutMs: request.timeoutMs,
+      // In Kafka the timeout limits only the wait for followers, so a client that sets none still gets its offsets.
+      ...(request.timeoutMs > 0 && { timeoutMs: request.timeoutMs }),
       next: (outcome) => {
         const responses = mapping.mapResults(outcome, ({ index }, error, result) => {
           return {

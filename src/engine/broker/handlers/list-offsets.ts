@@ -22,11 +22,6 @@ import { notHosted } from './not-hosted.ts'
 
 type OffsetRequest = ListOffsetsRequest['partitions'][number]
 
-/**
- * How long to wait for the logs of a new topic. KafkaJS does not retry this request, so an error would fail its call.
- */
-const openingMsMax = 500
-
 export async function listOffsets(
   deps: BrokerDeps,
   request: ListOffsetsRequest,
@@ -34,9 +29,8 @@ export async function listOffsets(
 ): Promise<Outcome<ListOffsetsResponse>> {
   const partitions: ListedOffset[] = []
   const { isolation } = request
-  const openByMs = Math.min(deadlineAtMs, deps.ports.clock.nowMs() + openingMsMax)
+  await deps.newLeaders.awaitAll(request.partitions, deadlineAtMs)
   for (const entry of request.partitions) {
-    if (deps.partitions.find(entry) === undefined) await deps.replicas.awaitLog(entry, openByMs)
     partitions.push(await listOne(deps, entry, { deadlineAtMs, isolation }))
   }
   return { ok: true, value: { partitions } }

@@ -9,10 +9,8 @@ import { readRecords } from '../../../../src/core/record/batch-reader.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { type CompressionName } from '../../../../src/core/record/compression.ts'
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
-import {
-  type RecompressionTarget,
-  Recompressor,
-} from '../../../../src/engine/partitions/recompressor.ts'
+import { LogValidator } from '../../../../src/engine/partitions/log-validator.ts'
+import { writePolicyOf } from '../../../../src/engine/partitions/write-policy.ts'
 import { SteadyTime } from '../../../../src/engine/runtime/steady-time.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { simCompressor } from '../../../../src/sim/runtime/sim-compressor.ts'
@@ -180,19 +178,18 @@ test('a failed or expired entry is skipped, and the entries behind it are append
       if (callCount === 1) throw new StorageFault('io', 'no memory')
       return compressor.compress(codec, plain)
     }
-    const recompressor = new Recompressor({
+    const validator = new LogValidator({
       clock,
       time: new SteadyTime(clock),
       compressor: { ...compressor, compress },
     })
-    const partition: RecompressionTarget = {
-      key: 't-0',
-      config: () => config,
-      deadlineAtMs: Infinity,
-    }
+    const policy = writePolicyOf(config, {}, offset(0))
     const appended: string[] = []
     const run = async (name: string, deadlineAtMs: number): Promise<unknown> =>
-      recompressor.run({ ...partition, deadlineAtMs }, batchOf([name]), () => appended.push(name))
+      validator.enqueue(
+        { key: 't-0', records: batchOf([name]), policy: () => policy, deadlineAtMs },
+        () => appended.push(name),
+      )
     const ends = await Promise.allSettled([
       run('fails', Infinity),
       run('late', clock.nowMs()),
@@ -200,8 +197,7 @@ test('a failed or expired entry is skipped, and the entries behind it are append
     ])
     expect(ends.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled'])
     expect([appended, callCount]).toEqual([['next'], 2])
-    expect(recompressor.mustWait(partition, await compressedWith('gzip', batchOf(['a'])))).toBe(
-      false,
-    )
+    const gzip = await compressedWith('gzip', batchOf(['a']))
+    expect(validator.validateNow('t-0', gzip, policy)).toBeUndefined()
   })
 })

@@ -9,14 +9,9 @@ import {
   encodeBatch,
   recordBytesMax,
 } from '../../../../src/core/record/batch-writer.ts'
-import { validateBatches, type BatchLimits } from '../../../../src/core/record/batch-validator.ts'
+import { validateBatches } from '../../../../src/core/record/batch-validator.ts'
 
 const nowMs = 1_700_000_000_000
-
-/** Limits with this batch size that accept timestamps from one second ago to one minute ahead. */
-function limitsOf(batchBytesMax: number): BatchLimits {
-  return { batchBytesMax, timestampMinMs: nowMs - 1000, timestampMaxMs: nowMs + 60_000 }
-}
 
 function batchOf(values: readonly string[], from = 7): Uint8Array {
   const records = values.map((value) => ({ value: utf8(value), timestampMs: nowMs }))
@@ -112,23 +107,19 @@ test('a cursor rejects trailing bytes after the last record', () => {
 
 test('each kind of invalid produced batch is rejected with its error code', () => {
   const valid = batchOf(['a', 'b'], 0)
-  expect(validateBatches(valid, limitsOf(1000))).toEqual({
-    ok: true,
-    batchCount: 1,
-    recordCount: 2,
-  })
-  expect(validateBatches(new Uint8Array(0), limitsOf(1000))).toMatchObject({
+  expect(validateBatches(valid, 1000)).toBeUndefined()
+  expect(validateBatches(new Uint8Array(0), 1000)).toMatchObject({
     code: 'INVALID_RECORD',
   })
-  expect(validateBatches(valid, limitsOf(valid.length - 1))).toMatchObject({
+  expect(validateBatches(valid, valid.length - 1)).toMatchObject({
     code: 'MESSAGE_TOO_LARGE',
   })
-  expect(validateBatches(valid.slice(0, -1), limitsOf(1000))).toMatchObject({
+  expect(validateBatches(valid.slice(0, -1), 1000)).toMatchObject({
     code: 'CORRUPT_MESSAGE',
   })
   const unknown = valid.slice()
   unknown[22] = 7
-  expect(validateBatches(unknown, limitsOf(1000))).toMatchObject({
+  expect(validateBatches(unknown, 1000)).toMatchObject({
     code: 'UNSUPPORTED_COMPRESSION_TYPE',
   })
   const control = encodeBatch({
@@ -137,35 +128,15 @@ test('each kind of invalid produced batch is rejected with its error code', () =
     isControl: true,
     records: [{ timestampMs: 0 }],
   })
-  expect(validateBatches(control, limitsOf(1000))).toMatchObject({ code: 'INVALID_RECORD' })
+  expect(validateBatches(control, 1000)).toMatchObject({ code: 'INVALID_RECORD' })
 })
 
 test('batches after the first are validated too', () => {
   const second = batchOf(['b'])
   second[second.length - 1] = 1
   const run = new Uint8Array([...batchOf(['a']), ...second])
-  expect(validateBatches(run, limitsOf(1000))).toMatchObject({
+  expect(validateBatches(run, 1000)).toMatchObject({
     code: 'CORRUPT_MESSAGE',
     message: expect.stringMatching(/^batch 2 \(at byte \d+\) .*wrong CRC; /) as unknown,
   })
-})
-
-test('timestamps outside the topic’s range are rejected, and -1 is accepted', () => {
-  const at = (...times: readonly number[]): Uint8Array =>
-    encodeBatch({
-      records: times.map((timestampMs) => ({ timestampMs })),
-      baseOffset: offset(0),
-      leaderEpoch: epoch(0),
-    })
-  for (const times of [[nowMs + 60_000], [nowMs - 1000, nowMs], [-1]])
-    expect(validateBatches(at(...times), limitsOf(1000)).ok).toBe(true)
-  for (const times of [
-    [nowMs + 60_001],
-    [nowMs, nowMs + 90_000],
-    [nowMs - 1001],
-    [nowMs - 2000, nowMs],
-  ])
-    expect(validateBatches(at(...times), limitsOf(1000))).toMatchObject({
-      code: 'INVALID_TIMESTAMP',
-    })
 })

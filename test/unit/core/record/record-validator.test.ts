@@ -3,9 +3,12 @@ import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import * as header from '../../../../src/core/record/batch-header.ts'
-import { headerCountMax } from '../../../../src/core/record/batch-reader.ts'
+import { headerCountMax, readRecords } from '../../../../src/core/record/batch-reader.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { RecordValidator } from '../../../../src/core/record/record-validator.ts'
+import {
+  RecordValidator,
+  validateUncompressed,
+} from '../../../../src/core/record/record-validator.ts'
 
 const batch = encodeBatch({
   records: [5, 7, 6].map((timestampMs) => ({
@@ -18,10 +21,11 @@ const batch = encodeBatch({
   leaderEpoch: epoch(3),
 })
 const plain = batch.subarray(header.batchHeaderBytes)
+const rules = { needsKeys: false, timestampMinMs: -Infinity, timestampMaxMs: Infinity }
 
 /** Validates these records against the header of `bytes`. */
 function verdictOn(records: Uint8Array, bytes = batch, perStep = 100): unknown {
-  const check = new RecordValidator(bytes, 0, records)
+  const check = new RecordValidator(bytes.slice(), 0, rules, records)
   let verdict = check.step(perStep)
   while (verdict === 'more') verdict = check.step(perStep)
   return verdict
@@ -32,7 +36,7 @@ test('valid records pass with any step size', () => {
 })
 
 test('a step validates no more records than its limit', () => {
-  const check = new RecordValidator(batch, 0, plain)
+  const check = new RecordValidator(batch, 0, rules)
   expect([check.step(2), check.step(1), check.step(1)]).toEqual(['more', 'more', 'sound'])
 })
 
@@ -53,19 +57,34 @@ test('overlapping offsets within a batch are rejected', () => {
   })
 })
 
-test('a max timestamp that no record has is rejected', () => {
-  const later = batch.slice()
-  later[42] = 99
-  expect(verdictOn(plain, later)).toMatchObject({ code: 'INVALID_TIMESTAMP' })
+test.each([-1, 6, 99])('a max timestamp of %d is replaced by that of the records', (declaredMs) => {
+  const bytes = batch.slice()
+  header.setMaxTimestamp(bytes, 0, declaredMs)
+  expect(validateUncompressed(bytes, rules)).toBeUndefined()
+  expect(bytes).toEqual(batch)
 })
 
-test('corrupt records never make validation throw', () => {
+test('timestamps outside the topic’s range are rejected, and -1 is accepted', () => {
+  const verdictAt = (times: readonly number[]): unknown => {
+    const records = times.map((timestampMs) => ({ timestampMs }))
+    const bytes = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
+    return validateUncompressed(bytes, { ...rules, timestampMinMs: 100, timestampMaxMs: 200 })
+  }
+  for (const times of [[200], [100, 150], [-1]]) expect(verdictAt(times)).toBeUndefined()
+  for (const times of [[201], [150, 900], [99], [150, 50, 150]])
+    expect(verdictAt(times)).toMatchObject({ code: 'INVALID_TIMESTAMP' })
+})
+
+test('corrupt records are either rejected or readable', () => {
   for (let at = 0; at < plain.length; at++) {
     for (const byte of [0, 1, 2, 127, 128, 255]) {
       const broken = plain.slice()
       broken[at] = byte
       const verdict = verdictOn(broken)
-      if (verdict !== 'sound') expect(verdict).toMatchObject({ ok: false })
+      const bytes = header.withCompressedRecords(batch, 0, { codec: 'none', records: broken })
+      const read = (): unknown => readRecords(bytes, 0).map((record) => record.headers())
+      if (verdict === 'sound') expect(read()).toHaveLength(3)
+      else expect(verdict).toMatchObject({ ok: false })
     }
   }
 })

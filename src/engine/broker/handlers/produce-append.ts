@@ -1,0 +1,118 @@
+/**
+ * Appends the valid batches of a produce request to one partition. Leadership, sequence numbers and the ISR are checked
+ * in the same turn as the append. A duplicate is not appended again: it waits like the original and returns the
+ * original offset.
+ */
+import { present } from '../../../base/assert.ts'
+import { offset } from '../../../base/id.ts'
+import { type ItemError } from '../../../core/api/error-code.ts'
+import { type Acks } from '../../../core/api/produce.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
+import { batchBytes, isTransactional, recordCount } from '../../../core/record/batch-header.ts'
+import { stampAppendTime } from '../../../core/replica/append-time.ts'
+import { type Leader } from '../../../core/replica/leader.ts'
+import { producerAppendOf } from '../../../core/replica/producer-state.ts'
+import { type AppendInfo } from '../../partitions/appender.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+
+export interface Appended extends AppendInfo {
+  readonly logAppendTimeMs: number | undefined
+}
+
+export interface ValidBatches {
+  readonly records: Uint8Array
+  readonly acks: Acks
+  readonly caller: RequestContext
+}
+
+/** Takes ownership of the records. An error means that nothing was appended. */
+export function appendProduced(
+  deps: BrokerDeps,
+  hosted: HostedPartition,
+  { records, acks, caller }: ValidBatches,
+): Appended | ItemError {
+  const policy = deps.writePolicies.of(hosted)
+  const rejected = policy.reserved ?? deps.appender.checkImport(hosted) ?? policy.readOnly
+  if (rejected !== undefined) return rejected
+  const leader = present(hosted.state.leader(), 'the leader of a writable partition')
+  if (!hasOffsetsFor(hosted, records)) {
+    const message = 'there are no offsets left: use another topic'
+    return partitionError(hosted, { code: 'INVALID_RECORD', message })
+  }
+  const duplicateOrError = checkSequence(deps, hosted, leader, records)
+  if (duplicateOrError !== 'new') return duplicateOrError
+  const unsafe = checkDurability(hosted, leader, acks)
+  if (unsafe !== undefined) return unsafe
+  const transformed = policy.transform?.(records, caller)
+  if (transformed?.ok === false) return transformed
+  const stored = transformed?.value ?? records
+  const logAppendTimeMs = policy.isLogAppendTime ? deps.ports.clock.wallMs() : undefined
+  if (logAppendTimeMs !== undefined) stampAppendTime(stored, logAppendTimeMs)
+  const { leaderEpoch, baseOffset, endOffset } = deps.appender.append(hosted, leader, stored)
+  if (acks !== 'all') leader.ackedWithoutReplication(endOffset)
+  return { leaderEpoch, baseOffset, endOffset, logAppendTimeMs }
+}
+
+/** Prefixes an error's message with the partition. */
+export function partitionError(hosted: HostedPartition, { code, message }: ItemError): ItemError {
+  return { code, message: `${nameOf(hosted)}: ${message}` }
+}
+
+function hasOffsetsFor(hosted: HostedPartition, records: Uint8Array): boolean {
+  let endOffset: number = hosted.log.endOffset()
+  for (let at = 0; at < records.length; at += batchBytes(records, at))
+    endOffset += recordCount(records, at)
+  return endOffset <= Number.MAX_SAFE_INTEGER
+}
+
+/** Returns an error if the leader cannot provide the durability that `acks` requires. */
+function checkDurability(
+  hosted: HostedPartition,
+  leader: Leader,
+  acks: Acks,
+): ItemError | undefined {
+  if (leader.isTransferringLeadership())
+    return { code: 'NOT_LEADER_OR_FOLLOWER', message: `${nameOf(hosted)} is changing its leader` }
+  if (acks !== 'all' || leader.hasEnoughInSync()) return undefined
+  const message = `${nameOf(hosted)} has ${leader.registration().isr.length} in-sync replicas`
+  return { code: 'NOT_ENOUGH_REPLICAS', message }
+}
+
+/** Validates the producer's sequence numbers. Returns `new`, the original offsets of a duplicate, or an error. */
+function checkSequence(
+  { verifier }: BrokerDeps,
+  hosted: HostedPartition,
+  leader: Leader,
+  records: Uint8Array,
+): Appended | ItemError | 'new' {
+  const producerAppend = producerAppendOf(records)
+  if (producerAppend === 'none') return 'new'
+  if (producerAppend === undefined) {
+    const message = 'the batches of a producer have non-consecutive sequence numbers'
+    return partitionError(hosted, { code: 'INVALID_RECORD', message })
+  }
+  // Non-transactional records need no transactional ID. They would consume the sequence numbers of the producer's
+  // current or next transaction, whose real records would then be treated as duplicates.
+  if (
+    !isTransactional(records, 0) &&
+    verifier.isTransactionalProducer(hosted, producerAppend.producerId)
+  ) {
+    const message = `producer ${producerAppend.producerId} has a transactional ID, but these records are outside of a transaction: use a non-transactional producer`
+    return partitionError(hosted, { code: 'INVALID_TXN_STATE', message })
+  }
+  const verdict = hosted.producers.check(producerAppend)
+  if (verdict.type === 'accept') return 'new'
+  if (verdict.type === 'refuse') return partitionError(hosted, verdict)
+  const { baseOffset, appendTimeMs } = verdict
+  return {
+    leaderEpoch: leader.registration().leaderEpoch,
+    baseOffset,
+    endOffset: offset(baseOffset + producerAppend.recordCount),
+    logAppendTimeMs: appendTimeMs === -1 ? undefined : appendTimeMs,
+  }
+}
+
+function nameOf(hosted: HostedPartition): string {
+  return `${hosted.topicName}-${hosted.partition}`
+}

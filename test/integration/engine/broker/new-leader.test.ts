@@ -1,0 +1,47 @@
+/** Tests requests that reach a leader between the metadata change that names it and the opening of its log. */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
+import { type Outcome } from '../../../../src/core/api/error-code.ts'
+import { type ProduceResponse } from '../../../../src/core/api/produce.ts'
+import { batchOf, withBrokers } from './broker-fixture.ts'
+
+test.each([0, 1, 'all'] as const)(
+  'records with acks=%s are appended in order as soon as Metadata names the leader',
+  async (acks) => {
+    await withBrokers(1, async (fixture) => {
+      const topics = [{ name: 't', partitionCount: 50, replicationFactor: 1, configs: {} }]
+      const created = fixture.request(1, 'create-topics', { topics, validateOnly: false })
+      let topicId: TopicId | undefined
+      while (topicId === undefined) {
+        const found = await fixture.request(1, 'metadata', { topics: ['t'] })
+        const topic = found.ok ? found.value.topics[0] : undefined
+        if (topic?.partitions[49]?.leader === 1) topicId = topic.id
+      }
+      expect(fixture.replica(1, 't', 49)).toBeUndefined()
+      const sent: Promise<Outcome<ProduceResponse>>[] = []
+      for (let index = 0; index < 40; index++) {
+        const partitions = [{ topicId, partition: partitionIndex(49), records: batchOf(['x']) }]
+        sent.push(fixture.request(1, 'produce', { acks, partitions }))
+        await fixture.sleep(0.3)
+      }
+      const results = (await Promise.all(sent)).flatMap((one) =>
+        one.ok ? one.value.partitions : [],
+      )
+      expect(results.map(({ error, baseOffset }) => error?.code ?? baseOffset)).toEqual(
+        sent.map((_, index) => offset(index)),
+      )
+      expect(present(fixture.replica(1, 't', 49), 'the partition').log.endOffset()).toBe(40)
+      await created
+    })
+  },
+)
+
+test('a follower rejects records without waiting', async () => {
+  await withBrokers(2, async (fixture) => {
+    const topicId = await fixture.topic('t', [1, 2])
+    const startMs = fixture.nowMs()
+    expect((await fixture.produce(2, topicId)).error?.code).toBe('NOT_LEADER_OR_FOLLOWER')
+    expect(fixture.nowMs() - startMs).toBeLessThan(10)
+  })
+})
