@@ -2,6 +2,7 @@
  * Adapts the state in a restore point to the cluster that receives it, in which every topic has a new ID and no worker
  * holds a lock.
  */
+import { assert } from '../../base/assert.ts'
 import { setInt32 } from '../../base/big-endian.ts'
 import { ByteReader, equalBytes, utf8 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
@@ -9,7 +10,8 @@ import { offset, type TopicId } from '../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { type ShareStart } from '../api/share-groups.ts'
-import { compression, crcFrom, forEachBatch, isControl } from '../record/batch-header.ts'
+import { settledParentOf } from '../ownership/names.ts'
+import { compression, crcFrom, isControl } from '../record/batch-header.ts'
 import { readRecords, type RecordView } from '../record/batch-reader.ts'
 import { partitionKey } from '../replica/fetch-session.ts'
 import { decodeShare, encodeShare, initialShare } from '../replica/share/saved-share.ts'
@@ -19,37 +21,42 @@ import { type GroupsDocument, type PointDocument, type PointTopic } from './rest
 /** The ID of each restored topic, by its ID in the restore point. */
 export type NewTopicIds = ReadonlyMap<string, TopicId>
 
+/** Changes the record's bytes in place. */
 type RewriteRecord = (record: RecordView, newIds: NewTopicIds) => void
 
 const idBytes = 16
-const settledPrefix = utf8('{"topicId":"')
-const idLength = 22
+/** The start of a record of `TOPIC.settled`. It is the evidence, because a user's topic may have such a name too. */
+const settledPattern = /^\{"topicId":"([\w-]{22})","action":"\w+","partition":\d+,"ranges":/
+const settledIdAt = '{"topicId":"'.length
+const settledHeadBytesMax = 128
 
-/** Whether the records of a topic contain topic IDs, so that it must be restored after the other topics. */
+/** Whether the records of a topic may contain topic IDs, so that it must be restored after the other topics. */
 export function hasTopicIds(topicName: string): boolean {
   return rewriterOf(topicName) !== undefined
 }
 
-/** Returns a copy of verified batches with new topic IDs. Offsets and sizes do not change. */
+/**
+ * Returns a copy of one verified, uncompressed batch with new topic IDs, or undefined if nothing changes. Offsets and
+ * sizes stay the same.
+ */
 export function withNewTopicIds(
   topicName: string,
-  batches: Uint8Array,
+  batch: Uint8Array,
   newIds: NewTopicIds,
-): Uint8Array {
+): Uint8Array | undefined {
+  assert(compression(batch, 0) === 'none', 'a batch is decompressed before it is rewritten')
   const rewrite = rewriterOf(topicName)
-  if (rewrite === undefined) return batches
-  const copy = new Uint8Array(batches)
-  forEachBatch(copy, (at, length) => {
-    if (isControl(copy, at) || compression(copy, at) !== 'none') return
-    for (const record of readRecords(copy, at)) rewrite(record, newIds)
-    setInt32(copy, at + crcFrom - 4, crc32c(copy.subarray(at + crcFrom, at + length)))
-  })
+  if (rewrite === undefined || isControl(batch, 0)) return undefined
+  const copy = new Uint8Array(batch)
+  for (const record of readRecords(copy, 0)) rewrite(record, newIds)
+  if (equalBytes(copy, batch)) return undefined
+  setInt32(copy, crcFrom - 4, crc32c(copy.subarray(crcFrom)))
   return copy
 }
 
 function rewriterOf(topicName: string): RewriteRecord | undefined {
   if (topicName === scheduledTopic) return rewriteScheduled
-  return topicName.endsWith('.settled') ? rewriteSettled : undefined
+  return settledParentOf(topicName) === undefined ? undefined : rewriteSettled
 }
 
 /** `core/schedule/README.md` describes the layout. */
@@ -69,13 +76,19 @@ function rewriteScheduled(record: RecordView, newIds: NewTopicIds): void {
   }
 }
 
-/** `TOPIC.settled` names the dead-letter records that were retried or cancelled. Other records are left unchanged. */
 function rewriteSettled(record: RecordView, newIds: NewTopicIds): void {
   const value = record.value()
-  const at = settledPrefix.length
-  if (value === undefined || !equalBytes(value.subarray(0, at), settledPrefix)) return
-  const id = newIds.get(String.fromCharCode(...value.subarray(at, at + idLength)))
-  if (id !== undefined) value.set(utf8(id), at)
+  value?.set(settledWithNewId(value, newIds) ?? [])
+}
+
+/** Returns a copy of a value of `TOPIC.settled` with the new topic ID, or undefined if it names no restored topic. */
+export function settledWithNewId(value: Uint8Array, newIds: NewTopicIds): Uint8Array | undefined {
+  const head = String.fromCharCode(...value.subarray(0, settledHeadBytesMax))
+  const id = newIds.get(settledPattern.exec(head)?.[1] ?? '')
+  if (id === undefined) return undefined
+  const copy = new Uint8Array(value)
+  copy.set(utf8(id), settledIdAt)
+  return copy
 }
 
 /**

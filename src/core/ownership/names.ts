@@ -27,6 +27,11 @@ export function settledTopic(deadLetterTopic: string): string {
   return `${deadLetterTopic}.settled`
 }
 
+/** The inverse of `settledTopic`. The name alone does not prove that a feature created the topic. */
+export function settledParentOf(name: string): string | undefined {
+  return /^(.+)\.settled$/.exec(name)?.[1]
+}
+
 export const settledTopicConfigs = {
   'retention.ms': '-1',
   'retention.bytes': '-1',

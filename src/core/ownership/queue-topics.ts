@@ -9,7 +9,7 @@ import {
 import {
   defaultRetryTopic,
   retryTopicConfigs,
-  settledTopic,
+  settledParentOf,
   settledTopicConfigs,
   type TopicConfigs,
 } from './names.ts'
@@ -47,8 +47,8 @@ export function queueOwners({ topics, groups }: Evidence): Map<string, TopicOwne
     })
   }
   for (const { name, configs } of topics) {
-    const [parent] = prefixesOf(name, '.')
-    if (parent === undefined || name !== settledTopic(parent)) continue
+    const parent = settledParentOf(name)
+    if (parent === undefined) continue
     const isSettled =
       owners.get(parent)?.role === 'dead-letter' ||
       (configs === undefined ? names.has(parent) : hasSettledConfigs(configs))

@@ -1,6 +1,15 @@
 /** Resolves the topic names given to a restore to backups. It never guesses between topics with the same name. */
+import { counted } from '../../base/counted.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import {
+  type PointDocument,
+  pointDocument,
+  type PointTopic,
+} from '../../core/backup/restore-point.ts'
+import { type PointEntry } from '../../core/backup/series.ts'
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
 import { type BackupListing, type TopicBackup, type UnreadableTopic } from './backup-reader.ts'
+import { orDamage, pointId, type RestorePoint } from './point-reader.ts'
 
 /** `ambiguous` means that the user must specify the topic by ID. */
 export interface SelectionFailure {
@@ -63,4 +72,31 @@ function mayBeIntended({ name }: UnreadableTopic, readable: TopicBackup): boolea
 export function describeUnreadable({ name, topicId, clusterId, reason }: UnreadableTopic): string {
   const topic = name === undefined ? topicId : `${name} (${topicId})`
   return `Topic ${topic} of cluster ${clusterId} cannot be read: ${reason}.`
+}
+
+/** Finds a topic of a restore point by name or ID. A string says why there is none, and which of `series` has it. */
+export async function choosePointTopic(
+  point: RestorePoint,
+  series: readonly PointEntry[],
+  name: string,
+): Promise<PointTopic | string> {
+  const topicIn = ({ topics }: PointDocument): PointTopic | undefined =>
+    topics.find((one) => one.name !== scheduledTopic && (one.name === name || one.id === name))
+  const topic = topicIn(point.document)
+  if (topic !== undefined) return topic
+  let unreadableCount = 0
+  for (const entry of series.toReversed()) {
+    const document = await orDamage(point.series.read(pointDocument, entry.name))
+    if (typeof document === 'string') unreadableCount += 1
+    else if (topicIn(document) !== undefined)
+      return `Restore point ${point.id} has no topic ${name}. The newest one that has it is from ${new Date(entry.atMs).toISOString()}: use --point ${pointId(point.series, entry)}`
+  }
+  const unreadable =
+    unreadableCount === 0
+      ? ''
+      : ` It may be in ${counted(unreadableCount, 'unreadable restore point')}.`
+  const omitted = point.document.omitted.topics.includes(name)
+    ? ' The topic existed, but was not backed up: check backup.topics.'
+    : ''
+  return `The store has no topic ${name} in the restore points of this series.${unreadable}${omitted}`
 }

@@ -2,6 +2,8 @@
  * Lists what a restore did not bring back, by comparing the backup and its inventory with the target cluster. Anything
  * that cannot be checked is listed with the kind `unchecked`, so an empty list is never a guess.
  */
+import { commandLine } from '../../base/command-line.ts'
+import { groupBy } from '../../base/group-by.ts'
 import { isInternalTopic, scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
 import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
@@ -26,6 +28,7 @@ export interface NotRestored {
     | 'topics'
     | 'queue-state'
     | 'scheduled-records'
+    | 'schedules'
     | 'schemas'
     | 'cluster-config'
     | 'group-config'
@@ -35,6 +38,8 @@ export interface NotRestored {
   /** The topics, partitions, groups or configuration keys concerned. */
   readonly names: readonly string[]
   readonly message: string
+  /** Set if the message is `Topic TOPIC has …`, so that `mergeTopics` can combine it with others. */
+  readonly topic?: string
 }
 
 interface ComparisonDeps {
@@ -127,17 +132,90 @@ export async function configDifferences(
 ): Promise<readonly NotRestored[]> {
   const { spec } = backup
   const topicDefaults = await backups.topicDefaults(backup)
+  const factor = (await admin.describeTopic(name)).partitions[0]?.replicas.length ?? 0
   const found: NotRestored[] = []
+  const add = (kind: NotRestored['kind'], names: readonly string[], what: string): void => {
+    found.push({ kind, names, message: `Topic ${name} has ${what}`, topic: name })
+  }
+  let cap = ''
   for (const { key, value, source } of await admin.describeConfig({ type: 'topic', name })) {
     const before = topicDefaults[key] ?? value
     if (source === 'topic' || before === value) continue
-    const message = `Topic ${name} has ${key}=${value}, the default of this cluster. The default of the source cluster was ${before}.`
-    found.push({ kind: 'topic-config', names: [key], message })
+    // The reported value is capped at the replication factor, so it says nothing about this cluster's default.
+    if (key === 'min.insync.replicas' && Number(value) === factor && Number(before) > factor)
+      cap = `, which limits ${key} to ${value}`
+    else
+      add(
+        'topic-config',
+        [key],
+        `${key}=${value}, the default of this cluster. The default of the source cluster was ${before}.`,
+      )
   }
-  const factor = (await admin.describeTopic(name)).partitions[0]?.replicas.length ?? 0
-  if (factor >= spec.replicationFactor) return found
-  const message = `Topic ${name} has replication factor ${factor} instead of ${spec.replicationFactor}.`
-  return [...found, { kind: 'replication-factor', names: [name], message }]
+  if (factor < spec.replicationFactor)
+    add(
+      'replication-factor',
+      [name],
+      `replication factor ${factor} instead of ${spec.replicationFactor}${cap}.`,
+    )
+  return found
+}
+
+/** Combines the entries that say the same about several topics, in the place of the first one. */
+export function mergeTopics(entries: readonly NotRestored[]): readonly NotRestored[] {
+  const whatOf = ({ topic = '', message }: NotRestored): string =>
+    message.slice(`Topic ${topic} has `.length)
+  const alike = groupBy(entries, (entry) => (entry.topic === undefined ? entry : whatOf(entry)))
+  return [...alike.values()].flatMap((same) => {
+    const [first, second] = same
+    if (first === undefined || second === undefined) return same
+    const topics = same.flatMap(({ topic }) => topic ?? []).toSorted()
+    const names = [...new Set(same.flatMap((entry) => entry.names))].toSorted()
+    const message = `${topics.length} topics have ${whatOf(first)} They are: ${topics.join(', ')}.`
+    return { kind: first.kind, names, message }
+  })
+}
+
+interface Restored {
+  /** The restored topics, by their names in the backup. */
+  readonly restored: readonly string[]
+  /** The groups whose committed offsets were restored. */
+  readonly groups: Iterable<string>
+  readonly isMissing: (name: string) => boolean
+}
+
+/** Names the missing topics that restored topics and groups depend on, and what that costs. */
+export function companionGaps(
+  ownership: TopicOwnership,
+  { restored, groups, isMissing }: Restored,
+): readonly NotRestored[] {
+  const missing = ownership.missingFrom(restored).filter(({ name }) => isMissing(name))
+  const withOffsets = new Set(groups)
+  const applications = new Set([
+    ...withOffsets,
+    ...missing.flatMap(({ name }) => ownership.applicationOf(name) ?? []),
+  ])
+  const ofQueues = missing.filter(({ name }) => ownership.applicationOf(name) === undefined)
+  return [
+    ...ofQueues.map(({ name, description }): NotRestored => {
+      const effect =
+        ownership.ownerOf(name)?.role === 'settled'
+          ? 'Those records are listed again, and a retry would run them twice.'
+          : 'The jobs in it are lost.'
+      const message = `Topic ${name}, ${description}, is not restored. ${effect}`
+      return { kind: 'queue-state', names: [name], message }
+    }),
+    ...[...applications].flatMap((id) =>
+      listing(
+        'streams-state',
+        `Streams application ${id} ${withOffsets.has(id) ? 'has its offsets back, but not' : 'lacks'} the state in`,
+        ownership
+          .applicationTopics(id)
+          .filter((name) => isMissing(name) && !restored.includes(name))
+          .filter((name) => ownership.ownerOf(name)?.role !== 'tasks'),
+        `Before you start it, make it rebuild its state from its input: ${commandLine('streams reset', [id])}`,
+      ),
+    ),
+  ]
 }
 
 /** The topics of one source cluster that were restored, and whether its schemas were. */
@@ -188,42 +266,37 @@ async function inventoryDifferences(
   const presentIds = new Set<unknown>([...liveIds, ...done.map(({ backup }) => backup.topicId)])
   const absent = inventory.topics.filter(({ id }) => !presentIds.has(id))
   const groups = new Set(done.flatMap(({ restored }) => restored.groups))
+  const restored = done.map(({ backup }) => backup.spec.name)
+  // A failure to read the share groups is reported by `clusterDifferences`.
+  const queues = await backups.shareGroups(clusterId).catch(() => [])
   return [
-    ...absentTopics(inventory, { absent, groups, hasSchemas }),
+    ...absentTopics(inventory, { absent, restored, groups, queues, hasSchemas }),
     ...(isSameCluster ? [] : clusterState(inventory)),
   ]
 }
 
+interface RestoredInventory {
+  readonly absent: Inventory['topics']
+  readonly restored: readonly string[]
+  /** The groups whose committed offsets were restored. */
+  readonly groups: ReadonlySet<string>
+  readonly queues: readonly string[]
+  readonly hasSchemas: boolean
+}
+
 function absentTopics(
   { topics }: Inventory,
-  {
-    absent,
-    groups,
-    hasSchemas,
-  }: {
-    readonly absent: Inventory['topics']
-    readonly groups: ReadonlySet<string>
-    readonly hasSchemas: boolean
-  },
+  { absent, restored, groups, queues, hasSchemas }: RestoredInventory,
 ): readonly NotRestored[] {
   const ownership = new TopicOwnership({
     topics: topics.map(({ name }) => ({ name })),
-    groups: [...groups].map((id) => ({ id })),
+    groups: [...groups, ...queues].map((id) => ({ id })),
   })
   const remaining = new Map(absent.map((topic) => [topic.name, topic]))
-  const found: NotRestored[] = []
-  for (const group of groups) {
-    const own = ownership.applicationTopics(group).filter((name) => remaining.has(name))
-    for (const name of own) remaining.delete(name)
-    found.push(
-      ...listing(
-        'streams-state',
-        `Streams application ${group} has its offsets back, but not the state in`,
-        own.filter((name) => ownership.ownerOf(name)?.role !== 'tasks'),
-        `Before you start it, make it rebuild its state from its input: sluice streams reset ${group}`,
-      ),
-    )
-  }
+  const isMissing = (name: string): boolean => remaining.has(name)
+  const found = [...companionGaps(ownership, { restored, groups, isMissing })]
+  for (const group of groups)
+    for (const name of ownership.applicationTopics(group)) remaining.delete(name)
   if (remaining.has(scheduledTopic)) {
     const message = 'Scheduled records that were not yet due are not backed up.'
     found.push({ kind: 'scheduled-records', names: [scheduledTopic], message })

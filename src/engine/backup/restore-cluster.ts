@@ -8,30 +8,26 @@
  * No topic accepts a record, and no scheduled record is delivered, until everything has been copied.
  */
 import { groupBy } from '../../base/group-by.ts'
-import { type TopicId } from '../../base/id.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
+import { pointOwnership } from '../../core/backup/point-ownership.ts'
 import { type CredentialsDocument, type PointTopic } from '../../core/backup/restore-point.ts'
-import {
-  hasTopicIds,
-  restoredShares,
-  withNewTopicIds,
-  withRenamedTopic,
-} from '../../core/backup/restored-state.ts'
+import { hasTopicIds, withRenamedTopic } from '../../core/backup/restored-state.ts'
 import { isQuotaEntity } from '../../core/config/client-quotas.ts'
 import { clusterRestoreKey, seriesKey } from '../../core/config/settings/backup-settings.ts'
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
 import { type Admin } from '../client/admin/admin.ts'
-import { alterShareOffsets } from '../client/admin/alter-share-offsets.ts'
 import { auditTopicOf } from '../client/admin/audit-topic-name.ts'
-import { CoordinatorClient } from '../client/cluster/coordinator-client.ts'
 import { SluiceError } from '../client/errors.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { type BackupLoss, type BackupReader } from './backup-reader.ts'
+import { NewTopicIds } from './new-topic-ids.ts'
 import {
+  companionGaps,
   configDifferences,
   listing,
+  mergeTopics,
   type NotRestored,
   orUnchecked,
   type RestoredBackup,
@@ -47,6 +43,7 @@ import {
   restoreUsers,
   throwIfSet,
 } from './restore-metadata.ts'
+import { restoreShares } from './restore-shares.ts'
 import { type RestoreOptions, restoreTopic, type RestoringClient } from './restore.ts'
 
 export interface ClusterRestoreOptions extends Pick<
@@ -114,7 +111,7 @@ class ClusterRestore {
   readonly #point: RestorePoint
   readonly #options: ClusterRestoreOptions
   readonly #target: RestoreTarget
-  readonly #newIds = new Map<string, TopicId>()
+  readonly #newIds: NewTopicIds
   readonly #notRestored: NotRestored[] = []
 
   constructor(
@@ -127,6 +124,7 @@ class ClusterRestore {
     this.#backups = backups
     this.#point = point
     this.#options = options
+    this.#newIds = new NewTopicIds(cluster.ports.compressor)
     this.#target = {
       cluster,
       deadline: () => ({ atMs: cluster.ports.clock.nowMs() + options.timeoutMs }),
@@ -168,7 +166,7 @@ class ClusterRestore {
     const store = await orUnchecked('whether this cluster has an object store', async () =>
       storeDifference(admin),
     )
-    return [...omissionsOf(this.#point, this.#options), ...this.#notRestored, ...store]
+    return [...omissionsOf(this.#point, this.#options), ...mergeTopics(this.#notRestored), ...store]
   }
 
   async #requireNoTopics(): Promise<void> {
@@ -235,8 +233,7 @@ class ClusterRestore {
       {
         timeoutMs,
         keepsLocked: true,
-        onCreated: (id) => this.#newIds.set(topic.id, id),
-        rewrite: (batches) => withNewTopicIds(name, batches, this.#newIds),
+        ...this.#newIds.optionsFor(backup),
         onConfigured: (entries) => onConfigured?.(backup, entries),
         ...(replicationFactor !== undefined && { replicationFactor }),
         ...(config !== undefined && name !== scheduledTopic && name !== schemasTopic && { config }),
@@ -257,16 +254,8 @@ class ClusterRestore {
   }
 
   async #restoreShares(): Promise<void> {
-    const { cluster, deadline } = this.#target
-    const topics = new Map(this.#point.document.topics.map((topic) => [topic.id, topic]))
-    for (const [groupId, shares] of groupBy(this.#point.shares, ({ group }) => group)) {
-      const partitions = restoredShares(shares, topics, this.#newIds)
-      if (partitions.length === 0) continue
-      const calls = new CoordinatorClient(cluster, { type: 'group', key: groupId })
-      const outcome = await alterShareOffsets(calls, { groupId, partitions }, deadline())
-      const error = outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome
-      throwIfSet(error, `The state of queue ${groupId}`)
-    }
+    for (const [group, error] of await restoreShares(this.#target, this.#point, this.#newIds.ids))
+      throwIfSet(error, `The state of queue ${group}`)
   }
 
   /** `__scheduled` is opened last, because a delivery to a topic that is still locked would be rejected. */
@@ -285,13 +274,15 @@ class ClusterRestore {
 
 /** Lists what the source cluster had and the restore leaves out. */
 function omissionsOf(
-  { document }: RestorePoint,
+  point: RestorePoint,
   { credentials, skipsAcls = false }: ClusterRestoreOptions,
 ): readonly NotRestored[] {
+  const { document } = point
   const { topics, mirrorCount, brokerConfigs } = document.omitted
   const message = `Mirrors are not backed up: the source cluster had ${mirrorCount}. Their topics are restored as ordinary topics.`
   return [
     ...listing('topics', 'The restore point does not include these topics', topics),
+    ...dependentGaps(point),
     ...listing(
       'users',
       document.credentials === undefined
@@ -315,5 +306,31 @@ function omissionsOf(
         ]
       : []),
     ...(mirrorCount > 0 ? [{ kind: 'mirrors', names: [], message } as const] : []),
+  ]
+}
+
+/** Says what the topics that the restore point lacks mean for its queues and Streams applications. */
+function dependentGaps(point: RestorePoint): readonly NotRestored[] {
+  const { topics, omitted } = point.document
+  const missing = new Set(omitted.topics)
+  const included = new Set<string>(topics.map(({ id }) => id))
+  const queuesOf = (isIncluded: boolean): readonly string[] =>
+    point.shares.flatMap(({ group, topicId }) =>
+      included.has(topicId) === isIncluded ? group : [],
+    )
+  const restoredQueues = new Set(queuesOf(true))
+  const partial = new Set(queuesOf(false).filter((group) => restoredQueues.has(group)))
+  return [
+    ...companionGaps(pointOwnership(point), {
+      restored: topics.map(({ name }) => name),
+      groups: topics.flatMap(({ id }) => (point.offsets.get(id) ?? []).map(({ group }) => group)),
+      isMissing: (name) => missing.has(name),
+    }),
+    ...listing(
+      'queue-state',
+      'These queues also read topics that the restore point does not include',
+      missing.size === 0 ? [] : [...partial].toSorted(),
+      'If one of those is a retry topic, the jobs in it are lost.',
+    ),
   ]
 }

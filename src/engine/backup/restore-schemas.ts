@@ -7,6 +7,7 @@ import { offset } from '../../base/id.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
 import {
   planRestore,
+  recordsOf,
   type RegistrySnapshot,
   type RestorePlan,
 } from '../../core/schema/registry/snapshot.ts'
@@ -16,6 +17,8 @@ import { type ClusterClient } from '../client/client.ts'
 import { SluiceError } from '../client/errors.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type BackupReader } from './backup-reader.ts'
+import { backupRecords } from './backup-records.ts'
+import { type RestorePoint, topicBackupOf } from './point-reader.ts'
 
 type Client = Pick<ClusterClient, 'admin' | 'connection' | 'producer' | 'consumer'>
 
@@ -56,6 +59,30 @@ export async function restoreSchemas(
       restored = { ...one, versionCount: one.versionCount + (restored?.versionCount ?? 0) }
   }
   return restored
+}
+
+/** Like `restoreSchemas`, from the copy of `_schemas` in a restore point. */
+export async function restorePointSchemas(
+  client: Client,
+  { backups, point }: { readonly backups: BackupReader; readonly point: RestorePoint },
+): Promise<RestoredSchemas | undefined> {
+  const topic = point.document.topics.find(({ name }) => name === schemasTopic)
+  const existing = (await client.admin.listTopics()).find(({ name }) => name === schemasTopic)
+  if (topic === undefined || existing?.id === topic.id) return undefined
+  if (!point.document.hasRegistry)
+    throw notPermitted(`another registry wrote ${schemasTopic}, so it must be restored as a topic`)
+  const source = new Registry()
+  const from = { backups, backup: await topicBackupOf(point, topic) }
+  for await (const keyed of backupRecords(client.connection().ports.compressor, from)) {
+    const record = registryCodec.decode(keyed)
+    if (record !== undefined) source.replay(record, offset(0))
+  }
+  if (source.ids().length === 0) return undefined
+  return restoreCopy(client, {
+    copy: { leaderEpoch: 0, records: recordsOf(source) },
+    life: `restored from ${from.backup.clusterId}/${topic.id}`,
+    hasTopic: existing !== undefined,
+  })
 }
 
 async function restoreCopy(

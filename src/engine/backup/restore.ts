@@ -54,7 +54,7 @@ export interface RestoreOptions {
   /** Called with the topic's new ID. */
   readonly onCreated?: (id: TopicId) => void
   /** Changes each run of batches before it is sent. */
-  readonly rewrite?: (batches: Uint8Array) => Uint8Array
+  readonly rewrite?: (batches: Uint8Array) => Promise<Uint8Array>
 }
 
 export interface RestoredTopic {
@@ -272,7 +272,7 @@ class Restore {
       if (loss !== undefined && !this.#recordLoss(loss)) return
       reached = await this.#send(partition, {
         reached,
-        records: [options.rewrite?.(bytes) ?? bytes],
+        records: [(await options.rewrite?.(bytes)) ?? bytes],
       })
       options.onCopied?.(bytes.length)
     }

@@ -2,41 +2,35 @@
  * `sluice backup restore`: restores topics from an object store into a cluster, and lists what it could not restore.
  */
 import { type Command } from 'commander'
-import { scheduledTopic } from '../../../../core/api/internal-topics.ts'
-import { bytesOf } from '../../../../core/tiered/manifest.ts'
 import {
   type BackupReader,
-  type BackupLoss,
   type BackupListing,
   type TopicBackup,
 } from '../../../../engine/backup/backup-reader.ts'
 import { chooseBackups, describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
+import { inRestoreOrder, NewTopicIds } from '../../../../engine/backup/new-topic-ids.ts'
 import {
   clusterDifferences,
   type NotRestored,
-  type RestoredBackup,
   topicDifferences,
 } from '../../../../engine/backup/not-restored.ts'
-import { readPoint, topicBackupOf } from '../../../../engine/backup/point-reader.ts'
-import {
-  type RestoredTopic,
-  type RestoreOptions,
-  restoreTopic,
-} from '../../../../engine/backup/restore.ts'
+import { type RestoreOptions, restoreTopic } from '../../../../engine/backup/restore.ts'
 import { restoreSchemas } from '../../../../engine/backup/restore-schemas.ts'
+import { type TopicOutcome } from '../../../../engine/backup/restore-unit.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
-import { formatBytes } from '../../../doctor/format-units.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { type ClusterRestoreFlags, restoreWholeCluster } from './backup-restore-cluster.ts'
+import { restoreFromPoint } from './backup-restore-point.ts'
 import {
-  type BackupStore,
-  defaultTimeoutMs,
-  openBackupStore,
-  requirePoint,
-} from './backup-store.ts'
-import { describeLoss, expiredBytes, hasSetAside } from '../../../operations/backup-summary.ts'
+  noteSchemas,
+  partialRestoreMessage,
+  progressCallbacks,
+  report,
+} from './backup-restore-report.ts'
+import { defaultTimeoutMs, openBackupStore } from './backup-store.ts'
+import { hasSetAside } from '../../../operations/backup-summary.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
@@ -58,10 +52,7 @@ interface RestoreRun {
   readonly found: BackupListing & { readonly backups: BackupReader }
   readonly flags: RestoreFlags
   readonly options: RestoreOptions
-}
-
-interface TopicOutcome extends RestoredBackup {
-  readonly notRestored: NotRestored[]
+  readonly newIds: NewTopicIds
 }
 
 export async function restore(
@@ -74,7 +65,12 @@ export async function restore(
   if (flags.wholeCluster === true) return restoreWholeCluster(shell, flags, options)
   const store = await openBackupStore(shell, flags)
   const { backups } = store
-  const found = { backups, ...(await findTopics(shell, store, { names, flags })) }
+  if (flags.point !== undefined) return restoreFromPoint(shell, store, { names, flags, options })
+  if ((await store.series()).length > 0)
+    shell.note(
+      'This restores from tiered storage. For the restore points in the store, add --whole-cluster or --point.',
+    )
+  const found = { backups, ...(await store.topics()) }
   const done: TopicOutcome[] = []
   const problems: string[] = []
   await withClient(shell, async (client) => {
@@ -83,13 +79,13 @@ export async function restore(
     if ('why' in selected)
       throw new CommandError(selected.why === 'ambiguous' ? 'USAGE' : 'FAILED', selected.message)
     if (flags.setAside === true) checkSetAside(shell, selected)
-    // Single topics of a restore point come without anything that belongs to the cluster.
-    const clusterIds = new Set(selected.flatMap(({ clusterId, point }) => (point ? [] : clusterId)))
+    const clusterIds = new Set(selected.map(({ clusterId }) => clusterId))
     const hasSchemas = flags.schemas !== false
     for (const clusterId of hasSchemas ? clusterIds : [])
       await restoreAndReportSchemas(shell, client, { backups, clusterId })
-    for (const chosen of selected) {
-      const outcome = await restoreOne({ shell, client, found, flags, options }, chosen)
+    const newIds = new NewTopicIds(client.connection().ports.compressor)
+    for (const chosen of inRestoreOrder(selected, ({ spec }) => spec.name)) {
+      const outcome = await restoreOne({ shell, client, found, flags, options, newIds }, chosen)
       if (typeof outcome === 'string') problems.push(outcome)
       else if (outcome !== undefined) done.push(outcome)
     }
@@ -109,59 +105,27 @@ export async function restore(
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
 }
 
-/** Returns the named topics of the restore point, or all topics in tiered storage. */
-async function findTopics(
-  shell: Shell,
-  store: BackupStore,
-  { names, flags }: { readonly names: readonly string[]; readonly flags: RestoreFlags },
-): Promise<BackupListing> {
-  const found = await store.series()
-  if (flags.point === undefined) {
-    if (found.length > 0)
-      shell.note(
-        'This restores from tiered storage. For the restore points in the store, add --whole-cluster or --point.',
-      )
-    return store.topics()
-  }
-  const { series, entry } = requirePoint(found, flags.point)
-  const point = await readPoint(series, entry)
-  const topics: TopicBackup[] = []
-  for (const topic of point.document.topics)
-    if (topic.name !== scheduledTopic && (names.includes(topic.name) || names.includes(topic.id)))
-      topics.push(await topicBackupOf(point, topic))
-  return { topics, unreadable: [] }
-}
-
 /** A string describes a restore that stopped at corrupt data; undefined means that `--all` skipped an existing topic. */
 async function restoreOne(
-  { shell, client, found, flags, options }: RestoreRun,
+  { shell, client, found, flags, options, newIds }: RestoreRun,
   chosen: TopicBackup,
 ): Promise<TopicOutcome | string | undefined> {
   const { backups } = found
   const backup = flags.setAside === true ? await backups.withPreservedManifests(chosen) : chosen
   const name = options.name ?? backup.spec.name
   const notRestored: NotRestored[] = []
-  const onConfigured: RestoreOptions['onConfigured'] = (config) => {
-    const bytes = expiredBytes(
-      backup,
-      Object.fromEntries(config.map(({ key, value }) => [key, value])),
-    )
-    if (bytes === 0) return
-    const expired = `${formatBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them.`
-    shell.note(
-      `${expired} To keep them, press Ctrl-C and run the command again with --config retention.ms=-1.`,
-    )
-    const message = `${expired} To keep them, delete the topic and restore it with --config retention.ms=-1.`
-    notRestored.push({ kind: 'expired-records', names: [name], message })
-  }
   try {
-    const reported = { ...options, ...progressCallbacks(shell, backup, flags), onConfigured }
+    const reported = {
+      ...options,
+      ...progressCallbacks(shell, { backup, name }, flags, notRestored),
+      ...newIds.optionsFor(backup),
+    }
     const restored = await restoreTopic(client, { backups, backup }, reported)
     noteChosenBackup(shell, backup, found)
     notRestored.push(
       ...(await topicDifferences({ admin: client.admin, backups }, { backup, restored })),
     )
-    return { backup, restored, notRestored }
+    return { backup, restored, queues: [], notRestored }
   } catch (cause) {
     if (cause instanceof ObjectStoreFault && cause.code === 'damaged')
       return partialRestoreMessage(name, cause)
@@ -171,52 +135,6 @@ async function restoreOne(
   } finally {
     shell.endProgress()
   }
-}
-
-function report(shell: Shell, done: readonly TopicOutcome[]): void {
-  const json = done.map(({ restored, notRestored, backup }) => {
-    const { clusterId, topicId, deletedAtMs = null } = backup
-    return { ...restored, source: { clusterId, topicId, deletedAtMs }, notRestored }
-  })
-  shell.printResult(json, done.map(({ restored }) => describeRestored(restored)).join('\n'))
-  const lines = done.flatMap(({ notRestored }) =>
-    notRestored.map(({ message }) => `  - ${message}`),
-  )
-  if (lines.length > 0) shell.note(['Not restored:', ...lines].join('\n'))
-}
-
-/**
- * Shows progress, and reports each loss immediately: a restore that is interrupted and resumed does not encounter it
- * again.
- */
-function progressCallbacks(
-  shell: Shell,
-  backup: TopicBackup,
-  { skipDamaged = false }: RestoreFlags,
-): Pick<RestoreOptions, 'onCopied' | 'onSkipped'> {
-  const { name } = backup.spec
-  const total = formatBytes(
-    bytesOf([...backup.manifests.values()].flatMap(({ objects }) => objects)),
-  )
-  let bytes = 0
-  const onSkipped = (corruption: BackupLoss): void => {
-    shell.endProgress()
-    shell.note(describeLoss(name, corruption))
-  }
-  return {
-    onCopied: (more) => {
-      shell.progress(`${name}: ${formatBytes((bytes += more))} of ${total}`)
-    },
-    ...(skipDamaged && { onSkipped }),
-  }
-}
-
-function partialRestoreMessage(name: string, { message }: ObjectStoreFault): string {
-  return [
-    `Topic ${name} is only partly restored, and does not accept writes yet. Its backup has lost`,
-    ...message.split('\n').map((line) => `  ${line}`),
-    'Put these objects back and run the command again, or add --skip-damaged to continue without them.',
-  ].join('\n')
 }
 
 /**
@@ -229,15 +147,7 @@ async function restoreAndReportSchemas(
 ): Promise<void> {
   const whose = `The schemas of cluster ${call[1].clusterId}`
   try {
-    const restored = await restoreSchemas(...call)
-    if (restored === undefined) return
-    const versions = restored.versionCount === 1 ? '1 version' : `${restored.versionCount} versions`
-    shell.note(
-      [
-        `${whose} were restored with their IDs: ${versions}. The registry is enabled.`,
-        ...restored.findings,
-      ].join('\n'),
-    )
+    noteSchemas(shell, call[1].clusterId, await restoreSchemas(...call))
   } catch (cause) {
     if (!(cause instanceof SluiceError || cause instanceof ObjectStoreFault)) throw cause
     const advice = 'No topic was restored. If the records use no schemas, add --no-schemas.'
@@ -262,7 +172,7 @@ function checkFlags(names: readonly string[], flags: RestoreFlags): void {
       '--all applies to tiered topics. For everything in a restore point, use --whole-cluster.',
     ],
     [!isTiered && flags.setAside === true, '--set-aside applies only to tiered topics.'],
-    [!isTiered && flags.schemas === false, '--no-schemas applies only to tiered topics.'],
+    [wholeCluster && flags.schemas === false, '--no-schemas does not apply to --whole-cluster.'],
     [!wholeCluster && flags.users === false, '--no-users needs --whole-cluster.'],
     [!wholeCluster && flags.acls === false, '--no-acls needs --whole-cluster.'],
     [!wholeCluster && flags.keyFile !== undefined, '--key-file needs --whole-cluster.'],
@@ -314,24 +224,4 @@ function noteChosenBackup(shell: Shell, backup: TopicBackup, { topics }: BackupL
       `The store has several topics named ${spec.name}. Restored ${which}. To restore another, specify its ID.`,
     )
   else if (deletedAtMs !== undefined) shell.note(`The backup of ${spec.name} is of topic ${which}.`)
-}
-
-function describeRestored(restored: RestoredTopic): string {
-  const { name, partitions, groups, groupsLeftOut, settingsLeftOut, skipped } = restored
-  const count = partitions.reduce((sum, { start, end }) => sum + end - start, 0)
-  const lostCount = skipped.reduce(
-    (sum, { offsets }) => sum + (offsets ? offsets.to - offsets.from : 0),
-    0,
-  )
-  const lost = lostCount === 0 ? '' : ` The records at ${lostCount} of these offsets are lost.`
-  const where = partitions.length === 1 ? '1 partition' : `${partitions.length} partitions`
-  const positions = groups.length === 0 ? '' : `, and the committed offsets of ${groups.join(', ')}`
-  const leftOut = groupsLeftOut.map(
-    ({ group, reason }) => ` Group ${group} keeps its current offsets: ${reason}.`,
-  )
-  if (settingsLeftOut.length > 0)
-    leftOut.push(
-      ` Skipped settings that refer to brokers of the old cluster: ${settingsLeftOut.join(', ')}.`,
-    )
-  return `Topic ${name} restored: ${count} offsets in ${where}${positions}.${lost}${leftOut.join('')}`
 }

@@ -1,0 +1,98 @@
+/** The progress and results that `sluice backup restore` prints for single topics, from either kind of backup. */
+import { counted } from '../../../../base/counted.ts'
+import { bytesOf } from '../../../../core/tiered/manifest.ts'
+import { type BackupLoss, type TopicBackup } from '../../../../engine/backup/backup-reader.ts'
+import { mergeTopics, type NotRestored } from '../../../../engine/backup/not-restored.ts'
+import { type RestoreOptions } from '../../../../engine/backup/restore.ts'
+import { type RestoredSchemas } from '../../../../engine/backup/restore-schemas.ts'
+import { type TopicOutcome } from '../../../../engine/backup/restore-unit.ts'
+import { type ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
+import { formatBytes } from '../../../doctor/format-units.ts'
+import { describeLoss, expiredBytes } from '../../../operations/backup-summary.ts'
+import { type Shell } from '../../shell.ts'
+
+export function report(shell: Shell, done: readonly TopicOutcome[]): void {
+  const json = done.map(({ restored, queues, notRestored, backup }) => {
+    const { clusterId, topicId, deletedAtMs = null } = backup
+    return { ...restored, queues, source: { clusterId, topicId, deletedAtMs }, notRestored }
+  })
+  shell.printResult(json, done.map(describeRestored).join('\n'))
+  const entries = mergeTopics(done.flatMap(({ notRestored }) => notRestored))
+  const lines = entries.map(({ message }) => `  - ${message}`)
+  if (lines.length > 0) shell.note(['Not restored:', ...lines].join('\n'))
+}
+
+/**
+ * Shows progress, and reports each loss immediately: a restore that is interrupted and resumed does not encounter it
+ * again.
+ */
+export function progressCallbacks(
+  shell: Shell,
+  { backup, name }: { readonly backup: TopicBackup; readonly name: string },
+  { skipDamaged = false }: { readonly skipDamaged?: boolean },
+  notRestored: NotRestored[],
+): Pick<RestoreOptions, 'onConfigured' | 'onCopied' | 'onSkipped'> {
+  const total = formatBytes(
+    bytesOf([...backup.manifests.values()].flatMap(({ objects }) => objects)),
+  )
+  const onConfigured: RestoreOptions['onConfigured'] = (config) => {
+    const bytes = expiredBytes(
+      backup,
+      Object.fromEntries(config.map(({ key, value }) => [key, value])),
+    )
+    if (bytes === 0) return
+    const expired = `${formatBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them.`
+    shell.note(
+      `${expired} To keep them, press Ctrl-C and run the command again with --config retention.ms=-1.`,
+    )
+    const message = `${expired} To keep them, delete the topic and restore it with --config retention.ms=-1.`
+    notRestored.push({ kind: 'expired-records', names: [name], message })
+  }
+  const onSkipped = (corruption: BackupLoss): void => {
+    shell.endProgress()
+    shell.note(describeLoss(backup.spec.name, corruption))
+  }
+  let copiedBytes = 0
+  return {
+    onConfigured,
+    onCopied: (more) => {
+      shell.progress(`${backup.spec.name}: ${formatBytes((copiedBytes += more))} of ${total}`)
+    },
+    ...(skipDamaged && { onSkipped }),
+  }
+}
+
+export function partialRestoreMessage(name: string, { message }: ObjectStoreFault): string {
+  return [
+    `Topic ${name} is only partly restored, and does not accept writes yet. Its backup has lost`,
+    ...message.split('\n').map((line) => `  ${line}`),
+    'Put these objects back and run the command again, or add --skip-damaged to continue without them.',
+  ].join('\n')
+}
+
+export function noteSchemas(shell: Shell, clusterId: string, restored?: RestoredSchemas): void {
+  if (restored === undefined) return
+  const summary = `The schemas of cluster ${clusterId} were restored with their IDs: ${counted(restored.versionCount, 'version')}. The registry is enabled.`
+  shell.note([summary, ...restored.findings].join('\n'))
+}
+
+function describeRestored({ restored, queues }: TopicOutcome): string {
+  const { name, partitions, groups, groupsLeftOut, settingsLeftOut, skipped } = restored
+  const count = partitions.reduce((sum, { start, end }) => sum + end - start, 0)
+  const lostCount = skipped.reduce(
+    (sum, { offsets }) => sum + (offsets ? offsets.to - offsets.from : 0),
+    0,
+  )
+  const lost = lostCount === 0 ? '' : ` The records at ${lostCount} of these offsets are lost.`
+  const where = partitions.length === 1 ? '1 partition' : `${partitions.length} partitions`
+  const positions = groups.length === 0 ? '' : `, and the committed offsets of ${groups.join(', ')}`
+  const states = queues.length === 0 ? '' : `, and the state of queue ${queues.join(', ')}`
+  const leftOut = groupsLeftOut.map(
+    ({ group, reason }) => ` Group ${group} keeps its current offsets: ${reason}.`,
+  )
+  if (settingsLeftOut.length > 0)
+    leftOut.push(
+      ` Skipped settings that refer to brokers of the old cluster: ${settingsLeftOut.join(', ')}.`,
+    )
+  return `Topic ${name} restored: ${count} offsets in ${where}${positions}${states}.${lost}${leftOut.join('')}`
+}

@@ -1,0 +1,45 @@
+/** Applies `core/ownership` to the cluster that a restore point was taken of. */
+import { groupBy } from '../../base/group-by.ts'
+import { type GroupFacts } from '../ownership/evidence.ts'
+import { deadLetterKey } from '../ownership/names.ts'
+import { TopicOwnership } from '../ownership/topic-ownership.ts'
+import { type GroupsDocument, type PointDocument } from './restore-point.ts'
+
+interface PointState {
+  readonly document: PointDocument
+  /** By topic ID. */
+  readonly offsets: ReadonlyMap<string, GroupsDocument['offsets']>
+  readonly shares: GroupsDocument['shares']
+}
+
+/** Of a topic that the restore point does not include, only the name is known. */
+export function pointOwnership(point: PointState): TopicOwnership {
+  const { topics, omitted } = point.document
+  const consumers = new Set([...point.offsets.values()].flat().map(({ group }) => group))
+  return new TopicOwnership({
+    topics: [...topics, ...omitted.topics.map((name) => ({ name }))],
+    groups: [
+      ...queuesOf(point),
+      ...[...consumers].map((id): GroupFacts => ({ id, type: 'classic' })),
+    ],
+  })
+}
+
+/** The share groups, with those of their topics that the restore point includes. */
+export function queuesOf({ document, shares }: PointState): readonly GroupFacts[] {
+  const names = new Map(document.topics.map(({ id, name }) => [id, name]))
+  const configs = new Map(
+    document.configs.flatMap(({ resource, values }) =>
+      resource.type === 'group' ? [[resource.name, values]] : [],
+    ),
+  )
+  return Array.from(
+    groupBy(shares, ({ group }) => group),
+    ([id, states]) => ({
+      id,
+      type: 'share',
+      topics: [...new Set(states.flatMap(({ topicId }) => names.get(topicId) ?? []))],
+      deadLetterTopic: configs.get(id)?.[deadLetterKey],
+    }),
+  )
+}

@@ -1,0 +1,35 @@
+/** Counts the scheduled records and lists the schedules of some topics, from the records of `__scheduled` in a backup. */
+import { decodeEntry } from '../schedule/entry.ts'
+import { scheduleCodec } from '../schedule/records.ts'
+import { type KeyedRecord } from '../state-machine/state-machine.ts'
+
+export class ScheduledTally {
+  readonly #topics: ReadonlySet<string>
+  /** By partition and entry ID. Only a schedule has a name. */
+  readonly #entries = new Map<string, { readonly topic: string; readonly name?: string }>()
+
+  constructor(topics: ReadonlySet<string>) {
+    this.#topics = topics
+  }
+
+  /** The records of a partition must come in order. */
+  replay(partition: number, keyed: KeyedRecord): void {
+    const record = scheduleCodec.decode(keyed)
+    if (record?.type !== 'entry') return
+    const key = `${partition}-${record.id}`
+    const entry = record.bytes && decodeEntry(record.bytes)
+    if (entry === undefined || !this.#topics.has(entry.topic)) this.#entries.delete(key)
+    else
+      this.#entries.set(key, {
+        topic: entry.topic,
+        ...(entry.repeat && { name: entry.name ?? '' }),
+      })
+  }
+
+  /** `pendingCount` includes the records that could not be delivered. */
+  of(topic: string): { readonly pendingCount: number; readonly schedules: readonly string[] } {
+    const entries = [...this.#entries.values()].filter((entry) => entry.topic === topic)
+    const schedules = entries.flatMap(({ name }) => name ?? []).toSorted()
+    return { pendingCount: entries.length - schedules.length, schedules }
+  }
+}

@@ -1,0 +1,30 @@
+/** Restores the delivery state of share groups from a restore point. */
+import { groupBy } from '../../base/group-by.ts'
+import { type TopicId } from '../../base/id.ts'
+import { type ItemError } from '../../core/api/error-code.ts'
+import { restoredShares } from '../../core/backup/restored-state.ts'
+import { alterShareOffsets } from '../client/admin/alter-share-offsets.ts'
+import { CoordinatorClient } from '../client/cluster/coordinator-client.ts'
+import { type RestorePoint } from './point-reader.ts'
+import { type RestoreTarget } from './restore-metadata.ts'
+
+/** Covers the topics in `newIds`. Returns each group that reads one, with the error if the cluster rejected its state. */
+export async function restoreShares(
+  { cluster, deadline }: RestoreTarget,
+  point: RestorePoint,
+  newIds: ReadonlyMap<string, TopicId>,
+): Promise<ReadonlyMap<string, ItemError | undefined>> {
+  const results = new Map<string, ItemError | undefined>()
+  const topics = new Map(point.document.topics.map((topic) => [topic.id, topic]))
+  for (const [groupId, shares] of groupBy(point.shares, ({ group }) => group)) {
+    const partitions = restoredShares(shares, topics, newIds)
+    if (partitions.length === 0) continue
+    const calls = new CoordinatorClient(cluster, { type: 'group', key: groupId })
+    const outcome = await alterShareOffsets(calls, { groupId, partitions }, deadline())
+    results.set(
+      groupId,
+      outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome,
+    )
+  }
+  return results
+}
