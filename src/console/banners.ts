@@ -13,7 +13,7 @@ export interface Health {
 }
 
 export interface Banner {
-  readonly kind: 'outage' | 'finding' | 'stuck' | 'healthy'
+  readonly kind: 'outage' | 'finding' | 'stuck' | 'healthy' | 'note'
   /** For `stuck`, the diagnosis of the first group. */
   readonly message: string
   /** What follows from an outage, most urgent first, or the checks that a healthy cluster has passed. */
@@ -44,7 +44,7 @@ export function bannersOf(health: Health): readonly Banner[] {
     byCause.delete(key)
     return groups
   }
-  // Brokers that share an object store report its failure separately.
+  // Brokers that share an object store report its failure separately, and a stale backup comes with its reason.
   const checks = [...new Set(failed.map(({ check }) => check))].map((name): Banner => {
     const [message = '', ...details] = failed.flatMap((one) =>
       one.check === name ? one.message : [],
@@ -56,9 +56,12 @@ export function bannersOf(health: Health): readonly Banner[] {
     ...checks,
     ...Array.from(byCause.values(), (stuck): Banner => ({ ...none, kind: 'stuck', ...stuck })),
   ]
-  if (problems.length > 0 || findings.length === 0) return problems
-  const details = findings.map(({ message }) => message)
-  return [{ ...none, kind: 'healthy', message: 'The cluster is healthy.', details }]
+  const notes = findings
+    .filter(({ isNote }) => isNote)
+    .map(({ message }): Banner => ({ ...none, kind: 'note', message }))
+  if (problems.length > 0 || findings.length === 0) return [...problems, ...notes]
+  const details = findings.flatMap(({ isNote, message }) => (isNote ? [] : message))
+  return [{ ...none, kind: 'healthy', message: 'The cluster is healthy.', details }, ...notes]
 }
 
 /** Groups with equal keys share a banner. The key of a doctor's finding is the name of its check. */

@@ -7,13 +7,23 @@ import { type Shell } from './shell.ts'
 export function printFindings(shell: Shell, all: readonly Finding[]): void {
   const findings = [...new Map(all.map((finding) => [finding.message, finding])).values()]
   const isOk = findings.every((finding) => finding.isOk)
-  const lines = findings.map((finding) => `${finding.isOk ? 'ok ' : 'BAD'}  ${finding.message}`)
+  const lines = findings.map((finding) => `${labelOf(finding).padEnd(4)} ${finding.message}`)
   shell.printResult(
     {
       ok: isOk,
-      findings: findings.map(({ isOk: ok, check, message }) => ({ check, ok, message })),
+      findings: findings.map(({ isOk: ok, check, message, ...more }) => ({
+        check,
+        ok,
+        message,
+        ...more,
+      })),
     },
     lines.join('\n'),
   )
   if (!isOk) process.exitCode = exitStatus.failed
+}
+
+function labelOf({ isOk, isNote }: Finding): string {
+  if (!isOk) return 'BAD'
+  return isNote === true ? 'note' : 'ok'
 }

@@ -1,6 +1,6 @@
 /**
  * The checks of `sluice doctor` for a whole cluster: brokers, the metadata quorum, partitions, disks, hanging
- * transactions, the object store and security settings.
+ * transactions, background duties and security settings.
  */
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
@@ -9,8 +9,10 @@ import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { superUserWarnings } from '../../core/controller/security/validate-acl.ts'
 import { hostIdOf } from '../../core/metadata/hosts.ts'
 import { missingAudienceMessage } from '../../core/security/token-audience.ts'
+import { type DoctorView } from '../../core/web/views.ts'
 import { commandLine } from '../../base/command-line.ts'
-import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
+import { checkDuties, dutiesFailedByOutage, type HealthReports } from './check-duties.ts'
+import { type StoreDirectory } from './check-object-store.ts'
 import { bad, type Finding, ok } from './finding.ts'
 import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
 
@@ -27,6 +29,7 @@ export interface ClusterInfo {
   readonly unresponsive: readonly number[]
   /** The IDs of hanging transactions. Undefined unless every coordinator responded. */
   readonly hanging: readonly string[] | undefined
+  readonly health: HealthReports
   /** `super.users` by broker ID, for brokers that have an authorizer and returned their configuration. */
   readonly superUsers: ReadonlyMap<number, string>
   /** Brokers that accept OAuth tokens for any audience. */
@@ -44,14 +47,31 @@ export function checkCluster(info: ClusterInfo): readonly Finding[] {
     ...[disks, transactions],
   ]
     .map((check) => check(info))
-    .concat(checkObjectStore(info.directories), checkSuperUsers(info), checkAudience(info))
+    .concat(checkDuties(info.health, info.directories), checkSuperUsers(info), checkAudience(info))
+}
+
+/** The findings as the HTTP API returns them, for the console's overview. */
+export function doctorViewOf(info: ClusterInfo): DoctorView {
+  const findings = checkCluster(info)
+  const outage = checksFailedByOutage(info)
+  return {
+    ok: findings.every(({ isOk }) => isOk),
+    findings: findings.map(({ check, isOk, message, isNote = false, condition = null }) => ({
+      check,
+      ok: isOk,
+      message,
+      isOutage: !isOk && outage.includes(check),
+      isNote,
+      condition,
+    })),
+  }
 }
 
 /**
  * The checks that fail, if they do, only because nodes are down or unresponsive. A check that also has another reason to
  * fail is not included.
  */
-export function checksFailedByOutage(info: ClusterInfo): readonly string[] {
+function checksFailedByOutage(info: ClusterInfo): readonly string[] {
   const { metadata, unresponsive } = info
   const fencedIds = metadata.brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id)
   const isDown = (id: number): boolean => [...fencedIds, ...unresponsive].includes(id)
@@ -66,7 +86,10 @@ export function checksFailedByOutage(info: ClusterInfo): readonly string[] {
     disks: unresponsive.length > 0,
     transactions: info.hanging === undefined,
   }
-  return Object.entries(explained).flatMap(([check, isExplained]) => (isExplained ? check : []))
+  return [
+    ...Object.entries(explained).flatMap(([check, isExplained]) => (isExplained ? check : [])),
+    ...dutiesFailedByOutage(info.health),
+  ]
 }
 
 function checkAudience({ withoutAudience = [] }: ClusterInfo): readonly Finding[] {

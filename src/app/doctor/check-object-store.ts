@@ -22,10 +22,10 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
     if (problem === undefined) return []
     const topics = [...new Set(ofBroker.flatMap(({ affectedTopics }) => affectedTopics))]
     const affected = topics.length === 0 ? '' : ` Affected topics: ${topics.toSorted().join(', ')}.`
-    if (failingMs === undefined) return [bad(check, `On broker ${broker}, ${problem}.${affected}`)]
+    if (failingMs === undefined) return [failing(`On broker ${broker}, ${problem}.${affected}`)]
     const what = `The object store has been failing on broker ${broker} for ${formatDuration(failingMs)}: ${problem}`
     const backlog = `Records stay on the brokers meanwhile; the upload backlog is ${waiting}. ${describeTimeToFull(directories)}`
-    return [bad(check, `${what}.${affected} ${backlog}`)]
+    return [failing(`${what}.${affected} ${backlog}`)]
   })
   if (findings.length > 0) return findings
   const urls = new Map(
@@ -49,6 +49,10 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
       `${[...urls.keys()].join()} has ${stored} of records; the upload backlog is ${waiting}.`,
     ),
   ]
+}
+
+function failing(message: string): Finding {
+  return { ...bad(check, message), condition: 'failing' }
 }
 
 /** Describes the disk that will reach its reserve first. */

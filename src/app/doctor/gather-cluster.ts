@@ -4,6 +4,7 @@
  */
 import { acceptsAnyAudience } from '../../core/security/token-audience.ts'
 import { type Admin } from '../../engine/client/admin/admin.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
 import { type ClusterInfo } from './check-cluster.ts'
 
 /** The timeout of each diagnostic request. */
@@ -15,12 +16,13 @@ export async function gatherCluster(admin: Admin): Promise<ClusterInfo> {
   const metadata = await admin.describeCluster({ topics: 'all' })
   const live = metadata.brokers.filter(({ isFenced }) => !isFenced)
   const unresponsive: number[] = []
-  const [quorum, hanging, security, ...directories] = await Promise.all([
+  const [quorum, hanging, security, health, ...directories] = await Promise.all([
     admin.describeQuorum({ timeoutMs: probeTimeoutMs }).catch(() => undefined),
     admin.transactions
       .list({ states: ['ongoing'], runsLongerThanMs: hangingMs })
       .catch(() => undefined),
     gatherSecurity(admin, live),
+    gatherHealth(admin, live),
     ...live.map(async ({ id }) => {
       const found = await admin
         .describeLogDirs(id, { topics: [], timeoutMs: probeTimeoutMs })
@@ -38,8 +40,26 @@ export async function gatherCluster(admin: Admin): Promise<ClusterInfo> {
     hanging: ids,
     directories: directories.flat(),
     unresponsive,
+    health,
     ...security,
   }
+}
+
+async function gatherHealth(
+  admin: Admin,
+  brokers: ClusterInfo['metadata']['brokers'],
+): Promise<ClusterInfo['health']> {
+  const reports = brokers.map(async ({ id }) => {
+    const report = await admin
+      .describeHealth(id, { timeoutMs: probeTimeoutMs })
+      .catch((cause: unknown) =>
+        cause instanceof SluiceError && cause.code === 'UNSUPPORTED_VERSION'
+          ? ('unsupported' as const)
+          : ('unresponsive' as const),
+      )
+    return [id, report] as const
+  })
+  return new Map(await Promise.all(reports))
 }
 
 /** A broker that does not return its configuration has no findings. */

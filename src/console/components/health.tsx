@@ -8,6 +8,13 @@ import { link } from '../route.ts'
 import { Message, Note, ResourceLink } from './basics.tsx'
 
 const shownCountMax = 3
+const tones = {
+  outage: 'bad',
+  finding: 'bad',
+  stuck: 'bad',
+  healthy: 'good',
+  note: 'plain',
+} as const
 
 export function Banners(health: Health): VNode {
   const all = bannersOf(health)
@@ -16,16 +23,18 @@ export function Banners(health: Health): VNode {
     kind === 'stuck' ? health.groups.find(({ group }) => group === first)?.standstill : undefined
   return (
     <>
-      {all.slice(0, all.length - hidden.length).map((banner) => {
-        const standstill = standstillOf(banner)
-        return standstill ? (
-          <StuckNote group={banner.groups[0] ?? ''} standstill={standstill}>
-            <StuckGroups names={banner.groups} />
-          </StuckNote>
-        ) : (
-          <ClusterNote key={banner.kind} banner={banner} />
-        )
-      })}
+      {all
+        .filter((banner) => !hidden.includes(banner))
+        .map((banner) => {
+          const standstill = standstillOf(banner)
+          return standstill ? (
+            <StuckNote group={banner.groups[0] ?? ''} standstill={standstill}>
+              <StuckGroups names={banner.groups} />
+            </StuckNote>
+          ) : (
+            <ClusterNote key={banner.kind} banner={banner} />
+          )
+        })}
       {hidden.length > 0 && (
         <p>
           <a href={link(['groups'])}>
@@ -37,14 +46,14 @@ export function Banners(health: Health): VNode {
   )
 }
 
-/** Only an outage shows its most urgent detail without a click, so that a phone's first screen has more than banners. */
+/** Only the most urgent detail is shown without a click, so that a phone's first screen has more than banners. */
 function ClusterNote({ banner }: { readonly banner: Banner }): VNode {
   const { kind, message, details, groups, brokerIds } = banner
-  const [first] = kind === 'outage' ? details : []
+  const [first] = kind === 'outage' || kind === 'finding' ? details : []
   const folded = first === undefined ? details : details.slice(1)
   return (
-    <Note tone={kind === 'healthy' ? 'good' : 'bad'}>
-      <span class={kind === 'finding' ? undefined : 'headline'}>
+    <Note tone={tones[kind]}>
+      <span class={kind === 'finding' || kind === 'note' ? undefined : 'headline'}>
         <Message text={message} />
       </span>
       {brokerIds.slice(0, shownCountMax).map((id) => (

@@ -29,6 +29,7 @@ import { describeFeatures, updateFeatures } from './features.ts'
 import { fetch } from './fetch.ts'
 import { commitOffsets, deleteOffsets, fetchOffsets } from './group-offsets.ts'
 import { listOffsets } from './list-offsets.ts'
+import { describeHealth } from './health.ts'
 import { alterReplicaLogDirs, describeLogDirs } from './log-directories.ts'
 import { metadata } from './metadata.ts'
 import {
@@ -143,6 +144,7 @@ export const apis = {
   'init-producer-id': initProducerId,
   'allocate-producer-ids': allocateProducerIds,
   'describe-log-dirs': describeLogDirs,
+  'describe-health': describeHealth,
   'alter-replica-log-dirs': alterReplicaLogDirs,
   explain,
   'check-rights': checkRights,

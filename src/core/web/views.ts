@@ -56,6 +56,11 @@ export const doctorView = object({
       ok: flag,
       message: text,
       isOutage: described('The check fails only because nodes are down or unresponsive.', flag),
+      isNote: described(
+        'The check does not fail, but its subject is off or cannot be checked.',
+        flag,
+      ),
+      condition: described('How a background duty fails, such as stale.', nullable(text)),
     }),
   ),
 })

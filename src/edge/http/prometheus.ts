@@ -46,7 +46,7 @@ export function processMetrics(): readonly Metric[] {
 
 function lineOf({ suffix = '', labels = {}, value }: Sample): string {
   const written = Object.entries(labels).map(([name, text]) => `${name}="${escaped(text)}"`)
-  return `${suffix}${written.length === 0 ? '' : `{${written.join(',')}}`} ${value}`
+  return `${suffix}${written.length === 0 ? '' : `{${written.join(',')}}`} ${value === Infinity ? '+Inf' : value}`
 }
 
 function escaped(text: string): string {

@@ -26,6 +26,8 @@ import { type SourceOffset } from './source-scan.ts'
 
 export interface GroupSyncResult {
   readonly problems: readonly string[]
+  /** The first of the problems that are failures, not limits of mirroring. */
+  readonly failures: readonly string[]
   /**
    * Whether all offsets of a topic were read in both clusters, and were either copied or permanently rejected by the
    * coordinator.
@@ -98,6 +100,7 @@ export class GroupSyncRound {
     if (groups.shareGroups.length > 0) unreadable.push({ kind: 'share-group', message: shares })
     return {
       problems: [...this.#problems(), ...unreadable.map(({ message }) => message)],
+      failures: this.#failures.slice(0, reportedCountMax),
       isComplete: (topic) =>
         this.#failures.length === 0 && this.#followed.has(topic) && !this.#pendingTopics.has(topic),
       differences: [...differences, ...unreadable],

@@ -38,6 +38,7 @@ export class MirrorCoordinator {
   readonly #mirror: MirrorRecord
   readonly #source: SourceCluster
   #problems: readonly string[] = []
+  #failures: readonly string[] = []
   #quotas: SourceQuotas | undefined
 
   constructor(deps: MirrorDeps, mirror: MirrorRecord) {
@@ -49,6 +50,11 @@ export class MirrorCoordinator {
   /** Returns a message for each item that the last round could not copy. */
   problems(): readonly string[] {
     return this.#isActive() ? this.#problems : []
+  }
+
+  /** The problems that are failures. The others are limits of mirroring, such as quotas. */
+  failures(): readonly string[] {
+    return this.#isActive() && this.#mirror.phase === 'running' ? this.#failures : []
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -98,10 +104,9 @@ export class MirrorCoordinator {
     const isStopped = phase === 'stopped'
     const sourceMetadata = isStopped ? undefined : await orFault(this.#source.fetchMetadata())
     if (sourceMetadata === undefined || sourceMetadata instanceof TransportFault || !selection.ok) {
-      this.#reportProblems(
-        sourceMetadata instanceof TransportFault ? [unreachableMessage(sourceMetadata)] : [],
-        signal,
-      )
+      this.#failures =
+        sourceMetadata instanceof TransportFault ? [unreachableMessage(sourceMetadata)] : []
+      this.#reportProblems(this.#failures, signal)
       const forced = sealed.filter(({ isNow }) => isNow || isStopped)
       const promoted = forced.map(({ topicId }) => ({
         topicId,
@@ -126,6 +131,7 @@ export class MirrorCoordinator {
       sealed: names,
     }
     const groups = await new GroupSyncRound(this.#deps, sourceId, round).run()
+    this.#failures = [...(scan === undefined ? problems : []), ...groups.failures]
     // Report before the promotion is stored, so that its caller does not see the problems of an earlier scan.
     this.#reportProblems([...problems, ...groups.problems], signal)
     if (sealed.length > 0)

@@ -14,6 +14,7 @@ import {
 } from '../../core/api/mirrors.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { findMirrorTopic } from '../../core/controller/mirrors/sync.ts'
+import { type MirrorsState } from '../../core/health/mirror-health.ts'
 import { requireExtensions } from '../../core/metadata/features.ts'
 import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import {
@@ -163,7 +164,22 @@ export class MirrorManager {
 
   metrics(): readonly Metric[] {
     const copies = [...this.#runners.values()].flatMap((runner) => runner.partitions())
-    return mirrorMetrics(copies, this.#deps.metadata.current().mirrors)
+    return mirrorMetrics(copies)
+  }
+
+  healthState(): MirrorsState {
+    const runners = [...this.#runners.values()]
+    return {
+      partitions: runners
+        .flatMap((runner) => runner.partitions())
+        .filter((mirror) => mirror.isCopying())
+        .map((mirror) => ({
+          topic: mirror.hosted.topicName,
+          waitReason: mirror.waitReason(),
+          lagMs: mirror.lagMs(),
+        })),
+      scanFailures: runners.flatMap(({ coordinator }) => coordinator.failures()),
+    }
   }
 
   #reconcile(): void {

@@ -105,6 +105,12 @@ export class MirrorPartition {
     return this.appendBlocker() ?? this.#problem ?? withheld
   }
 
+  /** Like `problem`, but also covers a mirror that an operator has stopped. */
+  waitReason(): string | undefined {
+    const source = this.#deps.metadata.current().mirrors.sources.get(this.topic()?.sourceId ?? '')
+    return source?.phase === 'stopped' ? 'the mirror is stopped' : this.problem()
+  }
+
   /** Kafka responds without records or an error when a read from its tiered storage takes too long. */
   noteResponse(isWithheld: boolean): void {
     if (isWithheld) this.#withheldSinceMs ??= this.#deps.ports.clock.nowMs()

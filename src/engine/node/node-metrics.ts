@@ -1,4 +1,5 @@
 /** Computes a node's metrics at scrape time. `ports/metric-catalog.ts` describes them. */
+import { dutyConditions } from '../../core/api/health.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { firstLevel, metadataVersionFeature } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -100,6 +101,7 @@ export async function brokerMetrics(
     ...broker.scheduleMetrics(),
     ...broker.mirrorMetrics(),
     ...broker.backupMetrics(),
+    ...(await healthMetrics(broker)),
     ...groupMetrics(await broker.groupPositions()),
   ]
 }
@@ -130,14 +132,29 @@ function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
   ]
 }
 
+const context = {
+  principal: 'User:metrics',
+  listener: '',
+  clientId: 'metrics',
+  peer: '',
+  deadlineAtMs: Infinity,
+}
+
+async function healthMetrics(broker: Broker): Promise<readonly Metric[]> {
+  const outcome = await broker.handle('describe-health', {}, context)
+  if (!outcome.ok) return []
+  const samples = Object.entries(dutyConditions).flatMap(([duty, conditions]) => {
+    const problems = outcome.value.duties.find((each) => each.duty === duty)?.problems
+    if (problems === undefined) return []
+    return conditions.map((condition) => ({
+      labels: { duty, condition },
+      value: Number(problems.some((problem) => problem.condition === condition)),
+    }))
+  })
+  return samples.length === 0 ? [] : [metric('sluice_health_problems', samples)]
+}
+
 async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readonly Metric[]> {
-  const context = {
-    principal: 'User:metrics',
-    listener: '',
-    clientId: 'metrics',
-    peer: '',
-    deadlineAtMs: Infinity,
-  }
   // The response has one row per log, so with very many topics only the directories are requested.
   const topics = image.topics.size > 1000 ? { topics: [] } : {}
   const outcome = await broker.handle('describe-log-dirs', topics, context)

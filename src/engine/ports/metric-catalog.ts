@@ -229,8 +229,14 @@ export const metricCatalog = {
   sluice_scheduled_dead_letters: gauge('Scheduled records that could not be delivered.', 'topic'),
   sluice_scheduled_late_seconds: gauge('Time by which the most overdue scheduled record is late.'),
 
+  sluice_health_problems: gauge(
+    '1 while a background duty fails in this way, as sluice doctor reports it, and otherwise 0. Only for duties that are in use.',
+    'duty',
+    'condition',
+  ),
+
   sluice_backup_restore_point_age_seconds: gauge(
-    'Age of the newest restore point: the writes that a restore would lose. Before the first one, the time since backups were enabled. Only while backup.topics is set.',
+    'Age of the newest restore point: the writes that a restore would lose. +Inf while there is none, or while this broker has not been able to read the store since it started. Only while backup.topics is set.',
   ),
   sluice_backup_interval_seconds: gauge(
     'The value of backup.interval.ms. Only while backup.topics is set.',

@@ -79,10 +79,15 @@ export function openSeries(deps: BackupDeps, seriesId: string): StoredSeries {
   return new StoredSeries(requireStore(deps).bucket, { clusterId: deps.clusterId, seriesId })
 }
 
+/** Whether an object is corrupt or missing. */
+export function isCorruption(cause: unknown): cause is ObjectStoreFault {
+  return cause instanceof ObjectStoreFault && cause.code === 'damaged'
+}
+
 /** Resolves to undefined if the object is corrupt or missing. */
 export async function unlessDamaged<T>(read: Promise<T>): Promise<T | undefined> {
   return read.catch((cause: unknown) => {
-    if (cause instanceof ObjectStoreFault && cause.code === 'damaged') return undefined
+    if (isCorruption(cause)) return undefined
     throw cause
   })
 }

@@ -4,6 +4,8 @@
  * `backup.topics` is empty, nothing runs.
  */
 import { isUuid } from '../../base/id.ts'
+import { type DutyHealth, type RestorePointSummary } from '../../core/api/health.ts'
+import { pointDocument } from '../../core/backup/restore-point.ts'
 import { type PointEntry } from '../../core/backup/series.ts'
 import { clusterResource, dynamicSetting } from '../../core/config/effective-config.ts'
 import {
@@ -11,6 +13,11 @@ import {
   clusterRestoreKey,
   seriesKey,
 } from '../../core/config/settings/backup-settings.ts'
+import {
+  backupHealth,
+  type PointContents,
+  pointContentsOf,
+} from '../../core/health/backup-health.ts'
 import { requireLevel } from '../../core/metadata/features.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
@@ -20,6 +27,7 @@ import { type StoredSeries } from '../tiered/stored-series.ts'
 import {
   AttemptFailure,
   type BackupDeps,
+  isCorruption,
   openSeries,
   reasonOf,
   requireStore,
@@ -41,8 +49,12 @@ export class BackupManager {
   readonly #backoff: Backoff
   /** The wall-clock time of the newest known restore point. */
   #newestAtMs: number | undefined
-  /** When this broker found backups enabled (monotonic clock). */
-  #enabledAtMs: number | undefined
+  /** Whether `#newestAtMs` comes from the store. Otherwise its absence proves nothing. */
+  #isHeadKnown = false
+  #contents: PointContents | undefined
+  #corruption: string | undefined
+  /** The reason of the last failed attempt, and when the first of the consecutive ones began. */
+  #failure: { readonly reason: string; readonly sinceMs: number } | undefined
   #checkedAtMs = -Infinity
   /** The delay before the next check. Undefined unless the last one failed. */
   #retryMs: number | undefined
@@ -55,28 +67,44 @@ export class BackupManager {
     this.participant = new BackupParticipant(deps)
   }
 
-  /** Until a restore point is known, the age is the time since this broker found backups enabled. */
+  /** Until a restore point is known the age is infinite, so that a restart cannot make the backup look fresh. */
   metrics(): readonly Metric[] {
-    const { clock } = this.#deps.ports
-    if (this.#enabledAtMs === undefined) return []
-    const ageMs =
-      this.#newestAtMs === undefined
-        ? clock.nowMs() - this.#enabledAtMs
-        : clock.wallMs() - this.#newestAtMs
+    if (!this.#isEnabled()) return []
     return [
-      metric('sluice_backup_restore_point_age_seconds', Math.max(0, Math.round(ageMs)) / 1000),
+      metric('sluice_backup_restore_point_age_seconds', (this.#ageMs() ?? Infinity) / 1000),
       metric('sluice_backup_interval_seconds', this.#intervalMs() / 1000),
     ]
   }
 
+  /** Undefined while backups are off. */
+  health(): DutyHealth | undefined {
+    if (!this.#isEnabled()) return undefined
+    const { metadata, viewer, ports } = this.#deps
+    return backupHealth(metadata.current(), viewer, {
+      ageMs: this.#ageMs() ?? (this.#isHeadKnown ? 'none' : 'unknown'),
+      contents: this.#contents,
+      corruption: this.#corruption,
+      failure: this.#failure && {
+        reason: this.#failure.reason,
+        count: this.#backoff.failureCount,
+        durationMs: ports.clock.nowMs() - this.#failure.sinceMs,
+      },
+    })
+  }
+
+  /** Only the broker that takes the restore points reads their contents. */
+  newestPoint(): RestorePointSummary | undefined {
+    const ageMs = this.#ageMs()
+    if (!this.#isEnabled() || ageMs === undefined || this.#contents === undefined) return undefined
+    const { topicCount, omittedTopics, lacksCredentials } = this.#contents
+    return { ageMs, topicCount, omittedTopicCount: omittedTopics.length, lacksCredentials }
+  }
+
   async run(signal: AbortSignal): Promise<void> {
-    const { metadata, viewer, ports, isServing } = this.#deps
-    const isEnabled = (): boolean =>
-      dynamicSetting(metadata.current(), viewer, 'backup.topics') !== ''
+    const { metadata, ports, isServing } = this.#deps
     while (!signal.aborted) {
-      if (!isEnabled()) this.#enabledAtMs = undefined
-      if (!(await metadata.published.until(isEnabled, { signal }))) break
-      this.#enabledAtMs ??= ports.clock.nowMs()
+      if (!this.#isEnabled()) this.#failure = undefined
+      if (!(await metadata.published.until(() => this.#isEnabled(), { signal }))) break
       if (isServing() && this.#isCheckDue()) await this.#tryCheck()
       await sleep(ports.clock, Math.min(pollMsMax, this.#intervalMs() / 4), signal)
     }
@@ -92,12 +120,15 @@ export class BackupManager {
 
   async #tryCheck(): Promise<void> {
     const { clock, telemetry } = this.#deps.ports
+    const sinceMs = this.#failure?.sinceMs ?? clock.nowMs()
     try {
       await this.#check()
+      this.#failure = undefined
       this.#backoff.reset()
       this.#retryMs = undefined
     } catch (cause) {
       const reason = reasonOf(cause)
+      this.#failure = { reason, sinceMs }
       this.#retryMs = this.#backoff.nextMs()
       const attemptCount = this.#backoff.failureCount
       // Any leader change fails an attempt, so only a repeated failure deserves attention.
@@ -109,11 +140,15 @@ export class BackupManager {
 
   async #check(): Promise<void> {
     const { ports } = this.#deps
+    if (!isUuid(this.#clusterConfig(seriesKey))) this.#noteNewest(undefined)
     const seriesId = await this.#seriesId()
     if (seriesId === undefined) return
     const series = openSeries(this.#deps, seriesId)
-    const head = await series.head()
-    this.#newestAtMs = head.points.at(-1)?.atMs
+    const head = await series.head().catch((cause: unknown) => {
+      if (isCorruption(cause)) this.#corruption = cause.message
+      throw cause
+    })
+    await this.#inspect(series, head.points.at(-1))
     if (!this.#isCoordinator() || !this.#isPointDue()) return
     if (this.#clusterConfig(clusterRestoreKey) !== '')
       throw new AttemptFailure(
@@ -122,7 +157,6 @@ export class BackupManager {
     const startedAtMs = ports.clock.nowMs()
     const points = await takeRestorePoint(this.#deps, series, head)
     const [oldest, newest] = [points[0], points.at(-1)]
-    this.#newestAtMs = newest?.atMs
     const durationMs = Math.round(ports.clock.nowMs() - startedAtMs)
     ports.telemetry.log('info', 'restore-point-taken', {
       seriesId,
@@ -130,6 +164,30 @@ export class BackupManager {
       durationMs,
     })
     if (oldest !== undefined) this.#sweepIfDue(series, oldest)
+    await this.#inspect(series, newest)
+  }
+
+  /** Reads the newest restore point back. Its records are not read: `sluice backup verify` does that. */
+  async #inspect(series: StoredSeries, newest: PointEntry | undefined): Promise<void> {
+    if (newest === undefined || !this.#isCoordinator()) {
+      this.#noteNewest(newest)
+      return
+    }
+    this.#newestAtMs = newest.atMs
+    try {
+      this.#noteNewest(newest, pointContentsOf(await series.read(pointDocument, newest.name)))
+    } catch (cause) {
+      if (!isCorruption(cause)) throw cause
+      this.#noteNewest(newest)
+      this.#corruption = cause.message
+    }
+  }
+
+  #noteNewest(newest: PointEntry | undefined, contents?: PointContents): void {
+    this.#isHeadKnown = true
+    this.#newestAtMs = newest?.atMs
+    this.#contents = contents
+    this.#corruption = undefined
   }
 
   /**
@@ -170,6 +228,15 @@ export class BackupManager {
   #isPointDue(): boolean {
     const ageMs = this.#deps.ports.clock.wallMs() - (this.#newestAtMs ?? -Infinity)
     return Math.abs(ageMs) >= this.#intervalMs()
+  }
+
+  #ageMs(): number | undefined {
+    if (this.#newestAtMs === undefined) return undefined
+    return Math.max(0, Math.round(this.#deps.ports.clock.wallMs() - this.#newestAtMs))
+  }
+
+  #isEnabled(): boolean {
+    return dynamicSetting(this.#deps.metadata.current(), this.#deps.viewer, 'backup.topics') !== ''
   }
 
   #isCoordinator(): boolean {

@@ -21,10 +21,12 @@ import {
   type ListSchedulesRequest,
   type ListSchedulesResponse,
 } from '../../core/api/schedules.ts'
+import { type SchedulesState } from '../../core/health/schedule-health.ts'
 import { admit } from '../../core/schedule/admit.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
 import { validateScheduleChange } from '../../core/schedule/schedule-change.ts'
 import { AcceptedWallClock, timeFor } from '../../core/schedule/schedule-clock.ts'
+import { type Lane } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
 import { entryChange, scheduleChange } from './changes.ts'
@@ -161,16 +163,7 @@ export class ScheduleManager {
 
   /** Returns the metrics of the partitions that this broker leads. */
   metrics(): readonly Metric[] {
-    const lanes = [...this.#replicas.values()].flatMap((replica) => {
-      const found = replica.dispatcher()
-      if (!found.ok) return []
-      const now = replica.now()
-      return [...found.value.index.schedule.lanes.values()].map((lane) => {
-        const hasDueTime = lane.kind !== 'dead' && lane.kind !== 'incoming'
-        const lateMs = hasDueTime ? timeFor(lane.kind, now) - lane.first.dueMs : 0
-        return { ...lane, lateMs }
-      })
-    })
+    const lanes = this.#ledLanes()
     if (lanes.length === 0) return []
     const counts = countsOf(lanes)
     const byTopic = (field: 'waitingCount' | 'deadCount'): Metric['samples'] =>
@@ -181,6 +174,38 @@ export class ScheduleManager {
       metric('sluice_scheduled_dead_letters', byTopic('deadCount')),
       metric('sluice_scheduled_late_seconds', lateMs / 1000),
     ]
+  }
+
+  /** Returns the state of the partitions that this broker leads, for `core/health`. */
+  async healthState(): Promise<SchedulesState> {
+    const lanes = this.#ledLanes().map(({ topic, kind, lateMs }) => ({
+      topic,
+      isDead: kind === 'dead',
+      lateMs,
+    }))
+    const blocked: SchedulesState['blocked'][number][] = []
+    for (const replica of [...this.#replicas.values()]) {
+      const found = replica.dispatcher()
+      const listed = found.ok
+        ? await listSchedules(found.value.index, undefined).catch(ignoreFault)
+        : []
+      for (const { topic, schedule, problem, isPaused } of listed ?? [])
+        if (problem !== undefined && !isPaused) blocked.push({ topic, schedule, problem })
+    }
+    return { lanes, blocked, skips: [] }
+  }
+
+  #ledLanes(): readonly (Lane & { readonly lateMs: number })[] {
+    return [...this.#replicas.values()].flatMap((replica) => {
+      const found = replica.dispatcher()
+      if (!found.ok) return []
+      const now = replica.now()
+      return [...found.value.index.schedule.lanes.values()].map((lane) => {
+        const hasDueTime = lane.kind !== 'dead' && lane.kind !== 'incoming'
+        const lateMs = hasDueTime ? timeFor(lane.kind, now) - lane.first.dueMs : 0
+        return { ...lane, lateMs }
+      })
+    })
   }
 
   /** Returns the leader's replica and dispatcher, once the index contains everything acknowledged before this call. */

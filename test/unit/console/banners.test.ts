@@ -1,10 +1,6 @@
 /** Tests that one cause gives one banner on the overview, with the findings that the doctor really produces. */
 import { expect, test } from 'vitest'
-import {
-  checkCluster,
-  checksFailedByOutage,
-  type ClusterInfo,
-} from '../../../src/app/doctor/check-cluster.ts'
+import { type ClusterInfo, doctorViewOf } from '../../../src/app/doctor/check-cluster.ts'
 import { bannersOf, type Health } from '../../../src/console/banners.ts'
 import { type StuckDiagnosis } from '../../../src/core/web/views.ts'
 
@@ -15,6 +11,11 @@ interface State {
   readonly hasController?: false
   readonly info?: Partial<ClusterInfo>
   readonly groups?: Health['groups']
+}
+
+const backedUp = {
+  duties: [{ duty: 'backups', problems: [] }],
+  restorePoint: { ageMs: 0, topicCount: 1, omittedTopicCount: 0, lacksCredentials: false },
 }
 
 /** Three nodes, with one partition on all of them and one only on broker 3. */
@@ -38,16 +39,15 @@ function healthOf(state: State): Health {
     unresponsive: silent,
     hanging: down.length + silent.length > 0 ? undefined : [],
     superUsers: new Map(),
+    health: new Map(
+      ids
+        .filter((id) => !down.includes(id))
+        .map((id) => [id, silent.includes(id) ? 'unresponsive' : backedUp]),
+    ),
     ...state.info,
   } as unknown as ClusterInfo
-  const outage = checksFailedByOutage(info)
   return {
-    findings: checkCluster(info).map(({ check, isOk: ok, message }) => ({
-      check,
-      ok,
-      message,
-      isOutage: !ok && outage.includes(check),
-    })),
+    findings: doctorViewOf(info).findings,
     brokers: ids.map((id) => ({ id, state: down.includes(id) ? 'fenced' : 'running' })),
     groups,
     node: { hasController, unheardBrokers: silent },

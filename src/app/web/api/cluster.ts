@@ -11,7 +11,7 @@ import { mapBounded } from '../../../engine/runtime/semaphore.ts'
 import { describeFailure } from '../../operations/failure.ts'
 import { readLiveTree } from '../../operations/live-metadata-tree.ts'
 import { listNames } from '../../operations/metadata-tree.ts'
-import { checkCluster, checksFailedByOutage } from '../../doctor/check-cluster.ts'
+import { doctorViewOf } from '../../doctor/check-cluster.ts'
 import { gatherCluster } from '../../doctor/gather-cluster.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
@@ -70,18 +70,7 @@ export const clusterHandlers = {
   'GET /doctor': async ({ access }) => {
     // Without this permission, the quorum would be misreported as unresponsive.
     await requirePermission(access, 'describe', 'cluster')
-    const info = await gatherCluster(access.client().admin)
-    const findings = checkCluster(info)
-    const outage = checksFailedByOutage(info)
-    return {
-      ok: findings.every(({ isOk }) => isOk),
-      findings: findings.map(({ check, isOk: ok, message }) => ({
-        check,
-        ok,
-        message,
-        isOutage: !ok && outage.includes(check),
-      })),
-    }
+    return doctorViewOf(await gatherCluster(access.client().admin))
   },
 
   'GET /brokers': async ({ access }) => (await VisibleStatus.of(access)).brokers(),

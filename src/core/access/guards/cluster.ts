@@ -1,12 +1,34 @@
 /** Authorization guards for the topic, config and cluster APIs. */
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { type ItemError, type Rejection, reject } from '../../api/error-code.ts'
+import { type HealthProblem } from '../../api/health.ts'
 import { present } from '../../../base/assert.ts'
 import { type RequestOperation, clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
-import { type Guard, needsCluster, splitAllowed } from './guard.ts'
+import { type Guard, mayDescribe, needsCluster, splitAllowed } from './guard.ts'
 
 const createOnCluster = needsCluster('create')
+
+/** The caller learns of every problem, but not of the names or causes that concern topics that it may not describe. */
+export const describeHealth: Guard<'describe-health'> = (access, request) => {
+  const redacted = ({ topics, detail, ...problem }: HealthProblem): HealthProblem => {
+    const visible = topics.filter((name) => mayDescribe(access, 'topic', name))
+    const showsDetail = detail !== undefined && visible.length === topics.length
+    return { ...problem, topics: visible, ...(showsDetail && { detail }) }
+  }
+  return (
+    needsCluster('describe')(access) ?? {
+      request,
+      complete: (response) => {
+        const { duties, ...rest } = requireResponse(response)
+        return {
+          ...rest,
+          duties: duties.map(({ duty, problems }) => ({ duty, problems: problems.map(redacted) })),
+        }
+      },
+    }
+  )
+}
 
 /**
  * Topics that the caller may not describe are omitted from a list of all topics, and get an error if requested by name.

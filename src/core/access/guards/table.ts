@@ -68,6 +68,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'describe-configs': cluster.describeConfigs,
   'describe-features': allowAll,
   'describe-log-dirs': describesCluster,
+  'describe-health': cluster.describeHealth,
   'alter-replica-log-dirs': altersCluster,
   explain: cluster.explain,
   'check-rights': cluster.checkRights,

@@ -13,6 +13,7 @@ import { alterConfigs } from './admin/alter-configs.ts'
 import { deleteRecords } from './admin/delete-records.ts'
 import { describeConfigs } from './admin/describe-configs.ts'
 import { describeFeatures } from './admin/describe-features.ts'
+import { describeHealth } from './admin/describe-health.ts'
 import { describeProducers } from './admin/describe-producers.ts'
 import { explain } from './admin/explain.ts'
 import { fetch } from './fetch.ts'
@@ -112,6 +113,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'describe-configs': describeConfigs,
   'describe-features': describeFeatures,
   'describe-log-dirs': describeLogDirs,
+  'describe-health': describeHealth,
   'alter-replica-log-dirs': alterReplicaLogDirs,
   'start-mirror': async ({ mirrors }, { settings }, context) => mirrors.start(settings, context),
   'describe-mirrors': async ({ mirrors }, { findsTorn }, context) =>

@@ -10,6 +10,7 @@ import { type ExplainRequest, type PastEvent } from '../../../core/api/explain.t
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
 import { type FeatureDescription } from '../../../core/api/features.ts'
+import { type BrokerHealth } from '../../../core/api/health.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { type MetadataResponse, type PartitionDescription } from '../../../core/api/metadata.ts'
 import { type AnyBrokerApi } from '../../../core/api/operations.ts'
@@ -282,6 +283,11 @@ export class Admin {
     const { topics } = options
     const request = topics === undefined ? {} : { topics: topics.map(nameOf) }
     return (await this.#request('describe-log-dirs', request, options, broker)).directories
+  }
+
+  /** Reports whether a broker's backups, uploads, restores, mirrors and schedules work, as `sluice doctor` does. */
+  async describeHealth(broker: number, options: CallOptions = {}): Promise<BrokerHealth> {
+    return await this.#request('describe-health', {}, options, broker)
   }
 
   /**

@@ -47,6 +47,7 @@ function cluster(
     directories: [{ broker: 1, path: '/data', state: 'online' }],
     unresponsive: [],
     hanging: [],
+    health: new Map([[1, { duties: [] }]]),
     superUsers: new Map([[1, 'User:admin']]),
     ...changes,
   }
@@ -61,6 +62,7 @@ test('a healthy cluster passes every check', () => {
     'replicas',
     'disks',
     'transactions',
+    'backups',
   ])
 })
 

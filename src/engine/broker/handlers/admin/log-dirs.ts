@@ -101,7 +101,7 @@ async function describe(
 /**
  * Also reports a topic with `remote.storage.enable` that is not being uploaded, because its owner relies on a backup.
  */
-function objectStoreOf(
+export function objectStoreOf(
   { tiers, partitions, metadata }: BrokerDeps,
   path: string,
 ): ObjectStoreState | undefined {

@@ -1,0 +1,236 @@
+/**
+ * The checks of `sluice doctor` for background duties. The brokers decide each condition (`core/health`). This module
+ * merges their reports, and words each condition with its remedy.
+ */
+import {
+  type BrokerHealth,
+  type Duty,
+  type DutyCondition,
+  dutyConditions,
+  type HealthProblem,
+} from '../../core/api/health.ts'
+import { summarizeNames } from '../../core/mirror/names.ts'
+import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
+import { bad, type Finding, note, ok } from './finding.ts'
+import { formatDuration } from './format-units.ts'
+
+/** By the ID of each unfenced broker. `unsupported`: its release does not report its health. */
+export type HealthReports = ReadonlyMap<number, BrokerHealth | 'unresponsive' | 'unsupported'>
+
+/** `topics` is a phrase, such as `orders, payments`. `duration` is empty if the condition has none. */
+type Wording = (facts: {
+  readonly topics: string
+  readonly duration: string
+}) => readonly [problem: string, remedy: string]
+
+const startBrokers = 'Start the brokers that host its replicas.'
+const checkStore = 'To check the store: sluice backup status'
+
+/** A failing object store is worded by `checkObjectStore`, which also knows the disks. */
+const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wording | undefined>> } =
+  {
+    backups: {
+      missing: () => [
+        'Backups are on, but there is no restore point yet',
+        'The first one copies everything and can take long. The running broker with the lowest ID takes it, and needs backup.topics too.',
+      ],
+      unknown: () => [
+        'The newest restore point is unknown, because the object store has not been read yet',
+        checkStore,
+      ],
+      stale: ({ duration }) => [
+        `The newest restore point is ${duration} old, more than three times backup.interval.ms`,
+        'A restore would lose everything written since. If no attempt is failing, an upload is still running.',
+      ],
+      failing: ({ duration }) => [
+        `Restore points have been failing for ${duration}`,
+        'Attempts continue automatically.',
+      ],
+      corrupt: () => [
+        'The newest restore point is corrupt',
+        'To find an intact one: sluice backup status --all',
+      ],
+      empty: () => [
+        'Restore points contain no topic, because backup.topics matches none',
+        'The pattern must match whole names, and a properties file needs doubled backslashes.',
+      ],
+      partial: ({ topics }) => [
+        `The newest restore point lacks ${topics}, which backup.topics selects`,
+        'To see what it contains: sluice backup status',
+      ],
+    },
+    'object-store': {
+      failing: undefined,
+      behind: ({ duration }) => [
+        `Records have been waiting ${duration} for their upload to tiered storage`,
+        'Look for an open transaction, or raise remote.log.manager.copy.max.bytes.per.second.',
+      ],
+    },
+    restores: {
+      unfinished: ({ topics }) => [
+        `A restore is unfinished, and writes to ${topics} are rejected until it ends`,
+        'If it is no longer running, repeat the same command to resume it: sluice backup restore --help',
+      ],
+    },
+    mirrors: {
+      stopped: ({ topics }) => [
+        `Mirroring of ${topics} has stopped and will not resume`,
+        'To restart or promote it, see: sluice mirror status',
+      ],
+      waiting: ({ topics }) => [`Mirroring of ${topics} is waiting`, 'See: sluice mirror status'],
+      offline: ({ topics }) => [
+        `Mirroring of ${topics} is waiting for a partition that has no leader`,
+        startBrokers,
+      ],
+      behind: ({ topics, duration }) => [
+        `The mirror of ${topics} is ${duration} behind its source`,
+        'Raise its throttle or add bandwidth. See: sluice mirror status',
+      ],
+      partial: () => ['A mirror copies only part of what it should', 'See: sluice mirror status'],
+    },
+    schedules: {
+      blocked: ({ topics }) => [
+        `Schedules of ${topics} are blocked`,
+        'Fix the cause, or pause or remove them. See: sluice schedule list',
+      ],
+      'dead-lettered': ({ topics }) => [
+        `Scheduled records for ${topics} could not be delivered and were dead-lettered`,
+        'To see why, and to retry or delete them: sluice dlq --help',
+      ],
+      skipped: ({ topics }) => [
+        `Schedules of ${topics} skipped occurrences in the last hour`,
+        'The brokers log the times as schedule-occurrences-skipped. To catch up on more, raise catchUpMs.',
+      ],
+      offline: () => [
+        'Schedules and scheduled records are waiting for a partition of __scheduled that has no leader',
+        startBrokers,
+      ],
+      late: ({ topics, duration }) => [
+        `Scheduled records for ${topics} are ${duration} overdue`,
+        'Check that their partitions have a leader and enough in-sync replicas.',
+      ],
+    },
+  }
+
+const detailCountMax = 3
+const duties = 'backups, uploads, restores, mirrors and schedules'
+
+/** A duty passes only if every running broker has reported. */
+export function checkDuties(
+  reports: HealthReports,
+  directories: readonly StoreDirectory[],
+): readonly Finding[] {
+  const sorted = [...reports].toSorted(([one], [other]) => one - other)
+  const idsOf = (state: 'unresponsive' | 'unsupported'): string =>
+    sorted.flatMap(([id, report]) => (report === state ? id : [])).join(', ')
+  const [silent, older] = [idsOf('unresponsive'), idsOf('unsupported')]
+  const known = sorted.flatMap(([, report]) => (typeof report === 'string' ? [] : report))
+  const problems = problemsOf(known)
+  const names = new Set([...Object.keys(dutyConditions), ...problems.keys()])
+  const findings = [...names].flatMap((duty) => {
+    const failed = describeProblems(duty, problems.get(duty) ?? [])
+    const store = duty === 'object-store' ? checkObjectStore(directories) : []
+    const all = [...store.filter(({ isOk }) => !isOk), ...failed]
+    if (all.length > 0 || silent !== '') return all
+    return older !== '' || known.length === 0
+      ? store
+      : [...store, ...passed(duty, problems.has(duty), known)]
+  })
+  if (silent !== '')
+    findings.push(
+      bad(
+        'duties',
+        `The state of ${duties} is unknown on broker ${silent}, which did not report it.`,
+      ),
+    )
+  if (older !== '')
+    findings.push(
+      note(
+        'duties',
+        `The state of ${duties} is not checked on broker ${older}, whose release does not report it.`,
+      ),
+    )
+  return findings
+}
+
+/** The checks whose only problems are partitions without a leader, or brokers that do not respond. */
+export function dutiesFailedByOutage(reports: HealthReports): readonly string[] {
+  const known = [...reports.values()].filter((report) => typeof report !== 'string')
+  const offline = [...problemsOf(known)].filter(
+    ([, problems]) =>
+      problems.length > 0 && problems.every(({ condition }) => condition === 'offline'),
+  )
+  return ['duties', ...offline.map(([duty]) => duty)]
+}
+
+/** The problems of each duty in use. Of backups, the first broker takes the restore points, and the others learn of them late. */
+function problemsOf(
+  reports: readonly BrokerHealth[],
+): ReadonlyMap<string, readonly HealthProblem[]> {
+  const byDuty = new Map<string, readonly HealthProblem[]>()
+  for (const { duty, problems } of reports.flatMap((report) => report.duties))
+    if (duty !== 'backups' || !byDuty.has(duty))
+      byDuty.set(duty, [...(byDuty.get(duty) ?? []), ...problems])
+  return byDuty
+}
+
+/** One finding per condition. A condition of a newer release is shown by its name. */
+function describeProblems(duty: string, problems: readonly HealthProblem[]): readonly Finding[] {
+  const known = new Map<string, Wording | undefined>(
+    Object.entries(wordings).flatMap(([name, own]) => (name === duty ? Object.entries(own) : [])),
+  )
+  const conditions = new Set([...known.keys(), ...problems.map(({ condition }) => condition)])
+  return [...conditions].flatMap((condition) => {
+    const same = problems.filter((problem) => problem.condition === condition)
+    const fallback: Wording = () => [`The check ${duty} reports the condition ${condition}`, '']
+    const wording = known.has(condition) ? known.get(condition) : fallback
+    if (same.length === 0 || wording === undefined) return []
+    const names = [...new Set(same.flatMap(({ topics }) => topics))].toSorted()
+    const [problem, remedy] = wording({
+      topics: names.length === 0 ? 'some topics' : summarizeNames(names),
+      duration: formatDuration(Math.max(...same.map(({ durationMs = 0 }) => durationMs))),
+    })
+    const details = [...new Set(same.flatMap(({ detail }) => detail?.replace(/\.$/, '') ?? []))]
+    const shown = [
+      ...details.slice(0, detailCountMax),
+      ...(details.length > detailCountMax ? ['and more'] : []),
+    ]
+    const cause = shown.length === 0 ? '' : `: ${shown.join('; ')}`
+    return [{ ...bad(duty, `${problem}${cause}. ${remedy}`.trimEnd()), condition }]
+  })
+}
+
+function passed(
+  duty: string,
+  isInUse: boolean,
+  reports: readonly BrokerHealth[],
+): readonly Finding[] {
+  if (duty === 'backups') return [isInUse ? describeRestorePoint(reports) : noBackups]
+  if (!isInUse) return []
+  if (duty === 'mirrors') return [ok(duty, 'Every mirror topic is being copied.')]
+  return duty === 'schedules'
+    ? [ok(duty, 'Schedules and scheduled records are being delivered.')]
+    : []
+}
+
+const noBackups = note(
+  'backups',
+  'No backup is configured: the cluster takes no restore points. To take them, set remote.log.storage.url and backup.topics.',
+)
+
+function describeRestorePoint(reports: readonly BrokerHealth[]): Finding {
+  const point = reports.find(({ restorePoint }) => restorePoint !== undefined)?.restorePoint
+  if (point === undefined)
+    return note(
+      'backups',
+      'The newest restore point is recent. Its contents have not been checked yet.',
+    )
+  const { ageMs, topicCount, omittedTopicCount, lacksCredentials } = point
+  const message = `The newest restore point is ${formatDuration(ageMs)} old and has ${topicCount} of ${topicCount + omittedTopicCount} topics.`
+  return lacksCredentials
+    ? note(
+        'backups',
+        `${message} It lacks the users' credentials: set backup.encryption.key on all nodes.`,
+      )
+    : ok('backups', message)
+}

@@ -1,0 +1,84 @@
+/**
+ * The health of a broker's background duties: the list of duties and of the conditions in which each fails, and the
+ * operation that reports them. `core/health` decides the conditions.
+ */
+import { count, flag, list, optional, shape, text, type Value } from './shape.ts'
+
+/**
+ * Every duty, by the name of its `sluice doctor` check, with every way in which it can fail. A test provokes each one,
+ * and expects a finding, a banner in the console and an alert.
+ */
+export const dutyConditions = {
+  backups: ['missing', 'unknown', 'stale', 'failing', 'corrupt', 'empty', 'partial'],
+  'object-store': ['failing', 'behind'],
+  restores: ['unfinished'],
+  mirrors: ['stopped', 'waiting', 'offline', 'behind', 'partial'],
+  schedules: ['blocked', 'dead-lettered', 'skipped', 'offline', 'late'],
+} as const
+
+export type Duty = keyof typeof dutyConditions
+export type DutyCondition<D extends Duty> = (typeof dutyConditions)[D][number]
+
+const healthProblem = shape({
+  /** A condition of the duty. A newer release may report others. */
+  condition: text,
+  /** The affected topics that the caller may describe. */
+  topics: list(text),
+  /** The cause, if one is known. */
+  detail: optional(text),
+  /** The age, lag or delay that the condition refers to. */
+  durationMs: optional(count),
+})
+/**
+ * One way in which a background duty fails.
+ *
+ * @interface
+ */
+export type HealthProblem = Value<typeof healthProblem>
+
+const dutyHealth = shape({
+  /** `backups`, `object-store`, `restores`, `mirrors` or `schedules`. */
+  duty: text,
+  /** Empty if the duty works on this broker. */
+  problems: list(healthProblem),
+})
+/**
+ * A background duty that is in use on a broker.
+ *
+ * @interface
+ */
+export type DutyHealth = Value<typeof dutyHealth>
+
+const restorePointSummary = shape({
+  /** Time since the restore point was taken. */
+  ageMs: count,
+  /** Topics in the restore point. */
+  topicCount: count,
+  /** Topics that the cluster had and the restore point lacks. */
+  omittedTopicCount: count,
+  /** The cluster had users, and their credentials were left out for lack of a key. */
+  lacksCredentials: flag,
+})
+/**
+ * The newest restore point of a cluster.
+ *
+ * @interface
+ */
+export type RestorePointSummary = Value<typeof restorePointSummary>
+
+export const describeHealth = {
+  /** Describes the receiving broker from its own state. It sends no request to the object store or a mirror's source. */
+  request: shape({}),
+  response: shape({
+    /** The duties that are in use. */
+    duties: list(dutyHealth),
+    /** Only from the broker that takes the restore points. */
+    restorePoint: optional(restorePointSummary),
+  }),
+}
+/**
+ * The state of a broker's background duties.
+ *
+ * @interface
+ */
+export type BrokerHealth = Value<typeof describeHealth.response>

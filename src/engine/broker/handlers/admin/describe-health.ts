@@ -1,0 +1,27 @@
+/** Handles `describe-health`: collects the state of this broker's background duties, which `core/health` judges. */
+import { type Outcome, reject } from '../../../../core/api/error-code.ts'
+import { type BrokerHealth } from '../../../../core/api/health.ts'
+import { restoreHealth } from '../../../../core/health/backup-health.ts'
+import { mirrorHealth } from '../../../../core/health/mirror-health.ts'
+import { scheduleHealth } from '../../../../core/health/schedule-health.ts'
+import { uploadHealth } from '../../../../core/health/upload-health.ts'
+import { type HandlerDeps } from '../handler-deps.ts'
+import { hasUpToDateImage } from '../not-hosted.ts'
+import { objectStoreOf } from './log-dirs.ts'
+
+export async function describeHealth(deps: HandlerDeps): Promise<Outcome<BrokerHealth>> {
+  const { metadata, identity, directories, backups, mirrors, schedules, tiers } = deps
+  if (!hasUpToDateImage(deps)) return reject('NOT_READY', `broker ${identity.nodeId} is starting`)
+  const scheduled = await schedules.healthState()
+  const image = metadata.current()
+  const stores = directories.all().flatMap(({ path }) => objectStoreOf(deps, path) ?? [])
+  const duties = [
+    backups.health(),
+    uploadHealth(stores, tiers?.uploadLagMs() ?? 0),
+    restoreHealth(image),
+    mirrorHealth(image, mirrors.healthState()),
+    scheduleHealth(image, scheduled),
+  ].filter((duty) => duty !== undefined)
+  const restorePoint = backups.newestPoint()
+  return { ok: true, value: { duties, ...(restorePoint && { restorePoint }) } }
+}
