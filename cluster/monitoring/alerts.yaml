@@ -101,13 +101,51 @@ groups:
           action: Look for a failing store, an upload rate limit or an open transaction; sluice doctor shows the backlog.
           runbook_url: docs/operations/alerts.md#uploads-are-behind
       - alert: SluiceBackupStale
-        expr: min(sluice_backup_restore_point_age_seconds) > 3 * max(sluice_backup_interval_seconds)
+        # A broker that knows no restore point reports +Inf, which counts only if no broker knows one.
+        # last_over_time keeps the alert firing while the only broker restarts.
+        expr: |
+          (
+            max(last_over_time(sluice_backup_restore_point_age_seconds[5m]) < Inf)
+            or min(last_over_time(sluice_backup_restore_point_age_seconds[5m]))
+          ) > 3 * max(last_over_time(sluice_backup_interval_seconds[5m]))
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: The newest restore point is older than three backup intervals.
-          action: Look for restore-point-failed in the brokers' logs; sluice backup status shows the newest restore point.
+          summary: The newest restore point is older than three backup intervals, or none is known.
+          action: Run sluice doctor for the reason; sluice backup status shows the newest restore point.
           runbook_url: docs/operations/alerts.md#backups-are-stale
+      - alert: SluiceBackupFailing
+        expr: max(sluice_health_problems{duty="backups",condition="failing"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Attempts to take a restore point keep failing.
+          action: Run sluice doctor for the reason.
+          runbook_url: docs/operations/alerts.md#backups-are-stale
+      - alert: SluiceBackupUnusable
+        expr: max(sluice_health_problems{duty="backups",condition=~"empty|corrupt"}) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The newest restore point is corrupt, or backup.topics matches no topic.
+          action: Run sluice doctor to see which; sluice backup verify checks the store.
+          runbook_url: docs/operations/alerts.md#a-restore-point-is-unusable-or-partial
+      - alert: SluiceBackupPartial
+        expr: max(sluice_health_problems{duty="backups",condition="partial"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The newest restore point lacks topics or state that it should have.
+          action: Run sluice doctor to see what is missing.
+          runbook_url: docs/operations/alerts.md#a-restore-point-is-unusable-or-partial
+      - alert: SluiceRestoreUnfinished
+        expr: max(sluice_health_problems{duty="restores",condition="unfinished"}) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: A restore has not finished, and its topics reject writes.
+          action: If sluice backup restore is no longer running, repeat the command to resume it.
+          runbook_url: docs/operations/alerts.md#a-restore-is-unfinished
       - alert: SluiceMirrorStopped
         expr: max without (instance, pod, process, partition) (sluice_mirror_stopped) > 0
         for: 1m
@@ -132,3 +170,44 @@ groups:
           summary: The mirror of {{ $labels.topic }} is more than 15 minutes behind its source.
           action: Raise the throttle or add bandwidth; sluice mirror status shows the lag of each topic.
           runbook_url: docs/operations/alerts.md#a-mirror-is-behind
+      - alert: SluiceMirrorPartial
+        expr: max(sluice_health_problems{duty="mirrors",condition="partial"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A mirror fails to copy some of its topics or committed offsets.
+          action: Run sluice mirror status for the reason.
+          runbook_url: docs/operations/alerts.md#a-mirror-is-partial
+      - alert: SluiceScheduleBlocked
+        expr: max(sluice_health_problems{duty="schedules",condition="blocked"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Schedules cannot deliver their records.
+          action: Fix the cause, or pause or remove them; sluice schedule list shows the reason.
+          runbook_url: docs/operations/alerts.md#schedules-do-not-deliver
+      - alert: SluiceScheduleSkipped
+        # Skips usually follow a restart, and increase() of a counter would miss the first one.
+        expr: max(sluice_health_problems{duty="schedules",condition="skipped"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Schedules have skipped occurrences in the last hour.
+          action: Look for schedule-occurrences-skipped in the brokers' logs, and run the missed jobs if they matter.
+          runbook_url: docs/operations/alerts.md#schedules-do-not-deliver
+      - alert: SluiceScheduledDeadLetters
+        expr: sum without (instance, pod, process) (sluice_scheduled_dead_letters) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Scheduled records for {{ $labels.topic }} could not be delivered.
+          action: Retry or delete them; sluice dlq list shows the reason.
+          runbook_url: docs/operations/alerts.md#schedules-do-not-deliver
+      - alert: SluiceScheduledLate
+        expr: max(sluice_scheduled_late_seconds) > 1 * 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Scheduled records are more than a minute overdue.
+          action: Check that their partitions accept writes; sluice doctor names the topics.
+          runbook_url: docs/operations/alerts.md#schedules-do-not-deliver

@@ -1,11 +1,12 @@
-/** Runs `promtool test rules` on the unchanged rules: when each alert fires, and which harmless cases it ignores. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+/**
+ * Runs `promtool test rules` on the unchanged rules and dashboard queries, with one sample per minute: when each alert
+ * fires, which harmless cases it ignores, and that each query has data.
+ */
+import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { stringify } from 'yaml'
-import { alertRules, alertsPath } from '../processes/monitoring-files.ts'
-import { isInstalled, outputOf } from './external-programs.ts'
+import { metricCatalog } from '../../src/engine/ports/metric-catalog.ts'
+import { alertRules, dashboardQueries } from '../processes/monitoring-files.ts'
+import { hasPromtool, testRules } from './promtool.ts'
 
 interface Case {
   /** The alert's name without `Sluice`. */
@@ -15,12 +16,16 @@ interface Case {
   readonly series: Readonly<Record<string, string>>
   /** The first minute in which the alert fires. If absent, it never fires. */
   readonly firesAt?: number | undefined
+  /** The alert then fires in every minute until the end. */
+  readonly keepsFiring?: true
 }
 
 const minuteCount = 60
 const controllers = 'kafka_controller_kafkacontroller_activecontrollercount'
 const certificate = 'sluice_certificate_expiry_timestamp_seconds'
 const day = 86_400
+const age = 'sluice_backup_restore_point_age_seconds'
+const unknown = (count: number): string => 'Inf '.repeat(count)
 
 /** The cases of a gauge that is normally `good`: a fault from minute 10 on, and a fault that ends too soon. */
 function gaugeCases(
@@ -52,8 +57,14 @@ function group(lag: string, committed: string, instance = 'a'): Case['series'] {
   }
 }
 
-function backup(age: string): Case['series'] {
-  return { sluice_backup_restore_point_age_seconds: age, sluice_backup_interval_seconds: '300x60' }
+/** The ages that each broker reports. */
+function backup(...ages: readonly string[]): Case['series'] {
+  const series = ages.map((values, index) => [`${age}{instance="${index}"}`, values] as const)
+  return { ...Object.fromEntries(series), sluice_backup_interval_seconds: '300x60' }
+}
+
+function healthCases(alert: string, duty: string, condition: string, forMinutes: number): readonly Case[] {
+  return gaugeCases(alert, `sluice_health_problems{duty="${duty}",condition="${condition}"}`, { forMinutes })
 }
 
 function casesOf(alert: string, rows: readonly [string, Case['series'], number?][]): Case[] {
@@ -111,19 +122,46 @@ const cases: readonly Case[] = [
   ...casesOf('BackupStale', [
     ['no new restore point', backup('0+60x60'), 21],
     ['one slow upload', backup('0+60x17 0x60')],
+    ['one broker cannot tell', backup('0x60', unknown(61))],
+    ['a broker starts', backup(`0x9 ${unknown(2)} 0x50`)],
   ]),
+  ...casesOf('BackupStale', [
+    ['never succeeded', backup(unknown(61)), 5],
+    ['a broker restarts while the store is down', backup('86400+60x60', `86400+60x19 ${unknown(41)}`), 5],
+    ['a broker of release 0.3.3 restarts and reports its uptime', backup('86400+60x60', '86400+60x19 0+60x40'), 5],
+    [
+      'the only broker restarts while the store is down',
+      { ...backup(`86400+60x19 stale _ ${unknown(39)}`), sluice_backup_interval_seconds: '300x19 stale _ 300x39' },
+      5,
+    ],
+  ]).map((each) => ({ ...each, keepsFiring: true as const })),
+  ...healthCases('BackupFailing', 'backups', 'failing', 10),
+  ...healthCases('BackupUnusable', 'backups', 'empty', 5),
+  ...healthCases('BackupUnusable', 'backups', 'corrupt', 5),
+  ...healthCases('BackupPartial', 'backups', 'partial', 15),
+  ...healthCases('RestoreUnfinished', 'restores', 'unfinished', 30),
+  ...healthCases('MirrorPartial', 'mirrors', 'partial', 15),
+  ...healthCases('ScheduleBlocked', 'schedules', 'blocked', 5),
+  ...healthCases('ScheduleSkipped', 'schedules', 'skipped', 1),
+  ...gaugeCases('ScheduledDeadLetters', 'sluice_scheduled_dead_letters', { forMinutes: 5 }),
+  ...gaugeCases('ScheduledLate', 'sluice_scheduled_late_seconds', { good: 60, bad: 61, forMinutes: 5 }),
   ...gaugeCases('MirrorStopped', 'sluice_mirror_stopped', {}),
   ...gaugeCases('MirrorWaiting', 'sluice_mirror_waiting', { forMinutes: 5 }),
   ...gaugeCases('MirrorLag', 'sluice_mirror_lag_seconds', { good: 900, bad: 901, forMinutes: 5 }),
 ]
 
 /** Expects that the alert has not fired before `firesAt`, and fires then. */
-function promtoolTest({ alert, name, series, firesAt }: Case): object {
+function promtoolTest({ alert, name, series, firesAt, keepsFiring }: Case): object {
   const firing = `ALERTS{alertname="Sluice${alert}",alertstate="firing"}`
   const at = (minute: number, samples: readonly object[]): object => ({
     expr: `count(max_over_time(${firing}[2h]))`,
     eval_time: `${minute}m`,
     exp_samples: samples,
+  })
+  const throughout = (fromMinute: number): object => ({
+    expr: `sum(count_over_time(${firing}[2h]))`,
+    eval_time: `${minuteCount}m`,
+    exp_samples: [{ labels: '{}', value: minuteCount - fromMinute + 1 }],
   })
   return {
     name: `${alert}: ${name}`,
@@ -132,7 +170,7 @@ function promtoolTest({ alert, name, series, firesAt }: Case): object {
     promql_expr_test:
       firesAt === undefined
         ? [at(minuteCount, [])]
-        : [at(firesAt - 1, []), at(firesAt, [{ labels: '{}', value: 1 }])],
+        : [at(firesAt - 1, []), at(firesAt, [{ labels: '{}', value: 1 }]), ...(keepsFiring === true ? [throughout(firesAt)] : [])],
   }
 }
 
@@ -143,18 +181,46 @@ test('every alert has a case in which it fires, and one in which it does not', (
   }
 })
 
-test.skipIf(!isInstalled('promtool', '--version'))(
-  'each alert fires when it should, and only then (skipped without promtool)',
-  async ({ onTestFinished }) => {
-    const directory = mkdtempSync(join(tmpdir(), 'sluice-promtool-'))
-    onTestFinished(() => {
-      rmSync(directory, { recursive: true })
-    })
-    const file = join(directory, 'tests.yaml')
-    const tests = cases.map(promtoolTest)
-    writeFileSync(file, stringify({ rule_files: [alertsPath], evaluation_interval: '1m', tests }))
-    expect(await outputOf('promtool', ['test', 'rules', file], { limitMs: 300_000 })).toContain(
-      'SUCCESS',
-    )
+test.skipIf(!hasPromtool())('each alert fires when it should, and only then (skipped without promtool)', async () => {
+  expect(await testRules(cases.map(promtoolTest))).toContain('SUCCESS')
+})
+
+/** One rising series for each metric of the catalog, with every label. */
+const everyMetric = Object.entries(metricCatalog).flatMap(([name, { type, labels }]) => {
+  const own = labels.map((label) => `${label}="${label === 'request' ? 'produce' : 'x'}"`)
+  const series = (suffix: string, ...more: readonly string[]): object => ({
+    series: `${name}${suffix}{${[...own, ...more, 'instance="a"'].join()}}`,
+    values: '1+1x20',
+  })
+  if (type !== 'histogram') return [series('')]
+  return [series('_bucket', 'le="1"'), series('_bucket', 'le="+Inf"'), series('_sum'), series('_count')]
+})
+
+/** Between two scrapes, where a short range has the fewest samples. */
+function hasData(query: string, expected: boolean): object {
+  const samples = expected ? [{ labels: '{}', value: 1 }] : []
+  return { expr: `count(count(${query}))`, eval_time: '10m50s', exp_samples: samples }
+}
+
+test.skipIf(!hasPromtool())(
+  'every query of the dashboard and the manual has data at the default scrape interval of 60 s (skipped without promtool)',
+  async () => {
+    const manual = readFileSync('docs/operations/monitoring.md', 'utf8')
+    const documented = Array.from(manual.matchAll(/`([^`\n]+\[\d+[smh]\][^`\n]+)`/g), ([, query = '']) => query)
+    expect(documented).not.toEqual([])
+    const queries = [...dashboardQueries(), ...documented].map((query) => hasData(query, true))
+    const tests = [{ interval: '1m', input_series: everyMetric, promql_expr_test: queries }]
+    expect(await testRules(tests)).toContain('SUCCESS')
   },
 )
+
+test.skipIf(!hasPromtool()).each([
+  ['kafka_consumergroup_lag', 'kafka_consumergroup_current_offset'],
+  ['sluice_mirror_behind_offsets', 'sluice_mirror_waiting'],
+])('the panel of %s has a gap instead of a lower sum while a partition is unknown (skipped without promtool)', async (lag, always) => {
+  const query = dashboardQueries().find((each) => each.includes(lag)) ?? ''
+  const series = [`${always}{partition="0"`, `${always}{partition="1"`, `${lag}{partition="0"`]
+  const input = series.map((each) => ({ series: `${each},consumergroup="g",topic="t"}`, values: '1x20' }))
+  const tests = [{ interval: '1m', input_series: input, promql_expr_test: [hasData(query, false)] }]
+  expect(await testRules(tests)).toContain('SUCCESS')
+})

@@ -21,8 +21,10 @@ export function mirrorMetrics(all: readonly MirrorPartition[]): readonly Metric[
     }),
   })
   return [
-    gauge('sluice_mirror_behind_offsets', ({ progress, hosted }) => {
-      const end = progress.sourceEndOffset()
+    gauge('sluice_mirror_behind_offsets', (mirror) => {
+      const { progress, hosted } = mirror
+      const isFetching = mirror.isCopying() && mirror.waitReason() === undefined
+      const end = isFetching ? progress.sourceEndOffset() : undefined
       return end === undefined ? undefined : Math.max(0, end - hosted.state.highWatermark())
     }),
     gauge('sluice_mirror_lag_seconds', (mirror) => mirror.lagMs() / 1000),

@@ -236,14 +236,14 @@ export const metricCatalog = {
   ),
 
   sluice_backup_restore_point_age_seconds: gauge(
-    'Age of the newest restore point: the writes that a restore would lose. +Inf while there is none, or while this broker has not been able to read the store since it started. Only while backup.topics is set.',
+    'Age of the newest restore point: the writes that a restore would lose. +Inf while there is none, and while this broker is fenced or has not read the store yet. Only while backup.topics is set.',
   ),
   sluice_backup_interval_seconds: gauge(
     'The value of backup.interval.ms. Only while backup.topics is set.',
   ),
 
   sluice_mirror_behind_offsets: gauge(
-    'Mirror lag: offsets of the source partition that are not mirrored yet.',
+    'Mirror lag: offsets of the source partition that are not mirrored yet. Absent while the partition is waiting or stopped, because the end of the source is then unknown.',
     'topic',
     'partition',
   ),

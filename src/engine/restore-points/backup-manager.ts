@@ -70,8 +70,10 @@ export class BackupManager {
   /** Until a restore point is known the age is infinite, so that a restart cannot make the backup look fresh. */
   metrics(): readonly Metric[] {
     if (!this.#isEnabled()) return []
+    // A fenced broker does not read the head, so its age would grow while other brokers take restore points.
+    const ageMs = this.#deps.isServing() ? this.#ageMs() : undefined
     return [
-      metric('sluice_backup_restore_point_age_seconds', (this.#ageMs() ?? Infinity) / 1000),
+      metric('sluice_backup_restore_point_age_seconds', (ageMs ?? Infinity) / 1000),
       metric('sluice_backup_interval_seconds', this.#intervalMs() / 1000),
     ]
   }

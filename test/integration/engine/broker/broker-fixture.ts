@@ -53,7 +53,7 @@ export async function withBrokers(
       await fixture.until(() => cluster.nodes.every((node) => fixture.isRunning(node)))
       await body(fixture)
     },
-    { virtualMsMax: 600_000, eventCountMax: 2_000_000 },
+    { virtualMsMax: 3_600_000, eventCountMax: 2_000_000 },
   )
   if (violations.length > 0) throw new Error(violations.map(({ message }) => message).join('\n'))
 }

@@ -305,6 +305,7 @@ const otherCalls: Readonly<
   describeCluster: async (admin, options) => admin.describeCluster(options),
   describeQuorum: async (admin, options) => admin.describeQuorum(options),
   describeFeatures: async (admin, options) => admin.describeFeatures(options),
+  describeHealth: async (admin, options) => admin.describeHealth(1, options),
   'groups.list': async (admin, options) => admin.groups.list(options),
   'groups.describe': async (admin, options) => admin.groups.describe('g', options),
   'transactions.list': async (admin, options) => admin.transactions.list({}, options),
