@@ -63,8 +63,15 @@ function backup(...ages: readonly string[]): Case['series'] {
   return { ...Object.fromEntries(series), sluice_backup_interval_seconds: '300x60' }
 }
 
-function healthCases(alert: string, duty: string, condition: string, forMinutes: number): readonly Case[] {
-  return gaugeCases(alert, `sluice_health_problems{duty="${duty}",condition="${condition}"}`, { forMinutes })
+function healthCases(
+  alert: string,
+  duty: string,
+  condition: string,
+  forMinutes: number,
+): readonly Case[] {
+  return gaugeCases(alert, `sluice_health_problems{duty="${duty}",condition="${condition}"}`, {
+    forMinutes,
+  })
 }
 
 function casesOf(alert: string, rows: readonly [string, Case['series'], number?][]): Case[] {
@@ -122,16 +129,28 @@ const cases: readonly Case[] = [
   ...casesOf('BackupStale', [
     ['no new restore point', backup('0+60x60'), 21],
     ['one slow upload', backup('0+60x17 0x60')],
+    ['the clock of one broker is minutes ahead', backup('800x60', '1000x60')],
     ['one broker cannot tell', backup('0x60', unknown(61))],
     ['a broker starts', backup(`0x9 ${unknown(2)} 0x50`)],
   ]),
   ...casesOf('BackupStale', [
     ['never succeeded', backup(unknown(61)), 5],
-    ['a broker restarts while the store is down', backup('86400+60x60', `86400+60x19 ${unknown(41)}`), 5],
-    ['a broker of release 0.3.3 restarts and reports its uptime', backup('86400+60x60', '86400+60x19 0+60x40'), 5],
+    [
+      'a broker restarts while the store is down',
+      backup('86400+60x60', `86400+60x19 ${unknown(41)}`),
+      5,
+    ],
+    [
+      'a broker of release 0.3.3 restarts and reports its uptime',
+      backup('86400+60x60', '86400+60x19 0+60x40'),
+      5,
+    ],
     [
       'the only broker restarts while the store is down',
-      { ...backup(`86400+60x19 stale _ ${unknown(39)}`), sluice_backup_interval_seconds: '300x19 stale _ 300x39' },
+      {
+        ...backup(`86400+60x19 stale _ ${unknown(39)}`),
+        sluice_backup_interval_seconds: '300x19 stale _ 300x39',
+      },
       5,
     ],
   ]).map((each) => ({ ...each, keepsFiring: true as const })),
@@ -144,7 +163,11 @@ const cases: readonly Case[] = [
   ...healthCases('ScheduleBlocked', 'schedules', 'blocked', 5),
   ...healthCases('ScheduleSkipped', 'schedules', 'skipped', 1),
   ...gaugeCases('ScheduledDeadLetters', 'sluice_scheduled_dead_letters', { forMinutes: 5 }),
-  ...gaugeCases('ScheduledLate', 'sluice_scheduled_late_seconds', { good: 60, bad: 61, forMinutes: 5 }),
+  ...gaugeCases('ScheduledLate', 'sluice_scheduled_late_seconds', {
+    good: 60,
+    bad: 61,
+    forMinutes: 5,
+  }),
   ...gaugeCases('MirrorStopped', 'sluice_mirror_stopped', {}),
   ...gaugeCases('MirrorWaiting', 'sluice_mirror_waiting', { forMinutes: 5 }),
   ...gaugeCases('MirrorLag', 'sluice_mirror_lag_seconds', { good: 900, bad: 901, forMinutes: 5 }),
@@ -170,7 +193,11 @@ function promtoolTest({ alert, name, series, firesAt, keepsFiring }: Case): obje
     promql_expr_test:
       firesAt === undefined
         ? [at(minuteCount, [])]
-        : [at(firesAt - 1, []), at(firesAt, [{ labels: '{}', value: 1 }]), ...(keepsFiring === true ? [throughout(firesAt)] : [])],
+        : [
+            at(firesAt - 1, []),
+            at(firesAt, [{ labels: '{}', value: 1 }]),
+            ...(keepsFiring === true ? [throughout(firesAt)] : []),
+          ],
   }
 }
 
@@ -181,9 +208,12 @@ test('every alert has a case in which it fires, and one in which it does not', (
   }
 })
 
-test.skipIf(!hasPromtool())('each alert fires when it should, and only then (skipped without promtool)', async () => {
-  expect(await testRules(cases.map(promtoolTest))).toContain('SUCCESS')
-})
+test.skipIf(!hasPromtool())(
+  'each alert fires when it should, and only then (skipped without promtool)',
+  async () => {
+    expect(await testRules(cases.map(promtoolTest))).toContain('SUCCESS')
+  },
+)
 
 /** One rising series for each metric of the catalog, with every label. */
 const everyMetric = Object.entries(metricCatalog).flatMap(([name, { type, labels }]) => {
@@ -193,7 +223,12 @@ const everyMetric = Object.entries(metricCatalog).flatMap(([name, { type, labels
     values: '1+1x20',
   })
   if (type !== 'histogram') return [series('')]
-  return [series('_bucket', 'le="1"'), series('_bucket', 'le="+Inf"'), series('_sum'), series('_count')]
+  return [
+    series('_bucket', 'le="1"'),
+    series('_bucket', 'le="+Inf"'),
+    series('_sum'),
+    series('_count'),
+  ]
 })
 
 /** Between two scrapes, where a short range has the fewest samples. */
@@ -206,7 +241,10 @@ test.skipIf(!hasPromtool())(
   'every query of the dashboard and the manual has data at the default scrape interval of 60 s (skipped without promtool)',
   async () => {
     const manual = readFileSync('docs/operations/monitoring.md', 'utf8')
-    const documented = Array.from(manual.matchAll(/`([^`\n]+\[\d+[smh]\][^`\n]+)`/g), ([, query = '']) => query)
+    const documented = Array.from(
+      manual.matchAll(/`([^`\n]+\[\d+[smh]\][^`\n]+)`/g),
+      ([, query = '']) => query,
+    )
     expect(documented).not.toEqual([])
     const queries = [...dashboardQueries(), ...documented].map((query) => hasData(query, true))
     const tests = [{ interval: '1m', input_series: everyMetric, promql_expr_test: queries }]
@@ -217,10 +255,18 @@ test.skipIf(!hasPromtool())(
 test.skipIf(!hasPromtool()).each([
   ['kafka_consumergroup_lag', 'kafka_consumergroup_current_offset'],
   ['sluice_mirror_behind_offsets', 'sluice_mirror_waiting'],
-])('the panel of %s has a gap instead of a lower sum while a partition is unknown (skipped without promtool)', async (lag, always) => {
-  const query = dashboardQueries().find((each) => each.includes(lag)) ?? ''
-  const series = [`${always}{partition="0"`, `${always}{partition="1"`, `${lag}{partition="0"`]
-  const input = series.map((each) => ({ series: `${each},consumergroup="g",topic="t"}`, values: '1x20' }))
-  const tests = [{ interval: '1m', input_series: input, promql_expr_test: [hasData(query, false)] }]
-  expect(await testRules(tests)).toContain('SUCCESS')
-})
+])(
+  'the panel of %s has a gap instead of a lower sum while a partition is unknown (skipped without promtool)',
+  async (lag, always) => {
+    const query = dashboardQueries().find((each) => each.includes(lag)) ?? ''
+    const series = [`${always}{partition="0"`, `${always}{partition="1"`, `${lag}{partition="0"`]
+    const input = series.map((each) => ({
+      series: `${each},consumergroup="g",topic="t"}`,
+      values: '1x20',
+    }))
+    const tests = [
+      { interval: '1m', input_series: input, promql_expr_test: [hasData(query, false)] },
+    ]
+    expect(await testRules(tests)).toContain('SUCCESS')
+  },
+)

@@ -25,7 +25,15 @@ export function dashboardQueries(): readonly string[] {
     new URL('../../cluster/monitoring/grafana.json', import.meta.url),
     'utf8',
   )
-  const { panels } = JSON.parse(text) as { panels: { targets: { expr: string; interval?: string }[] }[] }
-  return panels.flatMap(({ targets }) => targets.map(({ expr, interval = '15s' }) =>
-      expr.replaceAll('$__rate_interval', interval.replace(/\d+/, (count) => String(4 * Number(count))))))
+  const { panels } = JSON.parse(text) as {
+    panels: { targets: { expr: string; interval?: string }[] }[]
+  }
+  return panels.flatMap(({ targets }) =>
+    targets.map(({ expr, interval = '15s' }) =>
+      expr.replaceAll(
+        '$__rate_interval',
+        interval.replace(/\d+/, (count) => String(4 * Number(count))),
+      ),
+    ),
+  )
 }

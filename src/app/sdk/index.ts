@@ -77,7 +77,12 @@ export {
   type NewMirror,
   type PromoteOptions,
 } from '../../engine/client/admin/mirror-admin.ts'
-export type { BrokerHealth, DutyHealth, HealthProblem, RestorePointSummary } from '../../core/api/health.ts'
+export type {
+  BrokerHealth,
+  DutyHealth,
+  HealthProblem,
+  RestorePointSummary,
+} from '../../core/api/health.ts'
 export type { MirrorDifference } from '../../core/api/mirrors.ts'
 export type { PromotionResult } from '../../core/mirror/promotion-result.ts'
 export {

@@ -2,8 +2,8 @@
 import { type DutyHealth } from '../api/health.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
 import { schemasTopic } from '../api/schemas.ts'
-import { cutTopics } from '../backup/cut.ts'
 import { type PointDocument } from '../backup/restore-point.ts'
+import { cutTopics } from '../backup/selection.ts'
 import { parseBackupTopics } from '../config/backup-topics.ts'
 import {
   clusterResource,

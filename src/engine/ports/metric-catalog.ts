@@ -230,7 +230,7 @@ export const metricCatalog = {
   sluice_scheduled_late_seconds: gauge('Time by which the most overdue scheduled record is late.'),
 
   sluice_health_problems: gauge(
-    '1 while a background duty fails in this way, as sluice doctor reports it, and otherwise 0. Only for duties that are in use.',
+    '1 while a background duty fails in this way, and otherwise 0. Only for duties that are in use.',
     'duty',
     'condition',
   ),

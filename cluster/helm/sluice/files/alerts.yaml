@@ -101,13 +101,12 @@ groups:
           action: Look for a failing store, an upload rate limit or an open transaction; sluice doctor shows the backlog.
           runbook_url: docs/operations/alerts.md#uploads-are-behind
       - alert: SluiceBackupStale
-        # A broker that knows no restore point reports +Inf, which counts only if no broker knows one.
-        # last_over_time keeps the alert firing while the only broker restarts.
+        # A broker that knows no restore point reports +Inf. last_over_time keeps the alert firing while brokers restart.
+        # The second condition covers brokers that disagree, with a margin for their clocks.
         expr: |
-          (
-            max(last_over_time(sluice_backup_restore_point_age_seconds[5m]) < Inf)
-            or min(last_over_time(sluice_backup_restore_point_age_seconds[5m]))
-          ) > 3 * max(last_over_time(sluice_backup_interval_seconds[5m]))
+          min(last_over_time(sluice_backup_restore_point_age_seconds[5m]))
+            > 3 * max(last_over_time(sluice_backup_interval_seconds[5m]))
+          or max(sluice_backup_restore_point_age_seconds < Inf) > 3 * max(sluice_backup_interval_seconds) + 10 * 60
         for: 5m
         labels: { severity: critical }
         annotations:

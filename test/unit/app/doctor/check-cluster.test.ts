@@ -87,7 +87,9 @@ test('two replicas on one host are reported, unless one is being removed', () =>
 
 test('without an active controller, no check that depends on metadata passes', () => {
   const found = checkCluster(cluster([partition(0)], { quorum: undefined }))
-  const passed = found.filter(({ isOk }) => isOk).map(({ check }) => check)
+  const passed = found
+    .filter(({ isOk, isNote }) => isOk && isNote !== true)
+    .map(({ check }) => check)
   expect(passed).toEqual(['disks', 'transactions'])
   expect(found[1]?.message).toMatch(/^No controller is active/)
   expect(found[0]?.message).toMatch(
