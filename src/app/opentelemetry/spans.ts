@@ -38,9 +38,10 @@ export function startSpan(
   const options = { kind, attributes, links: link === undefined ? [] : [{ context: link }] }
   const span = tracer.startSpan(topic === undefined ? name : `${name} ${topic}`, options, parent)
   const own = trace.setSpan(parent, span)
+  let endTime: number | undefined
   const end = (result: OperationTarget = {}): void => {
     span.setAttributes(targetAttributes(result))
-    span.end()
+    span.end(endTime)
   }
   return {
     headers: () => (kind === SpanKind.CLIENT ? [] : headersOf(own)),
@@ -51,6 +52,9 @@ export function startSpan(
     },
     create: (record) => startSpan(tracer, clientId, { ...record, name: 'create' }, active),
     run: (work) => context.with(own, work),
+    stopClock: () => {
+      endTime = performance.now()
+    },
     end,
     fail: (error, result) => {
       const message = reasonOf(error)

@@ -1,8 +1,11 @@
 /** Validates the options of `TestCluster.start` and turns them into the nodes and settings of a simulated cluster. */
+import { inspect, types } from 'node:util'
 import { parseSettings } from '../../core/config/parse.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type NodesShape } from '../../sim/cluster/cluster-shape.ts'
+import { wallStartMs } from '../../sim/runtime/sim-process.ts'
 import { type Logger } from '../sdk/client.ts'
+import { host } from './host-timers.ts'
 
 /** Options of `TestCluster.start`. Every field has a default. */
 export interface TestClusterOptions {
@@ -16,11 +19,16 @@ export interface TestClusterOptions {
   /**
    * `real` uses the host's clock. With `virtual`, time skips ahead while a client waits or when
    * `advance` is called, and the same `seed` reproduces the same run. Default: `virtual` if `seed`
-   * is set, otherwise `real`.
+   * or `startAt` is set, otherwise `real`.
    */
   readonly clock?: 'real' | 'virtual'
   /** The seed for the virtual clock: any string or number. Default: 0. */
   readonly seed?: string | number
+  /**
+   * The date at which the virtual clock starts: a `Date`, a time in ms since the Unix epoch, or `host` for the host's
+   * date. Use `host` if the code under test passes `Date.now()` to the cluster. Default: 2026-01-01T00:00:00Z.
+   */
+  readonly startAt?: Date | number | 'host'
   /**
    * Runs virtual time as fast as possible. Use it only in tests that wait for nothing but the
    * cluster, because hours can pass during any other wait. By default, virtual time is limited to
@@ -42,6 +50,7 @@ export interface TestClusterOptions {
 export interface ClusterPlan {
   readonly clock: 'real' | 'virtual'
   readonly seed: string | number
+  readonly startAtMs: number
   readonly fullSpeed: boolean
   readonly shape: NodesShape
 }
@@ -52,6 +61,8 @@ export const publicListener = 'PUBLIC'
 const brokerCountMax = 20
 const voterCountMax = 3
 const controllerCountMax = 5
+/** The SDK takes a `deliverAtMs` before September 2001 for a time in seconds. */
+const startYears = { min: 2002, max: 2200 }
 
 /** Settings that make a short-lived cluster small and quick to start. */
 const commonSettings = {
@@ -96,8 +107,8 @@ const reservedSettings = [
 
 /** Throws `INVALID_ARGUMENT` for invalid options. */
 export function planCluster(options: TestClusterOptions): ClusterPlan {
-  const { brokers = 3, controllers = 0, seed, fullSpeed = false, ports } = options
-  const { clock = seed === undefined ? 'real' : 'virtual' } = options
+  const { brokers = 3, controllers = 0, seed, startAt, fullSpeed = false, ports } = options
+  const { clock = (seed ?? startAt) === undefined ? 'real' : 'virtual' } = options
   if (!Number.isInteger(brokers) || brokers < 1 || brokers > brokerCountMax) {
     throw invalidArgument(
       `brokers is ${String(brokers)}: expected an integer from 1 to ${brokerCountMax}`,
@@ -129,6 +140,7 @@ export function planCluster(options: TestClusterOptions): ClusterPlan {
   return {
     clock,
     seed: seed ?? 0,
+    startAtMs: startAtMsOf(startAt, clock),
     fullSpeed,
     shape: {
       nodes: Array.from({ length: brokers + controllers }, (_, index) => {
@@ -148,6 +160,18 @@ export function planCluster(options: TestClusterOptions): ClusterPlan {
       delays: { usualMs: clock === 'real' ? 0 : 0.2, slowChance: 0, slowMsMax: 0 },
     },
   }
+}
+
+function startAtMsOf(startAt: unknown, clock: ClusterPlan['clock']): number {
+  if (startAt === undefined) return wallStartMs
+  if (startAt === 'host') return host.wallMs()
+  if (clock === 'real') throw invalidArgument("startAt needs clock: 'virtual'")
+  const ms = types.isDate(startAt) ? startAt.getTime() : startAt
+  const { min, max } = startYears
+  if (typeof ms === 'number' && ms >= Date.UTC(min, 0) && ms < Date.UTC(max + 1, 0)) return ms
+  throw invalidArgument(
+    `startAt is ${inspect(startAt)}: expected 'host', or a Date or a time in ms between the years ${min} and ${max}`,
+  )
 }
 
 function checkedSettings(

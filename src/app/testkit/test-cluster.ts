@@ -61,14 +61,15 @@ export class TestCluster {
   #closing: Promise<void> | undefined
 
   private constructor(
-    { clock, seed, fullSpeed, shape }: ClusterPlan,
+    plan: ClusterPlan,
     { logger }: TestClusterOptions,
     realPorts: RealPorts | undefined,
   ) {
+    const { clock, shape } = plan
     this.#realPorts = realPorts
     // Native codecs run on the thread pool, which virtual time cannot wait for.
     this.#compressor = clock === 'real' ? nativeCompressor() : simCompressor()
-    const time = clock === 'real' ? new HostTime() : new VirtualTime(seed, fullSpeed)
+    const time = clock === 'real' ? new HostTime() : new VirtualTime(plan)
     this.#time = time
     this.#cluster = new SimCluster<Timeline>(time.timeline, shape, {
       violate: ({ message }) => this.#defects.push(message),
@@ -273,8 +274,8 @@ export class TestCluster {
   }
 
   /**
-   * Returns the cluster's wall-clock time in ms since the Unix epoch. Virtual time is independent
-   * of the host's date.
+   * Returns the cluster's wall-clock time in ms since the Unix epoch. Virtual time starts at
+   * `startAt`.
    */
   nowMs(): number {
     return this.#time.wallMs()
@@ -333,7 +334,8 @@ export class TestCluster {
       this.#checkOpen()
       if (why === undefined) return
       if (this.#clock.nowMs() >= endAtMs) {
-        throw new SluiceError('TIMED_OUT', `after ${timeoutMs} ms ${why}`)
+        const advice = this.#time instanceof VirtualTime ? this.#time.hostDate.adviceForTimeout() : ''
+        throw new SluiceError('TIMED_OUT', `after ${timeoutMs} ms ${why}${advice}`)
       }
       await sleep(this.#clock, pollIntervalMs)
     }

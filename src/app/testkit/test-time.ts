@@ -1,4 +1,5 @@
 /** The clock of a test cluster. `HostTime` implements it with real time, and `VirtualTime` with simulated time. */
+import { type Clock } from '../../engine/ports/clock.ts'
 import { type Timeline } from '../../sim/runtime/timeline.ts'
 import { type WithSkips } from './time-skipper.ts'
 
@@ -9,6 +10,8 @@ export interface TestTime {
   readonly wallMs: () => number
   /** Adds `skips` to the clock of a node or client, if this time can be skipped. */
   readonly withSkips: WithSkips
+  /** What clients get as `Clock.virtual`. Absent on the real clock. */
+  readonly virtual?: Clock['virtual']
   /** The default timeout of the wait methods, in cluster time. */
   readonly timeoutMs: number
   /** Runs a callback that leaves the simulator and enters test code. */

@@ -4,8 +4,10 @@
  * macrotasks, outside the simulator's traps for nondeterminism.
  */
 import { openSimHost } from '../../edge/system/sim-host.ts'
-import { wallStartMs } from '../../sim/runtime/sim-process.ts'
 import { SimScheduler } from '../../sim/runtime/sim-scheduler.ts'
+import { type ClusterPlan } from './cluster-plan.ts'
+import { HandlerPacer, outsideHandlers, paceStepMs } from './handler-pacer.ts'
+import { HostDateAdvisor } from './host-date.ts'
 import { host } from './host-timers.ts'
 import { type TestTime } from './test-time.ts'
 import { type ClusterProgress, TimeSkipper, type WithSkips } from './time-skipper.ts'
@@ -21,7 +23,12 @@ export class VirtualTime implements TestTime {
   readonly skipper: TimeSkipper
   readonly withSkips: WithSkips
   readonly timeoutMs = 60_000
+  readonly virtual: TestTime['virtual']
+  readonly hostDate = new HostDateAdvisor(() => this.wallMs())
   readonly #host = openSimHost()
+  readonly #startAtMs: number
+  /** Whether a handler is owed a step of real time. */
+  #isPacing = false
   #holdCount = 0
   #isRunning = false
   #fullSpeedCount = 0
@@ -30,11 +37,24 @@ export class VirtualTime implements TestTime {
   #allowedMs = headStartMs
   #lastCheck = { hostMs: host.nowMs(), virtualMs: 0 }
 
-  constructor(seed: string | number, fullSpeed: boolean) {
+  constructor({ seed, fullSpeed, startAtMs }: ClusterPlan) {
+    this.#startAtMs = startAtMs
     if (fullSpeed) this.#fullSpeedCount = 1
     this.timeline = new SimScheduler({ seed, host: this.#host })
     this.skipper = new TimeSkipper(this.timeline)
     this.withSkips = this.skipper.withSkips
+    const pacer = new HandlerPacer(this.timeline, () => {
+      this.#isPacing = true
+      this.skipper.simulate(2 * paceStepMs)
+      this.#pause()
+    })
+    this.virtual = {
+      runHandler: async (attempt, hasTimeLimit) => pacer.run(attempt, hasTimeLimit),
+      adviceFor: (timeMs) => this.hostDate.adviceFor(timeMs),
+      observeDueTime: (timeMs) => {
+        this.hostDate.observeDueTime(timeMs)
+      },
+    }
     const endSlice = (): void => {
       this.#pause()
       this.timeline.after(sliceMs, endSlice)
@@ -43,7 +63,7 @@ export class VirtualTime implements TestTime {
   }
 
   wallMs(): number {
-    return Math.floor(wallStartMs + this.skipper.nowMs())
+    return Math.floor(this.#startAtMs + this.skipper.nowMs())
   }
 
   cross(work: () => void): void {
@@ -53,7 +73,7 @@ export class VirtualTime implements TestTime {
 
   hold(): () => void {
     this.#holdCount += 1
-    if (!this.#isRunning) this.#run().catch(rethrow)
+    if (!this.#isRunning) outsideHandlers(async () => this.#run()).catch(rethrow)
     let isHeld = true
     return () => {
       if (isHeld) this.#holdCount -= 1
@@ -101,9 +121,11 @@ export class VirtualTime implements TestTime {
     const gainedMs = (this.#lastCheck.hostMs - hostMs) * speedupMax
     const spentMs = this.#fullSpeedCount > 0 ? 0 : this.#lastCheck.virtualMs - virtualMs
     this.#allowedMs = Math.min(headStartMs, this.#allowedMs + gainedMs) - spentMs
-    if (this.#allowedMs >= 0) return
+    const waitMs = Math.max(-this.#allowedMs / speedupMax, this.#isPacing ? paceStepMs : 0)
+    this.#isPacing = false
+    if (waitMs <= 0) return
     await new Promise<void>((resolve) => {
-      host.setTimeout(resolve, -this.#allowedMs / speedupMax)
+      host.setTimeout(resolve, waitMs)
     })
   }
 }

@@ -10,7 +10,7 @@ import {
   type HandleMessage,
   type SendMessage,
 } from '../../engine/ports/diagnostics.ts'
-import { endWith, type Operation, type Tracer } from '../../engine/ports/tracer.ts'
+import { type Tracer } from '../../engine/ports/tracer.ts'
 
 /** A client's request for a tracer. Subscribers overwrite each other, so only the last one creates spans. */
 export interface TracerMessage {
@@ -30,17 +30,7 @@ export function nodeDiagnostics(clientId: string): Diagnostics {
     tracerChannel.publish(message)
     return message.tracer
   }
-  return {
-    tracer,
-    sending,
-    handling: (group, handler, record, context) => {
-      const span = tracer()?.start(processOperation(group, record, context))
-      if (span === undefined) return handling(group, handler, record, context)
-      const work = async (): Promise<unknown> =>
-        Promise.resolve(handling(group, handler, record, context))
-      return endWith(span, span.run(work))
-    },
-  }
+  return { tracer, sending, handling }
 }
 
 const sending: Diagnostics['sending'] = (topic, record) => {
@@ -50,15 +40,9 @@ const sending: Diagnostics['sending'] = (topic, record) => {
   return headers
 }
 
-const handling: Diagnostics['handling'] = (group, handler, record, context) => {
+const handling: Diagnostics['handling'] = (group, record, attempt) => {
   const hasSubscribers = start.hasSubscribers || asyncEnd.hasSubscribers || error.hasSubscribers
-  if (!hasSubscribers) return handler(record, context)
-  const work = async (): Promise<unknown> => Promise.resolve(handler(record, context))
+  if (!hasSubscribers) return attempt()
+  const work = async (): Promise<unknown> => Promise.resolve(attempt())
   return handle.tracePromise(work, { group, record })
-}
-
-function processOperation(group: string, record: Partial<Operation>, context: unknown): Operation {
-  const { topic, partition, offset, id, headers } = record
-  const { attempt } = context as Pick<Operation, 'attempt'> // the context of every handler has it
-  return { name: 'process', group, topic, partition, offset, id, headers, attempt }
 }

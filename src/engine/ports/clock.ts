@@ -28,4 +28,13 @@ export interface Clock {
     /** Until cancelled, `msMax` is called before each skip and returns how much time may be skipped. */
     readonly limit: (msMax: () => number) => Timer
   }
+  /** Present only for clients on the testkit's virtual clock, where application code still uses the host's. */
+  readonly virtual?: {
+    /** Runs an attempt of a handler. The clock slows down while the handler waits for real timers or I/O. */
+    readonly runHandler: <T>(attempt: () => Promise<T>, hasTimeLimit: boolean) => Promise<T>
+    /** Text to append to the rejection of a time, if the host's date may be the cause. Otherwise empty. */
+    readonly adviceFor: (timeMs: number) => string
+    /** Called with the `deliverAtMs` of each scheduled record. */
+    readonly observeDueTime: (timeMs: number) => void
+  }
 }

@@ -30,11 +30,6 @@ export interface Diagnostics {
   readonly tracer: () => Tracer | undefined
   /** Reports that a record is being sent. Returns the headers to add, or undefined if there is no subscriber. */
   readonly sending: (topic: string, record: object) => AddedHeaders | undefined
-  /** Calls a handler and reports its start, completion or failure. */
-  readonly handling: <R extends object, C>(
-    group: string,
-    handler: (record: R, context: C) => unknown,
-    record: R,
-    context: C,
-  ) => unknown
+  /** Calls `attempt`, which runs a handler within its time limit, and reports its start, completion or failure. */
+  readonly handling: (group: string, record: object, attempt: () => unknown) => unknown
 }

@@ -34,6 +34,8 @@ export interface Span {
   readonly create: (operation: Omit<Operation, 'name'>) => Span
   /** Calls `work` with this span as the active one. */
   readonly run: <T>(work: () => T) => T
+  /** Makes this moment the span's end time, although its outcome is reported later. */
+  readonly stopClock: () => void
   readonly end: (result?: OperationTarget) => void
   readonly fail: (error: unknown, result?: OperationTarget) => void
 }

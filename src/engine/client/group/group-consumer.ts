@@ -228,8 +228,7 @@ export class GroupConsumer {
   }
 
   #instrument<R extends object, C>(handler: (record: R, context: C) => unknown): typeof handler {
-    const by = { group: this.#options.group, owner: this.#session }
-    return instrumentHandler(this.#cluster.ports, by, handler)
+    return instrumentHandler(this.#cluster.ports, this.#session, handler)
   }
 
   #failureHandler<K, V>(options: RunOptions<K, V>): FailureHandler<K, V> {

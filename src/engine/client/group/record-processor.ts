@@ -2,7 +2,7 @@
 import { preventSkips, skippableSleep } from '../../runtime/skipped-time.ts'
 import { type ClientPorts } from '../cluster/cluster-view.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
-import { decode, runAttempt } from '../handler/attempt.ts'
+import { decode, runAttempt, startSpan } from '../handler/attempt.ts'
 import { reasonOf } from '../handler/dead-letter.ts'
 import { type FailureHandler, type RecordWriter } from '../handler/failure-handler.ts'
 import { delayMsOf, type Failure, nextStep } from '../handler/retry-policy.ts'
@@ -56,10 +56,15 @@ export class RecordProcessor<K, V> {
   async process(record: ConsumedRecord<K, V>, host: ProcessingHost<K, V>): Promise<boolean> {
     const failure = await this.#attemptAll(record, host)
     if (failure === undefined) return true
-    if (failure === 'ended' || host.signals.stopping.aborted) return false
+    if (failure === 'ended') return false
     const { failures, producer } = this.#deps
-    await failures.giveUp(() => host.restore(record), failure, producer())
-    return true
+    try {
+      if (host.signals.stopping.aborted) return false
+      await failures.giveUp(() => host.restore(record), failure, producer())
+      return true
+    } finally {
+      failure.span?.end(failure)
+    }
   }
 
   async #attemptAll(
@@ -67,21 +72,26 @@ export class RecordProcessor<K, V> {
     { signals: { ending, stopping }, restore, schedule, failed }: ProcessingHost<K, V>,
   ): Promise<Failure | 'ended' | undefined> {
     const { ports, handler, failures } = this.#deps
+    const rules = failures.attemptRules
     let sinceMs: number | undefined
     let attempt = 1
     for (let delayCount = 0; ; delayCount++) {
       const decoded = decode(delayCount === 0 ? record : restore(record))
-      if ('error' in decoded) return decoded
+      if ('error' in decoded) return { ...decoded, span: startSpan(record, attempt, rules) }
       const context = { signal: stopping, attempt }
       const running = preventSkips(ports.clock)
-      const failure = await schedule(async () =>
-        runAttempt(handler, decoded, context, failures.attemptRules),
-      )
+      const failure = await schedule(async () => {
+        const span = startSpan(decoded, context.attempt, rules)
+        const outcome = await runAttempt(handler, { record: decoded, context, span }, rules)
+        if (outcome === undefined) span?.end()
+        return outcome
+      })
       running?.cancel()
       if (failure === undefined || failure === 'ended') return failure
       failed(record, { attemptCount: attempt, reason: reasonOf(failure.error) })
       const step = nextStep(failure, failures.policy)
       if (step.type === 'give-up') return failure
+      failure.span?.end(failure)
       sinceMs ??= ports.clock.nowMs()
       if (step.type === 'retry') attempt += 1
       else failures.reportTransient(record, failure.error, sinceMs)

@@ -15,7 +15,7 @@ import {
   RecordBatch,
 } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
-import { decode, runAttempt } from '../handler/attempt.ts'
+import { decode, runAttempt, startSpan } from '../handler/attempt.ts'
 import { reasonOf } from '../handler/dead-letter.ts'
 import { classifyError, type ErrorClass } from '../handler/error-classification.ts'
 import {
@@ -23,6 +23,7 @@ import {
   type FailureHandler,
   type FinalFailure,
 } from '../handler/failure-handler.ts'
+import { type ProcessSpan } from '../handler/process-span.ts'
 import { requestedDelayMs } from '../handler/retry-after.ts'
 import { delayMsOf, type Failure, nextStep } from '../handler/retry-policy.ts'
 import { type LongWaits } from '../cluster/long-waits.ts'
@@ -81,6 +82,10 @@ interface TransactionProgress<K, V> {
   readonly partition: GroupPartition | undefined
   count: number
   last: ConsumedRecord<K, V> | undefined
+  /** The spans of the handlers that were called. They end with the transaction, which decides their outcome. */
+  readonly spans: ProcessSpan[]
+  /** The span of `last`, if its handler was called. */
+  lastSpan: ProcessSpan | undefined
   transaction?: Transaction
 }
 
@@ -113,6 +118,8 @@ export class TransactionalRun<K, V> {
         partition: partitionOf(batch),
         count: 0,
         last: undefined,
+        spans: [],
+        lastSpan: undefined,
       }
       try {
         await producer.transaction(async (transaction) => {
@@ -127,10 +134,15 @@ export class TransactionalRun<K, V> {
         consumer.forTransaction().goBack()
         // Whatever a handler threw may follow from the abort, so it does not count against the record.
         const failure = progress.transaction?.interruption ?? cause
-        if (failure instanceof FinalError) throw failure.cause
-        if (failure instanceof DeadLetterTooLarge) continue
-        if (isFencedPermanently(failure)) throw failure
-        const pauseMs = this.#onTransactionFailure(failure, progress, producer.transactionTimeoutMs)
+        let pauseMs: number
+        try {
+          if (failure instanceof FinalError) throw failure.cause
+          if (failure instanceof DeadLetterTooLarge) continue
+          if (isFencedPermanently(failure)) throw failure
+          pauseMs = this.#onTransactionFailure(failure, progress, producer.transactionTimeoutMs)
+        } finally {
+          endAbortedSpans(progress, failure)
+        }
         await sleep(ports.clock, pauseMs, signal)
       } finally {
         this.#resizeBatch(progress)
@@ -165,7 +177,8 @@ export class TransactionalRun<K, V> {
       }
       progress.count += 1
       progress.last = record
-      await this.#process(record, { signal: partition.signal, transaction, restore })
+      progress.lastSpan = undefined
+      await this.#process(record, { signal: partition.signal, transaction, restore, progress })
     }
   }
 
@@ -193,9 +206,10 @@ export class TransactionalRun<K, V> {
       readonly signal: AbortSignal
       readonly transaction: Transaction
       readonly restore: RecordRestorer<K, V>
+      readonly progress: TransactionProgress<K, V>
     },
   ): Promise<void> {
-    const { signal, transaction, restore } = options
+    const { signal, transaction, restore, progress } = options
     const { handler, failures } = this.#deps
     const failing = this.#failing.get(partitionText(record))
     const known = failing?.offset === record.offset ? failing : undefined
@@ -203,16 +217,19 @@ export class TransactionalRun<K, V> {
     // This check precedes deserialization, which may modify the bytes that the dead-letter record needs.
     if (isFinal) return this.#giveUp(record, known, transaction)
     const decoded = decode(record)
-    if ('error' in decoded)
-      return this.#giveUp(
-        restore(record),
-        { ...decoded, ...known, error: decoded.error },
-        transaction,
-      )
     const attempt = (known?.attemptCount ?? 0) + 1
+    const span = startSpan(record, attempt, failures.attemptRules)
+    if ('error' in decoded) {
+      const undecodable = { ...decoded, ...known, error: decoded.error, span }
+      return this.#giveUp(restore(record), undecodable, transaction)
+    }
+    progress.lastSpan = span
+    if (span !== undefined) progress.spans.push(span)
     const context = { signal, attempt, tx: transaction }
-    const failure = await runAttempt(handler, decoded, context, failures.attemptRules)
-    if (failure !== undefined) throw new HandlerError(failure)
+    const failure = await runAttempt(handler, { record: decoded, context, span }, failures.attemptRules)
+    if (failure === undefined) return
+    span?.stopClock()
+    throw new HandlerError(failure)
   }
 
   async #giveUp(
@@ -229,10 +246,13 @@ export class TransactionalRun<K, V> {
       const { offset } = record
       this.#failing.set(partitionText(record), { ...failure, offset, omits: error.omits })
       throw error
+    } finally {
+      failure.span?.end(failure)
     }
   }
 
-  #committed({ last }: TransactionProgress<K, V>): void {
+  #committed({ last, spans }: TransactionProgress<K, V>): void {
+    for (const span of spans) span.end()
     this.#backoff.reset()
     this.#waitsSinceMs = undefined
     if (last === undefined) return
@@ -253,7 +273,7 @@ export class TransactionalRun<K, V> {
     timeoutMs: number,
   ): number {
     const { ports, waits } = this.#deps
-    const { count, last, startedAtMs, partition } = progress
+    const { count, last, startedAtMs, partition, lastSpan: span } = progress
     const tookMs = ports.clock.nowMs() - startedAtMs
     // A delay by the cluster says nothing about the handler.
     const isTimedOut = tookMs >= timeoutMs && waits.reason(startedAtMs) === undefined
@@ -284,7 +304,7 @@ export class TransactionalRun<K, V> {
     // is at fault.
     if (count > 1 && (isTimedOut || !isHandlerError))
       this.#isolatedThrough.set(partitionText(last), last.offset)
-    else this.#countFailure(last, { error, errorClass, partition, isHandlerError })
+    else this.#countFailure(last, { error, errorClass, partition, isHandlerError, span })
     return 0
   }
 
@@ -295,19 +315,21 @@ export class TransactionalRun<K, V> {
       readonly errorClass: ErrorClass
       readonly partition: GroupPartition | undefined
       readonly isHandlerError: boolean
+      readonly span: ProcessSpan | undefined
     },
   ): void {
     const { ports, collector, failures } = this.#deps
-    const { error, errorClass, partition } = options
+    const { error, errorClass, partition, span } = options
     const partitionName = partitionText(record)
     const previous = this.#failing.get(partitionName)
     const known = previous?.offset === record.offset ? previous : undefined
     const attemptCount = (known?.attemptCount ?? 0) + 1
     const { offset } = record
-    const failure = { offset, error, errorClass, attemptCount }
+    const failure = { offset, error, errorClass, attemptCount, span }
     this.#failing.set(partitionName, failure)
     // The handler returned, so `runAttempt` saw no failure.
     if (!options.isHandlerError) failures.attemptRules.onFailed(decode(record), failure)
+    span?.end(failure)
     if (partition === undefined) return
     partition.failed = { offset, attemptCount, reason: reasonOf(error) }
     // `retry.when` is called only once per failure, in the record's next transaction.
@@ -323,6 +345,16 @@ export class TransactionalRun<K, V> {
     const fitting = Math.ceil((count * transactionMs) / tookMs)
     this.#deps.limits.recordCountMax = Math.min(recordCountMax, Math.max(1, fitting))
   }
+}
+
+/** No record of an aborted transaction is processed, even if its handler has returned. */
+function endAbortedSpans<K, V>({ spans, lastSpan }: TransactionProgress<K, V>, cause: unknown): void {
+  if (spans.length === 0) return
+  if (cause instanceof HandlerError) lastSpan?.end({ error: cause.cause })
+  const isOfOneRecord = [HandlerError, FinalError, DeadLetterTooLarge].some((kind) => cause instanceof kind)
+  const message = 'another record aborted the transaction, so this record is redelivered'
+  const error = isOfOneRecord ? new SluiceError('CANCELLED', message) : cause
+  for (const span of spans) span.end({ error })
 }
 
 function partitionText<K, V>({ topic, partition }: ConsumedRecord<K, V>): string {

@@ -6,6 +6,7 @@ import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
 import { classifyError, sluiceCauseOf } from './error-classification.ts'
 import { type HandledRecord } from './options.ts'
+import { ProcessSpan, type TracedRecord } from './process-span.ts'
 import { type Failure } from './retry-policy.ts'
 
 /** Returns the record with its key and value deserialized, or the failure if a serde throws. */
@@ -23,6 +24,7 @@ export function decode<K, V>(record: ConsumedRecord<K, V>): HandledRecord<K, V> 
 /** What a run applies to each of its attempts. */
 export interface AttemptRules {
   readonly cluster: Pick<ClusterView, 'ports' | 'waits'>
+  readonly group: string
   readonly timeoutMs: number | undefined
   /** Whether the run was asked to stop. */
   readonly isStopping: () => boolean
@@ -39,31 +41,49 @@ interface AttemptContext {
 /** Time for a handler to clean up after its time limit, so that it does not overlap with the next attempt. */
 const cleanupMs = 1000
 
-/** Resolves with the failure if the handler throws or exceeds its time limit. Never rejects. */
+/** Starts the span of an attempt. It is undefined unless the process is instrumented. */
+export function startSpan(
+  record: TracedRecord,
+  attempt: number,
+  { cluster, group }: AttemptRules,
+): ProcessSpan | undefined {
+  return ProcessSpan.start(cluster.ports.diagnostics, group, record, attempt)
+}
+
+/**
+ * Resolves with the failure if the handler throws or exceeds its time limit. Never rejects. The caller ends `span` once
+ * it has acted on the outcome.
+ */
 export async function runAttempt<R extends object, C extends AttemptContext>(
   handler: (record: R, context: C) => unknown,
-  record: R,
-  context: C,
+  { record, context, span }: { readonly record: R; readonly context: C; readonly span: ProcessSpan | undefined },
   rules: AttemptRules,
 ): Promise<Failure | undefined> {
   const attemptCount = context.attempt // the handler may modify its context
-  const { timeoutMs } = rules
-  try {
-    await (timeoutMs === undefined
+  const { timeoutMs, group } = rules
+  const { diagnostics, clock } = rules.cluster.ports
+  const limited = (): unknown =>
+    timeoutMs === undefined
       ? handler(record, context)
       : withTimeLimit((signal) => handler(record, { ...context, signal }), {
           ...rules,
           timeoutMs,
           stopping: context.signal,
-        }))
+        })
+  const published = diagnostics === undefined ? limited : () => diagnostics.handling(group, record, limited)
+  try {
+    await (clock.virtual === undefined
+      ? ProcessSpan.within(span, published)
+      : clock.virtual.runHandler(async () => await ProcessSpan.within(span, published), timeoutMs !== undefined))
+    span?.stopClock()
     return undefined
   } catch (error) {
     // A shutdown has closed a producer under the handler. That is no failure, and the next run repeats the attempt.
-    if (rules.isStopping() && sluiceCauseOf(error)?.code === 'CLOSED')
-      return { error, errorClass: 'transient', attemptCount }
-    const failure = { error, errorClass: classifyError(error), attemptCount }
-    // A handler that was told to stop has not failed.
-    if (!isAborted(context)) rules.onFailed(record, failure)
+    const isShutdown = rules.isStopping() && sluiceCauseOf(error)?.code === 'CLOSED'
+    const errorClass = isShutdown ? 'transient' : classifyError(error)
+    const failure: Failure = { error, errorClass, attemptCount, span }
+    // A handler that was told to stop has not failed either.
+    if (!isShutdown && !isAborted(context)) rules.onFailed(record, failure)
     return failure
   }
 }

@@ -12,6 +12,7 @@ import { nameOf } from '../topic-handle.ts'
 import { type AttemptRules, decode } from './attempt.ts'
 import { deadLetterHeaders, locationOnlyHeaders, reasonOf, stackOf } from './dead-letter.ts'
 import { type FailureOptions, type HandledRecord } from './options.ts'
+import { ProcessSpan } from './process-span.ts'
 import { defaultAction, type Failure, type RetryPolicy } from './retry-policy.ts'
 
 type RawRecord = ProducerRecord<Uint8Array, Uint8Array | undefined>
@@ -62,6 +63,7 @@ export class FailureHandler<K, V> {
     this.#deps = deps
     this.attemptRules = {
       cluster: deps.cluster,
+      group: deps.group,
       timeoutMs: deps.options.handlerTimeoutMs,
       isStopping: deps.isStopping,
       onFailed: (record, failure) => {
@@ -79,7 +81,8 @@ export class FailureHandler<K, V> {
   /** The hook is called synchronously, but nothing waits for its promise. */
   async #callOnAttemptFailed(record: object, failure: Failure): Promise<void> {
     const info = { attempt: failure.attemptCount, isTransient: failure.errorClass === 'transient' }
-    await this.#deps.options.onAttemptFailed?.(failure.error, record as never, info) // the handler's record
+    const handled = record as never // the handler's record
+    await ProcessSpan.within(failure.span, () => this.#deps.options.onAttemptFailed?.(failure.error, handled, info))
   }
 
   #logAbandoned({ message }: SluiceError): void {
@@ -154,7 +157,7 @@ export class FailureHandler<K, V> {
     shown: Partial<HandledRecord<K, V>>,
   ): unknown {
     try {
-      return this.#deps.options.onFailure?.(failure.error, shown)
+      return ProcessSpan.within(failure.span, () => this.#deps.options.onFailure?.(failure.error, shown))
     } catch (cause) {
       if (cause === failure.error) throw cause
       const message = `onFailure threw for ${positionOf(record)}: ${reasonOf(cause)}. Its handler had failed: ${reasonOf(failure.error)}`
@@ -162,6 +165,8 @@ export class FailureHandler<K, V> {
         throw new SluiceError('HANDLER_FAILED', message, { cause })
       this.#logCallbackError('onFailure', message)
       return 'dead-letter'
+    } finally {
+      failure.span?.end(failure)
     }
   }
 

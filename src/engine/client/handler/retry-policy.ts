@@ -6,6 +6,7 @@ import { type Entropy } from '../../ports/entropy.ts'
 import { Backoff, type BackoffOptions } from '../../runtime/backoff.ts'
 import { type ErrorClass } from './error-classification.ts'
 import { type FailureAction, type FailureOptions } from './options.ts'
+import { ProcessSpan } from './process-span.ts'
 import { requestedDelayMs } from './retry-after.ts'
 
 export const defaultBackoff: BackoffOptions = { initialMs: 200, maxMs: 30_000 }
@@ -27,6 +28,8 @@ export interface Failure {
   readonly errorClass: ErrorClass
   /** Attempts so far, including this one. 0 if the record could not be deserialized. */
   readonly attemptCount: number
+  /** The span of the attempt, in which the failure callbacks run. */
+  readonly span?: ProcessSpan | undefined
 }
 
 /** `retry` starts the next attempt. `repeat` runs the same attempt again, so it does not count. */
@@ -45,7 +48,7 @@ export function consumerPolicy({ retry, deadLetter }: FailureOptions): RetryPoli
     attempts: retry?.attempts ?? 1,
     backoff,
     transientBackoff: backoff,
-    when: retry?.when ?? (() => true),
+    when: whenOf(retry),
     finalAction: deadLetter === undefined ? 'stop' : 'dead-letter',
   }
 }
@@ -57,10 +60,15 @@ export function queuePolicy({ retry, deadLetter }: FailureOptions): RetryPolicy 
     backoff: retry?.backoff ?? defaultBackoff,
     // The worker keeps the record's lock during this wait, and `retry.backoff` may be hours.
     transientBackoff: defaultBackoff,
-    when: (error) => retry?.when?.(error) ?? true,
+    when: whenOf(retry),
     // With `stop`, the record would end the run of one worker after another.
     finalAction: deadLetter === undefined ? 'skip' : 'dead-letter',
   }
+}
+
+/** Untyped code may return nothing, as in `(error) => { if (isFatal(error)) return false }`. The default then applies. */
+function whenOf(retry: FailureOptions['retry']): RetryPolicy['when'] {
+  return (error) => retry?.when?.(error) ?? true
 }
 
 /**
@@ -74,8 +82,9 @@ export function nextStep(failure: Failure, policy: RetryPolicy): NextStep {
     delayMs === undefined ? undefined : { initialMs: delayMs, maxMs: delayMs, jitter: false }
   if (errorClass === 'transient')
     return { type: 'repeat', backoff: requested ?? policy.transientBackoff }
+  const isSelected = (): boolean => ProcessSpan.within(failure.span, () => policy.when(error))
   const hasAttemptsLeft = attemptCount > 0 && attemptCount < policy.attempts
-  if (errorClass === 'record' && hasAttemptsLeft && (requested !== undefined || policy.when(error)))
+  if (errorClass === 'record' && hasAttemptsLeft && (requested !== undefined || isSelected()))
     return { type: 'retry', backoff: requested ?? policy.backoff }
   return { type: 'give-up' }
 }

@@ -4,9 +4,11 @@
  */
 import { isRetriable, outcomeOf, type ErrorCode } from '../../../core/api/error-code.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
+import { decodeScheduleHeader } from '../../../core/api/scheduled.ts'
 import { type PartitionQueue, type PendingBatch } from '../../../core/client/partition-queue.ts'
 import { needsMetadataRefresh } from '../../../core/client/retry-policy.ts'
 import { readRecords } from '../../../core/record/batch-reader.ts'
+import { type Clock } from '../../ports/clock.ts'
 import { faultOutcome, StorageFault, TransportFault } from '../../ports/fault.ts'
 import { type Delivery } from './deliveries.ts'
 import { SluiceError } from '../errors.ts'
@@ -91,6 +93,24 @@ export function errorOf(
       ? `${prefix}${recordName(batch)}: ${reason}`
       : prefix + reason
   return new SluiceError(failure.code, `sending to ${why}`, { outcome })
+}
+
+/** On the testkit's virtual clock, a time from `Date.now()` is a common reason for a rejected timestamp or due time. */
+export function withDateAdvice(
+  failure: SendFailure,
+  { writer }: PendingBatch<Delivery>,
+  { virtual }: Clock,
+): SendFailure {
+  const isTimestamp = failure.code === 'INVALID_TIMESTAMP'
+  if (virtual === undefined || !(isTimestamp || failure.message.includes('scheduled.delay.max.ms')))
+    return failure
+  for (const record of readRecords(writer.bytes, writer.start)) {
+    const due = decodeScheduleHeader(record.headers(1)[0])
+    if (!isTimestamp && due?.kind !== 'at') continue
+    const advice = virtual.adviceFor(isTimestamp || due === undefined ? record.timestampMs : due.ms)
+    if (advice !== '') return { ...failure, message: failure.message + advice }
+  }
+  return failure
 }
 
 /** Identifies the only record of a batch in an error message. */

@@ -33,6 +33,7 @@ import { requestProducerId } from './producer-id.ts'
 import {
   closedFailure,
   errorOf,
+  withDateAdvice,
   type SendFailure,
   failureOf,
   failureOfCode,
@@ -363,7 +364,7 @@ export class ProduceSender {
       const isOutOfTime = canRetry && isExpired
       const error = isOutOfTime
         ? this.#timeoutError(run.queue, batch, failure.outcome)
-        : errorOf(run.queue, batch, failure)
+        : errorOf(run.queue, batch, withDateAdvice(failure, batch, this.#cluster.ports.clock))
       this.#fail(run.queue, batch, error)
     }
   }

@@ -96,6 +96,7 @@ export class ScheduledRouter {
   route(record: RoutedRecord, due: Due): RoutedRecord | undefined {
     const scheduled = this.#queues()
     if (scheduled === undefined) return undefined
+    if (due.kind === 'at') this.#cluster.ports.clock.virtual?.observeDueTime(due.ms)
     const { name: topic, partitionCount } = record.topic
     const { key, value, headers: recordHeaders, timestampMs } = record.input
     const partition = record.partition ?? this.#nextRoundRobin() % partitionCount

@@ -9,7 +9,7 @@ import { type ClusterView } from '../cluster/cluster-view.ts'
 import { existingTopic } from '../cluster/request-any-broker.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { SluiceError } from '../errors.ts'
-import { decode, runAttempt } from '../handler/attempt.ts'
+import { decode, runAttempt, startSpan } from '../handler/attempt.ts'
 import { reasonOf } from '../handler/dead-letter.ts'
 import { FailureHandler, positionOf, type RecordWriter } from '../handler/failure-handler.ts'
 import { type FailureOptions } from '../handler/options.ts'
@@ -99,6 +99,7 @@ export class JobProcessor<K, V> {
   async process(job: Job<K, V>): Promise<AckDecision> {
     const { cluster, handler, admission, ending } = this.#deps
     const { clock, entropy } = cluster.ports
+    const rules = this.#failures.attemptRules
     let sinceMs: number | undefined
     for (let repeatCount = 0; ; repeatCount++) {
       const read = repeatCount === 0 ? job.record : job.restore()
@@ -114,16 +115,22 @@ export class JobProcessor<K, V> {
       const attempt = priorAttempts + job.deliveryCount
       const decoded =
         attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
-      if ('error' in decoded) return job.isAborted() ? returnUncounted : this.#reject(job, decoded)
+      if ('error' in decoded)
+        return job.isAborted() ? returnUncounted : this.#rejectUnhandled(job, original, decoded)
       const { topic, partition, offset, timestampMs, key, value, headers } = decoded
       const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
       const context = new JobContext(job, attempt)
-      const failure = await runAttempt(handler, queued, context, this.#failures.attemptRules)
-      if (failure === undefined) return accept
+      const span = startSpan(queued, attempt, rules)
+      const failure = await runAttempt(handler, { record: queued, context, span }, rules)
+      if (failure === undefined) {
+        span?.end()
+        return accept
+      }
       // A handler that was aborted has not failed.
-      if (job.isAborted()) return returnUncounted
-      const step = nextStep(failure, this.#failures.policy)
-      if (step.type === 'give-up') return this.#reject(job, failure)
+      const step = job.isAborted() ? undefined : nextStep(failure, this.#failures.policy)
+      if (step?.type === 'give-up') return this.#reject(job, failure)
+      span?.end(failure)
+      if (step === undefined) return returnUncounted
       if (step.type === 'retry') return this.#retry(job, step, attempt)
       sinceMs ??= clock.nowMs()
       this.#failures.reportTransient(record, failure.error, sinceMs)
@@ -144,9 +151,10 @@ export class JobProcessor<K, V> {
    */
   async #divert(
     job: Job<K, V>,
-    { id, priorAttempts }: OriginalRecord<K, V>,
+    original: OriginalRecord<K, V>,
     owner: RetryOwner,
   ): Promise<AckDecision | undefined> {
+    const { id, priorAttempts } = original
     const { cluster, group, topic, ending } = this.#deps
     if (owner.group !== group) {
       // Each group has its own delivery state in the retry topic, so the owner still receives the record.
@@ -164,7 +172,7 @@ export class JobProcessor<K, V> {
     }
     const message = `the topic ${topic.name} was deleted while this job waited for its next attempt`
     const error = new SluiceError('HANDLER_FAILED', message)
-    return this.#reject(job, { error, attemptCount: priorAttempts, errorClass: 'record' })
+    return this.#rejectUnhandled(job, original, { error, attemptCount: priorAttempts, errorClass: 'record' })
   }
 
   #logOtherQueue(owner: RetryOwner): void {
@@ -196,12 +204,26 @@ export class JobProcessor<K, V> {
     }
   }
 
+  /** Rejects a job that fails without a call of its handler. The failure still gets a span. */
+  async #rejectUnhandled(
+    job: Job<K, V>,
+    { id, record, priorAttempts }: OriginalRecord<K, V>,
+    failure: Failure,
+  ): Promise<AckDecision> {
+    const { topic, partition, offset, headers } = record
+    const attempt = priorAttempts + job.deliveryCount
+    const span = startSpan({ topic, partition, offset, headers, id }, attempt, this.#failures.attemptRules)
+    return this.#reject(job, { ...failure, span })
+  }
+
   async #reject(job: Job<K, V>, failure: Failure): Promise<AckDecision> {
     const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.restore()).record
     try {
       await this.#failures.giveUp(read, failure, this.#deps.producer())
     } catch (cause) {
       throw withRecoveryHint(cause, failure)
+    } finally {
+      failure.span?.end(failure)
     }
     return { type: 'reject' }
   }

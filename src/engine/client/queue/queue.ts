@@ -147,7 +147,7 @@ export class Queue<K, V> {
         requireRetryTopic: async () => topics.requireRetryTopic(),
         admission,
         options,
-        handler: instrumentHandler(cluster.ports, { group, owner: this }, handler),
+        handler: instrumentHandler(cluster.ports, this, handler),
         producer: () => compressingWriter(cluster, (producer ??= this.#newProducer())),
         ending: signal,
       })

@@ -4,6 +4,7 @@
  */
 import { type BytesRecord, type OutputRecord } from '../../../core/topology/record.ts'
 import { type Admin } from '../../client/admin/admin.ts'
+import { type Clock } from '../../ports/clock.ts'
 import { SluiceError } from '../../client/errors.ts'
 
 /** The size of a single-record batch, excluding the key, value and headers. */
@@ -53,9 +54,9 @@ export function batchBytesOf({
 /** Throws if the topic would reject the record, so that its operator fails and `onError` can skip it. */
 export function checkLimits(
   record: OutputRecord,
-  topic: string,
-  limits: TopicLimits | undefined,
+  { topic, limits }: { readonly topic: string; readonly limits: TopicLimits | undefined },
   nowMs: number,
+  clock: Clock,
 ): void {
   if (limits === undefined) return
   const { timestampMs } = record
@@ -69,5 +70,5 @@ export function checkLimits(
   const time = new Date(timestampMs).toISOString()
   const [where, key] = isAhead ? ['in the future', 'after'] : ['in the past', 'before']
   const message = `its timestamp ${time} is further ${where} than ${topic} accepts (message.timestamp.${key}.max.ms)`
-  throw new SluiceError('INVALID_TIMESTAMP', message)
+  throw new SluiceError('INVALID_TIMESTAMP', message + (clock.virtual?.adviceFor(timestampMs) ?? ''))
 }

@@ -92,8 +92,8 @@ export class StreamTask {
             sink = { topic: fullName, limits: plan.limits.get(fullName) }
             sinks.set(record.topic, sink)
           }
-          const { topic, limits } = sink
-          checkLimits(record, topic, limits, this.#latestMs)
+          const { topic } = sink
+          checkLimits(record, sink, this.#latestMs, context.clock)
           const { key, value, timestampMs, headers, partition: explicitPartition } = record
           collector.add({ topic, key, value, timestampMs, headers, partition: explicitPartition })
         },
@@ -233,13 +233,14 @@ export class StreamTask {
       const record = source?.input.peek()
       if (source === undefined || record === undefined) break
       this.#current = record
-      try {
-        if (tracer === undefined) this.task.process(source.topic.name, bytesRecordOf(record), nowMs)
-        else this.#processTraced(tracer, source, record, nowMs)
-        if (this.#flushesEachRecord) this.#flushRecord()
-      } catch (error) {
-        this.#handleFailure(error, record)
-      }
+      if (tracer === undefined) {
+        try {
+          this.task.process(source.topic.name, bytesRecordOf(record), nowMs)
+          if (this.#flushesEachRecord) this.#flushRecord()
+        } catch (error) {
+          this.#handleFailure(error, record)
+        }
+      } else this.#processTraced(tracer, source, record, nowMs)
       source.input.take()
       this.#recordCount++
       if (this.#context.collector.pendingCount >= stepRecordCountMax || turns.isPauseDue()) break
@@ -259,10 +260,17 @@ export class StreamTask {
     try {
       span.run(() => {
         this.task.process(source.topic.name, { ...input, headers: [...kept, ...added] }, nowMs)
+        if (this.#flushesEachRecord) this.#flushRecord()
       })
     } catch (error) {
-      span.fail(error)
-      throw error
+      try {
+        span.run(() => {
+          this.#handleFailure(error, record)
+        })
+      } finally {
+        span.fail(error)
+      }
+      return
     }
     span.end()
   }

@@ -13,6 +13,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { Client } from '../../../../src/app/sdk/index.ts'
 import { TestCluster } from '../../../../src/app/testkit/index.ts'
 import { programPages, typeCheckedPages, vitestPages } from '../../../doc-pages.ts'
+import { shiftHostDate, tenYearsMs } from '../../../host-date.ts'
 import { asFiles, snippetsOf } from '../../../snippets.ts'
 
 const root = new URL('../../../../', import.meta.url).pathname
@@ -60,6 +61,9 @@ function unsubscribeAfterTest(): void {
 
 describe.each(programPages)('%s', (page) => {
   let cluster: TestCluster
+
+  // An example must not go out of date.
+  beforeAll(() => shiftHostDate(tenYearsMs))
 
   beforeAll(async () => {
     cluster = await TestCluster.start({ brokers: 1, ports: 'auto' })

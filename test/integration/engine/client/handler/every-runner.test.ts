@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'
 import { describe, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
+import { TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { textOf } from '../../../../../src/base/bytes.ts'
 import { SluiceError } from '../../../../../src/engine/client/errors.ts'
 import {
@@ -112,6 +113,22 @@ describe.each(Object.entries(runners))('%s', (runner, run) => {
     expect(seen.toSorted()).toEqual(['bad', 'bad', 'good'])
     expect(await fixture.deadReasons()).toEqual(['declined'])
     expect(fixture.warnings[0]).toMatch(new RegExp(`${name}.*oops.*declined`))
+  })
+
+  test.each([
+    [undefined, 2],
+    [null, 2],
+    [true, 2],
+    [false, 1],
+  ])('if retry.when returns %s, a record gets %i attempts', async (result, attemptCount) => {
+    await using fixture = await start(['bad'])
+    const options = { deadLetter: 'dead', retry: { attempts: 2, backoff, when: () => result as boolean } }
+    let callCount = 0
+    const handler = (): never => {
+      throw new Error(`declined ${++callCount}`)
+    }
+    await fixture.finish(run(fixture.client, handler, options), () => fixture.warnings.length === 1)
+    expect(await fixture.deadReasons()).toEqual([`declined ${attemptCount}`])
   })
 
   test('if onFailure throws without a dead-letter topic, the run stops and names the record', async () => {
@@ -332,6 +349,26 @@ describe.each(Object.entries(runners))('%s', (runner, run) => {
     // A transactional run would write it in its next transaction, so the record is redelivered instead.
     expect(await fixture.deadReasons()).toEqual(runner.includes('transaction') ? [] : ['declined'])
   })
+})
+
+test('a handler that blocks the event loop beyond handlerTimeoutMs and then returns has succeeded', async () => {
+  await using cluster = await TestCluster.start({ brokers: 1 })
+  for (const [index, run] of Object.values(runners).entries()) {
+    const client = cluster.client()
+    await client.admin.createTopic('jobs', { partitions: 1, ifNotExists: true })
+    await client.producer().send('jobs', { value: String(index) })
+    const failures: unknown[] = []
+    let isDone = false
+    const handler: Handler = (record) => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30)
+      isDone = valueOf(record) === String(index)
+    }
+    const running = run(client, handler, { handlerTimeoutMs: 10, onAttemptFailed: (error) => failures.push(error) })
+    await cluster.waitUntil(() => isDone)
+    await Promise.all([client.close(), running])
+    expect(failures).toEqual([])
+    if (index < 2) await cluster.client().admin.groups.delete('g')
+  }
 })
 
 test.each([
