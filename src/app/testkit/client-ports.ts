@@ -45,7 +45,12 @@ export function testClientPorts(
   // A client that waits for a timer is not idle, unless the timer is on the long-term clock.
   const after = holdingAfter(holding, () => preventSkips(holding)?.cancel)
   return {
-    clock: { ...holding, after, background: clock, ...(time.virtual && { virtual: time.virtual }) },
+    clock: {
+      ...holding,
+      after,
+      background: time.withSkips(clock, process),
+      ...(time.virtual && { virtual: time.virtual }),
+    },
     entropy: simEntropy(random.fork('entropy')),
     passwords: systemPasswords,
     transport: holdingTransport(network.portsOf(name, process).transport, time, holding),

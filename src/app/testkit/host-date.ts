@@ -31,7 +31,9 @@ export class HostDateAdvisor {
 
   /** A sentence for a wait that has timed out. Empty unless a record was scheduled by the host's date. */
   adviceForTimeout(): string {
-    return this.#hasSeenHostDate ? `. A record was scheduled by the host's date. ${this.#advice()}` : ''
+    return this.#hasSeenHostDate
+      ? `. A record was scheduled by the host's date. ${this.#advice()}`
+      : ''
   }
 
   #advice(): string {

@@ -334,7 +334,8 @@ export class TestCluster {
       this.#checkOpen()
       if (why === undefined) return
       if (this.#clock.nowMs() >= endAtMs) {
-        const advice = this.#time instanceof VirtualTime ? this.#time.hostDate.adviceForTimeout() : ''
+        const advice =
+          this.#time instanceof VirtualTime ? this.#time.hostDate.adviceForTimeout() : ''
         throw new SluiceError('TIMED_OUT', `after ${timeoutMs} ms ${why}${advice}`)
       }
       await sleep(this.#clock, pollIntervalMs)

@@ -6,6 +6,8 @@
  * Invariant: one transaction is open at a time, and the next begins only after the outcome of the previous one is
  * final.
  */
+import { type Timer } from '../../ports/clock.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type TransactionalOffsets } from '../group/transactional-offsets.ts'
@@ -187,6 +189,9 @@ export interface TransactionsOptions extends IdentityOptions {
   readonly newWriter: () => InnerProducer
 }
 
+/** An idle producer renews its transactional ID this often. By default, an unused ID expires after seven days. */
+const renewalIntervalMs = 86_400_000
+
 /** The transactions of one producer. */
 export class Transactions {
   readonly #cluster: ClusterView
@@ -196,6 +201,9 @@ export class Transactions {
   #inner: InnerProducer | undefined
   #isRunning = false
   #isClosed = false
+  #renewalTimer: Timer | undefined
+  /** The renewal in flight. It never rejects. */
+  #renewal: Promise<void> | undefined
 
   constructor(cluster: ClusterView, options: TransactionsOptions) {
     this.#cluster = cluster
@@ -217,6 +225,7 @@ export class Transactions {
     this.#isRunning = true
     const deadline = deadlineOf(this.#cluster.ports.clock, call, transactionTimeoutMs)
     try {
+      if (this.#renewal !== undefined) await this.#renewal
       const writing = await this.#identity
         .acquire(deadline)
         .catch(async (cause: unknown) =>
@@ -229,12 +238,29 @@ export class Transactions {
     } finally {
       this.#isRunning = false
       if (this.#isClosed) await this.close()
+      else if (this.#renewalTimer === undefined) this.#scheduleRenewal()
     }
+  }
+
+  #scheduleRenewal(): void {
+    const { background } = this.#cluster.ports.clock
+    if (background === undefined) return // a simulation ends long before
+    this.#renewalTimer = longTermOf(background).after(renewalIntervalMs, () => {
+      this.#scheduleRenewal()
+      if (!this.#isRunning) this.#renewal ??= this.#renew()
+    })
+  }
+
+  /** A failure is left to the next transaction, which repeats the request. */
+  async #renew(): Promise<void> {
+    await this.#identity.renew(this.#cleanupDeadline()).catch(() => undefined)
+    this.#renewal = undefined
   }
 
   /** Closes the inner producer. If a transaction is running, that happens when it ends. */
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#renewalTimer?.cancel()
     if (this.#isRunning) return
     const writing = this.#inner
     this.#inner = undefined

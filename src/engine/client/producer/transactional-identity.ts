@@ -3,9 +3,10 @@
  *
  * Invariant: only a producer that never had an epoch claims its transactional ID. After that it presents its last
  * epoch, so the coordinator lets it recover from a timeout or an abort, but never from a newer instance (KIP-360, KIP-588).
+ * Once the ID has expired, the coordinator cannot tell whether there was a newer instance, so the producer is fenced.
  */
 import { type Outcome, type Rejection } from '../../../core/api/error-code.ts'
-import { type ProducerIdentity } from '../../../core/api/producer-ids.ts'
+import { producerEpochMax, type ProducerIdentity } from '../../../core/api/producer-ids.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
@@ -18,6 +19,9 @@ export interface IdentityOptions {
   readonly transactionTimeoutMs: number
 }
 
+/** An epoch this close to its maximum may have been exhausted by aborts and by requests whose responses were lost. */
+const exhaustedEpochMin = producerEpochMax - 10
+
 export class TransactionalIdentity {
   readonly #cluster: ClusterView
   readonly #options: IdentityOptions
@@ -27,7 +31,7 @@ export class TransactionalIdentity {
   /** The coordinator may have raised the epoch, or may still have a transaction open in it. */
   #isStale = false
   /** Kept here as well, because the coordinator forgets a transactional ID when it expires. */
-  #fenced: Rejection | undefined
+  #fenced: (() => SluiceError) | undefined
 
   constructor(cluster: ClusterView, { transactionalId, transactionTimeoutMs }: IdentityOptions) {
     this.#cluster = cluster
@@ -41,15 +45,27 @@ export class TransactionalIdentity {
   /** The identity for the next transaction. Rejects with `PRODUCER_FENCED` if a newer instance has the transactional ID. */
   async acquire(deadline: Deadline): Promise<TransactionIdentity> {
     const { transactionalId } = this.#options
-    if (this.#fenced !== undefined) throw errorOfRejection(this.#fenced)
+    if (this.#fenced !== undefined) throw this.#fenced()
     if (this.#current !== undefined && !this.#isStale) return { transactionalId, ...this.#current }
     try {
       const outcome = await this.#init(deadline)
-      if (!outcome.ok && outcome.code === 'PRODUCER_FENCED') this.#fenced = outcome
+      if (!outcome.ok && outcome.code === 'PRODUCER_FENCED')
+        this.#fenced = () => errorOfRejection(outcome)
+      if (outcome.ok && this.#hadExpired(outcome.value)) {
+        this.#fenced = () => expiredError(transactionalId)
+        throw this.#fenced()
+      }
       return { transactionalId, ...this.#adopt(outcome) }
     } catch (cause) {
       throw await withMissingPermissions(this.#cluster, cause, { transactionalId }, deadline.signal)
     }
+  }
+
+  /** Takes a new epoch between two transactions, so that the transactional ID does not expire. */
+  async renew(deadline: Deadline): Promise<void> {
+    if (this.#current === undefined) return
+    this.#isStale = true
+    await this.acquire(deadline)
   }
 
   /** Commits or aborts the transaction, and takes the epoch of the next one. */
@@ -70,7 +86,7 @@ export class TransactionalIdentity {
    */
   async recoverFrom(rejection: SluiceError, deadline: Deadline): Promise<SluiceError> {
     await this.acquire(deadline).catch(() => undefined) // the next transaction tries again
-    if (this.#fenced !== undefined) return errorOfRejection(this.#fenced)
+    if (this.#fenced !== undefined) return this.#fenced()
     return new SluiceError(rejection.code, rejection.message, { isRetriable: true })
   }
 
@@ -89,6 +105,16 @@ export class TransactionalIdentity {
     return init({ ...current, producerEpoch: current.producerEpoch + 1 })
   }
 
+  /** A coordinator that still knows the producer replaces its ID only when its epochs are exhausted. */
+  #hadExpired({ producerId }: ProducerIdentity): boolean {
+    const current = this.#current
+    return (
+      current !== undefined &&
+      current.producerId !== producerId &&
+      current.producerEpoch < exhaustedEpochMin
+    )
+  }
+
   #adopt(outcome: Outcome<ProducerIdentity>): ProducerIdentity {
     if (!outcome.ok) throw errorOfRejection(outcome)
     this.#current = outcome.value
@@ -97,13 +123,31 @@ export class TransactionalIdentity {
   }
 }
 
+function expiredError(transactionalId: string): SluiceError {
+  const cause = new SluiceError(
+    'INVALID_PRODUCER_ID_MAPPING',
+    'the coordinator no longer knows this producer',
+  )
+  const message = `the transactional ID “${transactionalId}” has expired (transactional.id.expiration.ms), and a newer instance may have had it: close this producer, and create a new one if this instance should take over`
+  return new SluiceError('PRODUCER_FENCED', message, { cause })
+}
+
+/** Whether a producer is fenced only because its transactional ID has expired. */
+export function isFencedByExpiry(error: unknown): boolean {
+  return (
+    isFencedPermanently(error) &&
+    isEpochRejected(error.cause) &&
+    error.cause.code === 'INVALID_PRODUCER_ID_MAPPING'
+  )
+}
+
 /** Whether the coordinator does not accept the producer's ID or epoch. */
 export function isEpochRejected(error: unknown): error is SluiceError {
   if (!(error instanceof SluiceError)) return false
   return error.code === 'PRODUCER_FENCED' || error.code === 'INVALID_PRODUCER_ID_MAPPING'
 }
 
-/** Whether this error of a transaction says that a newer instance has the transactional ID. */
+/** Whether this error of a transaction says that a newer instance has the transactional ID, or may have had it. */
 export function isFencedPermanently(error: unknown): error is SluiceError {
   return error instanceof SluiceError && error.code === 'PRODUCER_FENCED' && !error.isRetriable
 }

@@ -7,7 +7,10 @@ import { type Producer } from '../../client/producer/producer.ts'
 import { type ProducerRecord } from '../../client/records.ts'
 import { type BytesTopic } from '../../client/topic-handle.ts'
 import { type OffsetSource, type Transaction } from '../../client/producer/transaction.ts'
-import { isFencedPermanently } from '../../client/producer/transactional-identity.ts'
+import {
+  isFencedByExpiry,
+  isFencedPermanently,
+} from '../../client/producer/transactional-identity.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 
 /** Thrown when a transaction did not or cannot commit. The tasks' stores then hold changes that must be discarded. */
@@ -26,11 +29,13 @@ interface OpenTransaction {
 /** Writes records in consecutive transactions, each begun by its first write. */
 export class TransactionalWriter {
   readonly isAtomic = true
-  readonly #producer: Producer
+  readonly #newProducer: () => Producer
+  #producer: Producer
   #open: OpenTransaction | undefined
 
-  constructor(producer: Producer) {
-    this.#producer = producer
+  constructor(newProducer: () => Producer) {
+    this.#newProducer = newProducer
+    this.#producer = newProducer()
   }
 
   /** True if records were written since the last commit. */
@@ -86,9 +91,12 @@ export class TransactionalWriter {
     } catch (cause) {
       const transaction = this.#open?.transaction
       await this.abort()
-      // Restoring the tasks cannot help a permanently fenced producer, which will never commit again.
       const failure = transaction?.interruption ?? cause
-      if (isFencedPermanently(failure)) throw failure
+      if (isFencedByExpiry(failure)) {
+        // The transactional ID contains this thread's member ID, so there can be no newer instance.
+        await this.#producer.close()
+        this.#producer = this.#newProducer()
+      } else if (isFencedPermanently(failure)) throw failure // restoring the tasks cannot help
       throw new TransactionUndone('a transaction did not commit', { cause })
     }
   }

@@ -150,7 +150,7 @@ export class StreamThread {
         transactionalId,
         transactionTimeoutMs: timeoutMs,
       }
-      this.#transactions = new TransactionalWriter(client.producer(requestOptions))
+      this.#transactions = new TransactionalWriter(() => client.producer(requestOptions))
       this.#collector = new RecordCollector(this.#transactions, client.admin)
     } else {
       const { writePermit: guard } = this.#group

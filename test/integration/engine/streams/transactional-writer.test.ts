@@ -21,7 +21,7 @@ test.each(['offsets', 'records'])(
     await client.producer().send('in', { value: 'v' })
     const consumer = client.consumer({ group: 'g', from: 'earliest' })
     for await (const record of consumer.subscribe('in')) if (record.offset === 0) break
-    const writer = new TransactionalWriter(client.producer({ transactionalId: 'x' }))
+    const writer = new TransactionalWriter(() => client.producer({ transactionalId: 'x' }))
     const write = async (): Promise<void> =>
       writer.sendMany(topic('out'), [{ value: new Uint8Array(1) }])
     isRejected = true

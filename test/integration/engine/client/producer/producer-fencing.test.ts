@@ -1,4 +1,4 @@
-/** A producer that a newer instance has fenced stays fenced. Every other interruption is recoverable. */
+/** A producer that a newer instance has fenced stays fenced, also when its ID expires. Every other interruption is recoverable. */
 import { describe, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
@@ -90,6 +90,7 @@ const cases: readonly { at: 'idle' | 'produce' | 'end-transaction'; steps: reado
   { at: 'end-transaction', steps: ['operator abort', 'newer instance'] },
   { at: 'idle', steps: ['expiry'] },
   { at: 'idle', steps: ['expiry', 'newer instance'] },
+  { at: 'idle', steps: ['newer instance', 'expiry'] },
   { at: 'end-transaction', steps: ['lost responses'] },
   { at: 'end-transaction', steps: ['operator abort', 'lost responses'] },
   { at: 'end-transaction', steps: ['newer instance', 'lost responses'] },
@@ -108,8 +109,14 @@ async function startWithTopics(brokers: number): Promise<TestCluster> {
   return cluster
 }
 
-describe.each(Object.entries(copiers))('%s', (_name, copy) => {
-  test.each(cases)('$steps, at $at', async ({ at, steps }) => {
+describe.each(Object.entries(copiers))('%s', (name, copy) => {
+  // A Streams thread has a unique ID, so it takes an expired one back.
+  const isStreams = name === 'Streams'
+  const applicable = cases.filter(
+    ({ steps }) => !isStreams || steps.join() !== 'newer instance,expiry',
+  )
+
+  test.each(applicable)('$steps, at $at', async ({ at, steps }) => {
     await using cluster = await startWithTopics(steps.includes('failover') ? 3 : 1)
     await using client = cluster.client()
     const { transactions } = client.admin
@@ -135,6 +142,7 @@ describe.each(Object.entries(copiers))('%s', (_name, copy) => {
       expiry: async () => {
         await cluster.advance(expirationMs + 2000)
         expect(await transactions.list()).toEqual([])
+        successor = undefined
       },
       failover: async () => cluster.kill(await cluster.leaderOf('__transaction_state', 0)),
       'lost responses': () => (loseUntilMs = cluster.nowMs() + 2.5 * transactionTimeoutMs),
@@ -175,7 +183,7 @@ describe.each(Object.entries(copiers))('%s', (_name, copy) => {
     await send('second')
     await cluster.waitUntil(() => phase === 'after' && cluster.nowMs() >= loseUntilMs)
     await send('third')
-    const isFenced = steps.includes('newer instance')
+    const isFenced = steps.includes('newer instance') || (steps.includes('expiry') && !isStreams)
     await cluster.waitUntil(() => errors.length > 0 || seen.includes('third'))
     if (isFenced) {
       await cluster.advance(3000) // the zombie retries
@@ -184,12 +192,33 @@ describe.each(Object.entries(copiers))('%s', (_name, copy) => {
     stop.abort()
     await Promise.all([copying, reader.close(), reading])
     expect(await valuesOf(client, output.name)).toEqual(
-      isFenced ? ['first', 'successor', 'successor'] : ['first', 'second', 'third'],
+      isFenced
+        ? ['first', ...(steps.includes('newer instance') ? ['successor'] : []), 'successor']
+        : ['first', 'second', 'third'],
     )
     expect([...new Set(errors.map(({ code }) => code))]).toEqual(
       isFenced ? ['PRODUCER_FENCED'] : [],
     )
   })
+})
+
+test('with the default expiry, an idle producer keeps its ID for weeks, and the one that it replaced stays fenced', async () => {
+  await using cluster = await startCluster(1)
+  const client = cluster.client()
+  await client.admin.createTopic(output.name, { partitions: 1, config: { 'retention.ms': '-1' } })
+  const [old, successor] = [client.producer(options), client.producer(options)]
+  const write = async (producer: typeof old, value: string) =>
+    producer.transaction(async (tx) => tx.send(output, { key: 'k', value }))
+  await write(old, 'old')
+  await write(successor, 'new')
+  await cluster.advance(15 * 86_400_000)
+  for (const _ of [1, 2])
+    await expect(write(old, 'zombie')).rejects.toMatchObject({
+      code: 'PRODUCER_FENCED',
+      isRetriable: false,
+    })
+  await write(successor, 'newer')
+  expect(await valuesOf(client, output.name)).toEqual(['old', 'new', 'newer'])
 })
 
 test('an operator’s abort does not count as a failed attempt of the record', async () => {
