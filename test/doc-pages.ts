@@ -14,6 +14,7 @@ export const programPages = [
   'docs/guides/repeating-jobs.md',
   'docs/guides/tracing.md',
   'docs/guides/transactions.md',
+  'docs/guides/zod.md',
 ]
 
 /** Each block is a Vitest file, run by `integration/app/testkit/doc-examples.test.ts`. */

@@ -2,6 +2,7 @@
  * Defensive deep copies, so that a user function can mutate its arguments without corrupting stored state. A copy costs
  * about a tenth as much as parsing the object from JSON.
  */
+import { builtinNameOf, isBytes, isPlainObject } from './builtin-types.ts'
 import { isReadOnlySerde, type Serde } from './serde.ts'
 
 /**
@@ -9,7 +10,6 @@ import { isReadOnlySerde, type Serde } from './serde.ts'
  */
 const depthMax = 100
 const tooDeep = new RangeError('the object is nested too deeply')
-const objectPrototype = Object.prototype
 /** Counts the class instances that were shared instead of copied. */
 let uncopiedCount = 0
 
@@ -93,7 +93,7 @@ function copyObject(value: object, depth: number, seen: Map<object, object> | un
     }
     return copy
   }
-  if (!isPlain(value)) return copyInstance(value, depth, seen)
+  if (!isPlainObject(value)) return copyInstance(value, depth, seen)
   const fields = value as Readonly<Record<string, unknown>>
   const copy = { ...fields }
   seen?.set(value, copy)
@@ -104,26 +104,22 @@ function copyObject(value: object, depth: number, seen: Map<object, object> | un
   return copy
 }
 
-/** Returns true for plain objects, including those from another realm, such as a test runner's. */
-function isPlain(value: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === objectPrototype || prototype === null) return true
-  return Object.getPrototypeOf(prototype) === null
-}
-
 function copyInstance(value: object, depth: number, seen: Map<object, object> | undefined): object {
   const copyItem = (item: unknown): unknown =>
     typeof item === 'object' && item !== null ? copyObject(item, depth + 1, seen) : item
   const prototype: unknown = Object.getPrototypeOf(value)
-  if (value instanceof Uint8Array) {
+  if (isBytes(value)) {
     const copy = copyOfBytes(value)
     if (prototype !== Uint8Array.prototype) Object.setPrototypeOf(copy, prototype as object) // Keeps a `Buffer` a `Buffer`.
     return copy
   }
-  if (value instanceof Float64Array) return value.slice()
-  if (prototype === Date.prototype) return new Date(value as Date)
-  if (prototype === Set.prototype) return new Set(Array.from(value as Set<unknown>, copyItem))
-  if (prototype === Map.prototype) {
+  const name = builtinNameOf(value)
+  if (name === 'Float64Array') return (value as Float64Array).slice()
+  // A subclass is one step further from `Object.prototype`, and only it knows how to copy itself.
+  const builtin = isPlainObject(prototype as object) ? name : undefined
+  if (builtin === 'Date') return new Date(value as Date)
+  if (builtin === 'Set') return new Set(Array.from(value as Set<unknown>, copyItem))
+  if (builtin === 'Map') {
     const entries = Array.from(value as Map<unknown, unknown>, ([key, item]) => {
       return [copyItem(key), copyItem(item)] as const
     })

@@ -1,18 +1,13 @@
 /** Reads and writes a trace context in record headers, with the application's global propagator. */
 import { type Context, propagation, ROOT_CONTEXT, type TextMapGetter } from '@opentelemetry/api'
 import { type RecordHeader } from '../../core/record/batch-writer.ts'
+import { headerText } from '../../engine/client/header-text.ts'
 
-// Any producer can write a header, and `TextDecoder` tolerates invalid UTF-8.
-const decoder = new TextDecoder()
 const encoder = new TextEncoder()
 
-/** If a name repeats, the last header applies, as in Kafka's `Headers.lastHeader`. */
 const getter: TextMapGetter<readonly RecordHeader[]> = {
   keys: (headers) => headers.map(({ name }) => name),
-  get: (headers, key) => {
-    const value = headers.findLast(({ name }) => name === key)?.value
-    return value && decoder.decode(value)
-  },
+  get: (headers, key) => headerText({ headers }, key),
 }
 
 /**

@@ -14,6 +14,7 @@ import {
   trace,
   type Tracer,
 } from '@opentelemetry/api'
+import { isError } from '../../base/builtin-types.ts'
 import { reasonOf } from '../../engine/client/handler/dead-letter.ts'
 import { type Operation, type OperationTarget, type Span } from '../../engine/ports/tracer.ts'
 import { contextOf, headersOf } from './propagation.ts'
@@ -58,7 +59,7 @@ export function startSpan(
     end,
     fail: (error, result) => {
       const message = reasonOf(error)
-      span.recordException(error instanceof Error ? error : message)
+      span.recordException(isError(error) ? error : message)
       span.setAttribute('error.type', errorTypeOf(error))
       span.setStatus({ code: SpanStatusCode.ERROR, message })
       end(result)
@@ -116,6 +117,6 @@ function targetAttributes(target: OperationTarget): Attributes {
 
 /** `error.type` must have few distinct values: an error's code, or else its class. */
 function errorTypeOf(error: unknown): string {
-  if (!(error instanceof Error)) return '_OTHER'
+  if (!isError(error)) return '_OTHER'
   return 'code' in error && typeof error.code === 'string' ? error.code : error.name
 }

@@ -2,6 +2,7 @@
  * The public `Client` class. It wires the host's ports (gRPC, clock, compression codecs) into `ClusterClient`. All
  * behavior lives in `engine/client`, so that the simulator runs the same code.
  */
+import { parseAddresses } from '../../core/client/address.ts'
 import { clientDefaults } from '../../core/config/client-defaults.ts'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { asyncCallOrigins } from '../../edge/system/async-call-origins.ts'
@@ -34,6 +35,7 @@ import { type Queue } from '../../engine/client/queue/queue.ts'
 import { type CallOptions, type ProducerOptions } from '../../engine/client/records.ts'
 import { type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
 import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
+import { optionVariables } from '../config/client-variables.ts'
 import { callerTlsOf, type TlsOptions } from './client-tls.ts'
 import { streamsPorts } from './streams-ports.ts'
 
@@ -95,7 +97,8 @@ export class Client {
   constructor(options: SdkClientOptions = {}, ports?: Omit<ClientPorts, 'telemetry'>) {
     useNativeCrc32c()
     checkIsObject(options, "{ bootstrap: '127.0.0.1:7092' }")
-    const { logger, tls, sasl, forceGarbageCollection = true, ...clientOptions } = options
+    const { logger, tls, sasl, forceGarbageCollection = true, ...given } = options
+    const clientOptions = withBootstrapVariable(given)
     if (typeof (forceGarbageCollection as unknown) !== 'boolean') {
       const message = `forceGarbageCollection must be true or false, not a value of type ${typeof forceGarbageCollection}`
       throw new SluiceError('INVALID_ARGUMENT', message)
@@ -177,6 +180,16 @@ export class Client {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
   }
+}
+
+/** Applies `SLUICE_BOOTSTRAP` if there is no `bootstrap` option. An empty variable counts as unset. */
+function withBootstrapVariable(options: ClientOptions): ClientOptions {
+  if (options.bootstrap !== undefined) return options
+  const bootstrap = process.env[optionVariables.bootstrap] ?? ''
+  if (bootstrap === '') return options
+  const parsed = parseAddresses(bootstrap)
+  if (parsed.ok) return { ...options, bootstrap }
+  throw new SluiceError('INVALID_ARGUMENT', `${optionVariables.bootstrap}: ${parsed.message}`)
 }
 
 function hostPorts(

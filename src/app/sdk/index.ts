@@ -150,7 +150,8 @@ export { type ScheduledBacklog } from '../../engine/client/admin/scheduled-backl
 export { type Transaction } from '../../engine/client/producer/transaction.ts'
 export { type TransactionAdmin } from '../../engine/client/admin/transaction-admin.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'
-export { type StandardSchema } from '../../engine/client/serde.ts'
+export { type StandardSchema } from '../../engine/client/validated-json.ts'
+export { headerText } from '../../engine/client/header-text.ts'
 export {
   type AvroOptions,
   type JsonSchemaOptions,

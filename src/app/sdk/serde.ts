@@ -4,12 +4,13 @@
  */
 import { markReadOnly, type Serde } from '../../base/serde.ts'
 import { avroCodec } from '../../edge/schema/avro-codec.ts'
-import { jsonCodec } from '../../edge/schema/json-codec.ts'
-import { jsonSchemaCodec } from '../../edge/schema/json-schema-codec.ts'
+import { jsonSchemaCodec, validatorCodec } from '../../edge/schema/json-schema-codec.ts'
 import { generatedCodec, textCodec } from '../../edge/schema/protobuf-codec.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
+import { checkedJson } from '../../engine/client/json-text.ts'
 import { type RegistryOptions, schemaSerde } from '../../engine/client/schemas/schema-serde.ts'
-import { checkedJsonText, serde as plain, type StandardSchema } from '../../engine/client/serde.ts'
+import { serde as plain } from '../../engine/client/serde.ts'
+import { type StandardSchema, validatedJsonText } from '../../engine/client/validated-json.ts'
 import { type SchemaCodec } from '../../engine/ports/schema-codec.ts'
 import { type AvroValue, type JsonSchemaValue } from './schema-types.ts'
 
@@ -140,13 +141,12 @@ function json<T>(schema?: object, options: Partial<JsonSchemaOptions> = {}): Ser
     if (!isValidator)
       return jsonSchemaCodec<T>(JSON.stringify(schema), options, {
         deserialize: plain.json<T>().deserialize,
-        checkedText: (value) => checkedJsonText(value, undefined),
+        checkedJson,
       })
-    const write = (value: T): string => checkedJsonText(value, validator)
-    return jsonCodec(
-      { text: jsonSchemaOf(validator), imports: [] },
-      { write, read: plain.json(validator).deserialize },
-    )
+    return validatorCodec(jsonSchemaOf(validator), {
+      write: (value) => validatedJsonText(validator, value),
+      read: plain.json(validator).deserialize,
+    })
   }
   return registered('json', createCodec, {
     options,
@@ -222,6 +222,9 @@ export const serde = {
    * result: a `Date` as a string, a `Buffer` as `{ type: 'Buffer', data: [1, 2] }`. Integers beyond 2^53 are rounded
    * when read, so encode them as strings. Equal keys map to the same partition only if their fields are in the same
    * order.
+   *
+   * With a validator, the record holds its output: stripped fields are not written, and defaults are. A value that the
+   * validator would reject or change when it is read back, such as a `Date` for `z.date()`, is rejected with its path.
    *
    * `serde.json(schema, { registry: true })` registers the schema and prefixes each value with the schema ID. `schema`
    * must then be a JSON Schema, or a validator that can export one, such as Zod. With a JSON Schema, an integer that

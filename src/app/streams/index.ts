@@ -56,7 +56,7 @@ export {
 export { OperatorError, TopologyError } from '../../core/topology/topology-error.ts'
 export { type Topology } from '../../core/topology/topology.ts'
 export { type Serde, type Windowed } from '../../base/serde.ts'
-export { type StandardSchema } from '../../engine/client/serde.ts'
+export { type StandardSchema } from '../../engine/client/validated-json.ts'
 export { serde } from '../sdk/serde.ts'
 export { topic, type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
 export { type ModuleUrl, StreamsApp } from '../../engine/streams/streams-app.ts'

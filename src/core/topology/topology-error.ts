@@ -2,6 +2,7 @@
  * The errors that topology authors see, and the checks on user functions that throw them. `TopologyError` reports an
  * invalid topology. `OperatorError` names the operator that failed on a record.
  */
+import { isError, isPromise } from '../../base/builtin-types.ts'
 
 /** The topology is invalid. The message names the operator and says how to fix it. */
 export class TopologyError extends Error {
@@ -27,7 +28,7 @@ export class OperatorError extends Error {
   readonly phase: 'read' | 'process' | 'write'
 
   constructor(operator: string, phase: 'read' | 'process' | 'write', cause: unknown) {
-    const causeMessage = cause instanceof Error ? cause.message : String(cause)
+    const causeMessage = isError(cause) ? cause.message : String(cause)
     super(`${operator} could not ${phase} a record: ${causeMessage}`, { cause })
     this.operator = operator
     this.phase = phase
@@ -50,7 +51,7 @@ export function toOperatorError(
 
 /** Returns the result of a user function. Throws if it is a promise, because operators never await. */
 export function requireSync<T>(result: T): T {
-  if (result instanceof Promise) {
+  if (isPromise(result)) {
     result.catch(() => undefined) // avoids an unhandled rejection
     throw new TypeError(
       'its function returned a promise, but operators are synchronous: do asynchronous lookups in a consumer, then stream the result',

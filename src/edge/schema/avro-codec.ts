@@ -2,6 +2,7 @@
  * The Avro codec of the SDK. It runs the encoder and decoder of `core/schema/avro`, which the CLI and the console also
  * use, on JavaScript values (`avro-values.ts`).
  */
+import { isDate } from '../../base/builtin-types.ts'
 import {
   AvroInput,
   AvroOutput,
@@ -119,7 +120,7 @@ function readerOf(
 function describe({ path, value, type, problem }: AvroMismatch, options: AvroValueOptions): string {
   const isLogical = type.logical !== undefined && options.logicalTypes
   const hint =
-    type.logical !== undefined && !isLogical && (typeof value === 'string' || value instanceof Date)
+    type.logical !== undefined && !isLogical && (typeof value === 'string' || isDate(value))
       ? `: to write a ${type.logical.kind} in this form, use serde.avro(schema, { logicalTypes: true })`
       : ''
   const expected = isLogical

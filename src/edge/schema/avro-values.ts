@@ -5,6 +5,7 @@
  * The code for a record is generated, which makes property access several times as fast. A name enters that code only
  * as a JSON string literal.
  */
+import { isBytes, isDate } from '../../base/builtin-types.ts'
 import { type AvroOutput } from '../../core/schema/avro/binary.ts'
 import { type Decoder, type DecoderModel, type FieldStep } from '../../core/schema/avro/decoder.ts'
 import {
@@ -83,7 +84,7 @@ function kindOfValue(value: unknown): string {
   if (typeof value !== 'object') return typeof value
   if (value === null) return 'null'
   if (Array.isArray(value)) return 'array'
-  return value instanceof Uint8Array ? 'bytes' : value instanceof Date ? 'date' : 'object'
+  return isBytes(value) ? 'bytes' : isDate(value) ? 'date' : 'object'
 }
 
 function isWrapped({ branches }: AvroUnion, options: AvroValueOptions): boolean {
@@ -95,9 +96,9 @@ function scalarEncoder(type: AvroType, encodeDatum: Encoder, options: AvroValueO
   if (options.logicalTypes && type.logical !== undefined) {
     const isInstant = type.logical.kind === 'timestamp'
     return (value, output) => {
-      const isDate = isInstant && value instanceof Date && !Number.isNaN(value.getTime())
-      if (isDate && kind === 'date') return encodeDatum(value.getTime(), output)
-      const text = isDate ? value.toISOString() : value
+      const isValidDate = isInstant && isDate(value) && !Number.isNaN(value.getTime())
+      if (isValidDate && kind === 'date') return encodeDatum(value.getTime(), output)
+      const text = isValidDate ? value.toISOString() : value
       const datum = typeof text === 'string' ? logicalDatum(type, text) : undefined
       if (datum === undefined) return mismatchAt(value, type)
       const mismatch = encodeDatum(datum, output)

@@ -1,4 +1,7 @@
-/** The codec for a JSON Schema that the application passes itself. It validates values in both directions. */
+/**
+ * The codecs for a JSON Schema that the application passes itself, and for one that its validator exports. Both write
+ * only JSON that conforms to the schema.
+ */
 import { textOf } from '../../base/bytes.ts'
 import { type Serde } from '../../base/serde.ts'
 import { isList, isObject, type Json, JsonNumber, parseJson } from '../../core/schema/json-value.ts'
@@ -10,7 +13,7 @@ import { formatMismatch, type Mismatch, prefixPath } from './mismatch.ts'
 /** How the SDK reads and writes JSON without a schema. Both functions throw for what JSON cannot represent. */
 interface PlainJson<T> {
   readonly deserialize: Serde<T>['deserialize']
-  readonly checkedText: (value: T) => string
+  readonly checkedJson: (value: T) => { readonly text: string; readonly isVerbatim: boolean }
 }
 
 /** Throws if the schema is invalid. */
@@ -20,7 +23,7 @@ export function jsonSchemaCodec<T>(
     readonly imports?: Readonly<Record<string, object>>
     readonly largeIntegers?: 'reject' | 'round'
   },
-  { deserialize, checkedText }: PlainJson<T>,
+  { deserialize, checkedJson }: PlainJson<T>,
 ): SchemaCodec<T> {
   const imports = Object.entries(options.imports ?? {}).map(([name, one]) => ({
     name,
@@ -41,10 +44,40 @@ export function jsonSchemaCodec<T>(
     // Many schemas have a default that they do not allow. That must not make a valid record unreadable.
     return isValid(value, fill) ? value : checked(deserialize(bytes))
   }
-  return jsonCodec(fileOf(text, imports), {
-    write: (value) => quickJsonText(checked(value), checkedText),
-    read,
-  })
+  // A property whose value is undefined counts for this keyword, but is not written.
+  const countsProperties = [{ text }, ...imports].some((one) =>
+    one.text.includes('"minProperties"'),
+  )
+  const write = (value: T): string => {
+    const json = checkedJson(checked(value))
+    // A `Date` is an object to the schema, but a string in the record.
+    if (!json.isVerbatim || countsProperties) requireConforming(json.text, check)
+    return json.text
+  }
+  return jsonCodec(fileOf(text, imports), { write, read })
+}
+
+/**
+ * The codec for a validator that has exported the schema `text`. An export can be stricter than its validator, as when
+ * it drops the flags of a regular expression. Reads use only the validator.
+ */
+export function validatorCodec<T>(
+  text: string,
+  { write, read }: Parameters<typeof jsonCodec<T>>[1],
+): SchemaCodec<T> {
+  let check: ReturnType<typeof jsonValidator> | undefined
+  const writeConforming = (value: T): string => {
+    const json = write(value)
+    requireConforming(json, (check ??= jsonValidator(text, {})))
+    return json
+  }
+  return jsonCodec({ text, imports: [] }, { write: writeConforming, read })
+}
+
+function requireConforming(json: string, check: (value: unknown) => string | undefined): void {
+  const violation = check(JSON.parse(json))
+  if (violation !== undefined)
+    throw new Error(`its JSON does not match the registered schema: ${violation}`)
 }
 
 function isValid(value: unknown, check: (value: unknown) => string | undefined): boolean {
@@ -106,19 +139,4 @@ function roundedIn(json: Json): Mismatch | undefined {
     if (mismatch !== undefined) return mismatch
   }
   return undefined
-}
-
-/**
- * Stringifies a value that matches its schema. Checking every nested value for what JSON cannot represent adds a third
- * to the cost of a record, so the check runs only if the output hints at a loss: `NaN` becomes `null`, a `Set` becomes
- * `{}`, and bytes become `{"0":…}`.
- */
-function quickJsonText<T>(value: T, checkedText: PlainJson<T>['checkedText']): string {
-  try {
-    const text = JSON.stringify(value)
-    if (!text.includes('null') && !text.includes('{}') && !text.includes('0":')) return text
-  } catch {
-    // The full check below reports the reason.
-  }
-  return checkedText(value)
 }

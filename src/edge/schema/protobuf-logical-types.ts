@@ -3,6 +3,7 @@
  * exact. A message that its text could not express, such as a date without a year, has no text and stays an object.
  */
 import type { DescField, DescMessage } from '@bufbuild/protobuf'
+import { isBytes, isDate } from '../../base/builtin-types.ts'
 import {
   digitCountMax,
   formatDecimal,
@@ -98,7 +99,7 @@ const digitsOf = (unscaled: bigint): number => String(unscaled).replace('-', '')
 const decimal: LogicalType = {
   expected: 'a decimal, such as "40.58"',
   format: ({ value, precision, scale }) => {
-    if (!(value instanceof Uint8Array) || value.length > digitCountMax / 10) return undefined
+    if (!isBytes(value) || value.length > digitCountMax / 10) return undefined
     if (typeof scale !== 'number' || Math.abs(scale) > digitCountMax / 10) return undefined
     const unscaled = value.length === 0 ? 0n : unscaledOf(value)
     // Confluent's readers round to the precision, so such a message has no single value.
@@ -133,7 +134,7 @@ export function withLogicalTexts(message: DescMessage, value: unknown): unknown 
 export function withoutLogicalTexts(message: DescMessage, value: unknown): unknown {
   const convert: Conversion['convert'] = (type, one, path) => {
     if (isRecordLike(one)) return one
-    const text = one instanceof Date && type === timestamp ? one.toJSON() : one
+    const text = isDate(one) && type === timestamp ? one.toJSON() : one
     const fields = typeof text === 'string' ? type.parse(text) : undefined
     if (fields === undefined)
       throw new Error(formatMismatch({ ...mismatchOf(one, type.expected), path }))

@@ -3,6 +3,7 @@
  * types, which a serde created from .proto text does not have.
  */
 import type { DescField, DescMessage, DescOneof } from '@bufbuild/protobuf'
+import { isBytes } from '../../base/builtin-types.ts'
 import { scalarNames } from '../../core/schema/protobuf/file.ts'
 import {
   prefixPath,
@@ -90,7 +91,7 @@ function itemMismatch(
 function fitsScalar(name: string, value: unknown): boolean {
   if (name === 'string') return typeof value === 'string'
   if (name === 'bool') return typeof value === 'boolean'
-  if (name === 'bytes') return value instanceof Uint8Array
+  if (name === 'bytes') return isBytes(value)
   if (!name.endsWith('64')) return typeof value === 'number'
   return typeof value === 'bigint' || typeof value === 'string' || Number.isSafeInteger(value)
 }

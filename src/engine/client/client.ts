@@ -29,7 +29,10 @@ import { handleOf, topic, type TopicHandle, type TopicSerdes } from './topic-han
 
 /** Connection options of a client. */
 export interface ClientOptions {
-  /** Bootstrap brokers as `host:port`, comma-separated or in an array; IPv6 in brackets. Default `127.0.0.1:7092`. */
+  /**
+   * Bootstrap brokers as `host:port`, comma-separated or in an array; IPv6 in brackets. Default: the environment variable
+   * `SLUICE_BOOTSTRAP`, or else `127.0.0.1:7092`.
+   */
   readonly bootstrap?: string | readonly string[]
   /** Client ID, shown in broker logs. Default `sluice`. */
   readonly clientId?: string

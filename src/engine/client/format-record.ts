@@ -2,6 +2,7 @@
  * Formats records for `console.log`, debuggers and error messages. Valid UTF-8 is shown as text, and a field that
  * cannot be decoded shows its error instead of throwing.
  */
+import { isBytes } from '../../base/builtin-types.ts'
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
 
 /** Node.js calls the method with this name to print an object. Other runtimes ignore it. */
@@ -38,7 +39,7 @@ export function formatObject(
 function readable(read: () => unknown): unknown {
   try {
     const value = read()
-    const text = value instanceof Uint8Array ? formatText(value) : undefined
+    const text = isBytes(value) ? formatText(value) : undefined
     return text === undefined ? value : unquoted(`bytes ${text}`)
   } catch (cause) {
     return unquoted(`<${cause instanceof Error ? cause.message : String(cause)}>`)

@@ -3,11 +3,30 @@
  * `{}` and `NaN` as `null`, so consumers would read a different value. Objects with a `toJSON` method, such as dates,
  * define their own encoding.
  */
+import { builtinNameOf, isDate, isError } from '../../base/builtin-types.ts'
+import { SluiceError } from './errors.ts'
+
+/** Serializes a value as JSON. Throws `SERIALIZATION_FAILED` if JSON cannot represent it. */
+export function checkedJsonText(value: unknown): string {
+  return checkedJson(value).text
+}
+
+/** Like `checkedJsonText`. `isVerbatim` is false if parsing the text may give another value, as for a `Date`. */
+export function checkedJson(value: unknown): WrittenJson {
+  if (value === undefined)
+    throw new SluiceError('SERIALIZATION_FAILED', 'undefined is not JSON: use serde.nullable(…)')
+  const written = jsonTextOf(value)
+  if ('text' in written) return written
+  throw new SluiceError('SERIALIZATION_FAILED', written.rejection)
+}
+
+interface WrittenJson {
+  readonly text: string
+  readonly isVerbatim: boolean
+}
 
 /** Returns the JSON text, or an error message such as `items[2].tags is a Set, which JSON cannot represent`. */
-export function jsonTextOf(
-  value: unknown,
-): { readonly text: string } | { readonly rejection: string } {
+function jsonTextOf(value: unknown): WrittenJson | { readonly rejection: string } {
   let text: unknown // undefined for a function or for undefined, despite the declared return type
   let cause: unknown
   try {
@@ -15,14 +34,14 @@ export function jsonTextOf(
   } catch (thrown) {
     cause = thrown
   }
-  if (typeof text === 'string' && isPlain(value)) return { text }
+  if (typeof text === 'string' && isPlain(value)) return { text, isVerbatim: true }
   const invalid = findInvalidValue(value, 0)
   if (invalid !== undefined) {
     const path = invalid.path.replace(/^\./, '')
     const rejection = `${path === '' ? 'the value' : path} is ${invalid.what}, which JSON cannot represent`
     return { rejection }
   }
-  if (typeof text === 'string') return { text }
+  if (typeof text === 'string') return { text, isVerbatim: false }
   const why = cause instanceof Error ? cause.message.replace(/\n[^]*/, '') : 'it is undefined'
   return { rejection: `the value cannot be written as JSON: ${why}` }
 }
@@ -61,8 +80,7 @@ function findInvalidValue(value: unknown, depth: number): InvalidValue | undefin
   if (typeof value === 'function') return { path: '', what: 'a function' }
   if (typeof value !== 'object')
     return { path: '', what: typeof value === 'undefined' ? 'undefined' : `a ${typeof value}` }
-  if (value instanceof Date && Number.isNaN(value.getTime()))
-    return { path: '', what: 'an invalid Date' }
+  if (isDate(value) && Number.isNaN(value.getTime())) return { path: '', what: 'an invalid Date' }
   if (depth > depthMax || ('toJSON' in value && typeof value.toJSON === 'function'))
     return undefined
   if (Array.isArray(value)) return findInvalidItem(value, depth)
@@ -88,10 +106,10 @@ function findInvalidItem(list: readonly unknown[], depth: number): InvalidValue 
 
 /** Names the kind of an object whose content is not in its fields. Returns undefined for other objects. */
 function kindOf(value: object): string | undefined {
-  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return 'bytes'
-  if (value instanceof Error) return 'an Error'
-  const kind = [Set, Map, RegExp, WeakMap, WeakSet, Promise].find((each) => value instanceof each)
-  if (kind !== undefined) return `a ${kind.name}`
+  const name = builtinNameOf(value)
+  if (ArrayBuffer.isView(value) || name.endsWith('ArrayBuffer')) return 'bytes'
+  if (isError(value)) return 'an Error'
+  if (['Set', 'Map', 'RegExp', 'WeakMap', 'WeakSet', 'Promise'].includes(name)) return `a ${name}`
   // An iterable class that keeps its items in a field is serialized by its fields, like any other class.
   return isIterable(value) && Object.keys(value).length === 0 ? 'a non-array iterable' : undefined
 }

@@ -1,7 +1,7 @@
 /**
  * The serdes that need no schema registry. A serde is a pair of synchronous functions that convert a key or value to
- * and from bytes. `serde.json` accepts any Standard Schema validator (https://standardschema.dev), and applies it to
- * both writes and reads.
+ * and from bytes. `serde.json` accepts any Standard Schema validator, which `validated-json.ts` applies
+ * to both writes and reads.
  */
 import { textOf, utf8 } from '../../base/bytes.ts'
 import {
@@ -16,18 +16,8 @@ import {
 } from '../../base/serde.ts'
 import { loneSurrogateMessage, isWellFormed } from '../../base/well-formed.ts'
 import { SluiceError } from './errors.ts'
-import { jsonTextOf } from './json-text.ts'
-
-/** The subset of Standard Schema (v1) that the SDK uses. Asynchronous validators are rejected. */
-export interface StandardSchema<T> {
-  /** The properties that the Standard Schema specification defines. */
-  readonly '~standard': {
-    /** Validates a value synchronously. Returns `{ value }` on success or `{ issues }` on failure. */
-    readonly validate: (value: unknown) => unknown
-    /** Used only to infer the value type. Never read at runtime. */
-    readonly types?: { readonly input: unknown; readonly output: T } | undefined
-  }
-}
+import { checkedJsonText } from './json-text.ts'
+import { type StandardSchema, validatedJsonText, validatedValue } from './validated-json.ts'
 
 function present(bytes: Uint8Array | undefined): Uint8Array {
   if (bytes !== undefined) return bytes
@@ -62,23 +52,15 @@ const stringSerde = withFormat('text', markReadOnly(utf8Serde))
 
 function jsonSerde<T>(schema?: StandardSchema<T>): Serde<T> {
   const created = withFormat<T>('JSON', {
-    serialize: (value) => utf8(checkedJsonText(value, schema)),
+    serialize: (value) =>
+      utf8(schema === undefined ? checkedJsonText(value) : validatedJsonText(schema, value)),
     deserialize: (bytes) => {
       const value = decoding(() => parseJson(present(bytes)), 'not JSON')
       // Without a schema the caller vouches for the type, as with JSON.parse itself.
-      return schema === undefined ? (value as T) : checked(schema, value, 'DESERIALIZATION_FAILED')
+      return schema === undefined ? (value as T) : validatedValue(schema, value)
     },
   })
   return schema === undefined ? markReadOnly(created) : created // a validator may modify its input
-}
-
-/**
- * Serializes a value as JSON. Throws `SERIALIZATION_FAILED` if JSON cannot represent it or the validator rejects it.
- */
-export function checkedJsonText<T>(value: T, schema: StandardSchema<T> | undefined): string {
-  const text = encodeJson(value)
-  if (schema !== undefined) checkWritten(schema, value, text)
-  return text
 }
 
 function nullableSerde<T>(inner: Serde<T>): Serde<T | undefined> {
@@ -110,14 +92,6 @@ function parseJson(bytes: Uint8Array): unknown {
   return JSON.parse(text.startsWith('\uFEFF') ? text.slice(1) : text)
 }
 
-function encodeJson(value: unknown): string {
-  if (value === undefined)
-    throw new SluiceError('SERIALIZATION_FAILED', 'undefined is not JSON: use serde.nullable(…)')
-  const written = jsonTextOf(value)
-  if ('text' in written) return written.text
-  throw new SluiceError('SERIALIZATION_FAILED', written.rejection)
-}
-
 function decoding<T>(decode: () => T, what: string): T {
   try {
     return decode()
@@ -125,44 +99,4 @@ function decoding<T>(decode: () => T, what: string): T {
     if (cause instanceof SluiceError) throw cause
     throw new SluiceError('DESERIALIZATION_FAILED', `the record is ${what}`, { cause })
   }
-}
-
-/**
- * A validator may transform strings into dates. It then accepts the serialized form rather than the value, so both are
- * tried.
- */
-function checkWritten<T>(schema: StandardSchema<T>, value: unknown, text: string): void {
-  try {
-    checked(schema, value, 'SERIALIZATION_FAILED')
-  } catch (cause) {
-    try {
-      checked(schema, JSON.parse(text), 'SERIALIZATION_FAILED')
-    } catch {
-      throw cause
-    }
-  }
-}
-
-function checked<T>(
-  schema: StandardSchema<T>,
-  value: unknown,
-  code: 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED',
-): T {
-  const result = schema['~standard'].validate(value)
-  if (typeof result !== 'object' || result === null || 'then' in result) {
-    throw new SluiceError(
-      code,
-      'the validator returned a promise: only synchronous validators are supported',
-    )
-  }
-  if ('issues' in result && Array.isArray(result.issues)) {
-    const issues: readonly unknown[] = result.issues
-    const first = issues[0]
-    const text =
-      typeof first === 'object' && first !== null && 'message' in first ? first.message : ''
-    throw new SluiceError(code, `the validator rejected the value: ${String(text)}`, {
-      cause: result.issues,
-    })
-  }
-  return ('value' in result ? result.value : undefined) as T // decoder: guaranteed by Standard Schema v1
 }

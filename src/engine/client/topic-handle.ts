@@ -2,6 +2,7 @@
  * Topic handles, which pair a topic name with its key and value serdes, and the conversion of topic and partition
  * arguments.
  */
+import { isRegExp } from '../../base/builtin-types.ts'
 import { type PartitionIndex, partitionIndex } from '../../base/id.ts'
 import { type Serde } from '../../base/serde.ts'
 import { SluiceError } from './errors.ts'
@@ -70,12 +71,11 @@ export function handleOf<K, V>(topic: TopicHandle<K, V> | string): TopicHandle<K
   const given = topic as Partial<typeof topic> | null | undefined // untyped callers may pass anything
   if (typeof given?.name === 'string') return topic
   const isObject = typeof given === 'object' && given !== null
-  const what =
-    given instanceof RegExp
-      ? `the pattern ${String(given)}: client.admin.listTopics() lists the available names`
-      : isObject
-        ? `an object with ${Object.keys(given).join(', ')}`
-        : String(given)
+  const what = isRegExp(given)
+    ? `the pattern ${String(given)}: client.admin.listTopics() lists the available names`
+    : isObject
+      ? `an object with ${Object.keys(given).join(', ')}`
+      : String(given)
   const message = `the first argument must be a topic, 'orders' or topic('orders', …), not ${what}`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }

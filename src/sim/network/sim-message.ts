@@ -1,4 +1,5 @@
 /** Copies messages that cross the simulated network, so that sender and receiver never share mutable state. */
+import { isBytes } from '../../base/builtin-types.ts'
 import { Defect } from '../../base/assert.ts'
 
 /**
@@ -14,7 +15,7 @@ function copyOf(value: unknown): unknown {
   if (typeof value === 'function' || typeof value === 'symbol')
     throw new Defect(`a ${typeof value} cannot be sent`)
   if (typeof value !== 'object' || value === null) return value
-  if (value instanceof Uint8Array) return new Uint8Array(value)
+  if (isBytes(value)) return new Uint8Array(value)
   if (Array.isArray(value)) return value.map(copyOf)
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype !== Object.prototype && prototype !== null)

@@ -4,6 +4,7 @@
  *
  * An encoder returns a mismatch instead of throwing it, because a union tries its branches in turn.
  */
+import { isBytes } from '../../../base/builtin-types.ts'
 import { loneSurrogateMessage } from '../../../base/well-formed.ts'
 import { type AvroOutput } from './binary.ts'
 import {
@@ -134,14 +135,13 @@ function datumEncoder(type: AvroType): Encoder {
       }
     case 'bytes':
       return (value, output) => {
-        if (!(value instanceof Uint8Array)) return mismatchAt(value, type)
+        if (!isBytes(value)) return mismatchAt(value, type)
         output.bytes(value)
         return undefined
       }
     case 'fixed':
       return (value, output) => {
-        if (!(value instanceof Uint8Array) || value.length !== type.size)
-          return mismatchAt(value, type)
+        if (!isBytes(value) || value.length !== type.size) return mismatchAt(value, type)
         output.fixed(value)
         return undefined
       }

@@ -2,6 +2,7 @@
  * Recognizes logical types, in Avro's notation and in that of Kafka Connect and Debezium, and converts their values to
  * and from text. A conversion is exact or fails.
  */
+import { isBytes } from '../../../base/builtin-types.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { isObject, type Json, JsonNumber, type JsonObject } from '../json-value.ts'
 import { AvroInput, AvroOutput } from './binary.ts'
@@ -96,7 +97,7 @@ export function logicalText({ kind, scale }: LogicalType, datum: Datum): string 
     return `${formatTimestamp(BigInt(datum), scale)}${kind === 'timestamp' ? 'Z' : ''}`
   }
   if (typeof datum !== 'object' || datum === null) return String(datum)
-  if (!(datum instanceof Uint8Array))
+  if (!isBytes(datum))
     return formatDecimal({ unscaled: unscaledOf(datum.value), scale: datum.scale })
   if (kind === 'uuid') return hexOf(datum).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
   if (kind === 'decimal') return formatDecimal({ unscaled: unscaledOf(datum), scale })

@@ -6,6 +6,7 @@
  * printed as its bare value if that resolves to the same branch, and otherwise as `{"BRANCH": value}`. Both forms are
  * accepted as input.
  */
+import { isBytes } from '../../../base/builtin-types.ts'
 import { isObject, type Json, JsonNumber } from '../json-value.ts'
 import { SchemaError, StepBudget, stepsOfName } from '../limits.ts'
 import { AvroInput, AvroOutput, hasLengthPrefix } from './binary.ts'
@@ -92,8 +93,7 @@ function jsonOf(type: AvroType, datum: Datum): Json {
   if (typeof datum === 'bigint') return new JsonNumber(String(datum))
   if (typeof datum === 'number')
     return Number.isFinite(datum) ? new JsonNumber(realText(type, datum)) : String(datum)
-  if (datum instanceof Uint8Array)
-    return Array.from(datum, (byte) => String.fromCharCode(byte)).join('')
+  if (isBytes(datum)) return Array.from(datum, (byte) => String.fromCharCode(byte)).join('')
   return typeof datum === 'object' ? null : datum
 }
 

@@ -2,6 +2,7 @@
  * Selects dead-letter records. `list`, `retry` and `delete` share this code, so the same options select the same
  * records in each. Options that cannot be understood are rejected, since ignoring one would select more.
  */
+import { isSet } from '../../../base/builtin-types.ts'
 import { SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
 
@@ -101,7 +102,7 @@ export function selectorOf(
 }
 
 function isCollection(value: unknown): boolean {
-  return Array.isArray(value) || value instanceof Set
+  return Array.isArray(value) || isSet(value)
 }
 
 function invalid(message: string): SluiceError {

@@ -134,16 +134,8 @@ export class TransactionalRun<K, V> {
         consumer.forTransaction().goBack()
         // Whatever a handler threw may follow from the abort, so it does not count against the record.
         const failure = progress.transaction?.interruption ?? cause
-        let pauseMs: number
-        try {
-          if (failure instanceof FinalError) throw failure.cause
-          if (failure instanceof DeadLetterTooLarge) continue
-          if (isFencedPermanently(failure)) throw failure
-          pauseMs = this.#onTransactionFailure(failure, progress, producer.transactionTimeoutMs)
-        } finally {
-          endAbortedSpans(progress, failure)
-        }
-        await sleep(ports.clock, pauseMs, signal)
+        const pauseMs = this.#onAborted(failure, progress, producer.transactionTimeoutMs)
+        if (pauseMs !== undefined) await sleep(ports.clock, pauseMs, signal)
       } finally {
         this.#resizeBatch(progress)
       }
@@ -226,7 +218,11 @@ export class TransactionalRun<K, V> {
     progress.lastSpan = span
     if (span !== undefined) progress.spans.push(span)
     const context = { signal, attempt, tx: transaction }
-    const failure = await runAttempt(handler, { record: decoded, context, span }, failures.attemptRules)
+    const failure = await runAttempt(
+      handler,
+      { record: decoded, context, span },
+      failures.attemptRules,
+    )
     if (failure === undefined) return
     span?.stopClock()
     throw new HandlerError(failure)
@@ -261,6 +257,22 @@ export class TransactionalRun<K, V> {
       this.#failing.delete(partitionName)
     if ((this.#isolatedThrough.get(partitionName) ?? Infinity) <= last.offset)
       this.#isolatedThrough.delete(partitionName)
+  }
+
+  /** Returns the delay before the next transaction, if it needs one. Throws if the run must stop. */
+  #onAborted(
+    cause: unknown,
+    progress: TransactionProgress<K, V>,
+    timeoutMs: number,
+  ): number | undefined {
+    try {
+      if (cause instanceof FinalError) throw cause.cause
+      if (cause instanceof DeadLetterTooLarge) return undefined
+      if (isFencedPermanently(cause)) throw cause
+      return this.#onTransactionFailure(cause, progress, timeoutMs)
+    } finally {
+      endAbortedSpans(progress, cause)
+    }
   }
 
   /**
@@ -348,10 +360,15 @@ export class TransactionalRun<K, V> {
 }
 
 /** No record of an aborted transaction is processed, even if its handler has returned. */
-function endAbortedSpans<K, V>({ spans, lastSpan }: TransactionProgress<K, V>, cause: unknown): void {
+function endAbortedSpans<K, V>(
+  { spans, lastSpan }: TransactionProgress<K, V>,
+  cause: unknown,
+): void {
   if (spans.length === 0) return
   if (cause instanceof HandlerError) lastSpan?.end({ error: cause.cause })
-  const isOfOneRecord = [HandlerError, FinalError, DeadLetterTooLarge].some((kind) => cause instanceof kind)
+  const isOfOneRecord = [HandlerError, FinalError, DeadLetterTooLarge].some(
+    (kind) => cause instanceof kind,
+  )
   const message = 'another record aborted the transaction, so this record is redelivered'
   const error = isOfOneRecord ? new SluiceError('CANCELLED', message) : cause
   for (const span of spans) span.end({ error })

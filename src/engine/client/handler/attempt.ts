@@ -56,7 +56,11 @@ export function startSpan(
  */
 export async function runAttempt<R extends object, C extends AttemptContext>(
   handler: (record: R, context: C) => unknown,
-  { record, context, span }: { readonly record: R; readonly context: C; readonly span: ProcessSpan | undefined },
+  {
+    record,
+    context,
+    span,
+  }: { readonly record: R; readonly context: C; readonly span: ProcessSpan | undefined },
   rules: AttemptRules,
 ): Promise<Failure | undefined> {
   const attemptCount = context.attempt // the handler may modify its context
@@ -70,11 +74,15 @@ export async function runAttempt<R extends object, C extends AttemptContext>(
           timeoutMs,
           stopping: context.signal,
         })
-  const published = diagnostics === undefined ? limited : () => diagnostics.handling(group, record, limited)
+  const published =
+    diagnostics === undefined ? limited : () => diagnostics.handling(group, record, limited)
   try {
     await (clock.virtual === undefined
       ? ProcessSpan.within(span, published)
-      : clock.virtual.runHandler(async () => await ProcessSpan.within(span, published), timeoutMs !== undefined))
+      : clock.virtual.runHandler(
+          async () => await ProcessSpan.within(span, published),
+          timeoutMs !== undefined,
+        ))
     span?.stopClock()
     return undefined
   } catch (error) {

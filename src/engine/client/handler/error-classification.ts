@@ -2,6 +2,7 @@
  * Classifies the errors that handlers throw. A call inside a handler can fail for reasons that have nothing to do with
  * the record, and such an error must not dead-letter it.
  */
+import { isError } from '../../../base/builtin-types.ts'
 import { SluiceError, type SluiceErrorCode } from '../errors.ts'
 
 /**
@@ -59,7 +60,7 @@ export function causeChainOf(error: unknown): readonly Error[] {
   const chain: Error[] = []
   try {
     let cause = error
-    while (cause instanceof Error && !chain.includes(cause) && chain.length < causeCountMax) {
+    while (isError(cause) && !chain.includes(cause) && chain.length < causeCountMax) {
       chain.push(cause)
       cause = cause.cause
     }

@@ -82,7 +82,9 @@ export class FailureHandler<K, V> {
   async #callOnAttemptFailed(record: object, failure: Failure): Promise<void> {
     const info = { attempt: failure.attemptCount, isTransient: failure.errorClass === 'transient' }
     const handled = record as never // the handler's record
-    await ProcessSpan.within(failure.span, () => this.#deps.options.onAttemptFailed?.(failure.error, handled, info))
+    await ProcessSpan.within(failure.span, () =>
+      this.#deps.options.onAttemptFailed?.(failure.error, handled, info),
+    )
   }
 
   #logAbandoned({ message }: SluiceError): void {
@@ -157,7 +159,9 @@ export class FailureHandler<K, V> {
     shown: Partial<HandledRecord<K, V>>,
   ): unknown {
     try {
-      return ProcessSpan.within(failure.span, () => this.#deps.options.onFailure?.(failure.error, shown))
+      return ProcessSpan.within(failure.span, () =>
+        this.#deps.options.onFailure?.(failure.error, shown),
+      )
     } catch (cause) {
       if (cause === failure.error) throw cause
       const message = `onFailure threw for ${positionOf(record)}: ${reasonOf(cause)}. Its handler had failed: ${reasonOf(failure.error)}`

@@ -1,4 +1,5 @@
 /** Validates and serializes an application's record, and chooses its partition. */
+import { isBytes, isError } from '../../../base/builtin-types.ts'
 import { loneSurrogateMessage, isWellFormed } from '../../../base/well-formed.ts'
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import { type RecordInput } from '../../../core/client/partition-queue.ts'
@@ -128,10 +129,10 @@ function serialized<T>(
     bytes = serialize(value)
   } catch (cause) {
     if (cause instanceof SluiceError) throw cause
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = isError(cause) ? cause.message : String(cause)
     throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic}: ${why}`, { cause })
   }
-  if (bytes === undefined || bytes instanceof Uint8Array) return bytes
+  if (bytes === undefined || isBytes(bytes)) return bytes
   throw new SluiceError(
     'SERIALIZATION_FAILED',
     `a record for ${topic} is not bytes: specify a serde`,
@@ -150,12 +151,12 @@ function headerList(headers: HeadersInput, topic: string): readonly RecordHeader
     ? headers
     : Array.from(isIterable(headers) ? headers : Object.entries(headers), headerOf)
   for (const { name, value } of list as readonly { name: unknown; value: unknown }[]) {
-    const isBytes = value === undefined || value instanceof Uint8Array
-    if (typeof name === 'string' && isBytes && isWellFormed(name)) continue
+    const hasBytes = value === undefined || isBytes(value)
+    if (typeof name === 'string' && hasBytes && isWellFormed(name)) continue
     const why =
       typeof name !== 'string'
         ? 'a header in a list has no name: write [name, value] or { name, value }'
-        : isBytes
+        : hasBytes
           ? `the name of header ${JSON.stringify(name)} ${loneSurrogateMessage}`
           : `the value of header ${name} is not bytes`
     throw new SluiceError('SERIALIZATION_FAILED', `a record for ${topic}: ${why}`)

@@ -172,7 +172,11 @@ export class JobProcessor<K, V> {
     }
     const message = `the topic ${topic.name} was deleted while this job waited for its next attempt`
     const error = new SluiceError('HANDLER_FAILED', message)
-    return this.#rejectUnhandled(job, original, { error, attemptCount: priorAttempts, errorClass: 'record' })
+    return this.#rejectUnhandled(job, original, {
+      error,
+      attemptCount: priorAttempts,
+      errorClass: 'record',
+    })
   }
 
   #logOtherQueue(owner: RetryOwner): void {
@@ -212,7 +216,11 @@ export class JobProcessor<K, V> {
   ): Promise<AckDecision> {
     const { topic, partition, offset, headers } = record
     const attempt = priorAttempts + job.deliveryCount
-    const span = startSpan({ topic, partition, offset, headers, id }, attempt, this.#failures.attemptRules)
+    const span = startSpan(
+      { topic, partition, offset, headers, id },
+      attempt,
+      this.#failures.attemptRules,
+    )
     return this.#reject(job, { ...failure, span })
   }
 

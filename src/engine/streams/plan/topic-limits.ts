@@ -70,5 +70,8 @@ export function checkLimits(
   const time = new Date(timestampMs).toISOString()
   const [where, key] = isAhead ? ['in the future', 'after'] : ['in the past', 'before']
   const message = `its timestamp ${time} is further ${where} than ${topic} accepts (message.timestamp.${key}.max.ms)`
-  throw new SluiceError('INVALID_TIMESTAMP', message + (clock.virtual?.adviceFor(timestampMs) ?? ''))
+  throw new SluiceError(
+    'INVALID_TIMESTAMP',
+    message + (clock.virtual?.adviceFor(timestampMs) ?? ''),
+  )
 }

@@ -1,6 +1,7 @@
 /** Logs which records a task drops and why. A counter alone would go unnoticed until results were found missing. */
 import { OperatorError } from '../../../core/topology/topology-error.ts'
 import { reasonOf } from '../../client/handler/dead-letter.ts'
+import { type Clock } from '../../ports/clock.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { type FailedRecord } from '../streams-options.ts'
 
@@ -12,9 +13,11 @@ interface DropStats {
 
 export class DroppedRecordLog {
   readonly #telemetry: Telemetry
+  readonly #clock: Clock | undefined
   readonly #causes = new Map<string, DropStats>()
 
-  constructor(telemetry: Telemetry) {
+  constructor(telemetry: Telemetry, clock?: Clock) {
+    this.#clock = clock
     this.#telemetry = telemetry
   }
 
@@ -38,7 +41,10 @@ export class DroppedRecordLog {
     known.count += 1
     if (!Number.isInteger(Math.log10(known.count))) return
     const { first, count } = known
-    const reason = `${operator} is dropping records: ${description}; ${count} so far, first: ${first}`
+    const advice = cause.includes('in the future')
+      ? this.#clock?.virtual?.adviceFor(Infinity)
+      : undefined
+    const reason = `${operator} is dropping records: ${description}; ${count} so far, first: ${first}${advice ?? ''}`
     this.#telemetry.log('warn', 'streams-records-left-out', { operator, count, first, reason })
   }
 }

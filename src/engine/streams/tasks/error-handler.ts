@@ -2,6 +2,7 @@
  * Applies the application's `onError` policy to a failed record: fail, skip or dead-letter. It covers the
  * deserialization, processing and production exception handlers of Kafka Streams.
  */
+import { isPromise } from '../../../base/builtin-types.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
 import { OperatorError } from '../../../core/topology/topology-error.ts'
 import { type Clock } from '../../ports/clock.ts'
@@ -55,7 +56,7 @@ export function checkedDecision(
   }
   const deadLetter: unknown = given?.name ?? given
   if (typeof deadLetter === 'string' && deadLetter !== '') return { deadLetter }
-  const description = decision instanceof Promise ? 'a promise' : JSON.stringify(decision)
+  const description = isPromise(decision) ? 'a promise' : JSON.stringify(decision)
   const message = `onError returned ${description}: expected 'fail', 'skip' or { deadLetter: 'topic' }, synchronously`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }

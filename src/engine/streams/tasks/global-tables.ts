@@ -27,7 +27,7 @@ export class GlobalTables {
 
   private constructor(subtopology: Subtopology, context: TaskContext) {
     this.#context = context
-    this.#droppedRecords = new DroppedRecordLog(context.telemetry)
+    this.#droppedRecords = new DroppedRecordLog(context.telemetry, context.clock)
     this.state = memoryState(subtopology.stores)
     const emit = (): void => undefined // a global table has no downstream sinks
     this.task = new Task(

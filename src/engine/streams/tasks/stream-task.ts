@@ -3,6 +3,7 @@
  * collector. Among the next records of its partitions, the oldest is processed first. If a partition has no buffered
  * record but is known to have more, the task waits for it (KIP-695).
  */
+import { isError } from '../../../base/builtin-types.ts'
 import { offset, partitionIndex } from '../../../base/id.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { changelogStages } from '../../../core/topology/changelog-order.ts'
@@ -76,7 +77,7 @@ export class StreamTask {
     this.state = state
     this.#context = context
     this.#flushesEachRecord = context.flushEachRecord.has(planned.id)
-    this.#droppedRecords = new DroppedRecordLog(context.telemetry)
+    this.#droppedRecords = new DroppedRecordLog(context.telemetry, context.clock)
     const { collector, plan, globals } = context
     const { part: subtopology, partition } = planned
     this.#latestMs = context.wallMs()
@@ -233,20 +234,23 @@ export class StreamTask {
       const record = source?.input.peek()
       if (source === undefined || record === undefined) break
       this.#current = record
-      if (tracer === undefined) {
-        try {
-          this.task.process(source.topic.name, bytesRecordOf(record), nowMs)
-          if (this.#flushesEachRecord) this.#flushRecord()
-        } catch (error) {
-          this.#handleFailure(error, record)
-        }
-      } else this.#processTraced(tracer, source, record, nowMs)
+      if (tracer === undefined) this.#process(source, record, nowMs)
+      else this.#processTraced(tracer, source, record, nowMs)
       source.input.take()
       this.#recordCount++
       if (this.#context.collector.pendingCount >= stepRecordCountMax || turns.isPauseDue()) break
     }
     this.#current = undefined
     this.punctuate()
+  }
+
+  #process(source: Source, record: FailedRecord, nowMs: number): void {
+    try {
+      this.task.process(source.topic.name, bytesRecordOf(record), nowMs)
+      if (this.#flushesEachRecord) this.#flushRecord()
+    } catch (error) {
+      this.#handleFailure(error, record)
+    }
   }
 
   /** The operators see the span's context in the record's headers, and pass it on to their output with the other headers. */
@@ -375,7 +379,7 @@ function isRowError(error: unknown): boolean {
 
 /** Returns an error and its chain of causes, since it may have been wrapped on its way through the operators. */
 function causesOf(error: unknown): readonly unknown[] {
-  return error instanceof Error ? [error, ...causesOf(error.cause)] : []
+  return isError(error) ? [error, ...causesOf(error.cause)] : []
 }
 
 /** An output topic. It is cached so that the full name is not rebuilt for every record. */

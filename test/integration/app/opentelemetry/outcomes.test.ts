@@ -58,7 +58,8 @@ const processSpans = () => started.filter(({ name }) => name.startsWith('process
 const outcomeOf = ({ status, attributes }: ReadableSpan) =>
   status.code === SpanStatusCode.ERROR ? attributes['error.type'] : 'ok'
 /** The position of the active span among the `process` spans. */
-const activeIndex = () => processSpans().findIndex((span) => span === (trace.getActiveSpan() as unknown))
+const activeIndex = () =>
+  processSpans().findIndex((span) => span === (trace.getActiveSpan() as unknown))
 
 async function prepare(values: readonly string[]) {
   const name = `jobs-${++topicCount}`
@@ -150,7 +151,9 @@ describe.each(Object.entries(runs))('%s', (_name, run) => {
     onTestFinished(() => {
       error.unsubscribe(onError)
     })
-    await traced(run, async (_, { signal }) => once(signal, 'abort'), ['1'], { handlerTimeoutMs: 20 })
+    await traced(run, async (_, { signal }) => once(signal, 'abort'), ['1'], {
+      handlerTimeoutMs: 20,
+    })
     expect(codes).toEqual(timedOut.outcomes)
   })
 })
@@ -171,22 +174,25 @@ test.each<[string, Handler]>([
     },
   ],
   ['TIMED_OUT', async () => cluster.advance(6000)],
-])('a transaction that fails with %s after its handler returned fails the span', async (code, handler) => {
-  expect(await traced(inTransactions, handler, ['1'])).toEqual(failedTwice(code))
-})
+])(
+  'a transaction that fails with %s after its handler returned fails the span',
+  async (code, handler) => {
+    expect(await traced(inTransactions, handler, ['1'])).toEqual(failedTwice(code))
+  },
+)
 
 test('a Streams task reports each outcome, and calls onError in the span', async () => {
   const { name, client } = await prepare(['not JSON', '1', '2'])
   const builder = new StreamsBuilder()
-  builder.stream(jobs(name)).forEach((value) => {
+  builder.stream(jobs(name)).foreach((value) => {
     if (value === 1) throw new RangeError('no')
   })
   const indexes: number[] = []
-  const onError = () => (indexes.push(activeIndex()) > 0 ? 'skip' : 'stop')
-  const app = new StreamsApp(builder.build(), { client, applicationId: name, onError })
-  const running = app.run()
+  const onError = () => (indexes.push(activeIndex()) > 0 ? 'skip' : 'fail')
+  const app = new StreamsApp(client, builder.build(), { applicationId: name, onError })
+  await app.start()
   await cluster.waitUntil(() => processSpans().length === 3)
-  await Promise.all([app.close(), running])
+  await app.close()
   await client.close()
   expect(processSpans().map((span) => [outcomeOf(span) === 'ok', span.ended])).toEqual([
     [false, true],

@@ -77,6 +77,10 @@ describe.each(programPages)('%s', (page) => {
     const printed: string[] = []
     vi.spyOn(console, 'log').mockImplementation((...values) => printed.push(format(...values)))
     unsubscribeAfterTest()
+    vi.stubEnv('SLUICE_BOOTSTRAP', cluster.bootstrap)
+    onTestFinished(() => {
+      vi.unstubAllEnvs()
+    })
     const signals = process.listeners('SIGTERM')
     const source = program.replaceAll('127.0.0.1:7092', cluster.bootstrap)
     const running = asFiles([source], async ([path = '']) => import(path) as Promise<unknown>)

@@ -61,7 +61,11 @@ describe('with the host’s clock ten years ahead', () => {
     const transactional = client.producer({ transactionalId: 'x' })
     const messageOf = async (sent: Promise<unknown>) => sent.then(() => 'sent', String)
     const timestampMs = Date.now()
-    for (const fields of [{ deliverAtMs: Date.now() }, { timestampMs }, { timestampMs, delayMs: 1 }]) {
+    for (const fields of [
+      { deliverAtMs: Date.now() },
+      { timestampMs },
+      { timestampMs, delayMs: 1 },
+    ]) {
       const record = { value: 'x', ...fields }
       const inBatch = async () => {
         await producer.sendMany('jobs', [{ value: 'valid' }, record])
@@ -78,15 +82,18 @@ describe('with the host’s clock ten years ahead', () => {
     expect(tooLong).toMatch(/scheduled\.delay\.max\.ms.*raise the limit$/)
   })
 
-  test('the rejection of a Streams output names startAt', async () => {
+  test('the warning about event times that Streams drops names startAt', async () => {
     shiftHostDateInTest(tenYearsMs)
     await using fixture = await start()
     const jobs = topic('jobs', { value: serde.string })
     const builder = new StreamsBuilder()
     builder.stream(jobs, { timestamp: () => Date.now() }).to(topic('out', { value: serde.string }))
     await fixture.producer.send(jobs, { value: 'x' })
-    const app = new StreamsApp(builder.build(), { client: fixture.client, applicationId: 'app' })
-    await expect(app.run()).rejects.toThrow(advice)
+    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+    await using app = new StreamsApp(fixture.client, builder.build(), { applicationId: 'app' })
+    await app.start()
+    await fixture.cluster.waitUntil(() => warn.mock.calls.length > 0)
+    expect(warn.mock.calls[0]?.[0]).toContain(advice)
   })
 })
 

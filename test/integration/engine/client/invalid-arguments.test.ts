@@ -2,7 +2,7 @@
  * Checks that options of other Kafka clients, and arguments of the wrong type, are rejected with a message that gives
  * the Sluice equivalent.
  */
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
@@ -165,4 +165,15 @@ test('a misused transaction reports what it needs, and the next one succeeds', a
 test('a topic handle that reuses the serdes of another keeps its own name', () => {
   const orders = topic('orders', { key: serde.string, value: serde.string })
   expect(topic('invoices', orders)).toEqual({ ...orders, name: 'invoices' })
+})
+
+test('an invalid SLUICE_BOOTSTRAP is rejected by name, unless it is empty or the option replaces it', async () => {
+  onTestFinished(() => {
+    vi.unstubAllEnvs()
+  })
+  vi.stubEnv('SLUICE_BOOTSTRAP', 'localhost:port')
+  expect(() => new Client()).toThrow(/^SLUICE_BOOTSTRAP: .*localhost:port/)
+  await new Client({ bootstrap: '127.0.0.1:1' }).close()
+  vi.stubEnv('SLUICE_BOOTSTRAP', '')
+  await new Client().close()
 })

@@ -5,7 +5,9 @@ import { utf8 } from '../../../../src/base/bytes.ts'
 import { recordOf } from '../../../../src/app/testkit/index.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { SluiceError, sluiceErrorOf } from '../../../../src/engine/client/errors.ts'
-import { serde, type StandardSchema } from '../../../../src/engine/client/serde.ts'
+import { headerText } from '../../../../src/engine/client/header-text.ts'
+import { serde } from '../../../../src/engine/client/serde.ts'
+import { type StandardSchema } from '../../../../src/engine/client/validated-json.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 
 /** A Standard Schema that accepts objects whose `n` is a number. */
@@ -55,7 +57,8 @@ const stringFields: Readonly<Record<string, (text: string) => string | undefined
   'a value without a serde': (value) =>
     serde.string.deserialize(recordOf<unknown, unknown>('t', { value }).raw().value),
   'the name of a header': (name) => withHeaders({ [name]: '' })?.name,
-  'the value of a header': (value) => serde.string.deserialize(withHeaders({ name: value })?.value),
+  'the value of a header': (value) =>
+    headerText(recordOf(texts, { value: '', headers: { name: value } }), 'name'),
 }
 
 test.each(Object.entries(stringFields))(
@@ -74,6 +77,24 @@ test.each(Object.entries(stringFields))(
     fc.assert(property)
   },
 )
+
+test('headerText returns the last header with the name, and tolerates any bytes', () => {
+  const headers = [
+    ['a', '1'],
+    ['a', '\uFEFF2'],
+    ['null', undefined],
+    ['binary', new Uint8Array([255])],
+  ] as const
+  const record = recordOf(texts, { value: '', headers })
+  const names = ['a', 'null', 'binary', 'A', 'constructor']
+  expect(names.map((name) => headerText(record, name))).toEqual([
+    '\uFEFF2',
+    undefined,
+    '\uFFFD',
+    undefined,
+    undefined,
+  ])
+})
 
 test('a validator checks both serialization and deserialization', () => {
   const json = serde.json(counted)

@@ -122,7 +122,10 @@ describe.each(Object.entries(runners))('%s', (runner, run) => {
     [false, 1],
   ])('if retry.when returns %s, a record gets %i attempts', async (result, attemptCount) => {
     await using fixture = await start(['bad'])
-    const options = { deadLetter: 'dead', retry: { attempts: 2, backoff, when: () => result as boolean } }
+    const options = {
+      deadLetter: 'dead',
+      retry: { attempts: 2, backoff, when: () => result as boolean },
+    }
     let callCount = 0
     const handler = (): never => {
       throw new Error(`declined ${++callCount}`)
@@ -363,7 +366,10 @@ test('a handler that blocks the event loop beyond handlerTimeoutMs and then retu
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30)
       isDone = valueOf(record) === String(index)
     }
-    const running = run(client, handler, { handlerTimeoutMs: 10, onAttemptFailed: (error) => failures.push(error) })
+    const running = run(client, handler, {
+      handlerTimeoutMs: 10,
+      onAttemptFailed: (error) => failures.push(error),
+    })
     await cluster.waitUntil(() => isDone)
     await Promise.all([client.close(), running])
     expect(failures).toEqual([])

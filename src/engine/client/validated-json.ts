@@ -1,0 +1,179 @@
+/**
+ * Applies a Standard Schema validator (https://standardschema.dev) to the JSON that a serde writes and reads.
+ *
+ * Invariant: a record holds the validator's output, and validating that record gives the same output again. A field
+ * that the validator strips is therefore never stored, and a value that readers would reject or change is never written.
+ */
+import { builtinNameOf, isPlainObject, isPromise } from '../../base/builtin-types.ts'
+import { SluiceError } from './errors.ts'
+import { checkedJsonText } from './json-text.ts'
+
+/** The subset of Standard Schema (v1) that the SDK uses. Asynchronous validators are rejected. */
+export interface StandardSchema<T> {
+  /** The properties that the Standard Schema specification defines. */
+  readonly '~standard': {
+    /** Validates a value synchronously. Returns `{ value }` on success or `{ issues }` on failure. */
+    readonly validate: (value: unknown) => unknown
+    /** Used only to infer the value type. Never read at runtime. */
+    readonly types?: { readonly input: unknown; readonly output: T } | undefined
+  }
+}
+
+type FailureCode = 'SERIALIZATION_FAILED' | 'DESERIALIZATION_FAILED'
+type Path = readonly PropertyKey[]
+type Fields = Readonly<Record<PropertyKey, unknown>>
+
+interface Issue {
+  readonly message?: unknown
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[]
+}
+
+interface Validation {
+  readonly value?: unknown
+  readonly issues?: readonly (Issue | undefined)[] | undefined
+}
+
+/** Returns the validator's output for a value that was read. Throws `DESERIALIZATION_FAILED`. */
+export function validatedValue<T>(schema: StandardSchema<T>, value: unknown): T {
+  const { value: output, issues } = validate(schema, value, 'DESERIALIZATION_FAILED')
+  if (issues === undefined) return output as T // decoder: guaranteed by Standard Schema v1
+  throw rejection('DESERIALIZATION_FAILED', 'the validator rejected the value', issues)
+}
+
+/** Returns the JSON to store for a value. Throws `SERIALIZATION_FAILED`, and names the field. */
+export function validatedJsonText(schema: StandardSchema<unknown>, value: unknown): string {
+  const code = 'SERIALIZATION_FAILED'
+  const given = checkedJsonText(value)
+  // Readers see only the JSON, so that is what counts. It also lacks whatever a `toJSON` method hides.
+  const json: unknown = JSON.parse(given)
+  const { value: output, issues } = validate(schema, json, code)
+  if (issues !== undefined) {
+    const isValidAsGiven = validate(schema, value, code).issues === undefined
+    const what = isValidAsGiven
+      ? 'the JSON of the value, which is all that readers get'
+      : 'the value'
+    throw rejection(code, `the validator rejected ${what}`, issues)
+  }
+  const lost = lostInstance(value, output, () => validate(schema, value, code).value)
+  if (lost !== undefined)
+    throw unstable(
+      lost,
+      'JSON does not keep its type. Convert it to a string or number, or let the validator restore it',
+    )
+  const text = checkedJsonText(inOrderOf(json, output))
+  if (text === given) return text
+  const again = validate(schema, JSON.parse(text), code)
+  const advice =
+    'a validator runs on writes and on reads, so it must accept its own output without changing it'
+  if (again.issues !== undefined)
+    throw rejection(code, `${advice}, but it rejected that output`, again.issues)
+  const changed = firstDifference(output, again.value)
+  if (changed !== undefined) throw unstable(changed, advice)
+  return text
+}
+
+function validate(schema: StandardSchema<unknown>, value: unknown, code: FailureCode): Validation {
+  const result = schema['~standard'].validate(value)
+  if (isObject(result) && !('then' in result)) {
+    const { issues } = result
+    return Array.isArray(issues) ? { issues } : { value: result['value'] }
+  }
+  // Zod also returns a promise, a rejected one, if a transform throws. Nothing else would handle it.
+  if (isPromise(result)) result.catch(() => undefined)
+  const message =
+    'the validator returned a promise: only synchronous validators are supported, and their transforms must not throw'
+  throw new SluiceError(code, message)
+}
+
+function rejection(
+  code: FailureCode,
+  what: string,
+  issues: NonNullable<Validation['issues']>,
+): SluiceError {
+  const [first] = issues
+  const path = first?.path?.map((step) => (typeof step === 'object' ? step.key : step)) ?? []
+  const where = path.length === 0 ? '' : `${formatPath(path)}: `
+  const text = typeof first?.message === 'string' ? first.message : ''
+  return new SluiceError(code, `${what}: ${where}${text}`, { cause: issues })
+}
+
+function unstable(path: Path, why: string): SluiceError {
+  const where = path.length === 0 ? 'the value' : formatPath(path)
+  return new SluiceError(
+    'SERIALIZATION_FAILED',
+    `${where} would be read back as another value: ${why}`,
+  )
+}
+
+/** For example `lines[0].sku`. */
+function formatPath(path: Path): string {
+  const steps = path.map((step) => (typeof step === 'number' ? `[${step}]` : `.${String(step)}`))
+  return steps.join('').replace(/^\./, '')
+}
+
+/**
+ * Finds an instance, such as a `Date`, that readers would get as something else. An instance of the application's own
+ * class may become a plain object, if the validator does that to the instance too: `directOutput` tells.
+ */
+function lostInstance(sent: unknown, read: unknown, directOutput: () => unknown): Path | undefined {
+  if (!isObject(sent) || read === undefined) return undefined
+  const hasOwnJson = typeof sent['toJSON'] === 'function'
+  if (isInstance(sent)) {
+    if (!isObject(read) || builtinNameOf(sent) !== builtinNameOf(read)) return []
+    if (!isInstance(read) && isInstance(directOutput())) return []
+    if (isInstance(read) && hasOwnJson && JSON.stringify(sent) !== JSON.stringify(read)) return []
+  }
+  if (hasOwnJson || !isObject(read)) return undefined
+  for (const key of keysOf(sent)) {
+    if (!isObject(sent[key]) || !Object.hasOwn(read, key)) continue
+    const path = lostInstance(sent[key], read[key], () => fieldOf(directOutput(), key))
+    if (path !== undefined) return [key, ...path]
+  }
+  return undefined
+}
+
+/**
+ * Puts the fields of `output` into the order in which the application wrote them. A validator may reorder them, which
+ * would move a key to another partition, and hide its rows in a state store.
+ */
+function inOrderOf(given: unknown, output: unknown): unknown {
+  if (!isObject(given) || !isObject(output) || isInstance(output)) return output
+  if (Array.isArray(output)) return output.map((item, index) => inOrderOf(given[index], item))
+  const names = new Set([
+    ...Object.keys(given).filter((name) => Object.hasOwn(output, name)),
+    ...Object.keys(output),
+  ])
+  return Object.fromEntries(
+    Array.from(names, (name) => [name, inOrderOf(given[name], output[name])]),
+  )
+}
+
+/** Compares two outputs of a validator. The first is known to be representable as JSON. */
+function firstDifference(one: unknown, other: unknown): Path | undefined {
+  if (!isObject(one) || !isObject(other)) return one === other ? undefined : []
+  if (builtinNameOf(one) !== builtinNameOf(other) || isInstance(one) !== isInstance(other))
+    return []
+  if (typeof one['toJSON'] === 'function')
+    return JSON.stringify(one) === JSON.stringify(other) ? undefined : []
+  for (const key of new Set([...keysOf(one), ...keysOf(other)])) {
+    const path = firstDifference(one[key], other[key])
+    if (path !== undefined) return [key, ...path]
+  }
+  return undefined
+}
+
+function keysOf(value: Fields): Iterable<PropertyKey> {
+  return Array.isArray(value) ? value.keys() : Object.keys(value)
+}
+
+function fieldOf(value: unknown, key: PropertyKey): unknown {
+  return isObject(value) ? value[key] : undefined
+}
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null
+}
+
+function isInstance(value: unknown): boolean {
+  return isObject(value) && !Array.isArray(value) && !isPlainObject(value)
+}
