@@ -64,6 +64,12 @@ export class BrokerLifecycle {
   #mayShutdown = false
   /** No controller has responded for so long during shutdown that the whole cluster must be stopping. */
   #isQuorumDown = false
+  /**
+   * Set when the session expires without a response, and cleared by a prompt response. Heartbeats may be arriving
+   * although their responses are late. Frequent retries would then keep a broker that does not serve unfenced. A
+   * heartbeat therefore waits for longer than a session: either its response arrives, or the controller fences the broker.
+   */
+  #isControllerSlow = false
   #rejected: RegistrationRejected | undefined
   /** Why the last registration attempt failed. */
   #pendingReason: string | undefined
@@ -208,8 +214,9 @@ export class BrokerLifecycle {
         this.#isQuorumDown = true
         registrationState.changed.notify()
       } else if (nowMs - lastResponseAtMs > settings['broker.session.timeout.ms']) {
-        // The session has expired, so the controller has fenced this broker.
+        // The session may have expired, and other brokers may be leading by now.
         registrationState.transitionTo('fenced')
+        this.#isControllerSlow = true
       }
       if (response === 'silent') await this.#pause(retryBackoffMs, signal)
       else if (registrationState.state() !== 'running' || !response.isCaughtUp) {
@@ -221,7 +228,7 @@ export class BrokerLifecycle {
   /**
    * Sends one heartbeat, which the controller may hold as a long poll while the broker is running. Returns `woken` if
    * it was cancelled in order to send an update, which counts neither as a response nor as a failure. An overdue
-   * heartbeat is neither held nor cancelled.
+   * heartbeat is not held, and updates do not cancel it.
    */
   async #heartbeatOnce(
     signal: AbortSignal,
@@ -263,29 +270,28 @@ export class BrokerLifecycle {
     signal: AbortSignal,
     isOverdue: boolean,
   ): Promise<Outcome<BrokerHeartbeatResponse> | 'silent' | 'woken'> {
-    const { connection, controllerChanged, directories, replicas } = this.#deps
+    const { connection, ports, settings } = this.#deps
     const cancel = new AbortController()
     const completed = new AbortController()
     const stop = (): void => {
       cancel.abort('woken')
     }
     signal.addEventListener('abort', stop, { once: true })
-    // A new applied offset is also an update, because the controller waits for it before allowing a shutdown.
-    const notifiers = [
-      this.#shutdownRequested,
-      controllerChanged,
-      directories.stateChanged,
-      replicas.applied,
-    ]
-    const wakeUp = isOverdue
-      ? undefined
-      : Notifier.any(notifiers, { signal: completed.signal }).then(stop)
+    const waitsLong = this.#isControllerSlow && !this.#wantsShutdown
+    const promptMsMax = request.waitMsMax + this.#responseTimeoutMs()
+    const timeoutMs = waitsLong
+      ? settings['broker.session.timeout.ms'] + sessionMarginMs
+      : promptMsMax
+    const sentAtMs = ports.clock.nowMs()
+    const sent = connection.request('broker-heartbeat', request, {
+      timeoutMs,
+      signal: cancel.signal,
+    })
+    const wakeUp = this.#reasonToCancel({ isOverdue, waitsLong }, completed.signal)?.then(stop)
     try {
-      const options = {
-        timeoutMs: request.waitMsMax + this.#responseTimeoutMs(),
-        signal: cancel.signal,
-      }
-      return await connection.request('broker-heartbeat', request, options)
+      const outcome = await sent
+      if (outcome.ok && ports.clock.nowMs() - sentAtMs < promptMsMax) this.#isControllerSlow = false
+      return outcome
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       return cause.code === 'cancelled' ? 'woken' : 'silent'
@@ -294,6 +300,23 @@ export class BrokerLifecycle {
       completed.abort('answered')
       await wakeUp
     }
+  }
+
+  /** Resolves when the heartbeat in flight should be replaced, or `signal` aborts. Undefined if it must complete. */
+  #reasonToCancel(
+    { isOverdue, waitsLong }: { readonly isOverdue: boolean; readonly waitsLong: boolean },
+    signal: AbortSignal,
+  ): Promise<unknown> | undefined {
+    const { connection, controllerChanged, directories, replicas } = this.#deps
+    if (waitsLong) {
+      // A new controller must hear from this broker within one session.
+      const replaced = controllerChanged.until(() => connection.hasNewTarget(), { signal })
+      return Promise.race([replaced, this.#shutdownRequested.wait({ signal })])
+    }
+    if (isOverdue) return undefined
+    // A new applied offset is also an update, because the controller waits for it before allowing a shutdown.
+    const updates = [controllerChanged, directories.stateChanged, replicas.applied]
+    return Notifier.any([this.#shutdownRequested, ...updates], { signal })
   }
 
   #handleResponse(response: BrokerHeartbeatResponse): void {

@@ -38,6 +38,12 @@ export class NodeConnection {
     return this.#channel(endpoint).request(api, request, options)
   }
 
+  /** Whether the target is known, and is not the one that the last request went to. */
+  hasNewTarget(): boolean {
+    const endpoint = this.#deps.target()
+    return endpoint !== undefined && this.#open?.key !== keyOf(endpoint, this.#deps.hello())
+  }
+
   /** Closes the connection. Concurrent calls all wait until it is closed. */
   async close(): Promise<void> {
     this.#isClosed = true
@@ -47,7 +53,7 @@ export class NodeConnection {
 
   #channel(endpoint: Endpoint): Channel {
     const hello = this.#deps.hello()
-    const key = `${endpoint.host}:${endpoint.port}/${hello.broker?.brokerEpoch ?? ''}`
+    const key = keyOf(endpoint, hello)
     if (this.#open?.key === key) return this.#open.channel
     this.#drop()
     const channel = this.#deps.transport.connect({ ...endpoint, hello, role: 'broker' })
@@ -61,4 +67,8 @@ export class NodeConnection {
     if (open === undefined) return
     this.#closing = Promise.all([this.#closing, open.channel.close()]).then(() => undefined)
   }
+}
+
+function keyOf({ host, port }: Endpoint, hello: Hello): string {
+  return `${host}:${port}/${hello.broker?.brokerEpoch ?? ''}`
 }
