@@ -66,6 +66,7 @@ export class RegistryShardService {
   readonly #deps: RegistryServiceDeps
   readonly #changes = new Semaphore({ concurrencyMax: 1, queueCountMax: waitingCountMax })
   readonly #forms = new WeakMap<SchemaText, SchemaForms>()
+  readonly #formsOf = (schema: SchemaText): SchemaForms | undefined => this.#forms.get(schema)
 
   readonly handlers: {
     readonly [A in RegistryApi]: (request: Request<A>, caller: RequestDeadline) => RegistryResult<A>
@@ -113,7 +114,7 @@ export class RegistryShardService {
   ): Promise<Outcome<SubjectVersion>> {
     const { shard, checker } = this.#deps
     // If any subject already has this schema, its ID is reused, so the forms of all versions are needed.
-    const loaded = await this.#loadForms((registry) => registry.allVersions(), caller)
+    const loaded = await this.#loadForms(({ forms }) => forms.withoutForms(this.#formsOf), caller)
     if (!loaded.ok) return loaded
     const found = await this.#read(
       (registry) => ok(findVersion(registry, candidate, request)),
@@ -194,8 +195,8 @@ export class RegistryShardService {
     const { subject } = request
     const find = (registry: Registry, schema: SchemaText) => {
       const isNormalized = request.normalize || registry.settingsOf(subject).normalize
-      const by = { formsOf: (one: SchemaText) => this.#forms.get(one), isNormalized }
-      const candidate = { subject, schema, isSame: schemaMatcher(schema, by) }
+      const by = { formsOf: this.#formsOf, isNormalized }
+      const candidate = { subject, schema, isSame: schemaMatcher(schema, by), formsOf: by.formsOf }
       const found = findVersion(registry, candidate, request)
       if (found !== undefined || !isLookup) return ok({ candidate, found })
       const isSame = schemaMatcher(schema, { ...by, isFallback: true })

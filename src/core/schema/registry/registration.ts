@@ -18,8 +18,8 @@ import {
 } from '../../api/schemas.ts'
 import { decided, type Decision } from '../../state-machine/state-machine.ts'
 import { importCountMax, quoted, schemaBytesMax } from '../limits.ts'
-import { type SchemaForms } from '../format.ts'
 import { type EarlierVersion, type CheckRequest } from '../check-request.ts'
+import { type FormsOf } from './form-index.ts'
 import { hasSameReferences, isAmbiguous, toSubjectVersion, sourceOf, versionIn } from './reads.ts'
 import { type RegistryRecord, type StoredVersion } from './records.ts'
 import { type Registry } from './registry.ts'
@@ -40,6 +40,8 @@ export interface Candidate {
   readonly schema: SchemaText
   /** Whether a stored schema is equal to this one. */
   readonly isSame: (stored: SchemaText) => boolean
+  /** Without canonical forms, a registration compares the schema with every version. */
+  readonly formsOf?: FormsOf
 }
 
 /** Rejects an invalid subject name. */
@@ -79,7 +81,7 @@ export function pinReferences(registry: Registry, schema: SchemaText): Outcome<S
 export function schemaMatcher(
   schema: SchemaText,
   by: {
-    readonly formsOf: (schema: SchemaText) => SchemaForms | undefined
+    readonly formsOf: FormsOf
     readonly isNormalized: boolean
     /** Compares by the schema's `forLookup` forms. */
     readonly isFallback?: boolean
@@ -214,7 +216,7 @@ export function decideRegister(
   candidate: Candidate,
   { life, wallMs, ...requested }: RequestedIds & LogIncarnation,
 ): Decision<RegistryRecord, SubjectVersion> {
-  const { subject } = candidate
+  const { subject, formsOf = () => undefined } = candidate
   const next = (registry.versionsOf(subject).at(-1)?.version ?? 0) + 1
   const version = requested.version ?? next
   const isFree =
@@ -224,8 +226,8 @@ export function decideRegister(
       `The subject ${quoted(subject)} cannot have version ${version}: its next version is ${next}.`,
     )
   const lastId = safeLastId(registry, { life, wallMs })
-  const matching = registry
-    .allVersions()
+  const matching = registry.forms
+    .like(candidate.schema, formsOf)
     .filter(({ id, schema }) => id === (requested.id ?? id) && candidate.isSame(schema))
   // Thousands of subjects may share an ID, and `isAmbiguous` reads them all, so it runs once per ID.
   const existing = [...new Map(matching.toReversed().map((one) => [one.id, one])).values()]

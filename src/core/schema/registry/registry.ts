@@ -10,12 +10,15 @@
 import { type Offset } from '../../../base/id.ts'
 import { type SchemaMode, type SchemaSettings } from '../../api/schemas.ts'
 import { type StateMachine } from '../../state-machine/state-machine.ts'
+import { FormIndex } from './form-index.ts'
 import { keyOf, type RegistryRecord, type StoredVersion } from './records.ts'
 
 type Subject = string | undefined
 type SkipReason = Extract<RegistryRecord, { type: 'left-out' }>['why']
 
 export class Registry implements StateMachine<RegistryRecord> {
+  /** Derived from the versions. It changes no result. */
+  readonly forms = new FormIndex()
   readonly #subjects = new Map<string, Map<number, StoredVersion>>()
   readonly #byId = new Map<number, Set<StoredVersion>>()
   readonly #configs = new Map<Subject, Omit<SchemaSettings, 'mode'>>()
@@ -171,11 +174,13 @@ export class Registry implements StateMachine<RegistryRecord> {
     setOrDelete(this.#subjects, subject, versions.size > 0 ? versions : undefined)
     this.#textLength += (next?.schema.text.length ?? 0) - (before?.schema.text.length ?? 0)
     if (before !== undefined) {
+      this.forms.delete(before)
       const sharing = this.#byId.get(before.id)
       sharing?.delete(before)
       if (sharing?.size === 0) this.#byId.delete(before.id)
     }
     if (next === undefined) return
+    this.forms.add(next)
     this.#byId.set(next.id, (this.#byId.get(next.id) ?? new Set<StoredVersion>()).add(next))
     this.#lastId = Math.max(this.#lastId, next.id)
   }

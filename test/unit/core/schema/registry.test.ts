@@ -120,3 +120,29 @@ test('a schema that many subjects share is registered without a scan for each of
   expect(decision.ok && decision.reply(offset(0)).id).toBe(1)
   expect(visitedCount).toBeLessThan(5 * subjectCount)
 })
+
+test('a registration reads only the versions that may be equal, and finds them by their form', () => {
+  const registry = new Registry()
+  const now = { life: 'first', wallMs: 0 }
+  const read = new Set<SchemaText>()
+  const formsOf = (schema: SchemaText) => {
+    read.add(schema)
+    return { plain: schema.text.trim(), normal: schema.text.trim().toLowerCase() }
+  }
+  const register = (subject: string, text: string, isNormalized = false): number | undefined => {
+    const schema: SchemaText = { type: 'AVRO', text, references: [] }
+    const isSame = schemaMatcher(schema, { formsOf, isNormalized })
+    const decision = decideRegister(registry, { subject, schema, isSame, formsOf }, now)
+    if (!decision.ok) return undefined
+    for (const record of decision.records) registry.replay(record, offset(0))
+    return decision.reply(offset(0)).id
+  }
+  for (let id = 1; id <= 300; id++) expect(register(`s${id}`, `"t${id}"`)).toBe(id)
+  read.clear()
+  expect(register('spaces', ' "t7" ')).toBe(7)
+  expect(register('normalized', '"T8"', true)).toBe(8)
+  expect(register('plain', '"T9"')).toBe(301)
+  registry.replay({ type: 'version', subject: 's10', version: 1 }, offset(0))
+  expect(register('deleted', '"t10"')).toBe(302)
+  expect(read.size).toBeLessThan(15)
+})
