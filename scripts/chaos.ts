@@ -2,11 +2,11 @@
  * `npm run chaos`: injects faults into clusters of containers under client load, then checks what the clients observed.
  * Each run prints its fault plan first. The last line of output is the result.
  *
- *   npm run chaos -- [--process] [--store] [--runs N] [--seconds S] [--seed X] [--only kill,cut]
+ *   npm run chaos -- [--process] [--store] [--runs N] [--seconds S | --each] [--seed X] [--only kill,cut]
  *                    [--partitions N] [--members N] [--member-life S]
  */
 import { parseArgs } from 'node:util'
-import { type Campaign, chaosCampaign, formatVerdict } from '../test/chaos/campaign.ts'
+import { type Campaign, chaosCampaign, failuresOf, formatVerdict } from '../test/chaos/campaign.ts'
 import { startExitWatchdog } from '../test/chaos/exit-watchdog.ts'
 import { faultKinds } from '../test/chaos/plan.ts'
 import { openDocker } from '../test/chaos/cluster/docker.ts'
@@ -23,7 +23,8 @@ async function main(): Promise<number> {
         process: { type: 'boolean', default: false },
         store: { type: 'boolean', default: false },
         runs: { type: 'string', default: '1' },
-        seconds: { type: 'string', default: '120' },
+        seconds: { type: 'string' },
+        each: { type: 'boolean', default: false },
         seed: { type: 'string', default: String(Date.now() % 1e9) },
         only: { type: 'string' },
         partitions: { type: 'string' },
@@ -35,12 +36,14 @@ async function main(): Promise<number> {
     const unknownKind = only?.find((kind) => faultKinds.every((known) => known !== kind))
     if (unknownKind !== undefined)
       throw new Error(`--only takes ${faultKinds.join(', ')}, not '${unknownKind}'`)
+    if (values.each && values.seconds !== undefined)
+      throw new Error('--each determines the length of a run, so omit --seconds')
     const print = (line: string): void => {
       console.log(line)
     }
     const campaign: Campaign = {
       runCount: parsePositiveInteger(values.runs, '--runs'),
-      seconds: parsePositiveInteger(values.seconds, '--seconds'),
+      seconds: values.each ? 'each' : parsePositiveInteger(values.seconds ?? '120', '--seconds'),
       seed: values.seed,
       hasStore: values.store,
       evidenceDirectory: artifactDirectory,
@@ -66,7 +69,7 @@ async function main(): Promise<number> {
       docker?.janitor.close,
     )
     print(formatVerdict(verdict))
-    return verdict.failedSeeds.length === 0 ? 0 : 1
+    return failuresOf(verdict).length === 0 ? 0 : 1
   } catch (cause) {
     console.error(`chaos: ${cause instanceof Error ? cause.message : String(cause)}`)
     return 2

@@ -3,6 +3,7 @@
  * fault, or two at the same time. A fault targets a role, which is resolved to a node when the step runs, so the plan
  * can be printed before anything starts.
  */
+import { present } from '../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../src/base/random.ts'
 
 /** All kinds of faults, by the names that `--only` accepts. */
@@ -95,18 +96,26 @@ const recoveryMs = 6000
 const pairShare = 0.25
 const memberLifeMs = 15_000
 
-/** Generates a plan of about `seconds` from `seed`, using only the given kinds of faults. */
+/** Generates a plan from `seed`, using only the given kinds of faults. */
 export function planChaos(options: {
   readonly seed: string
-  readonly seconds: number
+  /** The approximate length of the plan, or `each` for one step per kind. */
+  readonly seconds: number | 'each'
   readonly kinds: readonly FaultKind[]
   /** True if the nodes have no network namespaces, so that only proxies can inject network faults. */
   readonly isAlwaysProxied: boolean
   /** Overrides values that the seed would otherwise determine. */
   readonly overrides?: Partial<Pick<ChaosPlan, 'partitionCount' | 'memberCount' | 'memberLifeMs'>>
 }): ChaosPlan {
+  const { seconds } = options
   const random = seededRandom(`chaos/${options.seed}`)
-  const hasProxies = random.chance(0.5) || options.isAlwaysProxied
+  const prefersProxies = random.chance(0.5)
+  // Only proxies can inject a delay.
+  const hasProxies =
+    options.isAlwaysProxied ||
+    (seconds === 'each'
+      ? options.kinds.includes('delay')
+      : prefersProxies || options.kinds.every((kind) => kind === 'delay'))
   const isSplit = random.chance(0.3)
   const kinds = options.kinds.filter((kind) => kind !== 'delay' || hasProxies)
   const steps: FaultStep[] = []
@@ -114,13 +123,15 @@ export function planChaos(options: {
   let unusedKinds: FaultKind[] = []
   const draw = (): PlannedFault => {
     if (unusedKinds.length === 0) unusedKinds = [...kinds]
-    const [kind = 'kill'] = unusedKinds.splice(random.below(unusedKinds.length), 1)
-    return drawFault(kind, random)
+    const [kind] = unusedKinds.splice(random.below(unusedKinds.length), 1)
+    return drawFault(present(kind, 'a kind of fault'), random)
   }
-  for (let ms = 0; ms < options.seconds * 1000;) {
+  for (let ms = 0; seconds === 'each' ? steps.length < kinds.length : ms < seconds * 1000;) {
     const last = steps.at(-1) ?? []
     const fault = draw()
-    const isPair = random.chance(pairShare) && last.length === 1 && fault.kind !== 'upgrade'
+    // A run checks failover and availability only during a single fault.
+    const mayPair = seconds !== 'each' && last.length === 1 && fault.kind !== 'upgrade'
+    const isPair = random.chance(pairShare) && mayPair
     if (isPair && [...last, fault].every(({ role }) => role !== 'everybody')) {
       steps.splice(-1, 1, [...last, fault])
       continue

@@ -219,6 +219,7 @@ class ChaosRun {
     const atMs = performance.now()
     const activeFaults: ActiveFault[] = []
     const observations: string[] = []
+    let probed: Promise<void> | undefined
     try {
       for (const { fault, ids } of targeted) {
         activeFaults.push(
@@ -226,6 +227,8 @@ class ChaosRun {
         )
         this.#counts.set(fault.kind, (this.#counts.get(fault.kind) ?? 0) + 1)
       }
+      // A slow leader may keep its ISR while it commits too late for the short timeouts of the other producers.
+      if (step.some(({ kind }) => kind === 'slow')) probed = workload.probe()
       await pause(Math.max(...step.map(({ durationMs }) => durationMs)))
       const [only] = targeted
       if (targeted.length === 1 && only?.ids.length === 1)
@@ -236,6 +239,7 @@ class ChaosRun {
       for (const one of activeFaults) observations.push(await one.heal())
     }
     const healedAtMs = performance.now()
+    await probed
     await this.#untilHealthy(recoveryMsMax, () => workload.stalledSince(healedAtMs))
     if (reassignment !== undefined)
       observations.push(

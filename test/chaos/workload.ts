@@ -3,7 +3,7 @@
  * passes every event to the history checker.
  */
 import { seededRandom } from '../../src/base/random.ts'
-import { type Client, type ClientOptions } from '../../src/app/sdk/index.ts'
+import { type Client, type ClientOptions, type ProducerOptions } from '../../src/app/sdk/index.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { JobRunner } from '../../src/sim/cluster/job-runner.ts'
 import { TopicChurn } from '../../src/sim/cluster/topic-churn.ts'
@@ -35,6 +35,8 @@ export class Workload {
   readonly #client: Client
   readonly #clients: readonly Client[]
   readonly #producers: readonly WorkloadProducer[]
+  /** Sends only on request, with the SDK's default timeouts. */
+  readonly #probe: WorkloadProducer
   readonly #consumer: WorkloadConsumer
   readonly #churn: JobRunner
   readonly #auxiliary: AuxiliaryClients
@@ -68,6 +70,11 @@ export class Workload {
     this.#producers = producerClients.map(
       (client, index) => new WorkloadProducer(deps, `p${index}`, client, random.fork(`p${index}`)),
     )
+    const probeClient = {
+      producer: (options?: ProducerOptions) =>
+        churnClient.producer({ acks: 'all', idempotent: options?.idempotent ?? true }),
+    }
+    this.#probe = new WorkloadProducer(deps, 'probe', probeClient, random.fork('probe'))
     this.#consumer = new WorkloadConsumer(deps, 'c', consumerClient)
     this.#churn = new JobRunner(
       new TopicChurn(churnClient, random.fork('churn'), replicationFactor),
@@ -87,6 +94,11 @@ export class Workload {
       this.#churn.run(clock),
     ])
     this.#running.catch(() => undefined) // `close` rethrows the error.
+  }
+
+  /** Sends a record to every partition with the default timeouts, and resolves when all sends have ended. */
+  async probe(): Promise<void> {
+    await this.#probe.sendToAll()
   }
 
   /** Returns the partitions that have not acknowledged any record sent after `atMs`. */
@@ -157,7 +169,7 @@ export class Workload {
     this.#churn.stop()
     await this.#consumer.close()
     await this.#auxiliary.close()
-    await Promise.all(this.#producers.map(async (producer) => producer.close()))
+    await Promise.all([...this.#producers, this.#probe].map(async (producer) => producer.close()))
     await this.#running
     await Promise.all(this.#clients.map(async (client) => client.close()))
   }

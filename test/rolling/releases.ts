@@ -3,7 +3,7 @@
  */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { chmod, mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -77,6 +77,7 @@ export async function isInHistory({ name }: Release): Promise<boolean> {
 
 /**
  * Extracts the sources from git, once. They are placed inside the checkout, so that Node finds the checkout's packages.
+ * The build reports its version with the commit appended, such as `0.3.3+32781f14`.
  */
 export async function buildOf(release: Release): Promise<Build> {
   const directory = join(checkout, '.cache/releases')
@@ -100,6 +101,7 @@ export async function buildOf(release: Release): Promise<Build> {
     await run('git', ['archive', '--output', archive, release.name, ...parts], { cwd: checkout })
     await run('tar', ['-xf', archive, '-C', fresh])
     await rm(archive)
+    await appendCommitToVersion(join(fresh, 'package.json'), release.name)
     await chmod(fresh, 0o755) // readable by a container's user
     await rename(fresh, root)
   } catch (cause) {
@@ -111,6 +113,12 @@ export async function buildOf(release: Release): Promise<Build> {
   const warmCache = join(root, 'scripts/entry/compile.js')
   if (existsSync(warmCache)) await run(process.execPath, [warmCache])
   return build
+}
+
+/** The checkout keeps the version of the last release until the next one, so the version alone does not identify a build. */
+async function appendCommitToVersion(file: string, commit: string): Promise<void> {
+  const manifest = JSON.parse(await readFile(file, 'utf8')) as { readonly version: string }
+  await writeFile(file, JSON.stringify({ ...manifest, version: `${manifest.version}+${commit}` }))
 }
 
 /** Runs the `sluice` command of a build, and returns its stdout. Rejects if the command fails. */

@@ -35,12 +35,11 @@ export class AuxiliaryClients {
   readonly #readers: MemberPool
   readonly #copiers: MemberPool
   readonly #wordCount: WordCount
-  /** Undefined if the cluster stays at the `metadata.version` of an older release, which has no share groups. */
-  readonly #queue: QueueWorkers | undefined
+  readonly #queue: QueueWorkers
   #copyCount = 0
 
   constructor(
-    { memberCount, memberLifeMs, steps }: ChaosPlan,
+    { memberCount, memberLifeMs }: ChaosPlan,
     clientOptions: ClientOptions,
     { random, clock }: { readonly random: Random; readonly clock: Clock },
   ) {
@@ -67,9 +66,7 @@ export class AuxiliaryClients {
       clock,
     })
     const workers = { clientOptions, topic: workTopic, count: 2, killEveryMs: memberLifeMs, clock }
-    this.#queue = steps.flat().some(({ kind }) => kind === 'upgrade')
-      ? undefined
-      : new QueueWorkers(this.#client, { ...workers, random: random.fork('workers') })
+    this.#queue = new QueueWorkers(this.#client, { ...workers, random: random.fork('workers') })
   }
 
   /** Runs the clients until `finish` is called. */
@@ -79,7 +76,7 @@ export class AuxiliaryClients {
       this.#readers.run(),
       this.#copiers.run(),
       this.#wordCount.run(),
-      this.#queue?.run(),
+      this.#queue.run(),
     ])
   }
 
@@ -121,15 +118,15 @@ export class AuxiliaryClients {
       ...checkGroup(this.#readers.events),
       ...checkCopies(copied, positions),
       ...(await this.#wordCount.finish(until)),
-      ...((await this.#queue?.finish(ends, until)) ?? []),
+      ...(await this.#queue.finish(ends, until)),
     ]
   }
 
   /** Summarizes the clients' work in one line. */
   summary(): string {
     const groups = [this.#readers, this.#copiers, this.#wordCount, this.#queue]
-    const killedCount = groups.reduce((sum, group) => sum + (group?.killedCount ?? 0), 0)
-    return `${this.#accounts.transferCount} transfers, ${this.#copyCount} records copied, ${this.#wordCount.wordCount} words counted, ${this.#queue?.handledCount ?? 0} jobs handled, ${killedCount} members killed`
+    const killedCount = groups.reduce((sum, group) => sum + group.killedCount, 0)
+    return `${this.#accounts.transferCount} transfers, ${this.#copyCount} records copied, ${this.#wordCount.wordCount} words counted, ${this.#queue.handledCount} jobs handled, ${killedCount} members killed`
   }
 
   /** Describes groups, transactions and recent member failures, as evidence for a stalled run. */
@@ -160,7 +157,7 @@ export class AuxiliaryClients {
 
   async close(): Promise<void> {
     const all = [this.#accounts, this.#readers, this.#copiers, this.#wordCount, this.#queue]
-    await Promise.all(all.map(async (one) => one?.close()))
+    await Promise.all(all.map(async (one) => one.close()))
     await this.#client.close()
   }
 }

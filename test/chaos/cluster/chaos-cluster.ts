@@ -45,8 +45,8 @@ export interface ChaosCluster {
   readonly fillDisk: (id: number) => Promise<() => Promise<void>>
   /** Sets the offset of a node's wall clock. */
   readonly setClock: (id: number, aheadMs: number) => Promise<void>
-  /** Reads a node's wall clock, in milliseconds since the Unix epoch. */
-  readonly wallMs: (id: number) => Promise<number>
+  /** The `host:port` of a node's HTTP listener. */
+  readonly httpAddress: (id: number) => string
   /** The total time that the cluster has waited for a CPU, which is significant on a busy host. */
   readonly starvedMs: () => Promise<number>
   /** Saves the recent logs of all nodes to a directory, after a failure. */

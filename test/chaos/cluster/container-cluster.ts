@@ -11,7 +11,6 @@ import { type FaultKind, faultKinds } from '../plan.ts'
 import {
   canMount,
   clockLibrary,
-  clockOf,
   clockVariables,
   fill,
   mountDisk,
@@ -233,8 +232,8 @@ class ContainerCluster implements ChaosCluster {
     await setClockFile(join(this.#clockOf(id), 'now'), aheadMs)
   }
 
-  async wallMs(id: number): Promise<number> {
-    return clockOf(`${this.#namespace(id).address}:7080`)
+  httpAddress(id: number): string {
+    return `${this.#namespace(id).address}:7080`
   }
 
   async starvedMs(): Promise<number> {

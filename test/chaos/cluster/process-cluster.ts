@@ -24,7 +24,6 @@ import { type FaultKind, faultKinds } from '../plan.ts'
 import {
   canMount,
   clockLibrary,
-  clockOf,
   clockVariables,
   fill,
   mountDisk,
@@ -225,8 +224,8 @@ class ProcessCluster implements ChaosCluster {
     await setClockFile(this.#clockFile(id), aheadMs)
   }
 
-  async wallMs(id: number): Promise<number> {
-    return clockOf(this.#http.get(id) ?? '')
+  httpAddress(id: number): string {
+    return this.#http.get(id) ?? ''
   }
 
   async starvedMs(): Promise<number> {

@@ -1,5 +1,6 @@
 /** Faults of a node's host: a full disk and a jump of the wall clock. */
 import { type ChaosCluster } from '../cluster/chaos-cluster.ts'
+import { clockOf } from '../cluster/disks-and-clocks.ts'
 import { until } from '../until.ts'
 import { type Fault } from './fault.ts'
 
@@ -38,7 +39,7 @@ export const clockJump: Fault = async (cluster, { ids, choice }) => {
 async function jump(cluster: ChaosCluster, id: number, aheadMs: number): Promise<void> {
   await cluster.setClock(id, aheadMs)
   await until(`the clock of ${id} jumps by ${aheadMs} ms`, jumpSeenMsMax, async () => {
-    const actualAheadMs = (await cluster.wallMs(id)) - Date.now()
+    const actualAheadMs = (await clockOf(cluster.httpAddress(id))) - Date.now()
     return Math.abs(actualAheadMs - aheadMs) < toleranceMs ? true : undefined
   })
 }

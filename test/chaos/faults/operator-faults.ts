@@ -5,7 +5,6 @@ import { once } from 'node:events'
 import { connect } from 'node:tls'
 import { type Client, SluiceError } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
-import { metadataVersionMax } from '../../../src/core/metadata/features.ts'
 import { quietClient } from '../clients/quiet-client.ts'
 import { reauthMsMax, password } from '../cluster/security.ts'
 import { type Until } from '../until.ts'
@@ -108,24 +107,19 @@ export function withdrawal({ client: { admin }, until }: OperatorDeps): Fault {
  * Downgrades a node to the last release, waits for a healthy cluster and stops the node. Healing starts it with the
  * current version.
  */
-export function upgrade({ client: { admin }, until, untilHealthy }: OperatorDeps): Fault {
+export function upgrade({ until, untilHealthy }: Omit<OperatorDeps, 'client'>): Fault {
   return async (cluster, { ids, choice }) => {
     const id = oneOf(ids, choice)
-    const isBroker = cluster.nodes.some((node) => node.id === id && node.isBroker)
-    /** The highest `metadata.version` that the node reports as supported, if any. */
-    const reportedMaxVersion = async (): Promise<number | undefined> =>
-      isBroker
-        ? (await admin.describeFeatures({ timeoutMs })).find(
-            ({ name }) => name === 'metadata.version',
-          )?.max
-        : (await admin.describeQuorum({ timeoutMs })).voters.find(({ nodeId }) => nodeId === id)
-            ?.metadataVersionMax
+    const reportedVersion = async (): Promise<string> =>
+      until(`node ${id} reports its version`, limitMs, async () =>
+        versionAt(cluster.httpAddress(id)),
+      )
+    const current = await reportedVersion()
     await cluster.stop(id)
     await cluster.setVersion(id, 'released')
     await cluster.start(id)
-    await until(`node ${id} runs the last release`, limitMs, async () =>
-      (await reportedMaxVersion()) === metadataVersionMax ? undefined : true,
-    )
+    const released = await reportedVersion()
+    assertEffect(released !== current, `node ${id} runs the last release instead of ${current}`)
     await untilHealthy()
     await cluster.stop(id)
     await cluster.setVersion(id, 'this')
@@ -133,9 +127,22 @@ export function upgrade({ client: { admin }, until, untilHealthy }: OperatorDeps
       forcesFailover: true,
       heal: async () => {
         await cluster.start(id)
-        return `node ${id} ran the last release, and was upgraded`
+        assertEffect((await reportedVersion()) === current, `node ${id} runs ${current} again`)
+        return `node ${id} ran ${released}, and was upgraded to ${current}`
       },
     }
+  }
+}
+
+/** Returns the version in a node's metrics, or undefined while the node does not serve them. */
+async function versionAt(httpAddress: string): Promise<string | undefined> {
+  try {
+    const response = await fetch(`http://${httpAddress}/metrics`, {
+      signal: AbortSignal.timeout(timeoutMs),
+    })
+    return /^sluice_build_info\{(?:.*,)?version="([^"]+)"/m.exec(await response.text())?.[1]
+  } catch {
+    return undefined
   }
 }
 
