@@ -217,6 +217,13 @@ test('a file in place of a directory is named in the error', async () => {
   expectRejection(await sluice(['format', ...args]), 1, /file\/data is a file/)
 })
 
+test('a directory that cannot be created is named in the error', async () => {
+  const file = join(tempDir, 'not-a-directory')
+  writeFileSync(file, '')
+  const args = ['--set', `log.dirs=${file}/data`, '--set', `metadata.log.dir=${file}/metadata`]
+  expectRejection(await sluice(['format', '--standalone', ...args]), 1, /not-a-directory/)
+})
+
 test('a node of another cluster is rejected', async () => {
   const args = brokerArgs('stranger')
   expect((await sluice(['format', ...args])).status).toBe(0)

@@ -1,9 +1,9 @@
 /**
  * On a full disk, a node reports the problem, keeps serving reads, and accepts writes again once space is freed. The
- * disk is a small tmpfs, which only root can mount. Without root, only the simulator's disk covers this.
+ * disk is a small tmpfs, which only root can mount. Without root, these tests are reported as skipped.
  */
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -110,17 +110,3 @@ test.runIf(isMounted)(
   },
   120_000,
 )
-
-test.runIf(!isMounted)('the full-disk tests are skipped because no tmpfs can be mounted', () => {
-  expect(isMounted).toBe(false)
-})
-
-test('format prints a clear error when it cannot create a directory', async () => {
-  writeFileSync(join(tmpdir(), `sluice-not-a-folder-${process.pid}`), '')
-  const inFile = join(tmpdir(), `sluice-not-a-folder-${process.pid}`, 'data')
-  const args = ['--set', `log.dirs=${inFile}`, '--set', `metadata.log.dir=${inFile}-m`]
-  const { status, stderr } = await sluice(['format', '--standalone', ...args])
-  rmSync(join(tmpdir(), `sluice-not-a-folder-${process.pid}`))
-  expect(status).toBe(1)
-  expect(stderr).toMatch(/^sluice: .*sluice-not-a-folder/)
-})

@@ -2,6 +2,8 @@
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
+import { setTimeout as pause } from 'node:timers/promises'
+import { connect as connectTls } from 'node:tls'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
@@ -188,17 +190,42 @@ test('the certificate expiry follows a renewal, without a new connection', async
   await expect.poll(async () => daysLeft('keystore'), polling).toBe(90)
 })
 
-test('a connection over the quota connection_creation_rate is counted as rejected', async () => {
-  await root.admin.quotas.set({ ip: '127.0.0.1' }, { connection_creation_rate: 1 })
+test('connection_creation_rate admits its burst and its rate, and rejects the other connections', async () => {
+  const perSecond = 2
+  const burstCount = 10 * perSecond
   const series = 'sluice_rejected_connections_total{listener="CLIENT",reason="quota"}'
-  const connectAndCount = async (): Promise<number> => {
-    const socket = connect(Number(running.bootstrap.split(':')[1]), '127.0.0.1')
-    await once(socket, 'connect')
-    socket.destroy()
-    return valueOf(series)
+  // The SDK's own connections come from 127.0.0.1, and must not count.
+  const localAddress = process.platform === 'linux' ? '127.0.0.2' : '127.0.0.1'
+  await root.admin.quotas.set({ ip: localAddress }, { connection_creation_rate: perSecond })
+  await waitForMetadata(root)
+  const port = Number(running.bootstrap.split(':')[1])
+  const isAdmitted = async (): Promise<boolean> => {
+    const tcp = connect({ host: '127.0.0.1', port, localAddress })
+    const socket = connectTls({ socket: tcp, host: '127.0.0.1', ca: ca.text })
+    return once(socket, 'secureConnect')
+      .then(
+        () => true,
+        () => false,
+      )
+      .finally(() => socket.destroy())
   }
+  const admittedOf = async (count: number): Promise<number> =>
+    (await Promise.all(Array.from({ length: count }, isAdmitted))).filter(Boolean).length
   expect(await valueOf(series)).toBe(0)
-  await expect.poll(connectAndCount, polling).toBeGreaterThan(0)
+
+  const startMs = performance.now()
+  const allowedCount = (): number =>
+    burstCount + 1 + (perSecond * (performance.now() - startMs)) / 1000
+  const first = await admittedOf(100)
+  expect(first).toBeGreaterThanOrEqual(burstCount)
+  expect(first).toBeLessThanOrEqual(allowedCount())
+  expect(await valueOf(series)).toBe(100 - first)
+
+  // Rejected connections cost nothing, so each second of rest earns one second of the rate.
+  await pause(1500)
+  const second = await admittedOf(100)
+  expect(second).toBeGreaterThanOrEqual(1.5 * perSecond)
+  expect(first + second).toBeLessThanOrEqual(allowedCount())
 })
 
 test('no label value is chosen by a client, and every label is in the catalog', async () => {
