@@ -8,6 +8,7 @@
  * so a session ends when its password changes, its user is deleted or its access token expires.
  */
 import { createHash, randomBytes } from 'node:crypto'
+import { firstOfBusiest } from '../../base/fair-eviction.ts'
 import { anonymous } from '../../core/api/request-context.ts'
 import { bearerMessage } from '../../core/security/bearer.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
@@ -25,6 +26,7 @@ export interface WebAuthenticatorOptions {
 interface Session {
   /** The `Authorization` header that created the session. */
   readonly authorization: string
+  readonly principal: string
   usedAtMs: number
 }
 
@@ -95,20 +97,31 @@ export class WebAuthenticator {
    * Creates a session for a client that was admitted with this header, and returns its token. An existing session is
    * replaced by the new one, so a link that contains a token works only once.
    */
-  createSession(header: string): string {
+  createSession(header: string, principal: string): string {
     const { scheme, value } = parseAuthorization(header)
     const authorization =
       scheme === 'session' ? (this.#session(value)?.authorization ?? '') : header
     this.endSession(header)
     const token = randomBytes(24).toString('base64url')
-    this.#sessions.set(hashOf(token), { authorization, usedAtMs: this.#options.clock.nowMs() })
-    const [oldest = ''] = this.#sessions.keys()
-    if (this.#sessions.size > sessionCountMax) this.#sessions.delete(oldest)
+    this.#sessions.set(hashOf(token), {
+      authorization,
+      principal,
+      usedAtMs: this.#options.clock.nowMs(),
+    })
+    if (this.#sessions.size > sessionCountMax) this.#evictOne()
     return token
   }
 
   endSession(authorization: string): void {
     this.#sessions.delete(hashOf(parseAuthorization(authorization).value))
+  }
+
+  /** Ends an expired session, or else the least recently used one of the user with the most. */
+  #evictOne(): void {
+    const [oldest] = this.#sessions
+    const isExpired = this.#options.clock.nowMs() - (oldest?.[1].usedAtMs ?? 0) > idleMsMax
+    const evicted = isExpired ? oldest : firstOfBusiest(this.#sessions, ([, one]) => one.principal)
+    this.#sessions.delete(evicted?.[0] ?? '')
   }
 
   #session(token: string): Session | undefined {

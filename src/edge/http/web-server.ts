@@ -55,6 +55,8 @@ const requestCountMax = 128
  */
 const authenticationCountMax = 768
 const streamCountMax = 64
+/** The requests, and the streams, that a user may have although other users have reached the limit. */
+const reservedCount = 8
 const bodyBytesMax = 1024 * 1024
 /**
  * At this interval an event stream's credentials are verified again, and an SSE comment is sent so that proxies keep it
@@ -74,7 +76,7 @@ export class WebServer<Context> {
   readonly #options: WebServerOptions<Context>
   readonly #authentications = new ConcurrencyLimit(authenticationCountMax, 'logins')
   readonly #requests = new ConcurrencyLimit(requestCountMax, 'requests')
-  #streamCount = 0
+  readonly #streams = new ConcurrencyLimit(streamCountMax, 'streams')
 
   constructor(options: WebServerOptions<Context>) {
     this.#options = options
@@ -90,9 +92,14 @@ export class WebServer<Context> {
     const exchange = { request, response, family, abort }
     let principal = anonymous
     try {
-      principal = await this.#authentications.run(async () => this.#admit(request, family))
-      const result = await this.#requests.run(async () => this.#call(exchange, path, principal))
-      if ('events' in result) await this.#stream(exchange, result.events)
+      principal = await this.#authentications.run(anonymous, async () =>
+        this.#admit(request, family),
+      )
+      const result = await this.#requests.run(principal, async () =>
+        this.#call(exchange, path, principal),
+      )
+      if ('events' in result)
+        await this.#streams.run(principal, async () => this.#stream(exchange, result.events))
       else if ('stream' in result) await writeStream(response, result, family.contentType)
       else await writeBuffered(response, result, family.contentType)
     } catch (cause) {
@@ -163,8 +170,6 @@ export class WebServer<Context> {
     { request, response, family, abort }: HttpExchange<Context>,
     events: Extract<WebResponse, { readonly events: unknown }>['events'],
   ): Promise<void> {
-    if (this.#streamCount >= streamCountMax) throw busy(`${streamCountMax} streams`)
-    this.#streamCount += 1
     const send = beginEvents(response, abort.signal)
     const end = (cause: unknown): void => {
       if (abort.signal.aborted) return
@@ -179,7 +184,6 @@ export class WebServer<Context> {
     await events(send).catch(end)
     clearInterval(timer)
     abort.abort()
-    this.#streamCount -= 1
     response.end()
   }
 
@@ -211,10 +215,14 @@ export class WebServer<Context> {
   }
 }
 
-/** Limits the concurrent requests of one kind. Requests beyond `countMax` are rejected with 429. */
+/**
+ * Limits the concurrent requests of one kind. Requests beyond `countMax` are rejected with 429. So that one user cannot
+ * lock out the others, a user with fewer than `reservedCount` is admitted up to twice that limit.
+ */
 class ConcurrencyLimit {
   readonly #countMax: number
   readonly #kind: string
+  readonly #counts = new Map<string, number>()
   #count = 0
 
   constructor(countMax: number, kind: string) {
@@ -222,14 +230,23 @@ class ConcurrencyLimit {
     this.#kind = kind
   }
 
-  async run<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#count >= this.#countMax) throw busy(`${this.#countMax} ${this.#kind}`)
-    this.#count += 1
+  async run<T>(principal: string, work: () => Promise<T>): Promise<T> {
+    const hasReserve = (this.#counts.get(principal) ?? 0) < reservedCount
+    if (this.#count >= (hasReserve ? 2 : 1) * this.#countMax)
+      throw busy(`${this.#count} ${this.#kind}`)
+    this.#add(principal, 1)
     try {
       return await work()
     } finally {
-      this.#count -= 1
+      this.#add(principal, -1)
     }
+  }
+
+  #add(principal: string, change: number): void {
+    const count = (this.#counts.get(principal) ?? 0) + change
+    if (count === 0) this.#counts.delete(principal)
+    else this.#counts.set(principal, count)
+    this.#count += change
   }
 }
 

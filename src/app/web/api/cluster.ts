@@ -59,7 +59,10 @@ export const clusterHandlers = {
 
   'POST /session': async ({ access, request }) =>
     Promise.resolve({
-      token: access.shared.authenticator.createSession(request.header('authorization')),
+      token: access.shared.authenticator.createSession(
+        request.header('authorization'),
+        request.caller.principal,
+      ),
     }),
 
   'DELETE /session': async ({ access, request }) => {

@@ -5,8 +5,12 @@
  *
  * If sessions have a limited lifetime (`loginMsMax`), the client renews its session by reauthenticating under the same
  * ID, and its streams stay open.
+ *
+ * A client behind a proxy can disappear without notice, so a connection at its limit evicts a session or an exchange
+ * instead of rejecting the new one. A client that was still there reconnects and authenticates again.
  */
 import type { Metadata } from '@grpc/grpc-js'
+import { firstOfBusiest } from '../../../base/fair-eviction.ts'
 import { type Outcome, reject, type Rejection } from '../../../core/api/error-code.ts'
 import { bearerMessage } from '../../../core/security/bearer.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
@@ -45,10 +49,15 @@ interface SaslSession {
   mechanism: string
   principal: string | undefined
   expiresAtMs: number
+  usedAtMs: number
+  /** Whether the authenticator is evaluating a message. */
+  isBusy: boolean
 }
 
 /** A proxy may multiplex many clients over one connection. */
 const sessionCountMax = 100
+/** First authentications in progress. They count separately, so that they never evict an established session. */
+const exchangeCountMax = 100
 const sessionIdBytes = 18
 
 export interface SaslSessionsOptions {
@@ -81,9 +90,11 @@ export class SaslSessions {
     const sessionId = String(metadata.get(sessionKey)[0] ?? '')
     if (sessionId === '') return notAuthenticated()
     const session = this.#connections.get(connectionOf(peer))?.get(sessionId)
-    const isValid = session !== undefined && clock.nowMs() < session.expiresAtMs
-    if (isValid && session.principal !== undefined)
+    const nowMs = clock.nowMs()
+    if (session?.principal !== undefined && nowMs < session.expiresAtMs) {
+      session.usedAtMs = nowMs
       return { ok: true, principal: session.principal, expiresAtMs: session.expiresAtMs }
+    }
     // This also covers a client whose idle connection was closed: grpc-js reconnects silently, and the client sends its
     // old session ID.
     return sessionExpired()
@@ -143,7 +154,7 @@ export class SaslSessions {
     const sessionId = isFirst ? newSessionId() : message.session
     const session = isFirst ? newSession() : sessions.get(sessionId)
     if (session === undefined) return sessionExpired()
-    if (sessions.size >= sessionCountMax && !sessions.has(sessionId))
+    if (isFirst && !admitExchange(sessions))
       return reject('THROTTLED', 'There are too many authentication attempts on this connection.')
     if (session.exchange === undefined) {
       session.exchange = authenticator.begin(message.mechanism, peer)
@@ -158,7 +169,11 @@ export class SaslSessions {
       return outcome
     }
     const { bytes: authBytes, principal } = outcome.value
-    if (principal !== undefined) this.#options.onAuthenticated(peer)
+    if (principal !== undefined) {
+      session.usedAtMs = this.#options.clock.nowMs()
+      evictExcessSession(sessions, session)
+      this.#options.onAuthenticated(peer)
+    }
     const lifetimeMs =
       principal === undefined
         ? 0
@@ -171,7 +186,10 @@ export class SaslSessions {
     exchange: SaslExchange,
     message: Uint8Array,
   ): Promise<Outcome<SaslStep>> {
-    const outcome = await exchange.evaluate(message)
+    session.isBusy = true
+    const outcome = await exchange.evaluate(message).finally(() => {
+      session.isBusy = false
+    })
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (session.principal !== undefined && session.principal !== principal)
@@ -195,7 +213,37 @@ export class SaslSessions {
 }
 
 function newSession(): SaslSession {
-  return { exchange: undefined, mechanism: '', principal: undefined, expiresAtMs: Infinity }
+  return {
+    exchange: undefined,
+    mechanism: '',
+    principal: undefined,
+    expiresAtMs: Infinity,
+    usedAtMs: 0,
+    isBusy: false,
+  }
+}
+
+/** At the limit, evicts the oldest exchange that waits for its client. Returns false if all are being evaluated. */
+function admitExchange(sessions: Map<string, SaslSession>): boolean {
+  const exchanges = [...sessions].filter(([, { principal }]) => principal === undefined)
+  if (exchanges.length < exchangeCountMax) return true
+  const [id] = exchanges.find(([, { isBusy }]) => !isBusy) ?? []
+  return id !== undefined && sessions.delete(id)
+}
+
+/**
+ * Beyond the limit, evicts an expired session, or else the least recently used one of the user with the most. Until
+ * then an expired session stays, so that an idle client can renew it.
+ */
+function evictExcessSession(sessions: Map<string, SaslSession>, newest: SaslSession): void {
+  const established = [...sessions].filter(([, { principal }]) => principal !== undefined)
+  if (established.length <= sessionCountMax) return
+  established.sort(([, one], [, other]) => one.usedAtMs - other.usedAtMs)
+  const [id = ''] =
+    established.find(([, { expiresAtMs }]) => expiresAtMs <= newest.usedAtMs) ??
+    firstOfBusiest(established, ([, { principal }]) => principal) ??
+    []
+  sessions.delete(id)
 }
 
 /** Converts an `authorization` header to the equivalent SASL mechanism and message. */

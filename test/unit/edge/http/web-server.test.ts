@@ -6,6 +6,7 @@ import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { expect, test, vi } from 'vitest'
 import { reject } from '../../../../src/core/api/error-code.ts'
+import { anonymous } from '../../../../src/core/api/request-context.ts'
 import { readPlain } from '../../../../src/core/security/plain.ts'
 import { type AdmissionRules } from '../../../../src/core/web/admission.ts'
 import { openHttpListener } from '../../../../src/edge/http/http-listener.ts'
@@ -205,7 +206,7 @@ test('the printed key works once, and its session lasts until it is ended', asyn
     (await server.call('/near', { headers: { ...remoteHeaders, authorization } })).status
   expect(await statusWith('Key the-key')).toBe(200)
   expect(await statusWith('Key the-key')).toBe(403)
-  const session = `Session ${server.authenticator.createSession('Key the-key')}`
+  const session = `Session ${server.authenticator.createSession('Key the-key', anonymous)}`
   expect(await statusWith(session)).toBe(200)
   server.authenticator.endSession(session)
   expect(await statusWith(session)).toBe(403)
@@ -234,7 +235,7 @@ test('with authentication, API routes require credentials, remote clients requir
   expect((await server.call('/near', { headers, ca: ca.text })).text).toBe('"User:ann"')
 
   const session = {
-    authorization: `Session ${server.authenticator.createSession(ann.authorization)}`,
+    authorization: `Session ${server.authenticator.createSession(ann.authorization, 'User:ann')}`,
   }
   expect((await server.call('/near', { headers: session })).text).toBe('"User:ann"')
   server.passwords.set('ann', 'another')

@@ -10,6 +10,9 @@ import {
 import { reject, type Rejection } from '../../../api/error-code.ts'
 import { type StoredClassicMember } from '../records.ts'
 
+/** Member IDs that were issued but not used yet (KIP-394). A client whose ID was evicted requests another. */
+const pendingCountMax = 10_000
+
 /** Identifies a delayed request. The coordinator maps the ticket back to the request. */
 export type Ticket = number
 
@@ -121,6 +124,9 @@ export class ClassicMembers {
   /** Records an issued member ID. A rebalance waits for the client to join with it, until `untilMs` at the latest. */
   addPendingMember(memberId: string, untilMs: number): void {
     this.#pendingMemberIds.set(memberId, untilMs)
+    if (this.#pendingMemberIds.size <= pendingCountMax) return
+    const [oldest = ''] = this.#pendingMemberIds.keys()
+    this.#pendingMemberIds.delete(oldest)
   }
 
   /** Removes a pending member ID. Returns false if the ID was not pending. */
