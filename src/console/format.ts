@@ -1,5 +1,5 @@
 /** Formats numbers, sizes and times for display. An unknown value is shown as a dash. */
-import type { TopicRow } from '../core/web/views.ts'
+import type { GroupRow, TopicRow } from '../core/web/views.ts'
 
 type MaybeNumber = number | null | undefined
 
@@ -125,6 +125,39 @@ export function escapeControls(text: string): string {
   )
 }
 
-export function sum(values: readonly MaybeNumber[]): number {
-  return values.reduce<number>((total, value) => total + (value ?? 0), 0)
+/** Takes only known values, so that an unknown one cannot count as zero. */
+export function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0)
+}
+
+/** Null if any value is unknown. */
+export function sumIfKnown(values: readonly (number | null)[]): number | null {
+  const known = values.filter((value) => value !== null)
+  return known.length === values.length ? sum(known) : null
+}
+
+type Lag = Pick<GroupRow, 'lag' | 'isLagKnown'>
+
+/** `isComplete` is false if groups may be missing from `lags`. */
+export function sumLags(lags: readonly Lag[], isComplete = true): Lag {
+  return {
+    lag: sum(lags.map(({ lag }) => lag)),
+    isLagKnown: isComplete && lags.every(({ isLagKnown }) => isLagKnown),
+  }
+}
+
+/** A known lag as `format` words it. Otherwise `unknown`, with the estimate if there is one. */
+export function lagText({ lag, isLagKnown }: Lag, format: (lag: number) => string = count): string {
+  if (isLagKnown) return format(lag)
+  return lag === 0 ? 'unknown' : `unknown (about ${short(lag)})`
+}
+
+/** `3 records behind`, or `lag unknown`. */
+export function behind(lag: Lag): string {
+  return lag.isLagKnown ? `${counted(lag.lag, 'record')} behind` : `lag ${lagText(lag)}`
+}
+
+/** `up to date`, `lag 1.2K` or `lag unknown`. */
+export function progress(lag: Lag): string {
+  return lag.isLagKnown && lag.lag === 0 ? 'up to date' : `lag ${lagText(lag, short)}`
 }

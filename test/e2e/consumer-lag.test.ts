@@ -123,3 +123,65 @@ test('every interface counts a share group’s unfinished jobs, delayed jobs and
   await page.goto(`http://${http}/#/groups/resize`)
   await page.getByText(/2 for jobs, 1 for jobs\.resize\.retry/).waitFor()
 }, 120_000)
+
+test('the lag of a partition without a leader is unknown, not zero, in every interface', async () => {
+  await using three = await startTemporaryCluster({ set: ['offsets.topic.num.partitions=1'] })
+  await using client = new Client({ bootstrap: three.bootstrap })
+  const address = three.status.nodes[0]?.http ?? ''
+  const web = new WebApi(address)
+  await client.admin.createTopic('orders', { assignments: [[3]] })
+  await using producer = client.producer()
+  await Promise.all(Array.from({ length: 7 }, async () => producer.send('orders', { value: 'v' })))
+  await client.admin.groups.resetOffsets('billing', 'earliest', { topic: 'orders' })
+  const polling = { timeout: 60_000, interval: 250 }
+  const figures = async (): Promise<object> => ({
+    groups: await web.call('GET /groups'),
+    topics: await web.call('GET /topics'),
+  })
+  const shows = (isLagKnown: boolean): object => ({
+    groups: [{ lag: 7, isLagKnown }],
+    topics: [{ readers: [{ lag: 7, isLagKnown }], recordCount: isLagKnown ? 7 : null }],
+  })
+  const chart = async (group?: string): Promise<readonly (number | null)[]> => {
+    const input = { range: 'recent', ...(group !== undefined && { group }) } as const
+    return (await web.call('GET /history', { input })).lag
+  }
+  await expect.poll(figures, polling).toMatchObject(shows(true))
+  await expect.poll(async () => figures().then(async () => chart('billing')), polling).toContain(7)
+
+  await three.cluster.stop(3)
+  await expect.poll(figures, polling).toMatchObject(shows(false))
+  // Two whole steps of the chart, during which the status is polled.
+  await expect
+    .poll(async () => figures().then(async () => (await chart('billing')).slice(-3)), polling)
+    .toEqual([null, null, null])
+  for (const points of [await chart('billing'), await chart()])
+    expect(new Set(points.slice(points.indexOf(7)))).toEqual(new Set([7, null]))
+  for (const { http: node } of three.status.nodes.slice(0, 2))
+    expect(await (await fetch(`http://${node}/metrics`)).text()).not.toMatch(
+      /^kafka_consumergroup_lag/m,
+    )
+  const cli = await sluice([
+    'group',
+    'lag',
+    'billing',
+    '--timeout',
+    '1s',
+    '--bootstrap',
+    three.bootstrap,
+  ])
+  expect([cli.status === 0, cli.stdout]).toEqual([false, ''])
+  expect(cli.stderr).toContain('orders')
+
+  if (!hasBrowser) return
+  await using browser = await launchBrowser()
+  const page = await browser.newPage()
+  for (const path of ['', 'topics', 'topics/orders', 'groups', 'groups/billing']) {
+    await page.goto(`http://${address}/#/${path}`)
+    await page
+      .getByText(/unknown \(about 7\)/)
+      .first()
+      .waitFor()
+    expect(await page.getByText('up to date').count()).toBe(0)
+  }
+}, 180_000)

@@ -30,7 +30,10 @@ export function mirrorProgress(partitions: readonly MirrorPartitionStatus[]): {
     lag: sum(({ endOffset = NaN, sourceEndOffset = NaN }) =>
       Math.max(0, sourceEndOffset - endOffset),
     ),
-    openTransactionCount: sum((one) => (one.state === 'promoted' ? 0 : one.openTransactionCount)),
+    openTransactionCount: sum((one) => {
+      if (one.state === 'promoted') return 0
+      return one.endOffset === undefined ? NaN : one.openTransactionCount
+    }),
   }
 }
 

@@ -17,6 +17,7 @@ const metrics = {
   lag: { title: 'Lag', unit: 'records', colour: '#d98324' },
 }
 const height = 150
+const currentMsMax = 15_000
 const axis = { stroke: '#7d8896', font: '11px system-ui, sans-serif', ticks: { show: false } }
 
 /** The history of the cluster, a topic or a group, as recorded by this node. */
@@ -69,6 +70,10 @@ function Chart({
   const plot = useRef<UPlot | undefined>(undefined)
   const points = history[metric]
   const known = points.filter((point) => point !== null)
+  // The newest points may not be sampled yet. Before a longer gap, the last value is not the current one.
+  const current = points
+    .slice(-Math.ceil(currentMsMax / history.stepMs) - 1)
+    .findLast((point) => point !== null)
   useEffect(() => {
     const element = box.current
     if (element === null) return undefined
@@ -105,7 +110,7 @@ function Chart({
   return (
     <figure class="chart">
       <figcaption>
-        <span>{title}</span> <b>{short(known.at(-1))}</b> <span class="dim">{unit}</span>
+        <span>{title}</span> <b>{short(current)}</b> <span class="dim">{unit}</span>
         <span class="pointed dim" ref={pointed} aria-hidden="true" />
       </figcaption>
       <div ref={box} role="img" aria-label={`${title}: peak ${short(Math.max(0, ...known))}`} />

@@ -5,7 +5,7 @@
 import type { VNode } from 'preact'
 import type { GroupView } from '../../core/web/views.ts'
 import { link } from '../route.ts'
-import { counted, escapeControls, short, sum } from '../format.ts'
+import { counted, escapeControls, progress, sumIfKnown } from '../format.ts'
 
 interface Box {
   readonly title: string
@@ -79,7 +79,7 @@ export function Topology({ group }: { readonly group: GroupView }): VNode {
   )
 }
 
-function graphOf({ group, topology, partitions, members }: GroupView): {
+function graphOf({ group, state, topology, partitions, members }: GroupView): {
   readonly boxes: ReadonlyMap<string, Box>
   readonly edges: readonly (readonly [string, string])[]
 } {
@@ -98,11 +98,13 @@ function graphOf({ group, topology, partitions, members }: GroupView): {
     for (const topic of outputs)
       if (!boxes.has(topic)) boxes.set(topic, { title: topic, topic, detail: 'output' })
     for (const topic of [...reads, ...writes]) {
-      const lag = sum(partitions.filter((each) => each.topic === topic).map((each) => each.lag))
+      const lag = sumIfKnown(
+        partitions.filter((each) => each.topic === topic).map((each) => each.lag),
+      )
       boxes.set(topic, {
         title: shortName(topic),
         topic,
-        detail: lag === 0 ? 'up to date' : `lag ${short(lag)}`,
+        detail: progress({ lag: lag ?? 0, isLagKnown: lag !== null && state !== 'Unknown' }),
       })
     }
     return [

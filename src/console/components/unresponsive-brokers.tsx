@@ -25,3 +25,8 @@ export function EmptyText({ children }: { readonly children: ComponentChildren }
     <>{unresponsiveBrokers().length === 0 ? children : 'None found on the responding brokers.'}</>
   )
 }
+
+/** False while a coordinator is unavailable, so that its groups may be missing from every list. */
+export function areGroupsComplete(): boolean {
+  return unresponsiveBrokers().length === 0
+}

@@ -17,6 +17,7 @@ import { Topology } from '../components/topology.tsx'
 import { link, recordLink } from '../route.ts'
 import { useQuery } from '../use-query.ts'
 import {
+  behind,
   count,
   counted,
   dateTime,
@@ -39,7 +40,7 @@ export function Group({ name }: { readonly name: string }): VNode {
     <State {...loaded} />,
     `${loaded.type} group`,
     counted(loaded.members.length, 'member'),
-    `${counted(loaded.lag, 'record')} behind`,
+    behind(loaded),
   ]
   return (
     <>
@@ -151,10 +152,14 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
         {
           head: 'Lag',
           by: ({ lag }) => lag ?? -1,
-          cell: ({ lag, stillMs }) => (
+          cell: ({ lag, end, stillMs }) => (
             <div class="measure">
               <Meter share={(lag ?? 0) / greatest} tone={members.length > 0 ? 'warn' : 'plain'} />
-              {lag === null ? <Badge tone="bad">no leader</Badge> : count(lag)}
+              {lag === null ? (
+                <Badge tone="bad">{end === null ? 'no leader' : 'unknown'}</Badge>
+              ) : (
+                count(lag)
+              )}
               {stillMs >= stuckMsMin && members.length > 0 && (
                 <Badge tone="warn">stuck for {duration(stillMs)}</Badge>
               )}

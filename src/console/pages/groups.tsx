@@ -14,18 +14,19 @@ import {
 } from '../components/basics.tsx'
 import { Sparkline } from '../components/charts.tsx'
 import { type Column, Table } from '../components/table.tsx'
-import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
+import {
+  areGroupsComplete,
+  EmptyText,
+  UnresponsiveBrokers,
+} from '../components/unresponsive-brokers.tsx'
 import { link, recordLink } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { count, counted, sum } from '../format.ts'
+import { behind, count, counted, lagText, sumLags } from '../format.ts'
 
 export function Groups(): VNode {
   const result = useQuery('GET /groups')
   const all = result.value
-  const details = all && [
-    counted(all.length, 'group'),
-    `${counted(sum(all.map(({ lag }) => lag)), 'record')} behind`,
-  ]
+  const details = all && [counted(all.length, 'group'), behind(sumLags(all, areGroupsComplete()))]
   return (
     <>
       <PageHeader title="Groups" details={details} />
@@ -85,10 +86,10 @@ const columns: readonly Column<GroupRow>[] = [
     head: 'Lag',
     is: 'number',
     by: ({ lag }) => lag,
-    cell: ({ lag, trend }) => (
+    cell: (row) => (
       <>
-        <Sparkline metric="lag" points={trend} />
-        <span class="figure">{count(lag)}</span>
+        <Sparkline metric="lag" points={row.trend} />
+        <span class="figure">{lagText(row)}</span>
       </>
     ),
   },

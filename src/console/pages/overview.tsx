@@ -6,9 +6,10 @@ import { PageHeader, Loaded, Note, Section } from '../components/basics.tsx'
 import { History } from '../components/charts.tsx'
 import { Banners } from '../components/health.tsx'
 import { Tiles } from '../components/tiles.tsx'
+import { areGroupsComplete } from '../components/unresponsive-brokers.tsx'
 import { link } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { count, short, size, sum } from '../format.ts'
+import { count, lagText, short, size, sum, sumIfKnown, sumLags } from '../format.ts'
 import { BrokerTable } from './brokers.tsx'
 import { GroupTable } from './groups.tsx'
 
@@ -22,7 +23,7 @@ export function Overview(): VNode {
   const { hasController = true, unheardBrokers = [], clusterId } = node.value ?? {}
   const isDenied = doctor.error?.status === 403
   const behind = (groups ?? [])
-    .filter(({ lag, standstill }) => lag > 0 || standstill !== null)
+    .filter(({ lag, isLagKnown, standstill }) => lag > 0 || !isLagKnown || standstill !== null)
     .toSorted((one, other) => other.lag - one.lag)
     .toSorted((one, other) => Math.sign(other.memberCount) - Math.sign(one.memberCount))
   // The last findings stay while a request fails, but a cluster is called healthy only on current evidence.
@@ -81,10 +82,14 @@ function KeyFigures(props: {
         ? ({ detail: `${count(outOfSyncCount)} under-replicated`, tone: 'warn' } as const)
         : { detail: topics && 'all in sync' }
   const active = groups?.filter(({ memberCount }) => memberCount > 0)
-  const directories = brokers?.flatMap((broker) => broker.directories ?? []) ?? []
-  const fullest = Math.max(
-    ...directories.map(({ freeBytes, totalBytes }) => 1 - (freeBytes ?? 1) / (totalBytes ?? 1)),
-  )
+  const recordCount = topics && sumIfKnown(topics.map((topic) => topic.recordCount))
+  const activeLag = active && sumLags(active, areGroupsComplete())
+  const inactiveLag =
+    groups &&
+    sumLags(
+      groups.filter(({ memberCount }) => memberCount === 0),
+      areGroupsComplete(),
+    )
   return (
     <Tiles
       tiles={[
@@ -98,7 +103,10 @@ function KeyFigures(props: {
           label: 'Topics',
           href: link(['topics']),
           value: count(topics?.length),
-          detail: topics && `${short(sum(topics.map(({ recordCount }) => recordCount)))} records`,
+          detail:
+            recordCount === null
+              ? 'record count unknown'
+              : topics && `${short(recordCount)} records`,
         },
         {
           label: 'Partitions',
@@ -113,17 +121,32 @@ function KeyFigures(props: {
         },
         {
           label: 'Active lag',
-          value: short(active && sum(active.map(({ lag }) => lag))),
-          detail:
-            groups &&
-            `${short(sum(groups.map((one) => (one.memberCount > 0 ? 0 : one.lag))))} inactive`,
+          value: activeLag?.isLagKnown === false ? 'unknown' : short(activeLag?.lag),
+          detail: inactiveLag && `inactive: ${lagText(inactiveLag, short)}`,
         },
-        {
-          label: 'Size on disk',
-          value: size(directories.length === 0 ? null : sum(directories.map(({ bytes }) => bytes))),
-          detail: directories.length === 0 ? '' : `fullest disk at ${Math.round(fullest * 100)}%`,
-        },
+        diskTile(brokers),
       ]}
     />
   )
+}
+
+function diskTile(
+  brokers: readonly BrokerView[] | undefined,
+): Readonly<Record<'label' | 'value' | 'detail', string>> {
+  const directories = brokers?.flatMap((broker) => broker.directories ?? []) ?? []
+  const usedShares = directories.flatMap(({ freeBytes, totalBytes }) =>
+    freeBytes === null || totalBytes === null ? [] : 1 - freeBytes / totalBytes,
+  )
+  const isSizePartial = brokers?.some((broker) => broker.directories === null) === true
+  return {
+    label: 'Size on disk',
+    value:
+      directories.length === 0
+        ? '–'
+        : `${isSizePartial ? '≥ ' : ''}${size(sum(directories.map(({ bytes }) => bytes)))}`,
+    detail:
+      usedShares.length === 0
+        ? ''
+        : `fullest disk at ${Math.round(Math.max(...usedShares) * 100)}%`,
+  }
 }

@@ -11,19 +11,20 @@ import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-broke
 import { link, recordLink } from '../route.ts'
 import { FieldPreview } from '../records/record-detail.tsx'
 import { useQuery } from '../use-query.ts'
-import { count, counted, dateTime, duration, time, escapeControls } from '../format.ts'
+import { count, counted, dateTime, duration, escapeControls, lagText, time } from '../format.ts'
 
 /** The columns for a share group, or for one partition of it. */
 export const sharedColumns: readonly Column<{
   readonly lag: number | null
+  readonly isLagKnown?: boolean
   readonly shared: GroupRow['shared']
 }>[] = [
   { head: 'In flight', is: 'number', cell: ({ shared }) => count(shared?.inFlight) },
   {
     head: 'Waiting',
     is: 'number',
-    cell: ({ lag, shared }) =>
-      count(lag === null ? lag : Math.max(0, lag - (shared?.inFlight ?? 0))),
+    cell: ({ lag, isLagKnown = lag !== null, shared }) =>
+      lagText({ lag: Math.max(0, (lag ?? 0) - (shared?.inFlight ?? 0)), isLagKnown }),
   },
   { head: 'Retrying', is: 'number extra', cell: ({ shared }) => count(shared?.retrying) },
   { head: 'Dead', is: 'number', cell: ({ shared }) => count(shared?.dead) },

@@ -4,7 +4,7 @@ import { PageHeader, Loaded, ResourceLink, Section } from '../components/basics.
 import { Topology } from '../components/topology.tsx'
 import { EmptyText, UnresponsiveBrokers } from '../components/unresponsive-brokers.tsx'
 import { useQuery } from '../use-query.ts'
-import { counted } from '../format.ts'
+import { behind, counted } from '../format.ts'
 import { Members } from './group.tsx'
 import { State } from './groups.tsx'
 
@@ -32,7 +32,7 @@ export function Streams(): VNode {
                 title={group.group}
                 aside={
                   <span class="actions">
-                    <State {...group} /> {counted(group.lag, 'record')} behind in{' '}
+                    <State {...group} /> {behind(group)} in{' '}
                     <ResourceLink to="groups" name={group.group} />
                   </span>
                 }

@@ -13,9 +13,10 @@ import {
 import { ChangeButton, numberField, parsePairs } from '../components/change.tsx'
 import { Sparkline } from '../components/charts.tsx'
 import { type Column, Table } from '../components/table.tsx'
+import { areGroupsComplete } from '../components/unresponsive-brokers.tsx'
 import { link, route } from '../route.ts'
 import { useQuery } from '../use-query.ts'
-import { count, counted, rate, retention, short, size, sum } from '../format.ts'
+import { count, counted, progress, rate, retention, size, sum } from '../format.ts'
 
 export function Topics(): VNode {
   const internal = route.value.query['internal'] === 'on'
@@ -143,24 +144,29 @@ const columns: readonly Column<TopicRow>[] = [
   },
 ]
 
-/** The consumer groups of a topic, highest lag first. */
+/** The consumer groups of a topic: those with an unknown lag first, then the highest lag. */
 export function Readers({
   readers,
   countMax,
 }: Pick<TopicRow, 'readers'> & { readonly countMax: number }): VNode {
-  const shown = readers.toSorted((one, other) => other.lag - one.lag).slice(0, countMax)
+  const shown = readers
+    .toSorted((one, other) => other.lag - one.lag)
+    .toSorted((one, other) => Number(one.isLagKnown) - Number(other.isLagKnown))
+    .slice(0, countMax)
   return (
     <span class="readers">
-      {shown.map(({ group, lag }) => (
+      {shown.map((reader) => (
         <span>
-          <ResourceLink to="groups" name={group} />{' '}
-          <span class="dim">{lag === 0 ? 'up to date' : `lag ${short(lag)}`}</span>
+          <ResourceLink to="groups" name={reader.group} />{' '}
+          <span class="dim">{progress(reader)}</span>
         </span>
       ))}
       {readers.length > countMax && (
         <span class="dim">and {count(readers.length - countMax)} more</span>
       )}
-      {readers.length === 0 && <span class="dim">no group</span>}
+      {readers.length === 0 && (
+        <span class="dim">{areGroupsComplete() ? 'no group' : 'no known group'}</span>
+      )}
     </span>
   )
 }

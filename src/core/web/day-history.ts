@@ -6,7 +6,7 @@
 
 export type HistoryRange = 'day' | 'recent'
 
-/** The points of a series, oldest first. A point is null if there is no sample for its time. */
+/** The points of a series, oldest first. A point is null if there is no sample for its time, or an unknown one. */
 export interface HistoryPoints {
   /** On the same clock as the arguments of `add`. */
   readonly startMs: number
@@ -40,14 +40,14 @@ export class DayHistory {
   readonly #steps = new Float64Array(slotCount).fill(NaN)
 
   /**
-   * Records that the given series had these values from `fromMs` to `toMs`, and that all others were 0. Times must not
-   * go backwards.
+   * Records that the given series had these values from `fromMs` to `toMs`, and that all others were 0. NaN means
+   * unknown. Times must not go backwards.
    */
   add(fromMs: number, toMs: number, values: ReadonlyMap<string, number>): void {
     for (const [name, { activeAtMs }] of this.#series)
       if (toMs - activeAtMs > dayMs) this.#series.delete(name)
     const active = [...values].flatMap(([name, value]) => {
-      const series = value > 0 ? this.#seriesOf(name) : undefined
+      const series = value > 0 || Number.isNaN(value) ? this.#seriesOf(name) : undefined
       if (series !== undefined) series.activeAtMs = toMs
       return series === undefined ? [] : { sums: series.sums, value }
     })
@@ -82,7 +82,8 @@ export class DayHistory {
     const points = Array.from({ length: ring.slotCount }, (_, at) => {
       const index = indexOf(ring, first + at)
       const ms = this.#steps[index] === first + at ? (this.#coveredMs[index] ?? 0) : 0
-      return ms === 0 || !isKept ? null : Number((sumAt(all, index) / ms).toPrecision(5))
+      const value = ms === 0 || !isKept ? NaN : sumAt(all, index) / ms
+      return Number.isNaN(value) ? null : Number(value.toPrecision(5))
     })
     return { startMs: first * ring.stepMs, stepMs: ring.stepMs, points }
   }
@@ -96,7 +97,8 @@ export class DayHistory {
     for (let step = last - ring.slotCount + 6; all.length > 0 && step <= last; step += 6) {
       const index = indexOf(ring, step)
       const ms = this.#steps[index] === step ? (this.#coveredMs[index] ?? 0) : 0
-      if (ms > 0) points.push(Math.round((10 * sumAt(all, index)) / ms) / 10)
+      const sum = ms > 0 ? sumAt(all, index) : NaN
+      if (!Number.isNaN(sum)) points.push(Math.round((10 * sum) / ms) / 10)
     }
     return points
   }

@@ -92,6 +92,17 @@ export const brokerView = object({
 })
 export type BrokerView = Json<typeof brokerView>
 
+const lagFields = {
+  lag: described(
+    'Unless isLagKnown, it includes the last known lag of some partitions, or nothing for them.',
+    integer,
+  ),
+  isLagKnown: described(
+    'False while the leader of a partition or the coordinator of the group is unavailable.',
+    flag,
+  ),
+}
+
 const topicFields = {
   name: text,
   id: text,
@@ -103,7 +114,7 @@ const topicFields = {
   ),
   bytes: described('Size on disk of one replica of each partition.', nullable(integer)),
   rate,
-  readers: list(object({ group: text, lag: integer })),
+  readers: list(object({ group: text, ...lagFields })),
   retention: described(
     'Null if the caller may not describe the configuration of the topic. -1 means no limit.',
     nullable(object({ cleanupPolicy: text, ms: real, bytes: real, isTiered: flag })),
@@ -258,7 +269,7 @@ const groupFields = {
   group: text,
   type: text,
   state: text,
-  lag: integer,
+  ...lagFields,
   standstill: standstillView,
 }
 
@@ -407,7 +418,7 @@ export const historyView = object({
   startMs: described('Time of the first point, in milliseconds since the Unix epoch.', real),
   stepMs: integer,
   rate: described('Records per second; null where this node has no sample.', points),
-  lag: described('Lag, in records.', points),
+  lag: described('Lag, in records; also null where the lag of a partition was unknown.', points),
   isKept: described(
     'False if the history limit of the node left no capacity for this topic or group.',
     flag,

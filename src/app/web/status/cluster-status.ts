@@ -30,7 +30,10 @@ export interface GroupPosition {
   readonly committed: number | undefined
   /** The next offset that the group has to process. */
   readonly offset: number
+  /** Undefined if the leader did not report both ends of the log. */
   readonly lag: number | undefined
+  /** The lag of the last poll that knew it. */
+  readonly lastKnownLag: number | undefined
   /** The lag contains no record to consume, so the group is not stuck. */
   readonly hasOnlyMarkers?: true
   readonly memberId: string | undefined

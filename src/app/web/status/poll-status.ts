@@ -9,30 +9,20 @@ import { type Outcome } from '../../../core/api/error-code.ts'
 import { offsetsTopic, scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
-import { nextStillMs } from '../../../core/web/stuck-group.ts'
 import { readScheduledBacklogs } from '../../../engine/client/admin/scheduled-backlog.ts'
 import { mapBounded } from '../../../engine/runtime/semaphore.ts'
 import { clusterOf, partitionLeadersOf, type VisibleTopic } from '../visible-topics.ts'
 import { brokerTimeoutMs, offsetsAt } from '../partition-offsets.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
-import { consumerLag } from '../../../core/coordinator/lag.ts'
 import {
-  type GroupPosition,
   type ClusterStatus,
   type PolledGroup,
   type PolledPartition,
   type PolledTopic,
 } from './cluster-status.ts'
 import { findConsoles } from './find-consoles.ts'
+import { type FetchedGroup, type FetchedOffset, positionsOf } from './group-progress.ts'
 import { findTrailingMarkers, skipTrailingMarkers } from './trailing-markers.ts'
-
-type FetchedOffset = Pick<GroupPosition, 'topicId' | 'partition' | 'committed' | 'shared'> &
-  Partial<Pick<GroupPosition, 'lag'>>
-
-interface FetchedGroup {
-  readonly described: DescribedGroup
-  readonly offsets: readonly FetchedOffset[]
-}
 
 /** The groups that one broker coordinates. */
 interface BrokerGroups {
@@ -247,66 +237,4 @@ async function offsetsOf(
     committed: committed?.offset,
   }))
   return { ok: true, value }
-}
-
-function positionsOf(
-  { described, offsets }: FetchedGroup,
-  topics: ClusterStatus['topics'],
-  { atMs, before: previous }: { readonly atMs: number; readonly before: PolledGroup | undefined },
-): readonly GroupPosition[] {
-  const keyOf = (position: Pick<GroupPosition, 'topicId' | 'partition'>): string =>
-    `${position.topicId}${position.partition}`
-  // Members of a share group do not own partitions.
-  const owned = (described.type === 'share' ? [] : described.members).flatMap(
-    ({ memberId, assignment }) =>
-      assignment.flatMap(({ topicId, partitions }) =>
-        partitions.map((partition) => ({ topicId, partition, memberId, committed: undefined })),
-      ),
-  )
-  const owners = new Map(owned.map((position) => [keyOf(position), position.memberId]))
-  const earlier = new Map(previous?.positions.map((position) => [keyOf(position), position]))
-  const all = new Map<string, FetchedOffset>(
-    [...owned, ...offsets].map((position) => [keyOf(position), position]),
-  )
-  return [...all].flatMap(([key, { topicId, partition, committed, shared, lag: shareLag }]) => {
-    const polled = topics.get(topicId)?.partitions[partition]
-    if (polled === undefined) return []
-    const { start = 0, end } = polled
-    const offset = Math.max(committed ?? 0, start)
-    const lag =
-      end === undefined
-        ? undefined
-        : (shareLag ?? consumerLag({ committed, logStart: start, highWatermark: end }))
-    const was = earlier.get(key)
-    const isCurrent = lag !== undefined && polled.seenAtMs === atMs
-    const now = { committed, hasBacklog: isCurrent ? lag > 0 : undefined }
-    // A share group can make progress past an unacknowledged record, so a fixed start offset does not mean that it is
-    // stuck.
-    const stillMs =
-      previous === undefined || was === undefined || shared !== undefined
-        ? 0
-        : nextStillMs(sampleOf(was, previous), now, atMs - previous.seen.atMs)
-    return {
-      topicId,
-      partition,
-      committed,
-      offset,
-      lag,
-      memberId: owners.get(key),
-      stillMs,
-      shared,
-    }
-  })
-}
-
-function sampleOf(
-  { committed, lag, hasOnlyMarkers, stillMs }: GroupPosition,
-  { isStale }: PolledGroup,
-): Parameters<typeof nextStillMs>[0] {
-  const isKnown = lag !== undefined && isStale !== true
-  return {
-    committed,
-    stillMs,
-    hasBacklog: isKnown ? lag > 0 && hasOnlyMarkers !== true : undefined,
-  }
 }

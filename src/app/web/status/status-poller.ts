@@ -12,6 +12,7 @@ import { backgroundOf } from '../../../engine/runtime/background.ts'
 import { Lifecycle } from '../../../engine/runtime/lifecycle.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
 import { type WebContext, ClusterAccess } from '../cluster-access.ts'
+import { lagByTopic } from './group-progress.ts'
 import { pollStatus } from './poll-status.ts'
 import { type ClusterStatus } from './cluster-status.ts'
 
@@ -184,13 +185,13 @@ export class StatusPoller {
 
 /**
  * The history values of a poll, in priority order: cluster, topics, groups. Later series are dropped if the history is
- * full.
+ * full. An unknown lag is NaN, and so is every sum that includes it.
  */
-function valuesOf({ topics, groups }: ClusterStatus): ReadonlyMap<string, number> {
+function valuesOf({ topics, groups, unheardBrokers }: ClusterStatus): ReadonlyMap<string, number> {
   // A series of zeros gets no slot in the history, so use a tiny value to reserve the cluster-wide ones.
   const values = new Map([
     ['rate', Number.MIN_VALUE],
-    ['lag', Number.MIN_VALUE],
+    ['lag', unheardBrokers.length > 0 ? NaN : Number.MIN_VALUE],
   ])
   const add = (name: string, value = 0): void => {
     values.set(name, (values.get(name) ?? 0) + value)
@@ -199,9 +200,10 @@ function valuesOf({ topics, groups }: ClusterStatus): ReadonlyMap<string, number
     add(seriesName('rate', { topic }), rate)
     if (!isInternalTopic(topic)) add('rate', rate)
   }
-  for (const [group, { positions }] of groups)
-    for (const { topicId, lag = 0 } of positions) {
+  for (const [group, polled] of groups)
+    for (const [topicId, total] of lagByTopic(polled)) {
       const topic = topics.get(topicId)?.name
+      const lag = total.isLagKnown ? total.lag : NaN
       if (topic === undefined || lag === 0) continue
       add(seriesName('lag', { group, topic }), lag)
       add('lag', lag)

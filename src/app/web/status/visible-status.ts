@@ -29,6 +29,7 @@ import { clusterOf, type VisibleTopic, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { brokerStateOf } from '../../operations/node-status.ts'
 import { type GroupPosition, type ClusterStatus, type PolledGroup } from './cluster-status.ts'
+import { lagByTopic, totalLag } from './group-progress.ts'
 import { seriesName, StatusPoller } from './status-poller.ts'
 
 /** Throws `SluiceError` unless the caller may perform the operation on every named resource. A denial is audited. */
@@ -55,7 +56,7 @@ export class VisibleStatus {
   readonly #canSeeDisks: boolean
   readonly #history: DayHistory
   readonly #names: ReadonlyMap<TopicId, string>
-  #readers: Map<TopicId, Map<string, number>> | undefined
+  #readers: Map<TopicId, TopicView['readers'][number][]> | undefined
 
   private constructor(
     cluster: Cluster,
@@ -226,11 +227,13 @@ export class VisibleStatus {
       isInternal: isInternalTopic(name),
       replicationFactor: partitions[0]?.replicas.length ?? 0,
       recordCount: sumOf(
-        polled?.partitions.map(({ start = 0, end }) => (end === undefined ? end : end - start)),
+        polled?.partitions.map(({ start, end }) =>
+          start === undefined || end === undefined ? undefined : end - start,
+        ),
       ),
       bytes: this.#canSeeDisks ? sumOf(polled?.partitions.map(({ bytes }) => bytes)) : null,
       rate: polled?.rate ?? null,
-      readers: Array.from(this.#readersByTopic().get(id) ?? [], ([group, lag]) => ({ group, lag })),
+      readers: this.#readersByTopic().get(id) ?? [],
       retention: this.#retentionOf(name),
     }
   }
@@ -248,23 +251,24 @@ export class VisibleStatus {
     }
   }
 
-  #readersByTopic(): ReadonlyMap<TopicId, ReadonlyMap<string, number>> {
+  #readersByTopic(): ReadonlyMap<TopicId, TopicView['readers']> {
     if (this.#readers !== undefined) return this.#readers
     this.#readers = new Map()
-    for (const { described, positions } of this.groups)
-      for (const { topicId, lag = 0 } of positions) {
-        const lags = this.#readers.get(topicId) ?? new Map<string, number>()
-        this.#readers.set(
-          topicId,
-          lags.set(described.groupId, (lags.get(described.groupId) ?? 0) + lag),
-        )
+    for (const group of this.groups)
+      for (const [topicId, total] of lagByTopic(group)) {
+        const readers = this.#readers.get(topicId) ?? []
+        this.#readers.set(topicId, readers)
+        readers.push({ group: group.described.groupId, ...total })
       }
     return this.#readers
   }
 
   #groupSummary(
     group: PolledGroup,
-  ): Pick<GroupView, 'group' | 'type' | 'state' | 'lag' | 'standstill' | 'shared' | 'scheduled'> {
+  ): Pick<
+    GroupView,
+    'group' | 'type' | 'state' | 'lag' | 'isLagKnown' | 'standstill' | 'shared' | 'scheduled'
+  > {
     const { groupId, type, state, members } = group.described
     const progress = this.#progressOf(group)
     const sumOf = (count: (position: GroupPosition) => number | undefined): number =>
@@ -279,9 +283,16 @@ export class VisibleStatus {
         : null
     const topics = progress.map(({ topic }) => topic)
     const scheduled = type === 'share' ? (this.#status.backlogOf?.(topics) ?? null) : []
-    const lag = sumOf((position) => position.lag)
-    const summary = { group: groupId, type, lag, shared, scheduled }
-    const standstill = diagnoseStuckGroup({ state, memberCount: members.length }, progress) ?? null
+    const lag = totalLag(
+      group,
+      progress.map(({ position }) => position),
+    )
+    const summary = { group: groupId, type, ...lag, shared, scheduled }
+    // With only the log start offset unknown, the records before the end may all be deleted.
+    const measured = progress.filter(
+      ({ end, position }) => end === undefined || position.lag !== undefined,
+    )
+    const standstill = diagnoseStuckGroup({ state, memberCount: members.length }, measured) ?? null
     return { ...summary, state: group.isStale === true ? 'Unknown' : state, standstill }
   }
 

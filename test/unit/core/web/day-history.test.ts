@@ -49,3 +49,12 @@ test('series beyond the limit are dropped until others have been 0 for a day', (
   // Allows 250 bytes for the name and 500 bytes of object overhead per series.
   expect(seriesCountMax * (slotCount * 4 + 750)).toBeLessThan(20_000_000)
 })
+
+test('an unknown value leaves a gap in its series and in every sum that includes it', () => {
+  const history = new DayHistory()
+  for (const [step, a] of [5, NaN, 5].entries())
+    history.add(step * minute, (step + 1) * minute - 1, new Map(Object.entries({ a, b: 1 })))
+  expect(history.read(['a', 'b'], 'day', 2 * minute).points.slice(-3)).toEqual([6, null, 6])
+  expect(history.read(['b'], 'day', 2 * minute).points.slice(-3)).toEqual([1, 1, 1])
+  expect(history.trend(['a'], 3 * minute - 1000)).toEqual([5, 5, 5, 5])
+})
