@@ -46,6 +46,33 @@ test.runIf(isEnabled)('lost nodes fire the availability alerts', async () => {
   await expectFiring(prometheus, 'NoController')
 })
 
+test.runIf(isEnabled)('each way in which a schedule fails to deliver fires an alert', async () => {
+  await using running = await startTemporaryCluster({ set: ['broker.session.timeout.ms=3000'] })
+  await using prometheus = await scraping(running)
+  await using client = new Client({ bootstrap: running.bootstrap })
+  const { admin } = client
+  const fires = async (alert: string): Promise<void> => {
+    const query = `ALERTS{alertname="Sluice${alert}",alertstate="firing"}`
+    await expect.poll(async () => prometheus.query(query), polling).not.toEqual([])
+  }
+  for (const topic of ['deleted', 'compacted', 'kept'])
+    await admin.createTopic(topic, { assignments: [[3]] })
+  await admin.schedules.upsert('deleted', 'tick', { everyMs: 1000, value: 'x' })
+  await expectFiring(prometheus)
+  await admin.deleteTopic('deleted')
+  await fires('ScheduleBlocked')
+  await client.producer().send('compacted', { value: 'no key', delayMs: 5000 })
+  await admin.alterConfig({ type: 'topic', name: 'compacted' }, { 'cleanup.policy': 'compact' })
+  await fires('ScheduledDeadLetters')
+  await admin.schedules.upsert('kept', 'tick', { everyMs: 1000, catchUpMs: 0, value: 'x' })
+  await running.cluster.kill(3)
+  await fires('ScheduledLate')
+  for (const id of [1, 2]) await running.cluster.kill(id)
+  await fires('NoController')
+  await Promise.all([1, 2, 3].map(async (id) => running.cluster.start(id)))
+  await fires('ScheduleSkipped')
+})
+
 describe.runIf(isEnabled && hasS3Server() && process.getuid?.() === 0)('on one node', () => {
   const cleanup = new AsyncDisposableStack()
   const ca = createCa({ name: 'ca', nowMs: Date.now(), validMs: 365 * dayMs })
@@ -143,6 +170,23 @@ describe.runIf(isEnabled && hasS3Server() && process.getuid?.() === 0)('on one n
     await client.admin.alterConfig(cluster, { 'backup.interval.ms': undefined })
   })
 
+  test('an empty selection, a partial restore point and an unfinished restore fire their alerts', async () => {
+    const set = async (configs: Readonly<Record<string, string | undefined>>): Promise<void> =>
+      client.admin.alterConfig({ type: 'cluster', name: '' }, configs)
+    await set({ 'backup.topics': 'misspelled' })
+    await expectFiring(prometheus, 'BackupUnusable')
+    await set({ 'backup.topics': 'orders|tiered' })
+    await expectFiring(prometheus, 'BackupPartial')
+    await set({
+      'backup.topics': 'orders',
+      'backup.interval.ms': '1000',
+      'backup.restore.from': 'series/1',
+    })
+    await expectFiring(prometheus, 'RestoreUnfinished', 'BackupFailing', 'BackupStale')
+    await set({ 'backup.interval.ms': undefined, 'backup.restore.from': undefined })
+    await expectFiring(prometheus)
+  })
+
   test('a throttled mirror, a lost source and a recreated topic fire the mirror alerts', async () => {
     await using from = new Client({ bootstrap: source.bootstrap })
     await from.admin.createTopic('mirrored', { partitions: 1 })
@@ -160,6 +204,12 @@ describe.runIf(isEnabled && hasS3Server() && process.getuid?.() === 0)('on one n
 
     for (const query of dashboardQueries())
       expect(await prometheus.query(query), `the dashboard's query ${query}`).not.toEqual([])
+
+    await client.admin.mirrors.start({ ...mirror, topics: 'mirrored|orders' })
+    await from.admin.createTopic('orders', { partitions: 1 })
+    await expectFiring(prometheus, 'MirrorPartial')
+    await client.admin.mirrors.start(mirror)
+    await expectFiring(prometheus)
 
     await from.admin.deleteTopic('mirrored')
     await from.admin.createTopic('mirrored', { partitions: 1 })

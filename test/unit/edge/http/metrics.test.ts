@@ -89,3 +89,8 @@ test('a failed scrape returns 503 and does not affect the next one', async () =>
   isStarted = true
   expect((await fetch(`http://127.0.0.1:${port}/metrics`)).status).toBe(200)
 })
+
+test('an infinite value is written as +Inf', async () => {
+  const age = metric('sluice_backup_restore_point_age_seconds', Infinity)
+  expect(String(await prometheusText([age], systemClock()))).toMatch(/_seconds \+Inf\n$/)
+})
