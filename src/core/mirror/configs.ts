@@ -126,3 +126,9 @@ function shouldCopy(key: string, configSource: number): boolean {
     !clusterSpecificKeys.includes(key)
   )
 }
+
+/** The configs that are set on the source's topic itself. */
+export function overridesOf(described: readonly SourceConfig[]): Readonly<Record<string, string>> {
+  const own = described.filter(({ configSource }) => configSource === configSources.topic)
+  return Object.fromEntries(own.map(({ name, value }) => [name, value ?? '']))
+}

@@ -8,6 +8,8 @@ export type Matches = (name: string) => boolean
 export interface MirrorSelection {
   readonly ok: true
   readonly topics: Matches
+  /** The topics that are excluded on purpose. */
+  readonly except: Matches
   readonly groups: Matches
 }
 
@@ -47,6 +49,7 @@ export function parseSelection(
   return {
     ok: true,
     topics: (name) => !name.startsWith('__') && topics.matches(name) && !except.matches(name),
+    except: except.matches,
     groups: groups.matches,
   }
 }

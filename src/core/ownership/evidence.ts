@@ -4,7 +4,7 @@
  */
 import { type GroupType } from '../api/consumer-groups.ts'
 import { type TopologySpec } from '../api/streams-groups.ts'
-import { type StreamsRole, type TopicConfigs } from './names.ts'
+import { type TopicConfigs } from './names.ts'
 
 export interface TopicFacts {
   readonly name: string
@@ -30,15 +30,8 @@ export interface Evidence {
   readonly auditTopic?: string | undefined
 }
 
-export type TopicRole =
-  | 'internal'
-  | 'schemas'
-  | 'audit'
-  | 'retry'
-  | 'dead-letter'
-  | 'settled'
-  | 'tasks'
-  | StreamsRole
+export const topicRoles = ['internal', 'schemas', 'audit', 'retry', 'dead-letter', 'settled', 'tasks', 'changelog', 'repartition', 'subscriptions', 'answers'] as const
+export type TopicRole = (typeof topicRoles)[number]
 
 /** What a topic is for, and what it belongs to. */
 export interface TopicOwner {

@@ -9,13 +9,7 @@ import { schemasTopic } from '../api/schemas.ts'
 import { type Evidence, type TopicOwner, type TopicRole } from './evidence.ts'
 import { queueOwners } from './queue-topics.ts'
 import { streamsOwners } from './streams-topics.ts'
-
-/** A topic that a selection lacks, although a selected topic needs it. */
-export interface MissingTopic {
-  readonly name: string
-  /** Such as `a retry topic of jobs`. */
-  readonly description: string
-}
+import { type RelatedTopic } from './topic-state.ts'
 
 export class TopicOwnership {
   readonly #owners: ReadonlyMap<string, TopicOwner>
@@ -64,6 +58,15 @@ export class TopicOwnership {
     return (this.#ofApplication.get(id) ?? []).map(({ name }) => name)
   }
 
+  /** The retry topics of a share group, or the internal topics of a Streams application. */
+  topicsOfGroup(id: string): readonly string[] {
+    return [...this.#owners]
+      .flatMap(([name, { role, groups }]) =>
+        role !== 'dead-letter' && groups.includes(id) ? name : [],
+      )
+      .toSorted()
+  }
+
   /** The ID of the Streams application that owns a topic. */
   applicationOf(name: string): string | undefined {
     const { role, groups = [] } = this.ownerOf(name) ?? {}
@@ -84,7 +87,7 @@ export class TopicOwnership {
   }
 
   /** The companions of `names` that are not among them. */
-  missingFrom(names: Iterable<string>): readonly MissingTopic[] {
+  missingFrom(names: Iterable<string>): readonly RelatedTopic[] {
     const selected = new Set(names)
     return [...this.withCompanions(selected)]
       .filter((name) => !selected.has(name))

@@ -131,7 +131,7 @@ export class MirrorCoordinator {
       sealed: names,
     }
     const groups = await new GroupSyncRound(this.#deps, sourceId, round).run()
-    this.#failures = [...(scan === undefined ? problems : []), ...groups.failures]
+    this.#failures = [...(scan?.missingCompanions ?? problems), ...groups.failures]
     // Report before the promotion is stored, so that its caller does not see the problems of an earlier scan.
     this.#reportProblems([...problems, ...groups.problems], signal)
     if (sealed.length > 0)

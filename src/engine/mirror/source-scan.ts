@@ -9,9 +9,12 @@ import {
   type SyncMirrorRequest,
 } from '../../core/api/mirrors.ts'
 import { originsKey } from '../../core/config/record-origins.ts'
-import { planConfigs } from '../../core/mirror/configs.ts'
+import { overridesOf, planConfigs } from '../../core/mirror/configs.ts'
 import { type MirrorSelection, type Matches, summarizeNames } from '../../core/mirror/names.ts'
 import { planAcls } from '../../core/mirror/acls.ts'
+import { type Evidence } from '../../core/ownership/evidence.ts'
+import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
+import { type RelatedTopic } from '../../core/ownership/topic-state.ts'
 import { errorName } from '../../core/wire/client-codec.ts'
 import { errorNumbers } from '../../core/wire/error-numbers.ts'
 import { type Read } from '../../core/wire/schema.ts'
@@ -30,6 +33,8 @@ import { type SourceLink } from './source-link.ts'
 export interface SourceScan extends Omit<SyncMirrorRequest, 'settings'> {
   /** A message for each item that is not copied. */
   readonly problems: readonly string[]
+  /** Those of the problems that name a topic without which a selected one is incomplete. */
+  readonly missingCompanions: readonly string[]
   /** The items that are not copied, in the form of a promotion report. */
   readonly leftOut: PromotionReport
 }
@@ -54,19 +59,61 @@ export async function scanSource(
     ? await scanAcls(sourceMetadata.link, names, selection.groups)
     : undefined
   const { problems: aclProblems = [], differences: aclDifferences = [] } = aclScan ?? {}
+  const missingCompanions = await findMissingCompanions(sourceMetadata, names, selection.except)
   return {
+    missingCompanions,
     sourceId: sourceMetadata.clusterId,
     ...topicScan.request,
     ...aclScan?.request,
-    problems: [...topicScan.problems, ...aclProblems],
-    leftOut: { differences: [...topicScan.differences, ...aclDifferences], problems: aclProblems },
+    problems: [...topicScan.problems, ...missingCompanions, ...aclProblems],
+    leftOut: {
+      differences: [
+        ...topicScan.differences,
+        ...missingCompanions.map((message) => ({ kind: 'unchecked', message }) as const),
+        ...aclDifferences,
+      ],
+      problems: aclProblems,
+    },
   }
 }
 
 /** Returns the part of a scan that is sent to the controller. */
 export function syncRequestOf(scanned: SourceScan): SyncMirrorRequest {
-  const { problems: _, leftOut: __, ...request } = scanned
+  const { problems: _, leftOut: __, missingCompanions: ___, ...request } = scanned
   return request
+}
+
+/** Names alone find the suspects. The source's groups are not considered, so their configs must confirm them. */
+async function findMissingCompanions(
+  { topics, link }: SourceMetadata,
+  selected: readonly string[],
+  isExcluded: Matches,
+): Promise<readonly string[]> {
+  const missingIn = (evidence: Evidence): readonly RelatedTopic[] =>
+    new TopicOwnership(evidence).missingFrom(selected).filter(({ name }) => !isExcluded(name))
+  const all = [...topics.keys()].map((name) => ({ name }))
+  const suspects = missingIn({ topics: all })
+  if (suspects.length === 0) return []
+  const described = await describeConfigs(
+    link,
+    'topic',
+    suspects.map(({ name }) => name),
+  )
+  const overrides = new Map(
+    described.flatMap(({ resourceName, errorCode, configs }) =>
+      errorCode === 0 ? [[resourceName, overridesOf(configs)]] : [],
+    ),
+  )
+  const facts = all.map(({ name }) => ({ name, configs: overrides.get(name) }))
+  const missing = missingIn({ topics: facts, groups: [] })
+  if (missing.length === 0) return []
+  const listed = summarizeNames(
+    missing.map(({ name, description }) => `${name} (${description})`),
+    20,
+  )
+  return [
+    `These topics belong to mirrored topics, but are not selected: ${listed}. Add them to --topics, or to --except if that is intended.`,
+  ]
 }
 
 interface PartialScan<K extends keyof SyncMirrorRequest> extends PromotionReport {

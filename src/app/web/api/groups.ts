@@ -7,6 +7,7 @@ import { SluiceError } from '../../../engine/client/errors.ts'
 import { type GroupDetail, type ResetOffset } from '../../../engine/client/admin/group-admin.ts'
 import { mapBounded } from '../../../engine/runtime/semaphore.ts'
 import { hangingMs } from '../../doctor/gather-cluster.ts'
+import { explainGroupDeletion } from '../../operations/deletion.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { requirePermission, VisibleStatus } from '../status/visible-status.ts'
 import { StatusPoller } from '../status/status-poller.ts'
@@ -24,8 +25,10 @@ export const groupHandlers = {
   'DELETE /groups/{group}': async ({ access, name }) => {
     await requirePermission(access, 'delete', 'group', [name])
     const { partitions } = await requireEmptyGroup(access, name)
+    const summary = `Deletes group ${name} and its committed offsets for ${counted(partitions.length, 'partition')}.`
+    const { effects } = await explainGroupDeletion(access.client(), name)
     return {
-      summary: `Deletes group ${name} and its committed offsets for ${counted(partitions.length, 'partition')}.`,
+      summary: [summary, ...effects].join(' '),
       command: commandLine('group delete', [name]),
       run: withoutResult(async () => access.client().admin.groups.delete(name)),
     }

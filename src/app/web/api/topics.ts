@@ -3,6 +3,7 @@ import { counted } from '../../../base/counted.ts'
 import { commandLine } from '../../../base/command-line.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
+import { explainTopicDeletion } from '../../operations/deletion.ts'
 import { topicOf, unwrap } from '../visible-topics.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { readRecords } from '../records/read-records.ts'
@@ -53,8 +54,12 @@ export const topicHandlers = {
     const records = recordCount === null ? 'records' : counted(recordCount, 'record')
     const read =
       readers.length === 0 ? '' : ` It is consumed by ${counted(readers.length, 'group')}.`
+    const { effects } = await explainTopicDeletion(access.client(), name)
     return {
-      summary: `Permanently deletes the topic ${name} and its ${records}.${read}`,
+      summary: [
+        `Permanently deletes the topic ${name} and its ${records}.${read}`,
+        ...effects,
+      ].join(' '),
       command: commandLine('topic delete', [name]),
       run: withoutResult(async () => access.client().admin.deleteTopic(name)),
     }

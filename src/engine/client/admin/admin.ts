@@ -19,6 +19,7 @@ import {
   type DescribeQuorumResponse,
   type ReplicaKey,
 } from '../../../core/api/quorum.ts'
+import { type TopicDependents } from '../../../core/ownership/topic-state.ts'
 import {
   configChanges,
   configStrings,
@@ -40,6 +41,7 @@ import { retryUntilDone } from '../cluster/request-leaders.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
+import { topicDependents } from './dependents.ts'
 import { DeadLetterAdmin } from './dead-letter-admin.ts'
 import { checkDeletions, checkEnds, deleteRecords } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminDeps } from './group-admin.ts'
@@ -184,7 +186,12 @@ export class Admin {
     })
   }
 
-  /** Deletes a topic and its records. `UNKNOWN_TOPIC_OR_PARTITION`. */
+  /** Lists what belongs to a topic: related topics, queues, scheduled records, schedules and schemas. Waits 3 s by default. */
+  async describeDependents(topic: NamedTopic, options: CallOptions = {}): Promise<TopicDependents> {
+    return topicDependents({ cluster: this.#cluster, admin: this }, topic, options)
+  }
+
+  /** Deletes a topic and its records, but not what `describeDependents` lists. `UNKNOWN_TOPIC_OR_PARTITION`. */
   async deleteTopic(topic: NamedTopic, options: CallOptions = {}): Promise<void> {
     checkSelector('deleteTopic', options)
     const value = await this.#request('delete-topics', { names: [nameOf(topic)] }, options)

@@ -5,6 +5,12 @@
  */
 import { textOf, utf8 } from '../../../base/bytes.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
+import {
+  originsKey,
+  parseOrigins,
+  partitionOrigins,
+  type TopicOrigin,
+} from '../../../core/config/record-origins.ts'
 import { settledTopic, settledTopicConfigs } from '../../../core/ownership/names.ts'
 import { type ParsedDeadLetter, readDeadLetter } from '../../../core/record/dead-letter-headers.ts'
 import { requestAnyBroker, existingTopic } from '../cluster/request-any-broker.ts'
@@ -150,15 +156,34 @@ export class DeadLetterTopic {
     this.#settledTopicExists =
       (await existingTopic(cluster, this.#settledName, deadline())) !== undefined
     if (!this.#settledTopicExists) return byPartition
+    let origins: readonly TopicOrigin[] | undefined
     for await (const record of readTopic(this.#deps, this.#settledName)) {
       const { topicId, partition, ranges } = parseHandledRanges(record)
-      if (topicId !== this.#topic.id) continue
+      let end = Infinity
+      if (topicId !== this.#topic.id) {
+        origins ??= await this.#readOrigins()
+        end =
+          partitionOrigins(origins, partition).find((one) => one.topicId === topicId)?.endOffset ??
+          0
+      }
       const known = byPartition.get(partition) ?? []
-      known.push(...ranges)
+      for (const [from, to] of ranges) if (from < end) known.push([from, Math.min(to, end)])
       byPartition.set(partition, known)
     }
     for (const ranges of byPartition.values()) ranges.sort(([left], [right]) => right - left)
     return byPartition
+  }
+
+  /** A mirrored or restored topic has a new ID, but continues the topics that these name. Needs `describe-configs`. */
+  async #readOrigins(): Promise<readonly TopicOrigin[]> {
+    const { cluster, deadline } = this.#deps
+    const request = { resources: [{ type: 'topic', name: this.#topic.name }] } as const
+    const { resources } = await requestAnyBroker(cluster, 'describe-configs', request, {
+      deadline: deadline(),
+    })
+    return (
+      parseOrigins(resources[0]?.entries.find(({ key }) => key === originsKey)?.value ?? '') ?? []
+    )
   }
 }
 

@@ -250,7 +250,7 @@ export class GroupAdmin {
     )
   }
 
-  /** Deletes an inactive group and its offsets. `NON_EMPTY_GROUP`, `GROUP_ID_NOT_FOUND`. */
+  /** Deletes an inactive group and its offsets, but no retry or Streams topic. `NON_EMPTY_GROUP`, `GROUP_ID_NOT_FOUND`. */
   async delete(group: string, options: CallOptions = {}): Promise<void> {
     checkSelector('groups.delete', options)
     const coordinator = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })

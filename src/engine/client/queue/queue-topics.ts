@@ -11,6 +11,7 @@ import { requirePermissions } from '../cluster/permissions.ts'
 import { awaitCluster, awaitTopic } from '../cluster/topic-lookup.ts'
 import { SluiceError } from '../errors.ts'
 import { nameOf } from '../topic-handle.ts'
+import { discardFormerRetries } from './former-retries.ts'
 import { needsRetryTopic } from './job-processor.ts'
 import { type QueueRunOptions } from './queue-options.ts'
 import { awaitRetryTopic, prepareRetryTopic } from './retry-topic.ts'
@@ -65,7 +66,9 @@ export class QueueTopics<K, V> {
     if (deadLetter !== undefined) await this.#awaitTopic(deadLetter, deadline)
     if (!(await prepareRetryTopic(cluster, { name: retryTopic, isNeeded, source }, deadline)))
       return [{ topic, from }]
-    await this.#awaitTopic(retryTopic, deadline)
+    const retries = await this.#awaitTopic(retryTopic, deadline)
+    if (from === 'latest')
+      await discardFormerRetries(cluster, { group, topic: source, retryTopic: retries, signal })
     this.#creating = Promise.resolve()
     return [{ topic, from }, this.#retrySource()]
   }

@@ -4,6 +4,7 @@ import {
   type GroupDetail,
   type GroupProgress,
 } from '../../../../engine/client/admin/group-admin.ts'
+import { explainGroupDeletion } from '../../../operations/deletion.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { UnresponsiveBrokers, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
@@ -208,8 +209,13 @@ async function reset(name: string, options: ResetOptions, command: Command): Pro
 
 async function remove(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  await withClient(shell, async ({ admin }) => admin.groups.delete(name))
-  shell.printResult({ group: name, deleted: true }, `Group ${name} deleted.`)
+  const { keptTopics, effects } = await withClient(shell, async (client) => {
+    const explained = await explainGroupDeletion(client, name)
+    await client.admin.groups.delete(name)
+    return explained
+  })
+  shell.printResult({ group: name, deleted: true, keptTopics }, `Group ${name} deleted.`)
+  for (const effect of effects) shell.note(effect)
 }
 
 async function removeOffsets(

@@ -7,6 +7,7 @@ import {
 import { mapBounded } from '../../../../engine/runtime/semaphore.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
 import { adviseLeaderless } from '../../../doctor/leaderless-advice.ts'
+import { explainTopicDeletion } from '../../../operations/deletion.ts'
 import {
   gatherBrokerHealth,
   noteOfflineReplicas,
@@ -250,8 +251,13 @@ async function alter(
 
 async function remove(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  await withClient(shell, async (client) => client.admin.deleteTopic(name))
-  shell.printResult({ name, deleted: true }, `Topic ${name} deleted.`)
+  const { dependents, effects } = await withClient(shell, async (client) => {
+    const explained = await explainTopicDeletion(client, name)
+    await client.admin.deleteTopic(name)
+    return explained
+  })
+  shell.printResult({ name, deleted: true, dependents }, `Topic ${name} deleted.`)
+  for (const effect of effects) shell.note(effect)
 }
 
 async function removeRecords(

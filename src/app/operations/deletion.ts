@@ -1,0 +1,37 @@
+/** Explains what deleting a topic or a group affects, for the CLI and the HTTP API. Call it before the deletion. */
+import {
+  deletionEffects,
+  groupDeletionEffects,
+  type TopicDependents,
+} from '../../core/ownership/topic-state.ts'
+import { groupDependents } from '../../engine/client/admin/dependents.ts'
+import { type ClusterClient } from '../../engine/client/client.ts'
+import { isCancelledOrClosed, SluiceError } from '../../engine/client/errors.ts'
+
+type Client = Pick<ClusterClient, 'admin' | 'connection'>
+
+/** Has no `dependents` if the topic cannot be described. The deletion itself then reports why. */
+export async function explainTopicDeletion(
+  { admin }: Client,
+  name: string,
+): Promise<{ readonly dependents?: TopicDependents; readonly effects: readonly string[] }> {
+  try {
+    const dependents = await admin.describeDependents(name)
+    return { dependents, effects: deletionEffects(name, dependents) }
+  } catch (cause) {
+    if (!(cause instanceof SluiceError) || isCancelledOrClosed(cause)) throw cause
+    return { effects: [`Cannot check what belongs to ${name}: ${cause.message}`] }
+  }
+}
+
+export async function explainGroupDeletion(
+  client: Client,
+  group: string,
+): Promise<{ readonly keptTopics: readonly string[]; readonly effects: readonly string[] }> {
+  const dependents = await groupDependents(
+    { cluster: client.connection(), admin: client.admin },
+    group,
+  )
+  const keptTopics = dependents.topics.map(({ name }) => name)
+  return { keptTopics, effects: groupDeletionEffects(group, dependents) }
+}

@@ -1,0 +1,190 @@
+/** Finds what belongs to a topic or a group, with no more permissions than its user has. `core/ownership` decides. */
+import { type GroupFacts, type TopicFacts } from '../../../core/ownership/evidence.ts'
+import { deadLetterKey, type TopicConfigs } from '../../../core/ownership/names.ts'
+import { TopicOwnership } from '../../../core/ownership/topic-ownership.ts'
+import {
+  type GroupDependents,
+  subjectsOf,
+  type TopicDependents,
+} from '../../../core/ownership/topic-state.ts'
+import { type ConfigResource } from '../../../core/api/cluster-admin.ts'
+import { mapBounded } from '../../runtime/semaphore.ts'
+import { type ClusterView } from '../cluster/cluster-view.ts'
+import { existingTopic, requestAnyBroker } from '../cluster/request-any-broker.ts'
+import { deadlineOf } from '../cluster/deadline.ts'
+import { isCancelledOrClosed, SluiceError } from '../errors.ts'
+import { checkSelector } from '../option-checks.ts'
+import { type CallOptions } from '../records.ts'
+import { type NamedTopic, nameOf } from '../topic-handle.ts'
+import { type SchemaAdmin } from '../schemas/schema-admin.ts'
+import { type GroupAdmin } from './group-admin.ts'
+import { readGroupFacts } from './group-facts.ts'
+import { type ScheduleAdmin } from './schedule-admin.ts'
+import { type ScheduledAdmin } from './scheduled-admin.ts'
+
+interface DependentsDeps {
+  readonly cluster: ClusterView
+  readonly admin: {
+    readonly groups: GroupAdmin
+    readonly scheduled: ScheduledAdmin
+    readonly schedules: ScheduleAdmin
+    readonly schemas: SchemaAdmin
+  }
+}
+
+/** A deletion must not wait long for a broker that only affects its explanation. */
+const timeoutMsDefault = 3000
+const concurrencyMax = 8
+
+export async function topicDependents(
+  deps: DependentsDeps,
+  given: NamedTopic,
+  options: CallOptions = {},
+): Promise<TopicDependents> {
+  checkSelector('describeDependents', options)
+  const name = nameOf(given)
+  const { admin, cluster } = deps
+  const reader = new Reader(deps, options)
+  const { call } = reader
+  if ((await existingTopic(cluster, name, reader.deadline())) === undefined)
+    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+  const [groups, counts = [], schedules = [], versions = []] = await Promise.all([
+    reader.groups(),
+    reader.attempt('its scheduled records', async () => admin.scheduled.counts(call)),
+    reader.attempt('its schedules', async () => admin.schedules.list(call)),
+    reader.attempt('its schemas', async () => admin.schemas.list(call)),
+  ])
+  const queues = (groups ?? []).filter(({ topics }) => topics?.includes(name) === true)
+  const ownership = await reader.ownership(groups, queues, (byName) => byName.unitOf(name))
+  const topics = ownership.missingFrom([name])
+  const waitingIn = (topic: string): number =>
+    counts.find((one) => one.topic === topic)?.waitingCount ?? 0
+  return {
+    ...(ownership.ownerOf(name) && { owner: ownership.describe(name) }),
+    topics,
+    queues: queues.map(({ id }) => id),
+    scheduledCount: waitingIn(name),
+    retryCount: topics
+      .filter((one) => ownership.ownerOf(one.name)?.role === 'retry')
+      .reduce((sum, one) => sum + waitingIn(one.name), 0),
+    schedules: schedules.filter(({ topic }) => topic === name).map((one) => one.name),
+    subjects: subjectsOf(name).filter((subject) => versions.some((one) => one.subject === subject)),
+    unchecked: reader.unchecked.toSorted(),
+  }
+}
+
+/** Finds nothing for a consumer group, or if the groups cannot be read. */
+export async function groupDependents(deps: DependentsDeps, id: string): Promise<GroupDependents> {
+  const reader = new Reader(deps, {})
+  const groups = await reader.groups()
+  const group = groups?.find((one) => one.id === id)
+  const isQueue = group?.type === 'share'
+  if (group === undefined) return { topics: [], isQueue, retryCount: 0 }
+  const ownership = await reader.ownership(groups, [group], (byName) => byName.topicsOfGroup(id))
+  const names = ownership.topicsOfGroup(id)
+  const counts =
+    isQueue && names.length > 0
+      ? await reader.attempt('', async () => deps.admin.scheduled.counts(reader.call))
+      : []
+  return {
+    topics: names.map((name) => ({ name, description: ownership.describe(name) })),
+    isQueue,
+    retryCount: (counts ?? [])
+      .filter(({ topic }) => names.includes(topic))
+      .reduce((sum, { waitingCount }) => sum + waitingCount, 0),
+  }
+}
+
+class Reader {
+  readonly call: CallOptions
+  readonly unchecked: string[] = []
+  readonly #deps: DependentsDeps
+
+  constructor(deps: DependentsDeps, options: CallOptions) {
+    this.#deps = deps
+    this.call = { ...options, timeoutMs: options.timeoutMs ?? timeoutMsDefault }
+  }
+
+  deadline(): ReturnType<typeof deadlineOf> {
+    return deadlineOf(this.#deps.cluster.ports.clock, this.call, timeoutMsDefault)
+  }
+
+  /** Resolves with undefined, and notes the reason, if `read` fails. */
+  async attempt<T>(what: string, read: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await read()
+    } catch (cause) {
+      if (!(cause instanceof SluiceError) || isCancelledOrClosed(cause)) throw cause
+      // A cluster without the feature has none of its state.
+      if (cause.code !== 'SCHEMA_REGISTRY_OFF' && cause.code !== 'UNSUPPORTED_VERSION')
+        this.unchecked.push(`${what}: ${cause.message}`)
+      return undefined
+    }
+  }
+
+  async groups(): Promise<readonly GroupFacts[] | undefined> {
+    const { admin, cluster } = this.#deps
+    return this.attempt('its queues', async () =>
+      readGroupFacts(cluster, await admin.groups.list(this.call), this.deadline()),
+    )
+  }
+
+  /** Reads the configs of `queues`, of their topics, and of the topics that `suspectsOf` finds by name. */
+  async ownership(
+    groups: readonly GroupFacts[] | undefined,
+    queues: readonly GroupFacts[],
+    suspectsOf: (byName: TopicOwnership) => Iterable<string>,
+  ): Promise<TopicOwnership> {
+    const listed = await this.attempt('its related topics', async () =>
+      requestAnyBroker(
+        this.#deps.cluster,
+        'metadata',
+        { topics: 'all' },
+        { deadline: this.deadline() },
+      ),
+    )
+    const names = (listed?.topics ?? []).map(({ name }) => name)
+    const ofQueues = await this.#overrides(
+      'group',
+      queues.map(({ id }) => id),
+    )
+    const known = groups?.map((group) => ({
+      ...group,
+      deadLetterTopic: ofQueues.get(group.id)?.[deadLetterKey],
+    }))
+    const byName = new TopicOwnership({ topics: names.map((name) => ({ name })), groups: known })
+    const suspects = new Set([
+      ...suspectsOf(byName),
+      ...queues.flatMap(({ topics = [] }) => topics),
+    ])
+    // Without its group, only the configs identify a retry topic.
+    const withoutGroups = new TopicOwnership({ topics: names.map((name) => ({ name })) })
+    for (const name of suspectsOf(withoutGroups)) suspects.add(name)
+    const configs = await this.#overrides('topic', [...suspects])
+    const topics = names.map((name): TopicFacts => ({ name, configs: configs.get(name) }))
+    return new TopicOwnership({ topics, groups: known })
+  }
+
+  /** Omits the resources whose configs cannot be read, so that their names decide. */
+  async #overrides(
+    type: 'topic' | 'group',
+    names: readonly string[],
+  ): Promise<ReadonlyMap<string, TopicConfigs>> {
+    const found = await mapBounded(concurrencyMax, names, async (name) => {
+      const resources: ConfigResource[] = [{ type, name }]
+      const response = await requestAnyBroker(
+        this.#deps.cluster,
+        'describe-configs',
+        { resources },
+        { deadline: this.deadline() },
+      ).catch((cause: unknown) => {
+        if (!(cause instanceof SluiceError) || isCancelledOrClosed(cause)) throw cause
+      })
+      const [described] = response?.resources ?? []
+      if (described === undefined || described.error !== undefined) return []
+      const own = described.entries.filter(({ source }) => source === type)
+      return [[name, Object.fromEntries(own.map(({ key, value }) => [key, value]))] as const]
+    })
+    return new Map(found.flat())
+  }
+}
