@@ -26,6 +26,7 @@ import { type SimScheduler } from './runtime/sim-scheduler.ts'
 import { type SimLogLine, SimTelemetry } from './runtime/sim-telemetry.ts'
 import { type Timeline } from './runtime/timeline.ts'
 import { checkSchema } from '../core/schema/checker.ts'
+import { auditTopic } from '../engine/node-client/audit-topic.ts'
 
 /** One node of the cluster and the machine it runs on. */
 export interface ClusterNode {
@@ -189,7 +190,9 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     if (node.machine.process() !== undefined) return
     node.incarnation += 1
     const { incarnation } = node
-    const simulated = this.#portsOn(node.machine)
+    const own = this.#portsOn(node.machine)
+    const auditLog = node.settings['audit.log.topic']
+    const simulated = auditLog === '' ? own : { ...own, openAudit: auditTopic(auditLog, own) }
     const process = present(node.machine.process(), 'the process that was started')
     const ports = this.#portsOf?.(node, process, simulated) ?? simulated
     const failed = (cause: unknown): void => {

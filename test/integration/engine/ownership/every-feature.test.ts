@@ -1,0 +1,367 @@
+/**
+ * Crosses an application that uses every feature with every operation that copies, lists or deletes topics. What
+ * belongs together must be treated together, or what is left out must be named.
+ */
+import { readdirSync, readFileSync } from 'node:fs'
+import { beforeAll, describe, expect, test } from 'vitest'
+import { exportState } from '../../../../src/app/apply/export.ts'
+import { ownershipOf, planChanges, type State } from '../../../../src/app/apply/plan.ts'
+import { Reconciler } from '../../../../src/app/apply/reconciler.ts'
+import { parseSpec } from '../../../../src/app/apply/spec.ts'
+import {
+  explainGroupDeletion,
+  explainTopicDeletion,
+} from '../../../../src/app/operations/deletion.ts'
+import { present } from '../../../../src/base/assert.ts'
+import { cutTopics, withCompanionNames } from '../../../../src/core/backup/selection.ts'
+import { parseBackupTopics } from '../../../../src/core/config/backup-topics.ts'
+import { type MetadataImage } from '../../../../src/core/metadata/image/image.ts'
+import { topicRoles } from '../../../../src/core/ownership/evidence.ts'
+import { choosePointTopic } from '../../../../src/engine/backup/choose-backups.ts'
+import { inRestoreOrder, NewTopicIds } from '../../../../src/engine/backup/new-topic-ids.ts'
+import { clusterDifferences } from '../../../../src/engine/backup/not-restored.ts'
+import { restoreCluster } from '../../../../src/engine/backup/restore-cluster.ts'
+import { restorePointSchemas } from '../../../../src/engine/backup/restore-schemas.ts'
+import { restoreUnit, type UnitOptions } from '../../../../src/engine/backup/restore-unit.ts'
+import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
+import { frozenStore, openPoint } from '../../../../src/sim/backup/point-checker.ts'
+import { enableBackups, nextPoint } from '../backup/point-fixture.ts'
+import { withKafkaSource } from '../mirror/mirror-fixture.ts'
+import { type TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
+import {
+  applicationSettings,
+  countOrders,
+  deliverNext,
+  lookalikes,
+  runApplication,
+  userTopics,
+  work,
+} from './application.ts'
+
+type Objects = ReadonlyMap<string, Uint8Array>
+
+const timeoutMs = 30_000
+const queueUnit = ['jobs', 'jobs.dead', 'jobs.dead.settled', 'jobs.resize.retry', 'mail-later']
+const deadLetterTopics = ['jobs.dead', 'undeliverable', 'orders-failed']
+
+const namesOf = (topics: readonly { readonly name: string }[]): string[] =>
+  topics.map(({ name }) => name).toSorted()
+const gapsOf = (entries: readonly { kind: string; names: readonly string[] }[]): string[] =>
+  entries.map(({ kind, names }) => `${kind}: ${names.join(' ')}`).toSorted()
+const stateOf = async ({ client }: TieredFixture): Promise<State> =>
+  new Reconciler(client as never).read()
+
+async function deadCounts({ admin }: TieredFixture, names: readonly string[]): Promise<number[]> {
+  return Promise.all(names.map(async (name) => (await admin.deadLetters.list(name)).count))
+}
+
+async function restoreOne(
+  fixture: TieredFixture,
+  objects: Objects,
+  name: string,
+  options: Partial<UnitOptions> = {},
+) {
+  const from = await openPoint(frozenStore(objects), fixture.on.cluster.clock, -1)
+  const topic = present(from.point.document.topics.find((one) => one.name === name), name)
+  const done = await restoreUnit(fixture.client, { ...from, topic }, { timeoutMs, ...options })
+  return {
+    topics: namesOf(done.map(({ restored }) => restored)),
+    gaps: gapsOf(done.flatMap(({ notRestored }) => notRestored)),
+  }
+}
+
+test('every file that creates a topic is one whose topics the application has', () => {
+  const root = new URL('../../../../src/', import.meta.url)
+  const creates = /^(?! *\/?\*).*(admin\.createTopic\(|'create-topics', |[cC]reateTopics\()/m
+  const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
+    .filter((file) => /^(core|engine|edge|app)\/.*\.ts$/.test(file))
+    .filter((file) => creates.test(readFileSync(new URL(file, root), 'utf8')))
+  // A new file here needs a role in `core/ownership` and a use in `application.ts`, unless a user names the topic.
+  const ofUsers = [
+    'app/apply/reconciler.ts',
+    'app/cli/commands/data/topic.ts',
+    'app/web/api/topics.ts',
+    'core/controller/topics/create.ts',
+    'engine/backup/restore.ts',
+    'engine/broker/handlers/metadata.ts',
+    'engine/client/admin/admin.ts',
+    'engine/client/option-checks.ts',
+  ]
+  expect(files.filter((file) => !ofUsers.includes(file)).toSorted()).toEqual([
+    'core/controller/mirrors/sync.ts',
+    'core/controller/topics/take-over-schemas.ts',
+    'engine/broker/broker.ts',
+    'engine/broker/handlers/auto-create.ts',
+    'engine/broker/handlers/find-coordinator.ts',
+    'engine/client/admin/dead-letter-topic.ts',
+    'engine/client/queue/retry-topic.ts',
+    'engine/coordinator/heartbeat-handler.ts',
+    'engine/node-client/audit-topic.ts',
+    'engine/streams/plan/task-planner.ts',
+  ])
+})
+
+describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) => {
+  const settings = { ...applicationSettings, 'compression.type': compression }
+  const onNewCluster = async (check: (fixture: TieredFixture) => Promise<void>) =>
+    withTieredCluster(1, check, settings)
+  let state: State
+  let image: MetadataImage
+  let streamsTopics: string[]
+  /** The store with a restore point of all topics, and with one of only `jobs` and `orders`. */
+  let complete: Objects
+  let partial: Objects
+
+  beforeAll(async () => {
+    await onNewCluster(async (fixture) => {
+      await runApplication(fixture)
+      state = await stateOf(fixture)
+      image = present(fixture.node(1).node, 'the node').internals().metadata.current()
+      streamsTopics = namesOf(state.topics).filter(
+        (name) => name.startsWith('billing-') && !(name in userTopics),
+      )
+      for (const name of ['jobs.dead', 'jobs.dead.settled', 'undeliverable'])
+        await fixture.alter({ 'remote.storage.enable': 'true' }, name)
+      await enableBackups(fixture)
+      await nextPoint(fixture)
+      await fixture.on.sleep(2000)
+      complete = new Map(fixture.store.objects)
+      await enableBackups(fixture, 'jobs|orders')
+      await nextPoint(fixture)
+      partial = new Map(fixture.store.objects)
+    })
+  })
+
+  test('every topic that a feature created has an owner, and every role occurs', () => {
+    const ownership = ownershipOf(state)
+    const names = namesOf(state.topics)
+    expect(names.filter((name) => !ownership.isManaged(name))).toEqual(
+      [...Object.keys(userTopics), 'audit'].toSorted(),
+    )
+    expect(Object.keys(lookalikes).filter((name) => ownership.ownerOf(name))).toEqual([])
+    const roles = new Set(names.flatMap((name) => ownership.ownerOf(name)?.role ?? []))
+    expect([...roles].toSorted()).toEqual(topicRoles.toSorted())
+  })
+
+  test("an export has exactly the user's topics, and pruning to it deletes nothing", async () => {
+    const file = exportState(state) as { topics: object }
+    expect(Object.keys(file.topics)).toEqual([...Object.keys(userTopics), 'audit'].toSorted())
+    expect(planChanges(await parseSpec(JSON.stringify(file)), state, true)).toEqual([])
+  })
+
+  test('pruning a topic deletes the topics that exist only for it', async () => {
+    const companions: Record<string, string[]> = {
+      jobs: ['jobs.resize.retry', 'mail-later'],
+      ...Object.fromEntries(deadLetterTopics.map((name) => [name, [`${name}.settled`]])),
+    }
+    // A group's configuration names `broker-dlq`, so it is kept.
+    for (const pruned of Object.keys(userTopics).filter((name) => name !== 'broker-dlq')) {
+      const { topics } = exportState(state) as { topics: object }
+      const kept = Object.fromEntries(Object.entries(topics).filter(([name]) => name !== pruned))
+      const changes = planChanges(await parseSpec(JSON.stringify({ topics: kept })), state, true)
+      expect(namesOf(changes as never)).toEqual([pruned, ...(companions[pruned] ?? [])].toSorted())
+    }
+  })
+
+  test('a backup of any one topic includes its companions, also on brokers that know only the pattern', () => {
+    const companions: Record<string, string[]> = {
+      jobs: queueUnit,
+      ...Object.fromEntries(deadLetterTopics.map((name) => [name, [`${name}.settled`]])),
+      ...Object.fromEntries(streamsTopics.map((name) => [name, streamsTopics])),
+    }
+    const matcher = (pattern: string) =>
+      (parseBackupTopics(pattern) as { matches: (name: string) => boolean }).matches
+    const names = namesOf(state.topics).filter((name) => !name.startsWith('_'))
+    for (const name of names) {
+      // A broker cannot tell whose retry topic `mail-later` is.
+      const expected = [...new Set([name, 'mail-later', ...(companions[name] ?? [])])].toSorted()
+      const pattern = name.replaceAll('.', '\\.')
+      const copied = namesOf(cutTopics(image, matcher(pattern)).copied)
+      expect(copied).toEqual(['__scheduled', '_schemas', ...expected])
+      expect(names.filter(matcher(withCompanionNames(image, pattern)))).toEqual(expected)
+    }
+  })
+
+  test('after a whole-cluster restore every feature resumes where it was', async () => {
+    await onNewCluster(async (fixture) => {
+      const from = await openPoint(frozenStore(complete), fixture.on.cluster.clock, -1)
+      expect(gapsOf(await restoreCluster(fixture.client, from, { timeoutMs }))).toEqual(['topics: audit'])
+      expect(await deadCounts(fixture, deadLetterTopics)).toEqual([1, 1, 1])
+      for (const name of ['jobs.resize.retry', 'mail-later']) await deliverNext(fixture, name)
+      for (const group of ['resize', 'mail'] as const)
+        expect(await work(fixture, { group })).toEqual(['due', 'later'])
+      expect(await countOrders(fixture)).toEqual([3])
+      expect(namesOf(await fixture.admin.schedules.list())).toEqual(['hourly'])
+      const restored = await stateOf(fixture)
+      const managed = (of: State) => namesOf(of.topics).filter((one) => ownershipOf(of).isManaged(one))
+      expect(managed(restored)).toEqual(managed(state))
+    })
+  })
+
+  test('a backup that selects only the queue and the input loses no job, and names the Streams state', async () => {
+    await onNewCluster(async (fixture) => {
+      const from = await openPoint(frozenStore(partial), fixture.on.cluster.clock, -1)
+      const gaps = gapsOf(await restoreCluster(fixture.client, from, { timeoutMs }))
+      const stores = streamsTopics.filter((name) => name !== 'billing-tasks')
+      expect(gaps.find((gap) => gap.startsWith('streams-state'))?.split(' ')).toEqual(
+        expect.arrayContaining(stores),
+      )
+      expect(gaps.find((gap) => gap.startsWith('topics'))).toContain(' undeliverable ')
+      expect(await deadCounts(fixture, ['jobs.dead'])).toEqual([1])
+      await deliverNext(fixture, 'jobs.resize.retry')
+      expect(await work(fixture, { group: 'resize' })).toEqual(['due', 'later'])
+    })
+  })
+
+  test('a topic of a restore point comes with its companions and queue state, and the rest is named', async () => {
+    await onNewCluster(async (fixture) => {
+      const { admin, client } = fixture
+      expect(await restoreOne(fixture, complete, 'jobs')).toEqual({
+        topics: ['broker-dlq', ...queueUnit],
+        gaps: [
+          'group-config: resize',
+          'scheduled-records: jobs.resize.retry',
+          'scheduled-records: mail-later',
+        ],
+      })
+      expect(await restoreOne(fixture, complete, 'undeliverable')).toEqual({
+        topics: ['undeliverable', 'undeliverable.settled'],
+        gaps: [],
+      })
+      expect(await deadCounts(fixture, ['jobs.dead', 'undeliverable'])).toEqual([1, 1])
+      for (const group of ['resize', 'mail'] as const)
+        expect(await work(fixture, { group })).toEqual(['due'])
+      expect(await restoreOne(fixture, complete, 'reminders')).toEqual({
+        topics: ['reminders'],
+        gaps: ['scheduled-records: reminders', 'schedules: hourly'],
+      })
+      const from = await openPoint(frozenStore(complete), fixture.on.cluster.clock, -1)
+      await restorePointSchemas(client, from)
+      expect(await admin.schemas.version('reminders-value')).toMatchObject({ id: 1 })
+
+      const orders = await restoreOne(fixture, complete, 'orders')
+      expect([orders.topics, orders.gaps]).toEqual([['orders'], [expect.stringMatching(/^streams-state/)]])
+      expect((await restoreOne(fixture, complete, 'billing-counts-changelog')).topics).toEqual(streamsTopics)
+      expect((await restoreOne(fixture, complete, 'customers')).gaps).toEqual([])
+      expect(await countOrders(fixture)).toEqual([3])
+    })
+  })
+
+  test('under another name, the companions whose names derive from it follow, and the others are named', async () => {
+    await onNewCluster(async (fixture) => {
+      const { topics, gaps } = await restoreOne(fixture, complete, 'jobs', { name: 'old' })
+      expect(topics).toEqual(['old', 'old.dead', 'old.dead.settled', 'old.resize.retry'])
+      expect(gaps).toEqual(expect.arrayContaining(['queue-state: mail-later', 'queue-state: broker-dlq']))
+      expect(await deadCounts(fixture, ['old.dead'])).toEqual([1])
+      await fixture.admin.createTopic('jobs.dead')
+      expect(await work(fixture, { group: 'resize', topic: 'old' })).toEqual(['due'])
+    })
+  })
+
+  test('a restore from tiered storage keeps dead-letter records handled, or says that it does not', async () => {
+    await onNewCluster(async (fixture) => {
+      const { admin, client, on } = fixture
+      const { backups } = await openPoint(frozenStore(complete), on.cluster.clock, -1)
+      const newIds = new NewTopicIds(client.connection().ports.compressor)
+      const done = []
+      const { topics } = await backups.list()
+      for (const backup of inRestoreOrder(topics.toReversed(), ({ spec }) => spec.name)) {
+        const options = { timeoutMs, ...newIds.optionsFor(backup) }
+        done.push({ backup, restored: await restoreTopic(client, { backups, backup }, options) })
+      }
+      expect(await deadCounts(fixture, ['jobs.dead', 'undeliverable'])).toEqual([1, 2])
+      const source = { clusterId: topics[0]?.clusterId ?? '', done, hasSchemas: true }
+      const gaps = gapsOf(await clusterDifferences({ admin, backups }, source))
+      expect(gaps.filter((gap) => gap.startsWith('queue-state'))).toEqual([
+        'queue-state: mail resize',
+        'queue-state: undeliverable.settled',
+      ])
+    })
+  })
+
+  test('a deletion names what it affects, and a deleted topic is restored beside what stayed', async () => {
+    await onNewCluster(async (fixture) => {
+      const { admin, client } = fixture
+      await runApplication(fixture)
+      await enableBackups(fixture)
+      await nextPoint(fixture)
+      const objects = new Map(fixture.store.objects)
+      const jobs = await admin.describeDependents('jobs')
+      expect({ ...jobs, topics: namesOf(jobs.topics) }).toEqual({
+        topics: ['broker-dlq', ...queueUnit.slice(1)],
+        queues: ['mail', 'resize'],
+        scheduledCount: 0,
+        retryCount: 2,
+        schedules: [],
+        subjects: [],
+        unchecked: [],
+      })
+      expect((await explainTopicDeletion(client, 'reminders')).effects).toEqual([
+        expect.stringContaining('1 record'),
+        expect.stringContaining('hourly'),
+        expect.stringContaining('reminders-value'),
+      ])
+      for (const name of namesOf(state.topics).filter((one) => !one.startsWith('_') && one !== 'audit')) {
+        const { owner } = await admin.describeDependents(name)
+        const isOwned = !(name in userTopics) || name === 'jobs.dead'
+        if (name !== 'broker-dlq') expect([name, owner !== undefined]).toEqual([name, isOwned])
+      }
+      const keptBy = async (group: string) => (await explainGroupDeletion(client, group)).keptTopics
+      expect(await keptBy('resize')).toEqual(['jobs.resize.retry'])
+      expect(await keptBy('mail')).toEqual(['mail-later'])
+      expect(await keptBy('billing')).toEqual(streamsTopics)
+      expect(await keptBy('shipping')).toEqual([])
+
+      for (const name of ['jobs', 'undeliverable']) await admin.deleteTopic(name)
+      await nextPoint(fixture)
+      const newest = await openPoint(frozenStore(fixture.store.objects), fixture.on.cluster.clock, -1)
+      const { points } = await newest.point.series.head()
+      expect(await choosePointTopic(newest.point, points, 'jobs')).toMatch(/use --point \S+\/\d+$/)
+      expect(await restoreOne(fixture, objects, 'undeliverable')).toEqual({ topics: ['undeliverable'], gaps: [] })
+      expect(await deadCounts(fixture, ['undeliverable'])).toEqual([1])
+      expect(await restoreOne(fixture, objects, 'jobs')).toEqual({
+        topics: ['jobs'],
+        gaps: ['broker-dlq', 'jobs.dead', 'jobs.resize.retry', 'mail-later'].map((name) => `topics: ${name}`),
+      })
+      expect(await work(fixture, { group: 'resize' })).toEqual(['due'])
+    })
+  })
+
+  test("a recreated group that starts at 'latest' gets no retry of the deleted one, and other groups keep theirs", async () => {
+    await onNewCluster(async (fixture) => {
+      const { admin, client, on } = fixture
+      const from = await openPoint(frozenStore(complete), on.cluster.clock, -1)
+      await restoreCluster(client, from, { timeoutMs })
+      await admin.groups.delete('resize')
+      await using producer = client.producer()
+      const during = async (): Promise<void> => {
+        await producer.send('jobs', { value: 'new' })
+        await on.sleep(1000)
+      }
+      expect(await work(fixture, { group: 'resize', from: 'latest', during })).toEqual(['new'])
+      expect(await admin.scheduled.list('jobs.resize.retry')).toEqual([])
+      await deliverNext(fixture, 'mail-later')
+      expect(await work(fixture, { group: 'mail', from: 'latest' })).toEqual(['due', 'later', 'new'])
+    })
+  })
+
+  test('a mirror names the companions that its pattern omits', async () => {
+    const overrides = new Map(state.configs.map(({ resource, values }) => [resource.name, values]))
+    const cases: [topics: string, except: string, missing: string[]][] = [
+      ['jobs', '', ['jobs.dead', 'jobs.dead.settled', 'jobs.resize.retry']],
+      ['jobs', 'jobs\\.dead.*', ['jobs.resize.retry']],
+      ['undeliverable', '', ['undeliverable.settled']],
+      ['billing-.*-changelog', '', streamsTopics.filter((name) => !name.endsWith('-changelog'))],
+      ['orders,shipping-tasks,quiz-1-answers', '', []],
+      ['.*', '', []],
+    ]
+    await withKafkaSource(1, async (fixture) => {
+      for (const name of namesOf(state.topics)) fixture.kafka.create(name, 1, overrides.get(name))
+      for (const [topics, except, missing] of cases) {
+        const { problems } = await fixture.start({ topics, except, dryRun: true })
+        const warning = problems.find((problem) => problem.includes('not selected')) ?? ''
+        expect(Array.from(warning.matchAll(/(\S+) \(/g), ([, name]) => name)).toEqual(missing)
+      }
+    })
+  })
+})
