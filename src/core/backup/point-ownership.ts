@@ -1,7 +1,7 @@
 /** Applies `core/ownership` to the cluster that a restore point was taken of. */
 import { groupBy } from '../../base/group-by.ts'
 import { type GroupFacts } from '../ownership/evidence.ts'
-import { deadLetterKey } from '../ownership/names.ts'
+import { deadLetterEnableKey, deadLetterKey } from '../ownership/names.ts'
 import { TopicOwnership } from '../ownership/topic-ownership.ts'
 import { type GroupsDocument, type PointDocument } from './restore-point.ts'
 
@@ -42,4 +42,25 @@ export function queuesOf({ document, shares }: PointState): readonly GroupFacts[
       deadLetterTopic: configs.get(id)?.[deadLetterKey],
     }),
   )
+}
+
+/**
+ * The configs that a new cluster accepts. A group's config can name only a dead-letter topic that exists and is enabled
+ * for that, so the key is dropped for the groups in `withoutDeadLetters`.
+ */
+export function restorableConfigs({ topics, configs }: PointDocument): {
+  readonly configs: PointDocument['configs']
+  readonly withoutDeadLetters: readonly string[]
+} {
+  const enabled = new Set(
+    topics.flatMap((one) => (one.configs[deadLetterEnableKey] === 'true' ? one.name : [])),
+  )
+  const withoutDeadLetters: string[] = []
+  const restorable = configs.map((config) => {
+    const { [deadLetterKey]: topic = '', ...values } = config.values
+    if (config.resource.type !== 'group' || topic === '' || enabled.has(topic)) return config
+    withoutDeadLetters.push(config.resource.name)
+    return { ...config, values }
+  })
+  return { configs: restorable, withoutDeadLetters }
 }

@@ -5,6 +5,7 @@ import { parseBackupTopics } from '../config/backup-topics.ts'
 import { topicResource } from '../config/effective-config.ts'
 import { restoreKey } from '../config/settings/remote-settings.ts'
 import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
+import { deadLetterKey } from '../ownership/names.ts'
 import { TopicOwnership } from '../ownership/topic-ownership.ts'
 
 /** The topics that take part in a cut. */
@@ -56,6 +57,13 @@ function selectedNames(
   const matching = names.filter((name) => matches(name))
   if (matching.length === 0 || matching.length === names.length) return new Set(matching)
   const ownership = ownershipOf(image)
-  // Any selected topic may be the queue of such a retry topic, which then has the only copy of some of its jobs.
-  return ownership.withCompanions([...matching, ...ownership.unattachedRetryTopics()])
+  // The image does not say which topics a share group reads, so any selected topic may be the queue of these.
+  const deadLetterTopics = [...image.configs.values()].flatMap(
+    (values) => values[deadLetterKey] ?? [],
+  )
+  return ownership.withCompanions([
+    ...matching,
+    ...ownership.unattachedRetryTopics(),
+    ...deadLetterTopics.filter((name) => image.topicIds.has(name)),
+  ])
 }

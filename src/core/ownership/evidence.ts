@@ -30,7 +30,19 @@ export interface Evidence {
   readonly auditTopic?: string | undefined
 }
 
-export const topicRoles = ['internal', 'schemas', 'audit', 'retry', 'dead-letter', 'settled', 'tasks', 'changelog', 'repartition', 'subscriptions', 'answers'] as const
+export const topicRoles = [
+  'internal',
+  'schemas',
+  'audit',
+  'retry',
+  'dead-letter',
+  'settled',
+  'tasks',
+  'changelog',
+  'repartition',
+  'subscriptions',
+  'answers',
+] as const
 export type TopicRole = (typeof topicRoles)[number]
 
 /** What a topic is for, and what it belongs to. */

@@ -41,6 +41,9 @@ export const settledTopicConfigs = {
 /** The group config that names the dead-letter topic to which brokers write for a share group. */
 export const deadLetterKey = 'errors.deadletterqueue.topic.name'
 
+/** The topic config that lets `deadLetterKey` name the topic. */
+export const deadLetterEnableKey = 'errors.deadletterqueue.group.enable'
+
 /** The topic that carries the interactive queries of a Streams application. */
 export function tasksTopic(applicationId: string): string {
   return applicationTopic(applicationId, 'tasks')

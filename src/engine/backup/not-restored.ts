@@ -197,11 +197,12 @@ export function companionGaps(
   const ofQueues = missing.filter(({ name }) => ownership.applicationOf(name) === undefined)
   return [
     ...ofQueues.map(({ name, description }): NotRestored => {
+      // Of a topic that was not backed up, only the name is known.
       const effect =
         ownership.ownerOf(name)?.role === 'settled'
-          ? 'Those records are listed again, and a retry would run them twice.'
-          : 'The jobs in it are lost.'
-      const message = `Topic ${name}, ${description}, is not restored. ${effect}`
+          ? 'those records are listed again, and a retry would run them twice'
+          : 'the jobs in it are lost'
+      const message = `Topic ${name} is not restored. If it is ${description}, ${effect}.`
       return { kind: 'queue-state', names: [name], message }
     }),
     ...[...applications].flatMap((id) =>

@@ -10,12 +10,13 @@
 import { groupBy } from '../../base/group-by.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
-import { pointOwnership } from '../../core/backup/point-ownership.ts'
+import { pointOwnership, restorableConfigs } from '../../core/backup/point-ownership.ts'
 import { type CredentialsDocument, type PointTopic } from '../../core/backup/restore-point.ts'
 import { hasTopicIds, withRenamedTopic } from '../../core/backup/restored-state.ts'
 import { isQuotaEntity } from '../../core/config/client-quotas.ts'
 import { clusterRestoreKey, seriesKey } from '../../core/config/settings/backup-settings.ts'
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
+import { deadLetterKey } from '../../core/ownership/names.ts'
 import { type Admin } from '../client/admin/admin.ts'
 import { auditTopicOf } from '../client/admin/audit-topic-name.ts'
 import { SluiceError } from '../client/errors.ts'
@@ -146,7 +147,7 @@ class ClusterRestore {
       if (acls.length > 0) await this.#requireAuthorizer()
       await admin.alterConfig(clusterResource, { [clusterRestoreKey]: id })
     }
-    const configs = groupBy(document.configs, ({ resource }) =>
+    const configs = groupBy(restorableConfigs(document).configs, ({ resource }) =>
       isQuotaEntity(resource) ? 'quota' : resource.type,
     )
     if (!isCopied) {
@@ -331,6 +332,12 @@ function dependentGaps(point: RestorePoint): readonly NotRestored[] {
       'These queues also read topics that the restore point does not include',
       missing.size === 0 ? [] : [...partial].toSorted(),
       'If one of those is a retry topic, the jobs in it are lost.',
+    ),
+    ...listing(
+      'group-config',
+      `The restore point lacks the topic that ${deadLetterKey} named, so it is unset for groups`,
+      restorableConfigs(point.document).withoutDeadLetters,
+      'Until you set it again, their failed records are discarded.',
     ),
   ]
 }

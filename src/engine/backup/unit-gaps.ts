@@ -5,6 +5,8 @@ import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { queuesOf } from '../../core/backup/point-ownership.ts'
 import { ScheduledTally } from '../../core/backup/scheduled-tally.ts'
 import { type TopicOwnership } from '../../core/ownership/topic-ownership.ts'
+import { type Acl, aclKey } from '../../core/security/acl.ts'
+import { SluiceError } from '../client/errors.ts'
 import { type BackupReader } from './backup-reader.ts'
 import { backupRecords } from './backup-records.ts'
 import {
@@ -124,26 +126,44 @@ async function accessState(
   { point, done, queues }: RestoredUnit,
 ): Promise<readonly NotRestored[]> {
   const { acls, configs } = point.document
-  const isSameCluster =
-    (await admin.describeCluster()).clusterId === point.series.location.clusterId
   const groups = new Set([...queues.keys(), ...done.flatMap(({ restored }) => restored.groups)])
-  const configured = configs.flatMap(({ resource: { type, name } }) =>
-    type === 'group' && groups.has(name) && !isSameCluster ? name : [],
-  )
-  const protectedTopics = done.flatMap(({ backup: { spec }, restored }) => {
-    const hadAcls = acls.some(
+  const configured: string[] = []
+  for (const { resource, values } of configs) {
+    if (resource.type !== 'group' || !groups.has(resource.name)) continue
+    const live = new Map((await admin.describeConfig(resource)).map((one) => [one.key, one.value]))
+    if (Object.entries(values).some(([key, value]) => live.get(key) !== value))
+      configured.push(resource.name)
+  }
+  const patternsOn = (all: readonly Acl[], topic: string): readonly Acl[] =>
+    all.filter(
       ({ resourceType, patternType, name }) =>
         resourceType === 'topic' &&
-        (patternType === 'literal' ? name === spec.name : spec.name.startsWith(name)),
+        (patternType === 'literal' ? name === topic || name === '*' : topic.startsWith(name)),
     )
-    return hadAcls && (!isSameCluster || restored.name !== spec.name) ? spec.name : []
+  const hadAcls = done.filter(({ backup }) => patternsOn(acls, backup.spec.name).length > 0)
+  const liveAcls = hadAcls.length === 0 ? [] : await listAcls(admin)
+  const grantOf = (acl: Acl): string => aclKey({ ...acl, patternType: 'literal', name: '' })
+  const protectedTopics = hadAcls.flatMap(({ backup, restored: { name } }) => {
+    const grants = new Set(patternsOn(liveAcls, name).map(grantOf))
+    return patternsOn(acls, backup.spec.name).every((acl) => grants.has(grantOf(acl))) ? [] : name
   })
   return [
     ...listing(
       'group-config',
-      'Only --whole-cluster restores the configuration of groups',
+      'Only --whole-cluster restores group configs. These groups had others',
       configured,
     ),
-    ...listing('acls', 'Only --whole-cluster restores the ACLs of topics', protectedTopics),
+    ...listing(
+      'acls',
+      'Only --whole-cluster restores ACLs. These topics lack some that they had',
+      protectedTopics,
+    ),
   ]
+}
+
+async function listAcls(admin: RestoringClient['admin']): Promise<readonly Acl[]> {
+  return admin.acls.list().catch((cause: unknown) => {
+    if (cause instanceof SluiceError && cause.code === 'SECURITY_DISABLED') return []
+    throw cause
+  })
 }

@@ -62,7 +62,10 @@ async function restoreOne(
   options: Partial<UnitOptions> = {},
 ) {
   const from = await openPoint(frozenStore(objects), fixture.on.cluster.clock, -1)
-  const topic = present(from.point.document.topics.find((one) => one.name === name), name)
+  const topic = present(
+    from.point.document.topics.find((one) => one.name === name),
+    name,
+  )
   const done = await restoreUnit(fixture.client, { ...from, topic }, { timeoutMs, ...options })
   return {
     topics: namesOf(done.map(({ restored }) => restored)),
@@ -82,6 +85,7 @@ test('every file that creates a topic is one whose topics the application has', 
     'app/cli/commands/data/topic.ts',
     'app/web/api/topics.ts',
     'core/controller/topics/create.ts',
+    'core/wire/apis/topics.ts',
     'engine/backup/restore.ts',
     'engine/broker/handlers/metadata.ts',
     'engine/client/admin/admin.ts',
@@ -173,8 +177,10 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       (parseBackupTopics(pattern) as { matches: (name: string) => boolean }).matches
     const names = namesOf(state.topics).filter((name) => !name.startsWith('_'))
     for (const name of names) {
-      // A broker cannot tell whose retry topic `mail-later` is.
-      const expected = [...new Set([name, 'mail-later', ...(companions[name] ?? [])])].toSorted()
+      // A broker cannot tell to which topic `mail-later` and `broker-dlq` belong.
+      const expected = [
+        ...new Set([name, 'mail-later', 'broker-dlq', ...(companions[name] ?? [])]),
+      ].toSorted()
       const pattern = name.replaceAll('.', '\\.')
       const copied = namesOf(cutTopics(image, matcher(pattern)).copied)
       expect(copied).toEqual(['__scheduled', '_schemas', ...expected])
@@ -185,7 +191,9 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
   test('after a whole-cluster restore every feature resumes where it was', async () => {
     await onNewCluster(async (fixture) => {
       const from = await openPoint(frozenStore(complete), fixture.on.cluster.clock, -1)
-      expect(gapsOf(await restoreCluster(fixture.client, from, { timeoutMs }))).toEqual(['topics: audit'])
+      expect(gapsOf(await restoreCluster(fixture.client, from, { timeoutMs }))).toEqual([
+        'topics: audit',
+      ])
       expect(await deadCounts(fixture, deadLetterTopics)).toEqual([1, 1, 1])
       for (const name of ['jobs.resize.retry', 'mail-later']) await deliverNext(fixture, name)
       for (const group of ['resize', 'mail'] as const)
@@ -193,7 +201,8 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       expect(await countOrders(fixture)).toEqual([3])
       expect(namesOf(await fixture.admin.schedules.list())).toEqual(['hourly'])
       const restored = await stateOf(fixture)
-      const managed = (of: State) => namesOf(of.topics).filter((one) => ownershipOf(of).isManaged(one))
+      const managed = (of: State) =>
+        namesOf(of.topics).filter((one) => ownershipOf(of).isManaged(one))
       expect(managed(restored)).toEqual(managed(state))
     })
   })
@@ -210,6 +219,27 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       expect(await deadCounts(fixture, ['jobs.dead'])).toEqual([1])
       await deliverNext(fixture, 'jobs.resize.retry')
       expect(await work(fixture, { group: 'resize' })).toEqual(['due', 'later'])
+    })
+  })
+
+  test("a restore point without a queue's companions, as release 0.3.3 took it, is restored with each loss named", async () => {
+    await onNewCluster(async (fixture) => {
+      const { backups, point } = await openPoint(frozenStore(partial), fixture.on.cluster.clock, -1)
+      const lacking = ['broker-dlq', ...queueUnit.slice(1)]
+      const { topics, omitted } = point.document
+      const document = {
+        ...point.document,
+        topics: topics.filter(({ name }) => !lacking.includes(name)),
+        omitted: { ...omitted, topics: [...omitted.topics, ...lacking] },
+      }
+      const from = { backups, point: { ...point, document } }
+      const gaps = gapsOf(await restoreCluster(fixture.client, from, { timeoutMs }))
+      expect(gaps.filter((gap) => /^(queue-state|group-config)/.test(gap))).toEqual([
+        'group-config: resize',
+        ...lacking.slice(0, -1).map((name) => `queue-state: ${name}`),
+        'queue-state: mail resize',
+        'queue-state: orders.settled', // only its name is known
+      ])
     })
   })
 
@@ -240,8 +270,13 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       expect(await admin.schemas.version('reminders-value')).toMatchObject({ id: 1 })
 
       const orders = await restoreOne(fixture, complete, 'orders')
-      expect([orders.topics, orders.gaps]).toEqual([['orders'], [expect.stringMatching(/^streams-state/)]])
-      expect((await restoreOne(fixture, complete, 'billing-counts-changelog')).topics).toEqual(streamsTopics)
+      expect([orders.topics, orders.gaps]).toEqual([
+        ['orders'],
+        [expect.stringMatching(/^streams-state/)],
+      ])
+      expect((await restoreOne(fixture, complete, 'billing-counts-changelog')).topics).toEqual(
+        streamsTopics,
+      )
       expect((await restoreOne(fixture, complete, 'customers')).gaps).toEqual([])
       expect(await countOrders(fixture)).toEqual([3])
     })
@@ -251,7 +286,9 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
     await onNewCluster(async (fixture) => {
       const { topics, gaps } = await restoreOne(fixture, complete, 'jobs', { name: 'old' })
       expect(topics).toEqual(['old', 'old.dead', 'old.dead.settled', 'old.resize.retry'])
-      expect(gaps).toEqual(expect.arrayContaining(['queue-state: mail-later', 'queue-state: broker-dlq']))
+      expect(gaps).toEqual(
+        expect.arrayContaining(['queue-state: mail-later', 'queue-state: broker-dlq']),
+      )
       expect(await deadCounts(fixture, ['old.dead'])).toEqual([1])
       await fixture.admin.createTopic('jobs.dead')
       expect(await work(fixture, { group: 'resize', topic: 'old' })).toEqual(['due'])
@@ -301,7 +338,9 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
         expect.stringContaining('hourly'),
         expect.stringContaining('reminders-value'),
       ])
-      for (const name of namesOf(state.topics).filter((one) => !one.startsWith('_') && one !== 'audit')) {
+      for (const name of namesOf(state.topics).filter(
+        (one) => !one.startsWith('_') && one !== 'audit',
+      )) {
         const { owner } = await admin.describeDependents(name)
         const isOwned = !(name in userTopics) || name === 'jobs.dead'
         if (name !== 'broker-dlq') expect([name, owner !== undefined]).toEqual([name, isOwned])
@@ -314,16 +353,27 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
 
       for (const name of ['jobs', 'undeliverable']) await admin.deleteTopic(name)
       await nextPoint(fixture)
-      const newest = await openPoint(frozenStore(fixture.store.objects), fixture.on.cluster.clock, -1)
+      const newest = await openPoint(
+        frozenStore(fixture.store.objects),
+        fixture.on.cluster.clock,
+        -1,
+      )
       const { points } = await newest.point.series.head()
       expect(await choosePointTopic(newest.point, points, 'jobs')).toMatch(/use --point \S+\/\d+$/)
-      expect(await restoreOne(fixture, objects, 'undeliverable')).toEqual({ topics: ['undeliverable'], gaps: [] })
+      expect(await restoreOne(fixture, objects, 'undeliverable')).toEqual({
+        topics: ['undeliverable'],
+        gaps: [],
+      })
       expect(await deadCounts(fixture, ['undeliverable'])).toEqual([1])
       expect(await restoreOne(fixture, objects, 'jobs')).toEqual({
         topics: ['jobs'],
-        gaps: ['broker-dlq', 'jobs.dead', 'jobs.resize.retry', 'mail-later'].map((name) => `topics: ${name}`),
+        gaps: ['broker-dlq', 'jobs.dead', 'jobs.resize.retry', 'mail-later'].map(
+          (name) => `topics: ${name}`,
+        ),
       })
-      expect(await work(fixture, { group: 'resize' })).toEqual(['due'])
+      // As the restore said, the retry of the deleted topic is dead-lettered. No completed job runs again.
+      expect(await work(fixture, { group: 'resize' })).toEqual([])
+      expect(await deadCounts(fixture, ['jobs.dead'])).toEqual([2])
     })
   })
 
@@ -341,7 +391,11 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       expect(await work(fixture, { group: 'resize', from: 'latest', during })).toEqual(['new'])
       expect(await admin.scheduled.list('jobs.resize.retry')).toEqual([])
       await deliverNext(fixture, 'mail-later')
-      expect(await work(fixture, { group: 'mail', from: 'latest' })).toEqual(['due', 'later', 'new'])
+      expect(await work(fixture, { group: 'mail', from: 'latest' })).toEqual([
+        'due',
+        'later',
+        'new',
+      ])
     })
   })
 
