@@ -41,6 +41,7 @@ export function Topic({
   )
   const [tab] = shown.find(([key]) => key === requestedTab) ?? shown[0] ?? []
   const details = topic && [
+    ...(topic.owner === null ? [] : [topic.owner]),
     counted(topic.partitions.length, 'partition'),
     `replication factor ${topic.replicationFactor}`,
     ...(topic.retention === null

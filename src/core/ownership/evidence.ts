@@ -4,7 +4,7 @@
  */
 import { type GroupType } from '../api/consumer-groups.ts'
 import { type TopologySpec } from '../api/streams-groups.ts'
-import { type TopicConfigs } from './names.ts'
+import { streamsRoles, type TopicConfigs } from './names.ts'
 
 export interface TopicFacts {
   readonly name: string
@@ -38,10 +38,7 @@ export const topicRoles = [
   'dead-letter',
   'settled',
   'tasks',
-  'changelog',
-  'repartition',
-  'subscriptions',
-  'answers',
+  ...streamsRoles,
 ] as const
 export type TopicRole = (typeof topicRoles)[number]
 

@@ -6,7 +6,8 @@
 export type TopicConfigs = Readonly<Record<string, string>>
 
 /** The last part of the name of a Streams application's internal topic. */
-export type StreamsRole = 'changelog' | 'repartition' | 'subscriptions' | 'answers'
+export const streamsRoles = ['changelog', 'repartition', 'subscriptions', 'answers'] as const
+export type StreamsRole = (typeof streamsRoles)[number]
 
 /** The name of a queue's retry topic, unless `retry.topic` is set. */
 export function defaultRetryTopic(topic: string, group: string): string {

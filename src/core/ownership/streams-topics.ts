@@ -2,11 +2,14 @@
  * Recognizes the internal topics of Streams applications, Sluice's and Kafka's. Names alone are ambiguous:
  * `billing-eu-totals-changelog` may be the store `eu-totals` of `billing`, `totals` of `billing-eu`, or a user's topic.
  */
+import { groupBy } from '../../base/group-by.ts'
 import { type Evidence, prefixesOf, type TopicFacts, type TopicOwner } from './evidence.ts'
 import {
+  applicationTopic,
   internalName,
   repartitionTopicConfig,
   type StreamsRole,
+  streamsRoles,
   tasksTopic,
   tasksTopicConfigs,
 } from './names.ts'
@@ -17,15 +20,18 @@ interface Candidate extends TopicFacts {
   readonly role: StreamsRole
 }
 
-const roleOfEnding: Readonly<Record<string, StreamsRole>> = {
+/** The last two of each join role are those of Kafka Streams, with and without an operator name. */
+const endings: Readonly<Record<StreamsRole, string>> = {
   changelog: 'changelog',
   repartition: 'repartition',
-  subscriptions: 'subscriptions',
-  answers: 'answers',
-  'subscription-registration-topic': 'subscriptions',
-  'subscription-response-topic': 'answers',
+  subscriptions:
+    'subscriptions|subscription-registration-topic|SUBSCRIPTION-REGISTRATION-\\d+-topic',
+  answers: 'answers|subscription-response-topic|SUBSCRIPTION-RESPONSE-\\d+-topic',
 }
-const internalPattern = new RegExp(`^(.+-.+?)-(${Object.keys(roleOfEnding).join('|')})$`)
+const patterns = streamsRoles.map((role) => ({
+  role,
+  pattern: new RegExp(`-(?:${endings[role]})$`),
+}))
 /** Kafka Streams gives an operator such a name unless the topology names it. */
 const generatedNamePattern = /^(.+?)-(?:KSTREAM|KTABLE|COGROUPKSTREAM)-/
 
@@ -87,10 +93,16 @@ export function streamsOwners({ topics, groups = [] }: Evidence): Map<string, To
     if (id !== undefined || isOfKafkaStreams) own(name, role, id)
   }
 
+  // Kafka Streams may declare a table's source topic as its changelog.
+  const sources = groupBy(subtopologies, ({ id }) => id)
   for (const { id, changelogTopics, repartitionSourceTopics } of subtopologies) {
-    for (const { name } of changelogTopics) if (names.has(name)) own(name, 'changelog', id)
-    for (const { name } of repartitionSourceTopics)
-      if (names.has(name)) own(name, candidateOf({ name }, names)?.role ?? 'repartition', id)
+    const isInternal = ({ name }: { readonly name: string }): boolean =>
+      names.has(name) &&
+      name.startsWith(applicationTopic(id, '')) &&
+      sources.get(id)?.some(({ sourceTopics }) => sourceTopics.includes(name)) !== true
+    for (const { name } of changelogTopics.filter(isInternal)) own(name, 'changelog', id)
+    for (const { name } of repartitionSourceTopics.filter(isInternal))
+      own(name, candidateOf({ name }, names)?.role ?? 'repartition', id)
   }
   return owners
 }
@@ -101,11 +113,13 @@ export function idsOverlap(one: string, other: string): boolean {
 }
 
 function candidateOf(topic: TopicFacts, names: ReadonlySet<string>): Candidate | undefined {
-  const [, stem, ending = ''] = internalPattern.exec(topic.name) ?? []
-  const role = roleOfEnding[ending]
-  if (stem === undefined || role === undefined) return undefined
+  const { name } = topic
+  const { role, pattern } = patterns.find((one) => one.pattern.test(name)) ?? {}
+  const stem = pattern && name.replace(pattern, '')
+  if (role === undefined || stem === undefined || !/.-./.test(stem)) return undefined
   // A foreign-key join has both topics.
-  if (ending === 'answers' && !names.has(internalName(stem, 'subscriptions'))) return undefined
+  if (name === internalName(stem, 'answers') && !names.has(internalName(stem, 'subscriptions')))
+    return undefined
   return { ...topic, stem, role }
 }
 

@@ -132,6 +132,10 @@ export type TopicRow = Json<typeof topicRow>
 
 export const topicView = object({
   ...topicFields,
+  owner: described(
+    'What the topic is to the feature that owns it, such as "a retry topic of jobs". Null for an ordinary topic.',
+    nullable(text),
+  ),
   partitions: list(
     object({
       partition: integer,

@@ -7,7 +7,10 @@ import { type TopicId } from '../../../base/id.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { type BrokerDescription } from '../../../core/api/metadata.ts'
 import { outputTopicsOf } from '../../../core/api/output-topics-tag.ts'
-import { topicSetting } from '../../../core/config/effective-config.ts'
+import { topicResource, topicSetting } from '../../../core/config/effective-config.ts'
+import { groupResourcePrefix } from '../../../core/config/settings/group-settings.ts'
+import { deadLetterKey } from '../../../core/ownership/names.ts'
+import { TopicOwnership } from '../../../core/ownership/topic-ownership.ts'
 import {
   type RequestOperation,
   clusterName,
@@ -156,7 +159,7 @@ export class VisibleStatus {
         bytes: this.#canSeeDisks ? bytes : null,
       }
     })
-    return { ...this.#topicSummary(topic), partitions }
+    return { ...this.#topicSummary(topic), owner: this.#ownerOf(topic.name), partitions }
   }
 
   groupRow(group: PolledGroup): GroupRow {
@@ -217,7 +220,7 @@ export class VisibleStatus {
     }
   }
 
-  #topicSummary({ id, name, partitions }: VisibleTopic): Omit<TopicView, 'partitions'> {
+  #topicSummary({ id, name, partitions }: VisibleTopic): Omit<TopicView, 'partitions' | 'owner'> {
     const polled = this.#status.topics.get(id)
     const sumOf = (values: readonly (number | undefined)[] = [undefined]): number | null =>
       values.includes(undefined) ? null : values.reduce<number>((sum, value = 0) => sum + value, 0)
@@ -236,6 +239,27 @@ export class VisibleStatus {
       readers: this.#readersByTopic().get(id) ?? [],
       retention: this.#retentionOf(name),
     }
+  }
+
+  /** Only the topics and groups that the caller may describe are evidence, so that no other name is disclosed. */
+  #ownerOf(topic: string): string | null {
+    const { started } = this.#access.shared
+    const { configs } = started.node.internals().metadata.current()
+    const ownership = new TopicOwnership({
+      topics: this.cluster.topics.map(({ name }) => ({
+        name,
+        configs: configs.get(topicResource(name)) ?? {},
+      })),
+      groups: this.groups.map(({ described, positions }) => ({
+        id: described.groupId,
+        type: described.type,
+        topology: described.topology,
+        topics: positions.flatMap(({ topicId }) => this.#names.get(topicId) ?? []),
+        deadLetterTopic: configs.get(groupResourcePrefix + described.groupId)?.[deadLetterKey],
+      })),
+      auditTopic: started.settings['audit.log.topic'],
+    })
+    return ownership.ownerOf(topic) === undefined ? null : ownership.describe(topic)
   }
 
   #retentionOf(name: string): TopicView['retention'] {

@@ -1,24 +1,22 @@
 /** Finds what belongs to a topic or a group, with no more permissions than its user has. `core/ownership` decides. */
 import { type GroupFacts, type TopicFacts } from '../../../core/ownership/evidence.ts'
-import { deadLetterKey, type TopicConfigs } from '../../../core/ownership/names.ts'
+import { deadLetterKey } from '../../../core/ownership/names.ts'
 import { TopicOwnership } from '../../../core/ownership/topic-ownership.ts'
 import {
   type GroupDependents,
   subjectsOf,
   type TopicDependents,
 } from '../../../core/ownership/topic-state.ts'
-import { type ConfigResource } from '../../../core/api/cluster-admin.ts'
-import { mapBounded } from '../../runtime/semaphore.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { existingTopic, requestAnyBroker } from '../cluster/request-any-broker.ts'
-import { deadlineOf } from '../cluster/deadline.ts'
+import { type Deadline, deadlineOf } from '../cluster/deadline.ts'
 import { isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { type SchemaAdmin } from '../schemas/schema-admin.ts'
 import { type GroupAdmin } from './group-admin.ts'
-import { readGroupFacts } from './group-facts.ts'
+import { readGroupFacts, readOverrides } from './ownership-facts.ts'
 import { type ScheduleAdmin } from './schedule-admin.ts'
 import { type ScheduledAdmin } from './scheduled-admin.ts'
 
@@ -34,7 +32,6 @@ interface DependentsDeps {
 
 /** A deletion must not wait long for a broker that only affects its explanation. */
 const timeoutMsDefault = 3000
-const concurrencyMax = 8
 
 export async function topicDependents(
   deps: DependentsDeps,
@@ -105,7 +102,7 @@ class Reader {
     this.call = { ...options, timeoutMs: options.timeoutMs ?? timeoutMsDefault }
   }
 
-  deadline(): ReturnType<typeof deadlineOf> {
+  deadline(): Deadline {
     return deadlineOf(this.#deps.cluster.ports.clock, this.call, timeoutMsDefault)
   }
 
@@ -135,18 +132,15 @@ class Reader {
     queues: readonly GroupFacts[],
     suspectsOf: (byName: TopicOwnership) => Iterable<string>,
   ): Promise<TopicOwnership> {
+    const { cluster } = this.#deps
     const listed = await this.attempt('its related topics', async () =>
-      requestAnyBroker(
-        this.#deps.cluster,
-        'metadata',
-        { topics: 'all' },
-        { deadline: this.deadline() },
-      ),
+      requestAnyBroker(cluster, 'metadata', { topics: 'all' }, { deadline: this.deadline() }),
     )
     const names = (listed?.topics ?? []).map(({ name }) => name)
-    const ofQueues = await this.#overrides(
-      'group',
-      queues.map(({ id }) => id),
+    const ofQueues = await readOverrides(
+      cluster,
+      { type: 'group', names: queues.map(({ id }) => id) },
+      this.deadline(),
     )
     const known = groups?.map((group) => ({
       ...group,
@@ -160,31 +154,12 @@ class Reader {
     // Without its group, only the configs identify a retry topic.
     const withoutGroups = new TopicOwnership({ topics: names.map((name) => ({ name })) })
     for (const name of suspectsOf(withoutGroups)) suspects.add(name)
-    const configs = await this.#overrides('topic', [...suspects])
+    const configs = await readOverrides(
+      cluster,
+      { type: 'topic', names: [...suspects] },
+      this.deadline(),
+    )
     const topics = names.map((name): TopicFacts => ({ name, configs: configs.get(name) }))
     return new TopicOwnership({ topics, groups: known })
-  }
-
-  /** Omits the resources whose configs cannot be read, so that their names decide. */
-  async #overrides(
-    type: 'topic' | 'group',
-    names: readonly string[],
-  ): Promise<ReadonlyMap<string, TopicConfigs>> {
-    const found = await mapBounded(concurrencyMax, names, async (name) => {
-      const resources: ConfigResource[] = [{ type, name }]
-      const response = await requestAnyBroker(
-        this.#deps.cluster,
-        'describe-configs',
-        { resources },
-        { deadline: this.deadline() },
-      ).catch((cause: unknown) => {
-        if (!(cause instanceof SluiceError) || isCancelledOrClosed(cause)) throw cause
-      })
-      const [described] = response?.resources ?? []
-      if (described === undefined || described.error !== undefined) return []
-      const own = described.entries.filter(({ source }) => source === type)
-      return [[name, Object.fromEntries(own.map(({ key, value }) => [key, value]))] as const]
-    })
-    return new Map(found.flat())
   }
 }

@@ -1,7 +1,8 @@
 /** Finds the internal topics of an application, for tools that do not have its topology. */
+import { type TopicConfigs } from '../../../core/ownership/names.ts'
 import { idsOverlap } from '../../../core/ownership/streams-topics.ts'
 import { TopicOwnership } from '../../../core/ownership/topic-ownership.ts'
-import { readGroupFacts } from '../../client/admin/group-facts.ts'
+import { readGroupFacts, readOverrides } from '../../client/admin/ownership-facts.ts'
 import { type ListOptions } from '../../client/cluster/request-all-brokers.ts'
 import { type StreamsClient } from '../streams-options.ts'
 
@@ -25,6 +26,9 @@ export async function findAppTopics(
   const groups = known.some(({ id }) => id === applicationId)
     ? known
     : [...known, { id: applicationId }]
-  const ownership = new TopicOwnership({ topics: topics.map(({ name }) => ({ name })), groups })
-  return ownership.applicationTopics(applicationId)
+  const ownedWith = (configs?: ReadonlyMap<string, TopicConfigs>): readonly string[] => {
+    const facts = topics.map(({ name }) => ({ name, configs: configs?.get(name) }))
+    return new TopicOwnership({ topics: facts, groups }).applicationTopics(applicationId)
+  }
+  return ownedWith(await readOverrides(cluster, { type: 'topic', names: ownedWith() }, { atMs }))
 }

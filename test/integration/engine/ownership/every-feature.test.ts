@@ -24,6 +24,7 @@ import { restoreCluster } from '../../../../src/engine/backup/restore-cluster.ts
 import { restorePointSchemas } from '../../../../src/engine/backup/restore-schemas.ts'
 import { restoreUnit, type UnitOptions } from '../../../../src/engine/backup/restore-unit.ts'
 import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
+import { findAppTopics } from '../../../../src/engine/streams/plan/app-topics.ts'
 import { frozenStore, openPoint } from '../../../../src/sim/backup/point-checker.ts'
 import { enableBackups, nextPoint } from '../backup/point-fixture.ts'
 import { withKafkaSource } from '../mirror/mirror-fixture.ts'
@@ -349,6 +350,7 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       expect(await keptBy('resize')).toEqual(['jobs.resize.retry'])
       expect(await keptBy('mail')).toEqual(['mail-later'])
       expect(await keptBy('billing')).toEqual(streamsTopics)
+      expect(await findAppTopics(client, 'billing')).toEqual(streamsTopics)
       expect(await keptBy('shipping')).toEqual([])
 
       for (const name of ['jobs', 'undeliverable']) await admin.deleteTopic(name)

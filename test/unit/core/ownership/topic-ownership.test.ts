@@ -90,6 +90,18 @@ test.each<[string, string, Topics, GroupFacts[] | undefined]>([
     { 'my-app-KTABLE-FK-1-subscription-response-topic': { ...repartitionTopicConfig, ...ofJava } },
     undefined,
   ],
+  [
+    'a.b-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-0000000006-topic',
+    'a foreign-key join topic of Streams application a.b',
+    { 'a.b-KTABLE-FK-JOIN-SUBSCRIPTION-REGISTRATION-0000000006-topic': repartitionTopicConfig },
+    undefined,
+  ],
+  [
+    'app-v2-s-changelog',
+    'a changelog topic of Streams application app-v2',
+    { 'app-v2-s-changelog': compact },
+    [consumers('app'), consumers('app-v2')],
+  ],
 ])('%s is %s', (name, description, topics, groups) => {
   expect(ownershipOf(topics, groups).describe(name)).toBe(description)
 })
@@ -118,4 +130,15 @@ test('a retry topic that two queues share is deleted only with both', () => {
   const ownership = ownershipOf({ a: {}, b: {}, later: retry }, groups)
   expect([...ownership.deletedWith(['a'], () => false)]).toEqual(['a'])
   expect([...ownership.deletedWith(['a', 'b'], () => false)]).toEqual(['a', 'b', 'later'])
+})
+
+test("a source topic that a topology also declares as a changelog stays the user's", () => {
+  const sourceTopics = ['users', 'app-users']
+  const changelogTopics = [...sourceTopics, 'app-s-changelog'].map((name) => ({ name }))
+  const topology = {
+    subtopologies: [{ sourceTopics, changelogTopics, repartitionSourceTopics: [] }],
+  }
+  const topics = { users: compact, 'app-users': compact, 'app-s-changelog': compact }
+  const ownership = ownershipOf(topics, [{ id: 'app', type: 'streams', topology } as GroupFacts])
+  expect(ownership.applicationTopics('app')).toEqual(['app-s-changelog'])
 })

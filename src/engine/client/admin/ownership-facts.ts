@@ -1,12 +1,14 @@
-/** Reads what `core/ownership` needs to know about a cluster's groups. */
+/** Reads what `core/ownership` needs to know about a cluster's groups and configs. */
 import { type ListedGroup } from '../../../core/api/consumer-groups.ts'
 import { type GroupFacts } from '../../../core/ownership/evidence.ts'
+import { type TopicConfigs } from '../../../core/ownership/names.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { type Deadline } from '../cluster/deadline.ts'
 import { isAuthorizationError } from '../cluster/permissions.ts'
-import { errorOfRejection } from '../errors.ts'
+import { requestAnyBroker } from '../cluster/request-any-broker.ts'
+import { errorOfRejection, isCancelledOrClosed, SluiceError } from '../errors.ts'
 import { topicsById } from '../group/topics-by-id.ts'
 import { type GroupAdmin } from './group-admin.ts'
 
@@ -55,4 +57,25 @@ export async function readGroupFacts(
     const topics = value.partitions.flatMap(({ topicId }) => names?.get(topicId)?.name ?? [])
     return { id, type, topics: [...new Set(topics)] }
   })
+}
+
+/** Omits the resources whose configs cannot be read, so that their names decide. */
+export async function readOverrides(
+  cluster: ClusterView,
+  { type, names }: { readonly type: 'topic' | 'group'; readonly names: readonly string[] },
+  deadline: Deadline,
+): Promise<ReadonlyMap<string, TopicConfigs>> {
+  const found = await mapBounded(concurrencyMax, names, async (name) => {
+    const request = { resources: [{ type, name }] }
+    const response = await requestAnyBroker(cluster, 'describe-configs', request, {
+      deadline,
+    }).catch((cause: unknown) => {
+      if (!(cause instanceof SluiceError) || isCancelledOrClosed(cause)) throw cause
+    })
+    const [described] = response?.resources ?? []
+    if (described === undefined || described.error !== undefined) return []
+    const own = described.entries.filter(({ source }) => source === type)
+    return [[name, Object.fromEntries(own.map(({ key, value }) => [key, value]))] as const]
+  })
+  return new Map(found.flat())
 }
