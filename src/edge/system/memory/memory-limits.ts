@@ -2,12 +2,18 @@
 import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { type MemoryLimits } from '../../../core/config/memory-plan.ts'
+import { cgroupLimitBytes } from './cgroup-limit.ts'
 
-/** Node reads the limit from cgroup v1 or v2. Without one it reports 0 or a number beyond any host's memory. */
-export function memoryLimits(containerBytes = process.constrainedMemory()): MemoryLimits {
+/** Without a limit, `containerBytes` is 0 or beyond any host's memory. */
+export function memoryLimits(containerBytes = containerLimitBytes()): MemoryLimits {
   const totalBytes = containerBytes > 0 ? Math.min(containerBytes, totalmem()) : totalmem()
   const heapBytes = Math.min(getHeapStatistics().heap_size_limit, oldGenerationBytes())
   return { totalBytes, heapBytes }
+}
+
+/** Node's figure also covers the soft limit of cgroup v1. It is 0 if there is none. */
+function containerLimitBytes(): number {
+  return Math.min(cgroupLimitBytes(), ...[process.constrainedMemory()].filter((bytes) => bytes > 0))
 }
 
 /**
