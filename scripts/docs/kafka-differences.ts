@@ -57,8 +57,8 @@ export const defaultNotes: Readonly<Record<string, string>> = {
 /** Each row is a KIP, its feature and its status. */
 export const kips: readonly (readonly [string, string, string])[] = [
   [
-    '13, 55, 124, 219, 599, 612',
-    'Quotas for bandwidth, request time, controller mutations and connections',
+    '13, 55, 124, 219, 599',
+    'Quotas for bandwidth, request time and controller mutations',
     'Supported',
   ],
   ['32', 'Record timestamps', 'Supported'],
@@ -91,6 +91,11 @@ export const kips: readonly (readonly [string, string, string])[] = [
     '595, 630, 853, 996',
     'KRaft quorum, snapshots, voter changes, pre-vote',
     'Same design, over gRPC. Change voters with `sluice quorum` or `kafka-metadata-quorum`.',
+  ],
+  [
+    '612',
+    'Connection rate limits',
+    'Per IP address only. The limit per broker or listener, `max.connection.creation.rate`, is ignored',
   ],
   ['714', 'Client telemetry', 'Not supported'],
   ['801', 'StandardAuthorizer (ACLs)', 'Supported'],
