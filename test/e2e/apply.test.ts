@@ -1,5 +1,5 @@
 /** Runs `sluice apply` and `sluice export` with the example of the manual. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -40,4 +40,66 @@ test('apply is idempotent, validates first, prunes on request, and restores an e
   expect((await run('export')).stdout).not.toMatch(/orders|ann|billing/)
   expect((await apply(exported)).status).toBe(0)
   expect((await run('export')).stdout).toBe(exported)
+})
+
+test('a pipeline applies several inputs, detects drift, and prunes only its scope', async () => {
+  const settings = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+    'log.retention.ms': 5000,
+  }
+  await using cluster = await TestCluster.start({ ports: 'auto', brokers: 1, settings })
+  const cwd = mkdtempSync(join(tmpdir(), 'sluice-apply-'))
+  onTestFinished(() => {
+    rmSync(cwd, { recursive: true })
+  })
+  const run = async (line: string, input = '') =>
+    sluice([...line.split(' '), '--bootstrap', cluster.bootstrap], { cwd, input })
+  mkdirSync(join(cwd, 'shop/users'), { recursive: true })
+  writeFileSync(join(cwd, 'shop/a.yaml'), 'topics: { shop-a: { config: { retention.ms: 9000 } } }')
+  writeFileSync(join(cwd, 'shop/users/b.yml'), 'users: { shop-b: { password: "${file:b.txt}" } }')
+  writeFileSync(join(cwd, 'shop/users/b.txt'), 'password')
+  writeFileSync(join(cwd, 'other.yaml'), 'topics: { other: {} }')
+  const all = 'apply -f other.yaml -f shop -f - --prune'
+  const piped = 'topics: { shop-old: {} }'
+  expect(await run(`${all} --dry-run`, piped)).toMatchObject({ status: 0 })
+  expect(await run(`${all} --check`, piped)).toMatchObject({ status: 4 })
+  const applied = await run(all, piped)
+  expect(applied.status, applied.stderr).toBe(0)
+  expect(applied.stderr).toContain('skipped shop/users/b.txt')
+  expect(await run(`${all} --check`, piped)).toMatchObject({ status: 0, stdout: 'No changes.\n' })
+
+  const scoped = await run('apply -f shop --scope shop- --prune --yes --json')
+  expect(JSON.parse(scoped.stdout)).toMatchObject({
+    dryRun: false,
+    changes: [expect.stringContaining('- topic shop-old')],
+    plan: [
+      { action: 'delete', type: 'topic', resource: { name: 'shop-old' }, deletesRecords: true },
+    ],
+  })
+  expect(JSON.parse(scoped.stderr)).toMatchObject({ warning: { code: 'INPUT_IGNORED' } })
+
+  // The node's own retention is shorter than the default, and than the override that would be pruned.
+  expect(
+    (await run('apply -f - --scope shop- --prune --dry-run', 'topics: { shop-a: {} }')).stdout,
+  ).toBe('- topic shop-a: retention.ms=9000 (deletes records)\n')
+  const shorter = 'topics: { other: { config: { retention.ms: 7 } } }'
+  expect(await run('apply -f -', shorter)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('add --yes') as unknown,
+  })
+  expect((await run('apply -f - --check', shorter)).status).toBe(4)
+  expect((await run('apply -f - --yes', shorter)).status).toBe(0)
+  expect((await run('apply -f - --check', shorter)).status).toBe(0)
+
+  const acl = '--principal User:a --principal User:b --topic other'
+  await run(`acl add ${acl} --producer --consumer --group g`)
+  await run(`acl add ${acl} --producer --prefixed`)
+  const removed = await run(`acl remove ${acl} --producer --json`)
+  expect(JSON.parse(removed.stdout)).toMatchObject([
+    { principal: 'User:b', operation: 'write', patternType: 'literal' },
+  ])
+  expect(removed.stderr).toContain('--principal is given more than once')
+  const rest = await run(`acl remove ${acl} --consumer --group g --json`)
+  expect(JSON.parse(rest.stdout)).toMatchObject([{ name: 'other' }, { name: 'g' }])
 })

@@ -10,8 +10,9 @@ import { deadLetterKey } from '../../core/ownership/names.ts'
 import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
 import { AclIndex } from '../../core/security/acl-index.ts'
 import { type Acl, aclKey, requestOperations } from '../../core/security/acl.ts'
+import { Scope } from './scope.ts'
 import { type ConfigSpec, labelOf, sectionOf, type Spec } from './spec.ts'
-import { lineError } from './yaml-tree.ts'
+import { type Line, lineError } from './yaml-tree.ts'
 
 export interface State extends DescribeResourcesResponse {
   /** `isCurrent`: the user has the password that the file refers to. */
@@ -19,6 +20,8 @@ export interface State extends DescribeResourcesResponse {
   readonly acls: readonly Acl[]
   /** Undefined if a broker did not list its groups. */
   readonly groups: readonly GroupFacts[] | undefined
+  /** What one broker's own configuration, or the default, gives each dynamic setting. Empty for an export. */
+  readonly staticValues: Readonly<Record<string, string>>
 }
 
 type Action =
@@ -32,7 +35,7 @@ type Action =
   | { readonly type: 'add-acl' | 'delete-acl'; readonly acl: Acl }
 
 /** `text` has one line per difference, which starts with `+`, `~` or `-`. */
-export type Change = Action & { readonly line: number; readonly text: readonly string[] }
+export type Change = Action & { readonly line: Line; readonly text: readonly string[] }
 
 /** Settings that reassignments, drains and the controller maintain. They are neither exported nor pruned. */
 export function isOperationalKey(key: string): boolean {
@@ -58,13 +61,19 @@ export function ownershipOf({ topics, configs, groups, auditTopic }: State): Top
 }
 
 /** Throws for a difference that no change can remove. */
-export function planChanges(spec: Spec, state: State, prunes: boolean): readonly Change[] {
+export function planChanges(
+  spec: Spec,
+  state: State,
+  prunes: boolean,
+  scope = new Scope(),
+): readonly Change[] {
+  scope.requireContains(spec)
   const changes = [
     ...planTopics(spec, state),
-    ...planConfigs(spec, state, prunes),
+    ...planConfigs(spec, state, prunes, scope),
     ...planAccess(spec, state),
   ]
-  return prunes ? [...changes, ...planDeletions(spec, state)] : changes
+  return prunes ? [...changes, ...planDeletions(spec, state, scope)] : changes
 }
 
 function planTopics(spec: Spec, state: State): readonly Change[] {
@@ -115,11 +124,12 @@ function planTopics(spec: Spec, state: State): readonly Change[] {
     })
 }
 
-function planConfigs(spec: Spec, state: State, prunes: boolean): readonly Change[] {
+function planConfigs(spec: Spec, state: State, prunes: boolean, scope: Scope): readonly Change[] {
   const stored = new Map(state.configs.map(({ resource, values }) => [labelOf(resource), values]))
   const declared = new Set(spec.configs.map(({ resource }) => labelOf(resource)))
   const topics = new Set(state.topics.map(({ name }) => name))
   const undeclared = state.configs.flatMap(({ resource }): ConfigSpec[] => {
+    if (!scope.hasResource(resource)) return []
     const line = spec.sections.get(sectionOf[resource.type])?.line
     return line === undefined || resource.type === 'topic' || declared.has(labelOf(resource))
       ? []
@@ -169,21 +179,23 @@ function planAccess(spec: Spec, state: State): readonly Change[] {
   return changes
 }
 
-function planDeletions(spec: Spec, state: State): readonly Change[] {
+function planDeletions(spec: Spec, state: State, scope: Scope): readonly Change[] {
   const changes: Change[] = []
   const add = (section: string, action: Action, what: string): void => {
     const line = spec.sections.get(section)?.line
     if (line !== undefined) changes.push({ ...action, line, text: [`- ${what}`] })
   }
+  const unmanaged = state.configs.filter(
+    ({ resource }) => !spec.sections.has('groups') || !scope.hasResource(resource),
+  )
   const kept = new Set([
     state.auditTopic,
     ...spec.configs.flatMap(({ resource }) => (resource.type === 'topic' ? resource.name : [])),
-    ...(spec.sections.has('groups') ? spec.configs : state.configs).map(
-      ({ values }) => values[deadLetterKey],
-    ),
+    ...[...spec.configs, ...unmanaged].map(({ values }) => values[deadLetterKey]),
   ])
   const isKept = (name: string): boolean =>
     kept.has(name) ||
+    !scope.hasName(name) ||
     ['_*', ...spec.keepTopics].some((one) =>
       one.endsWith('*') ? name.startsWith(one.slice(0, -1)) : one === name,
     )
@@ -197,12 +209,17 @@ function planDeletions(spec: Spec, state: State): readonly Change[] {
       add('topics', { type: 'delete-topic', name }, `topic ${name} and its records (ID ${id})`)
   const users = new Set(spec.users.map(({ name }) => name))
   for (const { name } of state.users)
-    if (!users.has(name) && !state.reservedPrincipals.includes(`User:${name}`))
+    if (
+      !users.has(name) &&
+      scope.hasName(name) &&
+      !state.reservedPrincipals.includes(`User:${name}`)
+    )
       add('users', { type: 'delete-user', name }, `user ${name}`)
   const acls = new Set(spec.acls.map(({ acl }) => aclKey(acl)))
   for (const acl of state.acls)
     if (
       !acls.has(aclKey(acl)) &&
+      scope.hasAcl(acl) &&
       acl.operation !== 'cluster-action' &&
       !state.reservedPrincipals.includes(acl.principal)
     )

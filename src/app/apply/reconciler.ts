@@ -13,8 +13,9 @@ import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker
 import { CommandError, describeFailure } from '../operations/failure.ts'
 import { type Client } from '../sdk/client.ts'
 import { type Change, type State } from './plan.ts'
+import { isRetentionKey } from './record-loss.ts'
 import { type Spec, type UserSpec } from './spec.ts'
-import { lineError } from './yaml-tree.ts'
+import { lineError, lineText } from './yaml-tree.ts'
 
 export class Reconciler {
   readonly #client: Client
@@ -65,6 +66,7 @@ export class Reconciler {
     return {
       ...described,
       users,
+      staticValues: file === undefined ? {} : await this.#staticValues(),
       acls: wants('acls') && described.hasAuthorizer ? await admin.acls.list() : [],
       groups: wants('topics') ? await listGroupFacts(this.#client, this.#timeoutMs) : undefined,
     }
@@ -99,10 +101,17 @@ export class Reconciler {
     }
   }
 
-  /** Changes that can take away the caller's access come last. */
+  /**
+   * Changes that can take away the caller's access come last. A topic gets its own retention before the defaults change,
+   * and loses it after, so that it never inherits a retention that the plan does not give it.
+   */
   async execute(changes: readonly Change[], login: string | undefined): Promise<void> {
     const rankOf = (change: Change): number => {
-      if (change.type === 'configure') return change.resource.type === 'group' ? 2 : 0
+      if (change.type === 'configure') {
+        if (change.resource.type !== 'topic') return change.resource.type === 'group' ? 2 : 0
+        const unset = change.changes.filter(({ value }) => value === undefined)
+        return unset.some(({ key }) => isRetentionKey(key)) ? 1 : -1
+      }
       if (change.type === 'add-acl') return 4
       if (change.type === 'delete-acl') return change.acl.resourceType === 'cluster' ? 6 : 5
       if (change.type === 'delete-topic') return 3
@@ -115,9 +124,21 @@ export class Reconciler {
       if (error !== undefined)
         throw new CommandError(
           'FAILED',
-          `Stopped after ${doneCount} of ${changes.length} changes, at ${change.text.join(', ')} (line ${change.line}): ${error.message} Apply the file again to resume.`,
+          `Stopped after ${doneCount} of ${changes.length} changes, at ${change.text.join(', ')} (line ${lineText(change.line)}): ${error.message} Apply the file again to resume.`,
         )
     }
+  }
+
+  async #staticValues(): Promise<State['staticValues']> {
+    const resources = [{ type: 'cluster', name: '' } as const]
+    const [result] = (await this.#request('describe-configs', { resources })).resources
+    if (result?.error !== undefined) throw new CommandError('FAILED', result.error.message)
+    return Object.fromEntries(
+      (result?.entries ?? []).map(({ key, value, synonyms = [] }) => [
+        key,
+        synonyms.find(({ source }) => source === 'static' || source === 'default')?.value ?? value,
+      ]),
+    )
   }
 
   async #send(change: Change, validateOnly: boolean): Promise<ItemError | undefined> {

@@ -1,4 +1,6 @@
-/** Reads the file of `sluice apply` into a `Spec`, with config values in the form that the controller stores. */
+/** Reads the files of `sluice apply` into a `Spec`, with config values in the form that the controller stores. */
+import { present } from '../../base/assert.ts'
+import { groupBy } from '../../base/group-by.ts'
 import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { fitsKafkaString } from '../../core/api/request-limits.ts'
@@ -6,10 +8,17 @@ import { topicConfigOf } from '../../core/config/kafka-names.ts'
 import { checkConfig, settingOf } from '../../core/controller/config/check.ts'
 import { type Acl, clusterName, operationNames } from '../../core/security/acl.ts'
 import { parseSecretReference, type SecretReference } from '../../core/security/secret-reference.ts'
-import { lineError, parseTree, type Tree } from './yaml-tree.ts'
+import {
+  type Line,
+  lineError,
+  lineText,
+  parseDocuments,
+  type SourceFile,
+  type Tree,
+} from './yaml-tree.ts'
 
 export interface UserSpec {
-  readonly line: number
+  readonly line: Line
   readonly name: string
   readonly password: SecretReference | undefined
   /** The password is used only to create the user. */
@@ -17,7 +26,7 @@ export interface UserSpec {
 }
 
 export interface ConfigSpec {
-  readonly line: number
+  readonly line: Line
   readonly resource: ConfigResource
   readonly values: Readonly<Record<string, string>>
   readonly partitionCount?: number
@@ -25,11 +34,11 @@ export interface ConfigSpec {
 }
 
 export interface Spec {
-  /** The sections in the file. Only these are managed. */
+  /** The sections in any of the files. Only these are managed. */
   readonly sections: ReadonlyMap<string, Tree>
   readonly configs: readonly ConfigSpec[]
   readonly users: readonly UserSpec[]
-  readonly acls: readonly { readonly line: number; readonly acl: Acl }[]
+  readonly acls: readonly { readonly line: Line; readonly acl: Acl }[]
   /** Topic names, or prefixes followed by `*`, that are never pruned. */
   readonly keepTopics: readonly string[]
 }
@@ -56,16 +65,10 @@ export function labelOf({ type, name, clientId }: ConfigResource): string {
   return `quota of ${type} ${JSON.stringify(name)}${clientId === undefined ? '' : ` client ${JSON.stringify(clientId)}`}`
 }
 
-export async function parseSpec(text: string): Promise<Spec> {
-  const sections = mapOf(await parseTree(text), [
-    ...new Set(Object.values(sectionOf)),
-    'users',
-    'acls',
-    'keepTopics',
-  ])
-  for (const [name, { line, value }] of sections)
-    if (value === undefined)
-      throw lineError(line, `${name} has no value. Remove it, or write {} or [] for none.`)
+/** Takes the files, or the text of a single one. */
+export async function parseSpec(input: string | readonly SourceFile[]): Promise<Spec> {
+  const files = typeof input === 'string' ? [{ name: '', text: input }] : input
+  const sections = mergedSections(await parseDocuments(files))
   const cluster = sections.get('cluster')
   const named = (type: 'broker' | 'group'): ConfigSpec[] =>
     [...mapOf(sections.get(sectionOf[type]))].map(([name, tree]) => configOf({ type, name }, tree))
@@ -90,6 +93,37 @@ export async function parseSpec(text: string): Promise<Spec> {
     acls: listOf(sections.get('acls')).flatMap(aclsOf),
     keepTopics: listOf(sections.get('keepTopics')).map(textOf),
   }
+}
+
+/** Joins the sections of all documents. A name can be declared only once, so their order never decides anything. */
+function mergedSections(documents: readonly Tree[]): ReadonlyMap<string, Tree> {
+  const known = [...new Set(Object.values(sectionOf)), 'users', 'acls', 'keepTopics']
+  const parts = documents.flatMap((document) => [...mapOf(document, known)])
+  for (const [name, { line, value }] of parts)
+    if (value === undefined)
+      throw lineError(line, `${name} has no value. Remove it, or write {} or [] for none.`)
+  return new Map(
+    [...groupBy(parts, ([name]) => name)].map(([name, found]) => {
+      const trees = found.map(([, tree]) => tree)
+      const isList = ['acls', 'quotas', 'keepTopics'].includes(name)
+      const value = isList ? trees.flatMap(listOf) : mergedEntries(name, trees)
+      return [name, { line: present(trees[0], 'a section').line, value }]
+    }),
+  )
+}
+
+function mergedEntries(section: string, trees: readonly Tree[]): Map<string, Tree> {
+  const entries = new Map<string, Tree>()
+  for (const [key, tree] of trees.flatMap((one) => [...mapOf(one)])) {
+    const first = entries.get(key)
+    if (first !== undefined)
+      throw lineError(
+        tree.line,
+        `${key} in ${section} is already declared on line ${lineText(first.line)}. Remove one of them.`,
+      )
+    entries.set(key, tree)
+  }
+  return entries
 }
 
 function mapOf(tree: Tree | undefined, known?: readonly string[]): ReadonlyMap<string, Tree> {

@@ -1,65 +1,87 @@
 /** Parses YAML into a tree with line numbers. Scalars stay strings, so `no`, `007` and large integers are not converted. */
 import type * as Yaml from 'yaml'
+import { noBreakSpaceHint } from '../../base/encoding.ts'
 import { CommandError } from '../operations/failure.ts'
 
-export const fileBytesMax = 4 * 1024 * 1024
-/** Counts an alias as the size of its target. */
+/** For all files together. Counts an alias as the size of its target. */
 const nodeCountMax = 500_000
 const depthMax = 16
 
+export interface SourceFile {
+  /** The path, or `stdin`. */
+  readonly name: string
+  readonly text: string
+}
+
+export interface Line {
+  readonly file: SourceFile
+  readonly number: number
+}
+
 /** `value` is undefined for YAML's null. A value in a mapping has the line of its key. */
 export interface Tree {
-  readonly line: number
+  readonly line: Line
   readonly value: string | undefined | Tree[] | Map<string, Tree>
 }
 
-/** A usage error about one line of the file. */
-export function lineError(line: number, message: string): CommandError {
-  return new CommandError('USAGE', `Line ${line}: ${message}`)
+/** For example, `3 of a.yaml`. */
+export function lineText({ file, number }: Line): string {
+  return file.name === '' ? `${number}` : `${number} of ${file.name}`
 }
 
-export async function parseTree(text: string): Promise<Tree> {
+/** A usage error about one line of a file. */
+export function lineError(line: Line, message: string): CommandError {
+  const hint = noBreakSpaceHint(line.file.text, line.file.name) ?? ''
+  return new CommandError('USAGE', `${hint} Line ${lineText(line)}: ${message}`.trim())
+}
+
+/** Returns the documents of all files. An empty file is rejected, because a failed command or download leaves one. */
+export async function parseDocuments(files: readonly SourceFile[]): Promise<readonly Tree[]> {
   const yaml = await import('yaml')
-  const lineCounter = new yaml.LineCounter()
-  // Pretty errors quote the source, which may hold a password. The library's duplicate check is quadratic.
-  const options = {
-    schema: 'failsafe',
-    uniqueKeys: false,
-    prettyErrors: false,
-    lineCounter,
-  } as const
-  const documents = yaml.parseAllDocuments(text.replaceAll(/\r\n?/g, '\n'), options)
-  const builder = new TreeBuilder(yaml, lineCounter)
-  const trees = [...documents].map(({ errors: [error], contents }) => {
-    if (error === undefined) return builder.build(contents, 0)
-    throw lineError(lineCounter.linePos(error.pos[0]).line, `invalid YAML: ${error.message}`)
+  const nodes = { count: 0 }
+  return files.flatMap((file) => {
+    const lineCounter = new yaml.LineCounter()
+    const lineAt = (offset: number): Line => ({ file, number: lineCounter.linePos(offset).line })
+    // Pretty errors quote the source, which may hold a password. The library's duplicate check is quadratic.
+    const options = {
+      schema: 'failsafe',
+      uniqueKeys: false,
+      prettyErrors: false,
+      lineCounter,
+    } as const
+    const documents = yaml.parseAllDocuments(file.text.replaceAll(/\r\n?/g, '\n'), options)
+    const builder = new TreeBuilder(yaml, lineAt, nodes)
+    const trees = [...documents]
+      .map(({ errors: [error], contents }) => {
+        if (error === undefined) return builder.build(contents, 0)
+        throw lineError(lineAt(error.pos[0]), `invalid YAML: ${error.message}`)
+      })
+      .filter(({ value }) => value !== undefined)
+    if (trees.length === 0) throw lineError({ file, number: 1 }, 'the file is empty.')
+    return trees
   })
-  const [first, second] = trees.filter(({ value }) => value !== undefined)
-  if (second !== undefined)
-    throw lineError(second.line, 'the file must have only one YAML document.')
-  if (first === undefined) throw lineError(1, 'the file is empty.')
-  return first
 }
 
 class TreeBuilder {
   readonly #yaml: typeof Yaml
-  readonly #lines: Yaml.LineCounter
+  readonly #lineAt: (offset: number) => Line
   readonly #anchors = new Map<string, { readonly tree: Tree; readonly count: number }>()
-  #count = 0
+  readonly #nodes: { count: number }
 
-  constructor(yaml: typeof Yaml, lines: Yaml.LineCounter) {
+  constructor(yaml: typeof Yaml, lineAt: (offset: number) => Line, nodes: { count: number }) {
     this.#yaml = yaml
-    this.#lines = lines
+    this.#lineAt = lineAt
+    this.#nodes = nodes
   }
 
   build(node: unknown, depth: number): Tree {
-    if (!this.#yaml.isNode(node)) return { line: 1, value: undefined }
-    const { line } = this.#lines.linePos(node.range?.[0] ?? 0)
-    const before = this.#count
+    if (!this.#yaml.isNode(node)) return { line: this.#lineAt(0), value: undefined }
+    const line = this.#lineAt(node.range?.[0] ?? 0)
+    const before = this.#nodes.count
     const target = this.#yaml.isAlias(node) ? this.#anchors.get(node.source) : undefined
-    this.#count += target?.count ?? 1
-    if (this.#count > nodeCountMax)
-      throw lineError(line, `the file has more than ${nodeCountMax} values, counting aliases.`)
+    this.#nodes.count += target?.count ?? 1
+    if (this.#nodes.count > nodeCountMax)
+      throw lineError(line, `the input has more than ${nodeCountMax} values, counting aliases.`)
     if (depth > depthMax) throw lineError(line, `values are nested more than ${depthMax} deep.`)
     if (target !== undefined) return { ...target.tree, line }
     if (this.#yaml.isAlias(node))
@@ -68,7 +90,7 @@ class TreeBuilder {
       throw lineError(line, 'YAML tags are not supported. Quote a value that starts with !.')
     const tree = { line, value: this.#valueOf(node, depth + 1) }
     if (node.anchor !== undefined)
-      this.#anchors.set(node.anchor, { tree, count: this.#count - before })
+      this.#anchors.set(node.anchor, { tree, count: this.#nodes.count - before })
     return tree
   }
 
@@ -76,6 +98,12 @@ class TreeBuilder {
     if (this.#yaml.isSeq(node)) return node.items.map((item) => this.build(item, depth))
     if (this.#yaml.isScalar(node)) {
       const text = String(node.value)
+      // YAML trims only spaces and tabs, so this would silently name another user, group or resource.
+      if (node.type === 'PLAIN' && text !== text.trim())
+        throw lineError(
+          this.#lineAt(node.range?.[0] ?? 0),
+          'a key or value starts or ends with an invisible character. Remove it, or add quotes.',
+        )
       return node.type === 'PLAIN' && /^(~|null|Null|NULL|)$/.test(text) ? undefined : text
     }
     const entries = new Map<string, Tree>()

@@ -11,7 +11,7 @@ Examples:
   sluice cluster down
 
 The options above are global: they may come before or after any command.
-Exit status: 0 success, 1 failure, 2 usage error, 3 timeout, 130 interrupted.
+Exit status: 0 success, 1 failure, 2 usage error, 3 timeout, 4 drift (apply --check), 130 interrupted.
 An option that is not marked as repeatable takes its last value, with a warning if there are several.
 With --json, stderr has at most one JSON value, with "error", or "warning" if the result may be stale or input was ignored.`
 

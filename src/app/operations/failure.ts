@@ -4,7 +4,14 @@
  */
 
 /** The exit statuses of all commands. Scripts rely on them. */
-export const exitStatus = { done: 0, failed: 1, usage: 2, timedOut: 3, interrupted: 130 } as const
+export const exitStatus = {
+  done: 0,
+  failed: 1,
+  usage: 2,
+  timedOut: 3,
+  drift: 4,
+  interrupted: 130,
+} as const
 
 /** An error raised by a command itself, as opposed to the SDK or the cluster. */
 export class CommandError extends Error {

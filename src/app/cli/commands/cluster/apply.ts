@@ -1,74 +1,91 @@
-/** `sluice apply`: makes topics, configuration, users, ACLs and quotas match a YAML file. */
-import { createReadStream } from 'node:fs'
+/** `sluice apply`: makes topics, configuration, users, ACLs and quotas match YAML files. */
 import { dirname, resolve } from 'node:path'
-import { buffer } from 'node:stream/consumers'
 import { type Command } from 'commander'
-import { decodeText } from '../../../../base/encoding.ts'
-import { type Change, lockoutsOf, planChanges } from '../../../apply/plan.ts'
+import { type PlanEntry, planEntriesOf } from '../../../apply/plan-entries.ts'
+import { lockoutsOf, planChanges } from '../../../apply/plan.ts'
 import { Reconciler } from '../../../apply/reconciler.ts'
-import { parseSpec, type UserSpec } from '../../../apply/spec.ts'
-import { fileBytesMax, lineError } from '../../../apply/yaml-tree.ts'
-import { CommandError, describeFailure } from '../../../operations/failure.ts'
+import { Scope } from '../../../apply/scope.ts'
+import { readSourceFiles } from '../../../apply/source-files.ts'
+import { parseSpec, type Spec, type UserSpec } from '../../../apply/spec.ts'
+import { lineError } from '../../../apply/yaml-tree.ts'
+import { CommandError, describeFailure, exitStatus } from '../../../operations/failure.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
 import { readPassword } from '../../credentials.ts'
-import { Shell } from '../../shell.ts'
+import { collect, Shell } from '../../shell.ts'
 
 interface Options {
-  readonly file: string
+  readonly file: readonly string[]
   readonly dryRun?: true
+  readonly check?: true
   readonly prune?: true
+  readonly scope?: readonly string[]
   readonly yes?: true
   readonly allowLockout?: true
 }
 
+const help = `
+Examples:
+  sluice apply -f cluster.yaml --dry-run
+  sluice apply -f topics.yaml -f access.yaml --prune
+  sluice apply -f teams/shop --scope shop- --prune --check    # exit status 4 if the cluster has drifted
+  sluice export | sluice apply -f - --bootstrap other:7092`
+
+/** How many skipped files a warning names. */
+const skippedCountMax = 10
+
 export function addCommand(program: Command): void {
   program
     .command('apply')
-    .description('Make topics, configuration, users, ACLs and quotas match a YAML file.')
-    .requiredOption('-f, --file <file>', 'the YAML file, in the format of: sluice export')
-    .option('--dry-run', 'validate and show the changes without making them')
-    .option('--prune', 'also delete what the sections of the file do not list')
-    .option('--yes', 'delete without a confirmation prompt')
-    .option('--allow-lockout', 'allow changes that take away your own or the nodes’ access')
-    .addHelpText(
-      'after',
-      '\nExamples:\n  sluice apply -f cluster.yaml --dry-run\n  sluice apply -f cluster.yaml --prune',
+    .description('Make topics, configuration, users, ACLs and quotas match YAML files.')
+    .requiredOption(
+      '-f, --file <file>',
+      'a YAML file as export prints it, a directory of such files, or - for stdin (repeatable)',
+      collect,
     )
+    .option('--dry-run', 'validate and show the changes without making them')
+    .option('--check', 'like --dry-run, but exit with status 4 if there are changes')
+    .option('--prune', 'also delete what the sections of the files do not list')
+    .option('--scope <prefix>', 'manage only the names with this prefix (repeatable)', collect)
+    .option('--yes', 'delete resources and records without a confirmation prompt')
+    .option('--allow-lockout', 'allow changes that take away your own or the nodes’ access')
+    .addHelpText('after', help)
     .action(run)
 }
 
 async function run(options: Options, command: Command): Promise<void> {
   const shell = Shell.of(command)
-  const { dryRun = false, prune = false } = options
-  const spec = await parseSpec(await readText(options.file))
+  const { check = false, dryRun = check, prune = false } = options
+  const scope = new Scope(options.scope)
+  const spec = await readSpec(options.file, shell)
   const { login: credentials, timeoutMs } = shell.options
   const login = credentials && 'username' in credentials ? credentials.username : undefined
-  const file = { spec, passwordOf: (user: UserSpec) => passwordOf(user, options.file, shell) }
+  const file = { spec, passwordOf: (user: UserSpec) => passwordOf(user, shell) }
   await withClient(shell, async (client) => {
     const reconciler = new Reconciler(client, timeoutMs)
     const state = await reconciler.read(file)
-    const changes = planChanges(spec, state, prune)
+    const changes = planChanges(spec, state, prune, scope)
     await reconciler.validate(changes, state, spec)
-    const [lines, lockouts] = [linesOf(changes), lockoutsOf(changes, state, login)]
+    const [plan, lockouts] = [planEntriesOf(changes, state), lockoutsOf(changes, state, login)]
+    const lines = plan.map(({ text }) => text)
     shell.printResult(
-      { dryRun, changes: lines, lockouts },
+      { dryRun, changes: lines, plan, lockouts },
       lines.length === 0 ? 'No changes.' : [...lines, ...lockouts].join('\n'),
     )
+    if (check && changes.length > 0) process.exitCode = exitStatus.drift
     if (dryRun || changes.length === 0) return
     if (lockouts.length > 0 && options.allowLockout !== true)
       throw new CommandError(
         'USAGE',
         'Nothing was changed, because access would be lost. To proceed, add --allow-lockout.',
       )
-    if (options.yes !== true && lines.some((line) => line.startsWith('-'))) {
-      if (shell.options.json || (await confirm('Delete the items marked with -?')) !== true)
-        throw new CommandError(
-          'USAGE',
-          'Nothing was changed. To delete the items marked with -, add --yes.',
-        )
+    if (options.yes !== true && plan.some((one) => one.action === 'delete' || one.deletesRecords)) {
+      await requireConfirmation(plan, !shell.options.json && !options.file.includes('-'))
+      const now = await reconciler.read(file)
+      const replanned = planEntriesOf(planChanges(spec, now, prune, scope), now)
       if (
-        linesOf(planChanges(spec, await reconciler.read(file), prune))
+        replanned
+          .map(({ text }) => text)
           .toSorted()
           .join() !== lines.toSorted().join()
       )
@@ -82,27 +99,30 @@ async function run(options: Options, command: Command): Promise<void> {
   })
 }
 
-function linesOf(changes: readonly Change[]): readonly string[] {
-  return changes.flatMap(({ text }) => text)
+async function readSpec(paths: readonly string[], shell: Shell): Promise<Spec> {
+  const { files, skipped } = await readSourceFiles(paths)
+  if (skipped.length > 0) {
+    const names = skipped.slice(0, skippedCountMax).join(', ')
+    const more =
+      skipped.length > skippedCountMax ? ` and ${skipped.length - skippedCountMax} more` : ''
+    const message = `Warning: skipped ${names}${more}. In a directory, only .yaml, .yml and .json files are read, unless they are hidden.`
+    shell.warn({ code: 'INPUT_IGNORED', message })
+  }
+  return parseSpec(files)
 }
 
-async function readText(path: string): Promise<string> {
-  const bytes = await buffer(createReadStream(path, { end: fileBytesMax })).catch(
-    (cause: unknown) => {
-      throw new CommandError(
-        'USAGE',
-        `Cannot read the file ${path}: ${describeFailure(cause).message}`,
-      )
-    },
-  )
-  if (bytes.length > fileBytesMax)
-    throw new CommandError('USAGE', `The file ${path} exceeds ${fileBytesMax} bytes.`)
-  const decoded = decodeText(bytes)
-  if (decoded.ok) return decoded.text
-  throw new CommandError('USAGE', `The file ${path} ${decoded.reason}.`)
+async function requireConfirmation(plan: readonly PlanEntry[], canPrompt: boolean): Promise<void> {
+  const what = [
+    ...(plan.some(({ action }) => action === 'delete') ? ['the items marked with -'] : []),
+    ...(plan.some(({ type, deletesRecords }) => type === 'config' && deletesRecords)
+      ? ['the records that the new settings do not keep']
+      : []),
+  ].join(' and ')
+  if (!canPrompt || (await confirm(`Delete ${what}?`)) !== true)
+    throw new CommandError('USAGE', `Nothing was changed. To delete ${what}, add --yes.`)
 }
 
-function passwordOf({ name, line, password }: UserSpec, file: string, shell: Shell): string {
+function passwordOf({ name, line, password }: UserSpec, shell: Shell): string {
   if (password === undefined)
     throw lineError(line, `user ${name} does not exist, so it needs a password.`)
   if (password.type === 'env') {
@@ -116,7 +136,7 @@ function passwordOf({ name, line, password }: UserSpec, file: string, shell: She
   if (password.key !== undefined)
     throw lineError(line, 'use a file that holds only the password, without a key.')
   try {
-    return readPassword(resolve(dirname(file), password.path), shell.note.bind(shell))
+    return readPassword(resolve(dirname(line.file.name), password.path), shell.note.bind(shell))
   } catch (cause) {
     throw lineError(line, describeFailure(cause).message)
   }
