@@ -51,10 +51,12 @@ const introduction = `A node reads its settings from four sources. The first tha
 
 1. a flag: \`sluice start --set log.retention.ms=86400000\`
 2. an environment variable, in capitals with underscores: \`SLUICE_LOG_RETENTION_MS=86400000\`
-3. the properties file given with \`--config\`
+3. the properties or YAML files given with \`--config\`, of which a later one overrides an earlier one
 4. the default
 
-An unknown key stops the node with the nearest known key. \`sluice config show --source\` prints every value with its source.
+An invalid value stops the node, and so does an unknown key, with the nearest known key as a hint. A key that is set twice takes its last value, with a warning.
+In a properties file, write each backslash twice: \`backup.topics=orders\\\\.v\\\\d+\`. A single one causes a warning, or an error before a letter in a topic or variable pattern.
+\`sluice config show --source\` prints every value with its source.
 Kafka settings that are renamed or ignored are listed under [Kafka compatibility](kafka-compatibility.md#settings).
 
 The scope says where else a setting can be changed:

@@ -133,7 +133,10 @@ function differingDefaults(): readonly Row[] {
   for (const [key = '', , ...words] of goldenRows('broker')) {
     const value = words.join(' ')
     if (value === 'x' || specificToNode.test(key)) continue
-    for (const [name, inKafka] of valuesWith({ [key]: value }))
+    // Sluice rejects Kafka's default mechanism, GSSAPI.
+    const applied =
+      key === 'sasl.enabled.mechanisms' ? [[key, value] as const] : valuesWith({ [key]: value })
+    for (const [name, inKafka] of applied)
       if (inKafka !== ours.get(name)) differing.set(name, inKafka)
   }
   return [...differing.keys()]

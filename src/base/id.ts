@@ -28,7 +28,7 @@ export type ClusterId = Branded<string, 'ClusterId'>
 /** ID of one run of a broker process: 22 base64url characters. */
 export type IncarnationId = Branded<string, 'IncarnationId'>
 
-const uuidPattern = /^[A-Za-z0-9_-]{22}$/
+export const uuidPattern = /^[A-Za-z0-9_-]{22}$/
 
 function isCount(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0

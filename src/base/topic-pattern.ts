@@ -6,6 +6,9 @@
  * construction), and matching takes time proportional to the pattern's size times the name's length.
  */
 
+/** The characters and the length of a topic name. */
+export const topicNamePattern = /^[A-Za-z0-9._-]{1,249}$/
+
 /** The compiled pattern, or the reason why it is invalid. */
 export type ParsedPattern =
   | {

@@ -8,7 +8,7 @@ import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { planNodes } from '../../src/app/local-cluster/plan.ts'
 import { metadataApi } from '../../src/core/wire/schemas/cluster.ts'
 import { command } from '../processes/bundled.ts'
-import { sluice } from '../processes/command.ts'
+import { sluice, sluiceProcess } from '../processes/command.ts'
 import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
 
 const tempDir = mkdtempSync(join(tmpdir(), 'sluice-kafka-file-'))
@@ -79,4 +79,27 @@ http.listener=127.0.0.1:${http}
   })
   expect((await peer.read(metadataApi, 9)).topics).toMatchObject([{ errorCode: 3 }])
   expect((await sluice(['topic', 'list', ...bootstrap])).stdout).toBe('made-by-use\n')
+})
+
+test('format takes any valid listener name and several files, and start needs a store for backups', async () => {
+  const [listeners, paths] = [join(tempDir, 'listeners.properties'), join(tempDir, 'paths.yaml')]
+  writeFileSync(
+    listeners,
+    'listeners=CLIENT://127.0.0.1:0,CTRL-1://127.0.0.1:0\ncontroller.listener.names=CTRL-1',
+  )
+  writeFileSync(paths, `log.dirs: ${join(tempDir, 'named', 'data')}\nhttp.listener: ''`)
+  const run = async (...args: string[]) => sluice([...args, '-c', listeners, '-c', paths])
+  expect(await run('format', '--standalone', '--initial-controllers', 'x')).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('Use only one of them') as unknown,
+  })
+  expect(await run('format', '--standalone')).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining(join(tempDir, 'named', 'data')) as unknown,
+  })
+  const args = ['start', '-c', listeners, '-c', paths, '--set', 'backup.topics=.*']
+  expect(await sluiceProcess(args)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('sluice: Setting backup.topics needs an object') as unknown,
+  })
 })

@@ -2,6 +2,7 @@
  * Derives settings the way Kafka does, so that a Kafka server.properties works: the inter-broker listener and the
  * controller's advertised address. It also validates `listener.security.protocol.map`.
  */
+import { listenerNameOf } from '../../base/listener-name.ts'
 import { type SettingLayer, type SourcedSetting } from '../../core/config/parse.ts'
 import { validateProtocolMap } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -20,7 +21,7 @@ export function applyKafkaDefaults(
 ): ({ readonly ok: true } & Parsed) | { readonly ok: false; readonly message: string } {
   const rawOf = (key: string): string =>
     layers.find(({ values }) => values[key] !== undefined)?.values[key] ?? ''
-  const names = settings.listeners.map(nameOf)
+  const names = settings.listeners.map(listenerNameOf)
   const problem = validateProtocolMap(settings, names)
   if (problem !== undefined) return { ok: false, message: `${problem}.` }
   const changes: Changes = {
@@ -55,13 +56,9 @@ function controllerAddress(settings: Settings, voters: string): Changes {
     .find((voter) => voter.startsWith(`${settings['node.id']}@`))
   const advertised = settings['advertised.listeners']
   const name = settings['controller.listener.names'].find((one) =>
-    settings.listeners.some((listener) => nameOf(listener) === one),
+    settings.listeners.some((listener) => listenerNameOf(listener) === one),
   )
   if (own === undefined || name === undefined) return {}
-  if (advertised.some((listener) => nameOf(listener) === name)) return {}
+  if (advertised.some((listener) => listenerNameOf(listener) === name)) return {}
   return { 'advertised.listeners': [...advertised, `${name}://${own.slice(own.indexOf('@') + 1)}`] }
-}
-
-function nameOf(listener: string): string {
-  return listener.split('://')[0] ?? ''
 }

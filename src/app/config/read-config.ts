@@ -4,21 +4,24 @@
  */
 import { readFile, stat } from 'node:fs/promises'
 import {
+  declarationOf,
   environmentLayer,
   parseSettings,
   type SettingLayer,
   type SourcedSetting,
 } from '../../core/config/parse.ts'
 import {
+  droppedEscapes,
   overrideWarnings,
   propertiesWarnings,
   readProperties,
   repeatedKeyWarnings,
 } from '../../core/config/properties.ts'
 import { type Settings } from '../../core/config/settings.ts'
+import { isSettingKey } from '../../core/config/settings/topic-settings.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { repeated } from '../../base/repeated.ts'
-import { decodeText } from '../../base/encoding.ts'
+import { decodeText, noBreakSpaceHint } from '../../base/encoding.ts'
 import { advertisedListenerWarnings } from './advertised-listeners.ts'
 import { clientVariables } from './client-variables.ts'
 import { applyKafkaDefaults } from './kafka-defaults.ts'
@@ -28,6 +31,11 @@ export interface ConfigInput {
   readonly file?: string | readonly string[] | undefined
   /** The `--set` flags, each as `key=value`. */
   readonly set?: readonly string[]
+}
+
+interface ConfigFile {
+  readonly path: string
+  readonly text: string
 }
 
 /** The parsed settings, and the source of each value. */
@@ -48,12 +56,26 @@ const depthMax = 16
 
 /** Reads and validates the settings. Throws `StartFailure('INVALID_CONFIG')` with a one-sentence message. */
 export async function readConfig(input: ConfigInput): Promise<LoadedConfig> {
+  const files: ConfigFile[] = []
+  for (const path of [input.file ?? []].flat()) files.push({ path, text: await textOf(path) })
+  return parseConfig(files, input.set ?? []).catch((cause: unknown) => {
+    const hint = files.map(({ text, path }) => noBreakSpaceHint(text, path)).find(Boolean)
+    if (cause instanceof StartFailure && hint !== undefined)
+      cause.message = `${hint} ${cause.message}`
+    throw cause
+  })
+}
+
+async function parseConfig(
+  inputs: readonly ConfigFile[],
+  set: readonly string[],
+): Promise<LoadedConfig> {
   const { layer: environment, unknownVariables } = environmentLayer(process.env, reserved)
   const layers: SettingLayer[] = [
     {
       source: 'flag',
       where: '--set',
-      values: Object.fromEntries((input.set ?? []).map(parseKeyValue)),
+      values: Object.fromEntries(set.map(parseKeyValue)),
     },
     environment,
   ]
@@ -61,8 +83,8 @@ export async function readConfig(input: ConfigInput): Promise<LoadedConfig> {
     (name) => `The environment variable ${name} is not a known setting.`,
   )
   const files: SettingLayer[] = []
-  for (const path of [input.file ?? []].flat()) {
-    const { layer, remarks: fileWarnings } = await fileLayer(path)
+  for (const { path, text } of inputs) {
+    const { layer, remarks: fileWarnings } = await fileLayer(text, path)
     notes.push(...fileWarnings)
     if (Object.keys(layer.values).length === 0) notes.push(`The file ${path} contains no settings.`)
     files.push(layer)
@@ -73,9 +95,13 @@ export async function readConfig(input: ConfigInput): Promise<LoadedConfig> {
   if (!parsed.ok) throw invalid(parsed.message)
   const adapted = applyKafkaDefaults(parsed, layers)
   if (!adapted.ok) throw invalid(adapted.message)
-  checkRoles(adapted.settings)
   const listenerWarnings = advertisedListenerWarnings(adapted.settings)
-  return { ...adapted, remarks: [...notes, ...parsed.warnings, ...listenerWarnings] }
+  // Only a starting node fails on this, because commands can take the store from an option.
+  const missingStore = [missingStoreMessage(adapted.settings) ?? []].flat()
+  return {
+    ...adapted,
+    remarks: [...notes, ...parsed.warnings, ...listenerWarnings, ...missingStore],
+  }
 }
 
 /** Splits `key=value` at the first `=`. */
@@ -86,18 +112,24 @@ export function parseKeyValue(text: string): readonly [string, string] {
   return [text.slice(0, at).trim(), text.slice(at + 1)]
 }
 
-async function fileLayer(
-  path: string,
-): Promise<{ readonly layer: SettingLayer; readonly remarks: readonly string[] }> {
+async function textOf(path: string): Promise<string> {
   const decoded = decodeText(await bytesOf(path))
   if (!decoded.ok) throw invalid(`The file ${path} ${decoded.reason}.`)
-  const text = decoded.text.replaceAll(/\r\n?/g, '\n') // a lone CR would not end a YAML comment
+  return decoded.text.replaceAll(/\r\n?/g, '\n') // a lone CR would not end a YAML comment
+}
+
+async function fileLayer(
+  text: string,
+  path: string,
+): Promise<{ readonly layer: SettingLayer; readonly remarks: readonly string[] }> {
   const layer = { source: 'file', where: path } as const
-  if (!/\.ya?ml$/i.test(path))
+  if (!/\.ya?ml$/i.test(path)) {
+    checkPatternEscapes(text, path)
     return {
       layer: { ...layer, values: readProperties(text) },
       remarks: propertiesWarnings(text, path),
     }
+  }
   // `a.b` and `b` nested in `a` are different keys in YAML, but the same setting.
   const entries = await readYaml(text, path)
   return {
@@ -177,13 +209,24 @@ function flatten(node: unknown, path: readonly string[]): readonly Entry[] {
   return [[key, /^(~|null)$/i.test(text) ? '' : text]]
 }
 
-function checkRoles(settings: Settings): void {
-  const roles = settings['process.roles']
-  const unknownRole = roles.find((role) => role !== 'broker' && role !== 'controller')
-  if (unknownRole !== undefined)
-    throw invalid(`Setting process.roles accepts broker and controller, not '${unknownRole}'.`)
-  if (roles.length === 0)
-    throw invalid('Setting process.roles is empty: specify broker, controller or both.')
+/** Without its backslash, `\d` matches the letter d, so the pattern selects other names than the user meant. */
+function checkPatternEscapes(text: string, path: string): void {
+  for (const [key, characters] of droppedEscapes(text)) {
+    const setting = isSettingKey(key) ? declarationOf(key) : undefined
+    const [letter] = /[a-z]/i.exec(characters) ?? []
+    if (setting?.type === 'text' && setting.format?.regex !== undefined && letter !== undefined)
+      throw invalid(
+        `Setting ${key} in ${path} has \\${letter}, which a properties file reads as ${letter}. Double each backslash: \\\\${letter}`,
+      )
+  }
+}
+
+/** Returns why a broker with these settings could not take restore points. A controller needs no store. */
+export function missingStoreMessage(settings: Settings): string | undefined {
+  const isBroker = settings['process.roles'].includes('broker')
+  return isBroker && settings['backup.topics'] !== '' && settings['remote.log.storage.url'] === ''
+    ? 'Setting backup.topics needs an object store. Set remote.log.storage.url, or remove backup.topics.'
+    : undefined
 }
 
 function invalid(message: string): StartFailure {

@@ -1,6 +1,7 @@
 /**
  * Derives the settings of a node's additional brokers (`broker.processes`) from its own: IDs, ports and directories.
  */
+import { listenerNameOf } from '../../base/listener-name.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { processIdStep } from '../../core/metadata/hosts.ts'
 import { pathsOf } from '../../engine/node/directories.ts'
@@ -23,7 +24,9 @@ function settingsFor(settings: Settings, rank: number): Settings {
   const step = settings['broker.processes.port.step']
   const shifted = (listeners: readonly string[]): readonly string[] =>
     listeners
-      .filter((listener) => !settings['controller.listener.names'].includes(nameOf(listener)))
+      .filter(
+        (listener) => !settings['controller.listener.names'].includes(listenerNameOf(listener)),
+      )
       .map((listener) =>
         withPort(listener, (port) => (step === 0 || port === 0 ? 0 : port + step * rank)),
       )
@@ -42,10 +45,6 @@ function settingsFor(settings: Settings, rank: number): Settings {
     'log.dirs': data.map(inside),
     'metadata.log.dir': inside(metadata),
   }
-}
-
-function nameOf(listener: string): string {
-  return listener.trim().split('://')[0] ?? ''
 }
 
 function withPort(listener: string, portOf: (port: number) => number): string {

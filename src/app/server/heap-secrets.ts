@@ -3,6 +3,7 @@
  * Once a secret may have entered the process, the result holds until a restart, because nothing proves that it has been
  * collected.
  */
+import { listenerNameOf } from '../../base/listener-name.ts'
 import { type ApiName } from '../../core/api/apis.ts'
 import { protocolOf } from '../../core/config/security-protocol.ts'
 import { type Settings, settings as settingTable } from '../../core/config/settings.ts'
@@ -40,7 +41,7 @@ export function watchHeapSecrets(
 
 function secretInSettings(settings: Settings): string | undefined {
   const values: Readonly<Record<string, unknown>> = settings
-  const names = settings.listeners.map((listener) => listener.split('://')[0] ?? '')
+  const names = settings.listeners.map(listenerNameOf)
   const isSecured =
     settings['authorizer.class.name'] !== '' ||
     names.some((name) => protocolOf(settings, name) !== 'PLAINTEXT') ||

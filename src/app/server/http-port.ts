@@ -5,6 +5,8 @@
  */
 import { randomBytes, randomInt, timingSafeEqual } from 'node:crypto'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
+import { present } from '../../base/assert.ts'
+import { parseHostPort } from '../../base/listener-name.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { anonymousRules } from '../../core/web/admission.ts'
 import { type HttpListener, openHttpListener } from '../../edge/http/http-listener.ts'
@@ -43,17 +45,12 @@ export class HttpPort {
   ): Promise<HttpPort | undefined> {
     const listener = settings['http.listener']
     if (listener === '') return undefined
-    const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(listener) ?? []
-    if (port === '' || host === '')
-      throw new StartFailure(
-        'INVALID_CONFIG',
-        `Setting http.listener must be host:port, not '${listener}'.`,
-      )
+    const { host, port } = present(parseHostPort(listener), 'a validated http.listener')
     const http = new HttpPort(listener.replace(/:\d+$/, ''))
     try {
       http.#server = await openHttpListener({
         host,
-        port: Number(port),
+        port,
         whyNotReady: () =>
           http.#started === undefined
             ? starting

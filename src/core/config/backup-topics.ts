@@ -1,4 +1,4 @@
-/** Parses the setting `backup.topics`, for the controller that validates it and the brokers that apply it. */
+/** Parses the setting `backup.topics`, both to validate it and to apply it. */
 import { type ParsedPattern, parseTopicPattern } from '../../base/topic-pattern.ts'
 
 const topicAlphabet = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-'
@@ -6,8 +6,6 @@ const topicAlphabet = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ01234
 /** Also rejects a pattern that no topic name can match, such as a comma-separated list. */
 export function parseBackupTopics(value: string): ParsedPattern {
   const parsed = parseTopicPattern(value)
-  if (parsed.ok && parsed.canMatch(topicAlphabet)) return parsed
-  const shown = JSON.stringify(value.slice(0, 100))
-  const message = `backup.topics must be a regular expression for topic names, such as .* or orders|payments, not ${shown}.`
-  return { ok: false, message: parsed.ok ? message : `${message} ${parsed.message}` }
+  if (!parsed.ok || parsed.canMatch(topicAlphabet)) return parsed
+  return { ok: false, message: `No topic name can match the pattern ${value.slice(0, 100)}.` }
 }

@@ -3,6 +3,7 @@
  * with its type, default, limits and description. Parsing, validation and the generated documentation all use these
  * declarations.
  */
+import { type ParsedPattern } from '../../base/topic-pattern.ts'
 
 /**
  * Where a setting can be set. `static`: only at node startup. `dynamic`: also at run time, for one broker or the
@@ -39,20 +40,34 @@ export interface BooleanSetting extends SettingBase {
   readonly default: boolean
 }
 
+/** What a string must look like. It must pass every check that is present. */
+export interface Format {
+  /** Completes "must be …", or "must be a list of …". */
+  readonly expected: string
+  /** Has no flags, and uses only syntax that RE2 shares, because the Helm chart applies it too. */
+  readonly pattern?: RegExp
+  /** Compiles a value that is itself a regular expression. */
+  readonly regex?: (text: string) => ParsedPattern
+  readonly isValid?: (text: string) => boolean
+}
+
 /** A string. The empty string means not set. */
 export interface TextSetting extends SettingBase {
   readonly type: 'text'
   readonly default: string
   /** Marks a password or key, whose value is never shown. */
   readonly isSecret?: true
+  readonly format?: Format
 }
 
 /** A comma-separated list of strings. */
 export interface ListSetting extends SettingBase {
   readonly type: 'list'
   readonly default: readonly string[]
-  /** The pattern that each item must match, and its description for error messages. If absent, any item is allowed. */
-  readonly items?: { readonly pattern: RegExp; readonly expected: string }
+  /** The format of each item. */
+  readonly format?: Format
+  /** The list must not be empty. */
+  readonly isRequired?: true
 }
 
 /** One of a fixed set of strings. */
@@ -118,17 +133,27 @@ export function boolean(scope: SettingScope, value: boolean, doc: string): Boole
   return { type: 'boolean', scope, default: value, doc }
 }
 
-export function text(scope: SettingScope, value: string, doc: string): TextSetting {
-  return { type: 'text', scope, default: value, doc }
+export function text(
+  scope: SettingScope,
+  value: string,
+  doc: string,
+  format?: Format,
+): TextSetting {
+  return { type: 'text', scope, default: value, doc, ...(format && { format }) }
 }
 
 /** Declares a password or key, whose value is never shown. */
-export function secret(scope: SettingScope, doc: string): TextSetting {
-  return { type: 'text', scope, default: '', doc, isSecret: true }
+export function secret(scope: SettingScope, doc: string, format?: Format): TextSetting {
+  return { ...text(scope, '', doc, format), isSecret: true }
 }
 
-export function list(scope: SettingScope, value: readonly string[], doc: string): ListSetting {
-  return { type: 'list', scope, default: value, doc }
+export function list(
+  scope: SettingScope,
+  value: readonly string[],
+  doc: string,
+  rules: Pick<ListSetting, 'format' | 'isRequired'> = {},
+): ListSetting {
+  return { type: 'list', scope, default: value, doc, ...rules }
 }
 
 export function choice<const W extends string>(

@@ -22,7 +22,7 @@ import {
   type TopicSettingKey,
 } from './settings/topic-settings.ts'
 import {
-  parseSettingValue,
+  parseStoredValue,
   printSettingValue,
   displaySettingValue,
   type SettingValue,
@@ -265,7 +265,7 @@ function nodeValues(
 
 // Falls back to the default if an older release stored a value that this release no longer accepts.
 function parseOrDefault(setting: Setting, text: string): SettingValue {
-  const result = parseSettingValue(setting, text)
+  const result = parseStoredValue(setting, text)
   return result.ok ? result.value : setting.default
 }
 

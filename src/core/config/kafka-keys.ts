@@ -5,6 +5,7 @@
 import {
   isKafkaSecurityKey,
   kafkaSecurityKeys,
+  kafkaSecurityPrefixes,
   stripListenerPrefix,
 } from './kafka-security-keys.ts'
 import { parseListenerKey } from './settings/listener-settings.ts'
@@ -133,6 +134,12 @@ const ignoredKeys: ReadonlySet<string> = new Set(
 /** Prefixes of keys that are accepted but ignored. */
 const ignoredPrefixes = ['remote.log.', 'zookeeper.ssl.']
 
+/** Sluice detects the type of a keystore or truststore from the file. */
+export const needlessKeys: readonly string[] = ['ssl.keystore.type', 'ssl.truststore.type']
+
+/** Any key with one of these prefixes is accepted. */
+export const kafkaKeyPrefixes: readonly string[] = [...ignoredPrefixes, ...kafkaSecurityPrefixes]
+
 /** All Kafka keys known here, used to suggest a correction for a misspelled key. */
 export const kafkaKeys: readonly string[] = [
   ...Object.keys(kafkaAliases),
@@ -149,7 +156,7 @@ export const kafkaKeys: readonly string[] = [
 export function classifyKafkaKey(text: string): 'idle' | 'security' | 'needless' | undefined {
   if (isSettingOrAlias(text) || parseListenerKey(text) !== undefined) return undefined
   const { key, hasListenerPrefix } = stripListenerPrefix(text)
-  if (/^ssl\.(key|trust)store\.type$/.test(key)) return 'needless'
+  if (needlessKeys.includes(key)) return 'needless'
   if (isKafkaSecurityKey(text)) return 'security'
   const isIgnored = ignoredKeys.has(key) || ignoredPrefixes.some((prefix) => key.startsWith(prefix))
   // Kafka accepts any setting with a listener prefix, but applies only a few of them per listener.

@@ -4,6 +4,7 @@
  * not exist. The other keys select Java components or configure unsupported SASL mechanisms, and are accepted but
  * ignored.
  */
+import { listenerNameOf } from '../../base/listener-name.ts'
 import { accessSettings } from './settings/access-settings.ts'
 import { usesSasl, isEncrypted, protocolOf } from './security-protocol.ts'
 import { securitySettings } from './settings/security-settings.ts'
@@ -81,7 +82,7 @@ const ignoredKeys: ReadonlySet<string> = new Set(
   ssl.secure.random.implementation ssl.trustmanager.algorithm`.split(/\s+/),
 )
 
-const ignoredPrefixes = [
+export const kafkaSecurityPrefixes = [
   'config.providers.',
   ...['delegation.token.', 'password.encoder.'],
   ...['sasl.kerberos.', 'sasl.login.'],
@@ -122,7 +123,7 @@ export function isKafkaSecurityKey(text: string): boolean {
   return (
     Object.hasOwn(unsupportedFeatures, key) ||
     ignoredKeys.has(key) ||
-    ignoredPrefixes.some((prefix) => key.startsWith(prefix)) ||
+    kafkaSecurityPrefixes.some((prefix) => key.startsWith(prefix)) ||
     (hasListenerPrefix && Object.hasOwn(allSecuritySettings, key))
   )
 }
@@ -148,7 +149,5 @@ function hasListener(
   settings: Settings,
   predicate: (protocol: ReturnType<typeof protocolOf>) => boolean,
 ): boolean {
-  return settings.listeners.some((text) =>
-    predicate(protocolOf(settings, text.split('://')[0] ?? '')),
-  )
+  return settings.listeners.some((text) => predicate(protocolOf(settings, listenerNameOf(text))))
 }

@@ -18,6 +18,7 @@ import {
 import { nearestWord } from './nearest.ts'
 import { protocolNamed, validateInterBrokerProtocol } from './security-protocol.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings, settings } from './settings.ts'
+import { encryptionKeyLengthMin } from './settings/backup-settings.ts'
 import { rackAwareSelector } from './settings/replication-settings.ts'
 import { isSettingKey } from './settings/topic-settings.ts'
 import { isSecret, parseSettingValue, type SettingValue, unquoted } from './value.ts'
@@ -101,6 +102,7 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
     ...given.flatMap(shadowedAliasWarnings),
     ...listenerCaseWarnings(values),
     ...selectorWarnings(values),
+    ...encryptionKeyWarnings(values),
   ]
   return { ok: true, settings: values, sourced, warnings }
 }
@@ -131,11 +133,11 @@ function parseKeys(
         message: `Setting ${one.name} in ${where} must not contain a password in an address, because its value is visible to other users.${credentialsHint(key)}`,
       }
     const parsed = parseSettingValue(setting, one.raw)
-    if (!parsed.ok)
-      return {
-        ok: false,
-        message: `Setting ${one.name} in ${where} must be ${parsed.expected}, not '${one.raw}'.`,
-      }
+    if (!parsed.ok) {
+      const shown = isSecret(setting) || /:\/\/.*@/.test(one.raw) ? '' : `, not '${one.raw}'`
+      const message = `Setting ${one.name} in ${where} must be ${parsed.expected}${shown}. ${parsed.reason ?? ''}`
+      return { ok: false, message: message.trim() }
+    }
     sourced.push({ key, value: parsed.value, source, where })
   }
   return { ok: true, sourced }
@@ -274,6 +276,14 @@ function selectorWarnings({ 'replica.selector.class': selector }: Settings): rea
   if (selector === '' || selector === rackAwareSelector) return []
   return [
     `Setting replica.selector.class is ignored, because Sluice cannot load ${selector}: consumers fetch from the leader. To let them fetch from followers, set it to ${rackAwareSelector}.`,
+  ]
+}
+
+/** A short key does not stop the node, because its restore points still have the records. */
+function encryptionKeyWarnings({ 'backup.encryption.key': key }: Settings): readonly string[] {
+  if (key === '' || key.length >= encryptionKeyLengthMin) return []
+  return [
+    `Setting backup.encryption.key is ignored, because it has fewer than ${encryptionKeyLengthMin} characters: restore points omit the credentials of users.`,
   ]
 }
 

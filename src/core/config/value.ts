@@ -6,10 +6,35 @@ export type SettingValue = number | boolean | string | readonly string[]
 /** A parsed value, or a phrase that describes the valid values, such as "an integer from 1 to 5". */
 export type ParsedSettingValue =
   | { readonly ok: true; readonly value: SettingValue }
-  | { readonly ok: false; readonly expected: string }
+  | { readonly ok: false; readonly expected: string; readonly reason?: string }
 
-/** Parses a string and checks it against the setting's type and limits. */
+/** Parses a string from any source, and checks it against the setting's type, limits and format. */
 export function parseSettingValue(setting: Setting, text: string): ParsedSettingValue {
+  const parsed = parseStoredValue(setting, text)
+  if (!parsed.ok || (setting.type !== 'text' && setting.type !== 'list')) return parsed
+  const items = [parsed.value]
+    .flat()
+    .map(String)
+    .filter((item) => item !== '')
+  if (setting.type === 'list' && setting.isRequired === true && items.length === 0)
+    return { ok: false, expected: 'a list of at least one item' }
+  const { format } = setting
+  if (format === undefined) return parsed
+  const expected = setting.type === 'list' ? `a list of ${format.expected}` : format.expected
+  for (const item of items) {
+    const compiled = format.regex?.(item)
+    if (compiled?.ok === false) return { ok: false, expected, reason: compiled.message }
+    if (format.pattern?.test(item) === false || format.isValid?.(item) === false)
+      return { ok: false, expected }
+  }
+  return parsed
+}
+
+/**
+ * Like `parseSettingValue`, but without the format. For values in the metadata, which must keep their meaning even if
+ * the release that stored them was less strict.
+ */
+export function parseStoredValue(setting: Setting, text: string): ParsedSettingValue {
   const trimmed = text.trim()
   switch (setting.type) {
     case 'int': {
@@ -37,11 +62,7 @@ export function parseSettingValue(setting: Setting, text: string): ParsedSetting
       const items = trimmed.split(',').map(unquoted)
       if (items.some(hasUnbalancedQuote))
         return { ok: false, expected: 'a list without unbalanced quotes' }
-      const value = items.filter((item) => item !== '')
-      const { pattern, expected } = setting.items ?? { pattern: /^/, expected: '' }
-      return value.every((item) => pattern.test(item))
-        ? { ok: true, value }
-        : { ok: false, expected: `a list of ${expected}` }
+      return { ok: true, value: items.filter((item) => item !== '') }
     }
     case 'text':
       return hasUnbalancedQuote(trimmed) && !isSecret(setting)

@@ -1,5 +1,6 @@
 /** Opens the object store that `remote.log.storage.url` names. Only the code for that type of store is loaded. */
 import { fileURLToPath } from 'node:url'
+import { formats } from '../../core/config/formats.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type ObjectStore, ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { keepFreedMemory } from '../system/memory/freed-memory.ts'
@@ -28,21 +29,20 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
       'The object store URL must not contain credentials, because it is visible to clients: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
     )
   keepFreedMemory() // Blocks of 4 MiB are allocated and freed constantly.
-  if (url.startsWith('file:///') && URL.canParse(url) && !/[?#]|%2f/i.test(url)) {
+  // A command's options are not settings, so they have not been validated.
+  if (!formats.storeUrl.pattern.test(url) || (url.startsWith('file:') && /%2f/i.test(url)))
+    throw unusable(`The object store URL must be ${formats.storeUrl.expected}, not '${url}'`)
+  if (url.startsWith('file:')) {
     const { DirectoryStore } = await import('./directory-store.ts')
     return new DirectoryStore(url, fileURLToPath(url))
   }
-  const [, bucket, path = ''] = /^s3:\/\/([\w][\w.-]*)((?:\/[^/]+)*)\/?$/.exec(url) ?? []
-  if (bucket === undefined)
+  if (endpoint !== '' && !(formats.storeEndpoint.pattern.test(endpoint) && URL.canParse(endpoint)))
     throw unusable(
-      `The object store URL must be s3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY, not '${url}'`,
+      `The object store endpoint must be ${formats.storeEndpoint.expected}, not '${endpoint}'`,
     )
-  if (endpoint !== '' && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
-    throw unusable(
-      `The object store endpoint must be https://HOST:PORT or http://…, not '${endpoint}'`,
-    )
+  const [bucket = '', ...path] = url.slice('s3://'.length).replace(/\/$/, '').split('/')
   const { S3Store } = await import('./s3-store.ts')
-  return S3Store.open({ ...address, bucket, prefix: path === '' ? '' : `${path.slice(1)}/` })
+  return S3Store.open({ ...address, bucket, prefix: path.map((part) => `${part}/`).join('') })
 }
 
 function unusable(message: string): ObjectStoreFault {

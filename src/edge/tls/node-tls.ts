@@ -3,7 +3,8 @@
  * the clients of that listener, and also when it connects to the same listener on other nodes.
  */
 import { getCiphers } from 'node:tls'
-import { findListener } from '../../base/listener-name.ts'
+import { present } from '../../base/assert.ts'
+import { findListener, listenerNameOf } from '../../base/listener-name.ts'
 import { type PrincipalMapper, readPrincipalRules } from '../../core/certificate/principal-rules.ts'
 import { settingOfListener } from '../../core/config/settings/listener-settings.ts'
 import { isEncrypted, protocolOf } from '../../core/config/security-protocol.ts'
@@ -42,13 +43,12 @@ export function openNodeTls(
   settings: Settings,
   deps: { readonly clock: Clock; readonly telemetry: Telemetry },
 ): NodeTls {
-  const ownListeners = settings.listeners.map((listener) => listener.split('://')[0] ?? '')
+  const ownListeners = settings.listeners.map(listenerNameOf)
   const controllers = settings['controller.listener.names']
   const bySources = new Map<string, Certificates>()
   const byListener = new Map<string, Certificates>()
   for (const listener of new Set([...ownListeners, ...controllers])) {
     if (!isEncrypted(protocolOf(settings, listener))) continue
-    principalMapperOf(settings, listener)
     const options = sourcesOf(settings, listener)
     if (ownListeners.includes(listener) && options.keystore.length === 0)
       throw new CertificateError(
@@ -88,10 +88,7 @@ export function openNodeTls(
 function principalMapperOf(settings: Settings, listener: string): PrincipalMapper {
   const key = 'ssl.principal.mapping.rules'
   const names = readPrincipalRules(settingOfListener(settings, listener, key))
-  if (names !== undefined) return names
-  throw new CertificateError(
-    `Setting ${key} must be a comma-separated list of DEFAULT and RULE:PATTERN/REPLACEMENT/ with an optional L or U suffix: a rule is malformed, or its pattern is not a JavaScript regular expression.`,
-  )
+  return present(names, `a validated ${key}`)
 }
 
 function sourcesOf(settings: Settings, listener: string): CertificateOptions {
@@ -130,12 +127,9 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
 
 /** Converts Kafka's protocol and cipher suite names to Node's TLS options. Throws `CertificateError`. */
 function allowedTls(protocols: readonly string[], suites: readonly string[]): AllowedTls {
-  const invalid = protocols.find((name) => !/^(TLSv1(\.[123])?|SSLv3|SSLv2Hello)$/.test(name))
   const enabled = (['TLSv1.2', 'TLSv1.3'] as const).filter((name) => protocols.includes(name))
-  if (invalid !== undefined || enabled.length === 0)
-    throw new CertificateError(
-      `Setting ssl.enabled.protocols needs TLSv1.2, TLSv1.3 or both${invalid === undefined ? '' : `, not ${invalid}`}.`,
-    )
+  if (enabled.length === 0)
+    throw new CertificateError('Setting ssl.enabled.protocols needs TLSv1.2, TLSv1.3 or both.')
   const known = new Set(getCiphers())
   // Java lists this signalling value among its cipher suites.
   const named = suites.filter((suite) => suite !== 'TLS_EMPTY_RENEGOTIATION_INFO_SCSV')

@@ -2,6 +2,7 @@
  * The quorum's network client, like Kafka's `KafkaNetworkChannel`. It sends the state machine's outbound requests and
  * returns their results. It keeps one dedicated channel per address, so that bulk data transfers never delay a vote.
  */
+import { parseHostPort } from '../../base/listener-name.ts'
 import { unreachable } from '../../base/assert.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ErrorCode, type ItemError, type Rejection } from '../../core/api/error-code.ts'
@@ -114,7 +115,7 @@ export class QuorumChannels {
 
   constructor(options: QuorumChannelsOptions) {
     this.#options = options
-    this.#bootstrap = options.bootstrapServers.flatMap(parseAddress)
+    this.#bootstrap = options.bootstrapServers.flatMap((text) => parseHostPort(text) ?? [])
   }
 
   async request(send: OutboundRequest, signal: AbortSignal): Promise<RequestResult> {
@@ -299,14 +300,4 @@ function rejectedResult({ code, message }: Rejection): RequestResult {
 
 function responseResult(response: RaftResponse): RequestResult {
   return { type: 'answer', response, pieces: [] }
-}
-
-/**
- * Parses `host:port`, with IPv6 in brackets. Returns nothing for an invalid address; the settings are validated
- * earlier.
- */
-function parseAddress(text: string): readonly QuorumAddress[] {
-  const match = /^\[?([^\]]+?)\]?:(\d+)$/.exec(text.trim())
-  const [, host, port] = match ?? []
-  return host === undefined ? [] : [{ host, port: Number(port) }]
 }

@@ -34,7 +34,7 @@ function backupShape(random: Random): BackupShape {
       'group.consumer.session.timeout.ms': '2000',
       'group.consumer.heartbeat.interval.ms': '200',
       'log.cleaner.backoff.ms': '100',
-      'remote.log.storage.url': 'sim://bucket',
+      'remote.log.storage.url': 's3://bucket',
       'remote.log.manager.task.interval.ms': between(100, 400),
       'remote.log.upload.interval.ms': between(100, 1000),
       'remote.log.object.bytes': between(1024, 10_000),

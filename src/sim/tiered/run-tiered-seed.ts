@@ -38,7 +38,7 @@ function tieredShape(random: Random): TieredShape {
     settings: {
       'offsets.topic.num.partitions': '1',
       ...shape.settings,
-      'remote.log.storage.url': 'sim://bucket',
+      'remote.log.storage.url': 's3://bucket',
       'remote.log.manager.task.interval.ms': between(50, 400),
       'remote.log.upload.interval.ms': between(100, 1500),
       'remote.log.object.bytes': between(1024, 40_000),

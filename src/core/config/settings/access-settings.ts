@@ -1,20 +1,24 @@
 /** SASL authentication and authorization settings, under Kafka's keys. */
 import { boolean, choice, int, list, secret, text } from '../define.ts'
+import { formats } from '../formats.ts'
 
 export const accessSettings = {
   'sasl.enabled.mechanisms': list(
     'static',
     ['SCRAM-SHA-256', 'SCRAM-SHA-512'],
     'SASL mechanisms that clients may use: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER.',
+    { format: formats.saslMechanism, isRequired: true },
   ),
   'sasl.jaas.config': secret(
     'static',
     'Credentials with which this node authenticates to other nodes, in Kafka’s JAAS syntax: …ScramLoginModule required username="admin" password="…";',
+    formats.jaas,
   ),
   'sasl.oauthbearer.jwks.endpoint.url': text(
     'static',
     '',
     'URL of the token issuer’s JSON Web Key Set: https://… or file://….',
+    formats.jwksUrl,
   ),
   'sasl.oauthbearer.expected.audience': list(
     'static',
@@ -52,11 +56,13 @@ export const accessSettings = {
     'static',
     '',
     'Principals that bypass ACLs, separated by semicolons: User:admin;User:operator.',
+    formats.superUsers,
   ),
   'audit.log.topic': text(
     'static',
     '',
     'Topic that receives an audit record for every administrative change and every denied request. If empty, auditing is disabled.',
+    formats.topicName,
   ),
   'allow.everyone.if.no.acl.found': boolean(
     'static',

@@ -1,5 +1,6 @@
 /** Settings of whole-cluster backups. `core/backup` interprets them. */
 import { int, secret, text } from '../define.ts'
+import { formats } from '../formats.ts'
 
 /** The `metadata.version` that restore points need. Older brokers cannot take part in one. */
 export const backupLevel = 5
@@ -18,6 +19,7 @@ export const backupSettings = {
     'dynamic',
     '',
     'Regular expression for the topics that are backed up to remote.log.storage.url, together with committed offsets, queue state, scheduled records, schemas, configuration, users, ACLs and quotas. .* selects every topic. Empty disables restore points.',
+    formats.backupTopics,
   ),
   'backup.interval.ms': int('dynamic', 300_000, 'Interval between restore points, in ms.', {
     min: 100,
@@ -41,6 +43,7 @@ export const backupSettings = {
     'dynamic',
     '',
     'Set for the cluster before its first restore point, and names their directory in the object store. Unset it to start a new series with a full copy.',
+    formats.uuid,
   ),
   [clusterRestoreKey]: text(
     'dynamic',

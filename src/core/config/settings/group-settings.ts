@@ -3,6 +3,7 @@
  * before the group exists. The default is the node setting with the prefix `group.`, if there is one.
  */
 import { boolean, choice, int, type Setting, text, type ValuesOf } from '../define.ts'
+import { formats } from '../formats.ts'
 import {
   type ConfigLayers,
   type NodeConfigContext,
@@ -13,7 +14,7 @@ import {
 import { coordinatorSettings } from './coordinator-settings.ts'
 import { shareSettings } from './share-settings.ts'
 import { ignoredDoc, isSettingKey } from './topic-settings.ts'
-import { parseSettingValue, printSettingValue, type SettingValue } from '../value.ts'
+import { parseStoredValue, printSettingValue, type SettingValue } from '../value.ts'
 
 const heartbeatLimits = { min: 100, max: 2_147_483_647 }
 /** The minimum is two heartbeats at the default interval. */
@@ -39,6 +40,10 @@ const kafka43Settings = {
     'dynamic',
     'latest',
     'Where Kafka share consumers start in a partition that the group has never read: earliest, latest, or by_duration:PT1H.',
+    {
+      expected: 'earliest, latest or a duration such as by_duration:PT1H',
+      isValid: (value) => parseStartRule(value) !== undefined,
+    },
   ),
   'share.delivery.count.limit': shareSettings['group.share.delivery.count.limit'],
   'share.heartbeat.interval.ms': shareSettings['group.share.heartbeat.interval.ms'],
@@ -100,6 +105,7 @@ const laterKafkaSettings = {
     'dynamic',
     '',
     'Dead-letter topic for records that Kafka share consumers rejected or that ran out of delivery attempts. The topic needs errors.deadletterqueue.group.enable=true.',
+    formats.topicName,
   ),
   'errors.deadletterqueue.copy.record.enable': boolean(
     'dynamic',
@@ -172,7 +178,7 @@ const consumerCounterparts: Readonly<Record<string, string>> = {
 function overrideOf({ overrides }: GroupScope, key: string): SettingValue | undefined {
   const [given, setting] = [overrides[key], groupSettings[key]]
   if (given === undefined || setting === undefined) return undefined
-  const parsed = parseSettingValue(setting, given)
+  const parsed = parseStoredValue(setting, given)
   return parsed.ok ? parsed.value : undefined
 }
 

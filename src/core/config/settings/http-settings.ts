@@ -1,11 +1,13 @@
 /** Settings of the HTTP port: its address, who may use the console and the JSON API, and what they may do there. */
 import { boolean, list, text } from '../define.ts'
+import { formats } from '../formats.ts'
 
 export const httpSettings = {
   'http.listener': text(
     'static',
     '127.0.0.1:7080',
     'Address of the HTTP port, as host:port. It serves the console, /api/v1, the schema registry, /livez, /readyz, /metrics and /debug/. Port 0 picks a free port; an empty value disables it.',
+    formats.hostPort,
   ),
   'http.remote.access.enable': boolean(
     'static',
@@ -23,7 +25,7 @@ export const httpSettings = {
       [],
       'Additional Host header values that the HTTP port accepts without TLS, besides IP addresses, advertised hosts and local names. * accepts any.',
     ),
-    items: {
+    format: {
       pattern: /^(\*|[\w.-]+)$/,
       expected: 'full host names without a scheme or port, or *',
     },

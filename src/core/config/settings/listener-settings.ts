@@ -3,7 +3,7 @@
  * `connections.max.reauth.ms`. The latter can also have a SASL mechanism prefix, as in `listener.name.NAME.plain.`. An
  * override applies to every listener with that name, ignoring case.
  */
-import { findListener } from '../../../base/listener-name.ts'
+import { findListener, listenerNameOf } from '../../../base/listener-name.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings } from '../settings.ts'
 import { isSettingKey } from './topic-settings.ts'
 
@@ -50,7 +50,7 @@ export function listenerSettingKey(
 /** The names of all listeners in the settings. The protocol map can also name listeners that only other nodes have. */
 export function namedListeners(settings: Settings): readonly string[] {
   return [
-    ...settings.listeners.map(nameOf),
+    ...settings.listeners.map(listenerNameOf),
     ...settings['listener.security.protocol.map'].map((text) => text.split(':')[0] ?? ''),
     ...settings['controller.listener.names'],
   ].map((name) => name.trim())
@@ -83,9 +83,9 @@ export function maxReauthMsOf(settings: Settings, listener: string, mechanism: s
  * spelling that a broker registered earlier.
  */
 export function respelledListeners(settings: Settings): Partial<Settings> {
-  const own = settings.listeners.map(nameOf)
+  const own = settings.listeners.map(listenerNameOf)
   const spelled = (name: string): string => findListener(own, name) ?? name
-  const advertised = settings['advertised.listeners'].map(nameOf)
+  const advertised = settings['advertised.listeners'].map(listenerNameOf)
   const spelledIfUnadvertised = (name: string): string =>
     advertised.includes(spelled(name)) ? name : spelled(name)
   const controllers = settings['controller.listener.names']
@@ -108,15 +108,14 @@ export function respelledListeners(settings: Settings): Partial<Settings> {
  */
 export function listenerCaseWarnings(settings: Settings): readonly string[] {
   const names = [
-    ...new Set([...settings.listeners.map(nameOf), ...settings['controller.listener.names']]),
+    ...new Set([
+      ...settings.listeners.map(listenerNameOf),
+      ...settings['controller.listener.names'],
+    ]),
   ]
   return [...new Set(names.map((name) => name.toLowerCase()))].flatMap((lowerCase) => {
     const alike = names.filter((name) => name.toLowerCase() === lowerCase)
     if (alike.length === 1) return []
     return `The listeners ${alike.join(' and ')} differ only in case: they are separate, but share their protocol and all of listener.name.${lowerCase}.*. Only a name spelt as in controller.listener.names serves the quorum.`
   })
-}
-
-function nameOf(listener: string): string {
-  return listener.split('://')[0] ?? ''
 }

@@ -12,6 +12,7 @@ export const logSettings = {
     'static',
     ['.sluice/data'],
     'Log directories that store partitions. Use one directory per disk: each can fail independently.',
+    { isRequired: true },
   ),
   'cordoned.log.dirs': choice(
     'dynamic',

@@ -4,6 +4,7 @@
  * these limits.
  */
 import { list, text } from '../define.ts'
+import { formats } from '../formats.ts'
 
 export const mirrorNodeSettings = {
   'mirror.secrets.allowed.paths': {
@@ -12,11 +13,12 @@ export const mirrorNodeSettings = {
       [],
       'Files and directories from which a mirror may read credentials with ${file:…} or ${directory:…}. Empty: none. Any user who may create mirrors can send their contents to a host of their choice.',
     ),
-    items: { pattern: /^\//, expected: 'absolute paths' },
+    format: { pattern: /^\//, expected: 'absolute paths' },
   },
   'mirror.secrets.allowlist.pattern': text(
     'static',
     'MIRROR_SECRET_.*',
     'Regular expression for the whole names of the environment variables from which a mirror may read credentials with ${env:…}. Empty: none.',
+    formats.regex,
   ),
 } as const

@@ -1,5 +1,6 @@
 /** Settings that identify a node and its listeners. */
 import { choice, int, list, text } from '../define.ts'
+import { formats } from '../formats.ts'
 
 export const nodeSettings = {
   'node.id': int('static', 0, 'ID of this node. It must be unique in the cluster.', {
@@ -9,6 +10,7 @@ export const nodeSettings = {
     'static',
     ['broker', 'controller'],
     'Roles of this node: broker, controller, or both.',
+    { format: formats.role, isRequired: true },
   ),
   'broker.rack': text(
     'static',
@@ -19,11 +21,13 @@ export const nodeSettings = {
     'static',
     ['CLIENT://127.0.0.1:7092', 'CONTROLLER://127.0.0.1:7093'],
     'Listeners to open, as NAME://host:port. Port 0 picks a free port. Each listener serves both gRPC and the Kafka protocol.',
+    { format: formats.listener, isRequired: true },
   ),
   'advertised.listeners': list(
     'static',
     [],
     'Addresses that clients and other brokers use to reach this node, as NAME://host:port. Defaults to listeners.',
+    { format: formats.listener },
   ),
   'listener.security.protocol.map': list(
     'static',

@@ -1,5 +1,6 @@
 /** Settings of the metadata quorum, the metadata log, and the controller’s broker sessions and leader balancing. */
 import { boolean, int, list, number, text } from '../define.ts'
+import { formats } from '../formats.ts'
 
 const mib = 1024 * 1024
 const hour = 3_600_000
@@ -10,6 +11,7 @@ export const quorumSettings = {
     'static',
     ['127.0.0.1:7093'],
     'Controller addresses, as host:port, used to discover the metadata quorum.',
+    { format: formats.hostPort },
   ),
   'metadata.log.dir': text(
     'static',

@@ -3,6 +3,7 @@
  * them for a topic.
  */
 import { boolean, int, type Setting, text } from '../define.ts'
+import { formats } from '../formats.ts'
 
 const mib = 1024 * 1024
 const localRetentionLimits = { min: -1, also: -2 }
@@ -13,11 +14,13 @@ export const remoteSettings = {
     'static',
     '',
     'Object store for tiered storage and backup: s3://BUCKET/PREFIX or file:///DIRECTORY. It must be the same on all nodes.',
+    formats.storeUrl,
   ),
   'remote.log.storage.endpoint': text(
     'static',
     '',
     'Endpoint of an S3-compatible store other than Amazon S3, as https://HOST:PORT.',
+    formats.storeEndpoint,
   ),
   'remote.log.storage.region': text(
     'static',

@@ -4,6 +4,7 @@
  * same listener on other nodes.
  */
 import { choice, list, secret, text } from '../define.ts'
+import { formats } from '../formats.ts'
 
 export const securitySettings = {
   'ssl.keystore.location': text(
@@ -45,6 +46,7 @@ export const securitySettings = {
     'static',
     ['TLSv1.2', 'TLSv1.3'],
     'Allowed TLS versions: TLSv1.2, TLSv1.3. Older versions are never accepted.',
+    { format: formats.tlsVersion },
   ),
   'ssl.cipher.suites': list(
     'static',
@@ -55,6 +57,7 @@ export const securitySettings = {
     'static',
     'DEFAULT',
     'Rules that map a client certificate’s distinguished name to a principal, in Kafka’s syntax: RULE:^CN=(.*?),.*$/$1/,DEFAULT.',
+    formats.principalRules,
   ),
   'ssl.endpoint.identification.algorithm': choice(
     'static',

@@ -7,8 +7,8 @@ import { int, type ListSetting } from '../define.ts'
 
 function replicas(side: string): ListSetting {
   const doc = `Replicas that are throttled as ${side} in addition to those being reassigned, as PARTITION:BROKER. * means all.`
-  const items = { pattern: /^(\*|\d{1,10}:\d{1,10})$/, expected: '* or PARTITION:BROKER' }
-  return { type: 'list', scope: 'topic', default: [], doc, items }
+  const format = { pattern: /^(\*|\d{1,10}:\d{1,10})$/, expected: '* or PARTITION:BROKER' }
+  return { type: 'list', scope: 'topic', default: [], doc, format }
 }
 
 export const throttleSettings = {

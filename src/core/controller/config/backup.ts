@@ -1,7 +1,6 @@
 /** Validates changes to the cluster's backup configs, and finds those that are set. */
 import { isUuid } from '../../../base/id.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
-import { parseBackupTopics } from '../../config/backup-topics.ts'
 import { clusterResource } from '../../config/effective-config.ts'
 import { backupLevel, seriesKey } from '../../config/settings/backup-settings.ts'
 import { requireLevel } from '../../metadata/features.ts'
@@ -14,7 +13,7 @@ export function rejectBackupConfigs(
 ): Rejection | undefined {
   for (const { key, value = '' } of records) {
     if (!needsBackupLevel(key, value)) continue
-    const rejection = requireLevel(image, backupLevel, key) ?? rejectValue(image, key, value)
+    const rejection = requireLevel(image, backupLevel, key) ?? rejectNewSeries(image, key)
     if (rejection !== undefined) return rejection
   }
   return undefined
@@ -30,14 +29,10 @@ function needsBackupLevel(key: string, value: string): boolean {
   return key.startsWith('backup.') && value !== ''
 }
 
-function rejectValue(image: MetadataImage, key: string, value: string): Rejection | undefined {
-  if (key === 'backup.topics') {
-    const parsed = parseBackupTopics(value)
-    return parsed.ok ? undefined : reject('INVALID_CONFIG', parsed.message)
-  }
+function rejectNewSeries(image: MetadataImage, key: string): Rejection | undefined {
   // The first value stays, so that a delayed request from another broker cannot abandon a series.
   const isSet = isUuid(image.configs.get(clusterResource)?.[seriesKey] ?? '')
-  if (key !== seriesKey || (!isSet && isUuid(value))) return undefined
+  if (key !== seriesKey || !isSet) return undefined
   const message = `${seriesKey} is set by the brokers. To start a new series of restore points, unset it.`
   return reject('INVALID_CONFIG', message)
 }

@@ -100,7 +100,7 @@ export function checkConfig(resource: ConfigResource, key: string, text: string)
   if (parsed.ok) return { ok: true, value: printSettingValue(parsed.value) }
   return reject(
     'INVALID_CONFIG',
-    `${key} must be ${parsed.expected}, not ${JSON.stringify(text.slice(0, 100))}.`,
+    `${key} must be ${parsed.expected}, not ${JSON.stringify(text.slice(0, 100))}. ${parsed.reason ?? ''}`.trim(),
   )
 }
 

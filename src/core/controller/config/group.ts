@@ -4,7 +4,6 @@ import {
   groupConfig,
   groupResource,
   heartbeatIntervalMsOf,
-  parseStartRule,
   validateDeadLetterTopic,
 } from '../../config/settings/group-settings.ts'
 import { requireExtensions } from '../../metadata/features.ts'
@@ -26,11 +25,6 @@ export function rejectGroupChanges(
 ): Rejection | undefined {
   for (const { key, value } of changes) {
     if (value === undefined) continue
-    if (key === 'share.auto.offset.reset' && parseStartRule(value) === undefined) {
-      const given = JSON.stringify(value.slice(0, 100))
-      const message = `${key} must be earliest, latest or a duration such as by_duration:PT1H, not ${given}.`
-      return reject('INVALID_CONFIG', message)
-    }
     if (key !== 'errors.deadletterqueue.topic.name' || value === '') continue
     const why = validateDeadLetterTopic(view.image, value)
     if (why !== undefined) return reject('INVALID_CONFIG', `${why} Create it first.`)

@@ -1,4 +1,5 @@
 /** Validates topic names and partition counts. */
+import { topicNamePattern } from '../../../base/topic-pattern.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 
 const topicPartitionCountMax = 100_000
@@ -8,12 +9,11 @@ const topicPartitionCountMax = 100_000
  */
 const requestPartitionCountMax = 10_000
 
-const namePattern = /^[A-Za-z0-9._-]{1,249}$/
 const reservedNames: readonly string[] = ['.', '..', '__cluster_metadata']
 
 /** Returns a rejection, or undefined if the name is valid. */
 export function validateTopicName(name: string): Rejection | undefined {
-  if (namePattern.test(name) && !reservedNames.includes(name)) return undefined
+  if (topicNamePattern.test(name) && !reservedNames.includes(name)) return undefined
   return reject(
     'INVALID_TOPIC_EXCEPTION',
     `${JSON.stringify(name.slice(0, 300))} is not a valid topic name. Use 1 to 249 of the characters A-Z, a-z, 0-9, ".", "_" and "-", other than ${reservedNames.map((word) => `"${word}"`).join(', ')}.`,

@@ -1,7 +1,7 @@
 /**
  * Selects the SASL credentials (`sasl.jaas.config`) that a node uses when it connects to the listeners of other nodes.
  */
-import { findListener } from '../../../base/listener-name.ts'
+import { findListener, listenerNameOf } from '../../../base/listener-name.ts'
 import { usesSasl, protocolOf } from '../../../core/config/security-protocol.ts'
 import { type Settings } from '../../../core/config/settings.ts'
 import { readJaasCredentials } from '../../../core/security/jaas-config.ts'
@@ -18,7 +18,7 @@ export function nodeAuthenticator(
   if (credentials === undefined) return () => undefined
   const authenticator = new ScramAuthenticator(credentials)
   const controllers = settings['controller.listener.names']
-  const known = [...settings.listeners.map((text) => text.split('://')[0] ?? ''), ...controllers]
+  const known = [...settings.listeners.map(listenerNameOf), ...controllers]
   return (name) => {
     const listener = findListener(known, name ?? '') ?? controllers[0] ?? ''
     return usesSasl(protocolOf(settings, listener)) ? authenticator : undefined

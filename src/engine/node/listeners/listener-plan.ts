@@ -2,6 +2,8 @@
  * Derives from a node's settings which listeners it opens and which addresses it advertises. The functions are pure,
  * and throw `StartFailure` with a message for the operator if the settings are invalid.
  */
+import { present } from '../../../base/assert.ts'
+import { isWildcardHost, parseListener } from '../../../base/listener-name.ts'
 import { type Endpoint } from '../../../core/api/endpoint.ts'
 import {
   protocolOf,
@@ -24,24 +26,18 @@ export interface PlannedListener {
   readonly protocol: SecurityProtocol
 }
 
-const pattern = /^([A-Za-z][A-Za-z0-9_-]*):\/\/(?:\[([^\]]+)\]|([^:[\]]*)):(\d{1,5})$/
-const wildcards: readonly string[] = ['', '0.0.0.0', '::']
-
-/** Parses `process.roles`. */
+/** The roles in `process.roles`. */
 export function rolesOf(settings: Settings): readonly Role[] {
-  const roles = settings['process.roles']
-  const known = (['broker', 'controller'] as const).filter((role) => roles.includes(role))
-  if (known.length === 0 || known.length !== new Set(roles).size) {
-    throw invalid(`process.roles must be broker, controller or both, not '${roles.join(',')}'`)
-  }
-  return known
+  return (['broker', 'controller'] as const).filter((role) =>
+    settings['process.roles'].includes(role),
+  )
 }
 
 /** Returns the listeners that the node's roles need. */
 export function planListeners(settings: Settings): readonly PlannedListener[] {
   const roles = rolesOf(settings)
-  const advertised = settings['advertised.listeners'].map(parseListener)
-  const planned = settings.listeners.map(parseListener).map((endpoint): PlannedListener => {
+  const advertised = settings['advertised.listeners'].map(endpointOf)
+  const planned = settings.listeners.map(endpointOf).map((endpoint): PlannedListener => {
     const isController = settings['controller.listener.names'].includes(endpoint.listener)
     const announced = advertised.find(({ listener }) => listener === endpoint.listener)
     const role = isController ? 'controller' : 'broker'
@@ -66,7 +62,7 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
     throw invalid(`inter.broker.listener.name is ${interBroker}, which is not among listeners`)
   }
   for (const { endpoint, advertised: announced } of opened) {
-    if (announced !== undefined || !wildcards.includes(endpoint.host)) continue
+    if (announced !== undefined || !isWildcardHost(endpoint.host)) continue
     const name = endpoint.listener
     throw invalid(
       `listener ${name} binds to all interfaces: set its address in advertised.listeners`,
@@ -95,12 +91,8 @@ export function firstAdvertised(
   return first && advertise(first.planned, first.listener.endpoint)
 }
 
-function parseListener(text: string): Endpoint {
-  const [, listener, bracketed, plain, port] = pattern.exec(text.trim()) ?? []
-  if (listener === undefined || Number(port) > 65_535) {
-    throw invalid(`a listener must be NAME://host:port, not '${text}'`)
-  }
-  return { listener, host: bracketed ?? plain ?? '', port: Number(port) }
+function endpointOf(text: string): Endpoint {
+  return present(parseListener(text), 'a listener that parseSettings has validated')
 }
 
 function invalid(message: string): StartFailure {

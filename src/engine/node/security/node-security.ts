@@ -16,7 +16,6 @@ import {
   readJaasOptions,
   unsupportedOptionMessage,
 } from '../../../core/security/jaas-config.ts'
-import { scramMechanisms } from '../../../core/security/scram.ts'
 import {
   acceptsAnyAudience,
   missingAudienceMessage,
@@ -60,7 +59,6 @@ export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDe
   const superUsers = superUsersOf(settings['super.users'])
   const hasAuthorizer = settings['authorizer.class.name'] !== ''
   if (hasAuthorizer) {
-    checkSuperUsers(superUsers)
     for (const { name, reason } of unmatchableSuperUsers(settings['super.users']))
       ports.telemetry.log('warn', 'super-user-is-nobody', { name, reason })
     checkNodesAreSuperUsers(settings, nodes, superUsers)
@@ -101,21 +99,11 @@ function interNodeListeners(settings: Settings): readonly string[] {
 }
 
 function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | undefined): void {
-  const known: readonly string[] = [...scramMechanisms, 'PLAIN', 'OAUTHBEARER']
   const mechanisms = settings['sasl.enabled.mechanisms']
-  const unsupported = mechanisms.find((mechanism) => !known.includes(mechanism))
-  if (unsupported !== undefined || mechanisms.length === 0)
-    throw invalid(
-      `sasl.enabled.mechanisms supports ${known.join(', ')}, not '${unsupported ?? ''}'`,
-    )
   const jwksUrl = settings['sasl.oauthbearer.jwks.endpoint.url']
-  if (mechanisms.includes('OAUTHBEARER') && !/^(?:https?|file):\/\/./.test(jwksUrl))
+  if (mechanisms.includes('OAUTHBEARER') && jwksUrl === '')
     throw invalid(
       'OAUTHBEARER in sasl.enabled.mechanisms needs sasl.oauthbearer.jwks.endpoint.url: the JWKS URL of the token issuer',
-    )
-  if (settings['sasl.jaas.config'] !== '' && nodes === undefined)
-    throw invalid(
-      'sasl.jaas.config has no username and password: end it with username="admin" password="…";',
     )
   const saslListener = interNodeListeners(settings).find((name) =>
     usesSasl(protocolOf(settings, name)),
@@ -124,18 +112,6 @@ function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | unde
     throw invalid(
       `nodes authenticate to each other on the listener ${saslListener}: set their credentials in sasl.jaas.config`,
     )
-}
-
-/** A malformed principal would match no user, and silently leave out a super user. */
-function checkSuperUsers(superUsers: ReadonlySet<string>): void {
-  for (const name of superUsers) {
-    if (!name.startsWith('User:'))
-      throw invalid(`super.users must be User:NAME entries separated by semicolons, not ${name}`)
-    if (name.includes(',User:'))
-      throw invalid(
-        `super.users must be separated by semicolons: ${name.replaceAll(',User:', ';User:')}`,
-      )
-  }
 }
 
 function checkNodesAreSuperUsers(

@@ -177,7 +177,7 @@ test('invalid backup configs are rejected with advice', async () => {
       fixture.admin.alterConfig(cluster, { [key]: value })
     for (const value of ['*', 'orders,payments', 'orders payments', '('])
       await expect(set('backup.topics', value)).rejects.toThrow(/such as \.\* or orders\|payments/)
-    await expect(set('backup.series.id', '../other')).rejects.toThrow(/set by the brokers/)
+    await expect(set('backup.series.id', '../other')).rejects.toThrow(/must be an ID/)
     await expect(set('backup.encryption.key', 'secret')).rejects.toThrow(/static setting/)
     await enableBackups(fixture)
     const { seriesId } = (await nextPoint(fixture)).point.series.location

@@ -108,7 +108,7 @@ test.each([
 test('the backup of unchanged groups does not grow with their number, and a change is still uploaded', async () => {
   const intervalMs = 5000
   const settings = {
-    'remote.log.storage.url': 'sim://bucket',
+    'remote.log.storage.url': 's3://bucket',
     'remote.log.upload.interval.ms': intervalMs,
   }
   await using tiered = await startCluster(1, { settings })

@@ -1,7 +1,6 @@
 /** Tests how listeners and advertised addresses are derived from a node's settings. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { present } from '../../../../src/base/assert.ts'
 import { addressText, parseAddresses } from '../../../../src/core/client/address.ts'
 import { settingOfListener } from '../../../../src/core/config/settings/listener-settings.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
@@ -14,7 +13,8 @@ import {
 
 function settingsWith(values: Readonly<Record<string, string>>): Settings {
   const parsed = parseSettings([{ source: 'file', where: 'a test', values }])
-  return present(parsed.ok ? parsed.settings : undefined, 'settings')
+  if (!parsed.ok) throw new Error(parsed.message)
+  return parsed.settings
 }
 
 test('a node opens the listeners of its roles and no others', () => {

@@ -37,14 +37,10 @@ test('a node whose requests other nodes would reject does not start, and reports
   expect(startError({ ...authorizer, ...sasl, ...superUsers })).toBeUndefined()
   const listed = (names: string): string | undefined =>
     startError({ ...authorizer, ...sasl, 'super.users': names })
-  expect(listed('User:node,User:ops')).toMatch(/semicolons: User:node;User:ops\./)
-  expect(listed('User:node;ops')).toMatch(/must be User:NAME .* not ops/)
   expect(listed('User:node; User:CN=ops,O=Example;')).toBeUndefined()
   expect(startError({ ...sasl, 'sasl.jaas.config': '' })).toMatch(
     /set their credentials in sasl.jaas.config/,
   )
-  expect(startError({ ...sasl, 'sasl.jaas.config': 'X required;' })).toMatch(/has no username/)
-  expect(startError({ 'sasl.enabled.mechanisms': ['GSSAPI'] })).toMatch(/not 'GSSAPI'/)
 })
 
 test.each([
@@ -66,8 +62,3 @@ test.each([
     expect(logged).toEqual(expected === undefined ? [] : [{ name, reason }])
   },
 )
-
-test.each(['user:ops', 'Group:ops'])('the super user %s is rejected', (name) => {
-  const settings = { ...authorizer, ...sasl, 'super.users': `User:node;${name}` }
-  expect(startError(settings)).toContain('must be User:NAME')
-})

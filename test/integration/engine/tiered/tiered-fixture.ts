@@ -15,7 +15,7 @@ import { manifestAt, prefixOf } from '../../../../src/sim/tiered/stored-batches.
 import { onCluster, type ClusterFixture } from '../client/cluster-fixture.ts'
 
 export const storeSettings = {
-  'remote.log.storage.url': 'sim://bucket',
+  'remote.log.storage.url': 's3://bucket',
   'remote.log.manager.task.interval.ms': '200',
   'remote.log.upload.interval.ms': '200',
   'remote.log.object.bytes': '4096',

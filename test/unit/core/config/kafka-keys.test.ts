@@ -38,11 +38,15 @@ function outcomeOf(
   return isIgnored ? 'ignored' : 'applied'
 }
 
-test('without security, only the policy classes prevent startup', () => {
+test('without security, only the policy classes and invalid SASL values prevent startup', () => {
   const outcomes = kafkaSettings.map(({ key, value }) => [key, outcomeOf(key, value)])
   expect(outcomes.filter(([, one]) => one !== 'applied' && one !== 'ignored')).toEqual([
     ['alter.config.policy.class.name', 'fails startup'],
     ['create.topic.policy.class.name', 'fails startup'],
+    // The list has Kafka's default, GSSAPI, and placeholders for the other two.
+    ['sasl.enabled.mechanisms', 'fails startup'],
+    ['sasl.jaas.config', 'fails startup'],
+    ['sasl.oauthbearer.jwks.endpoint.url', 'fails startup'],
   ])
 })
 

@@ -29,8 +29,11 @@ test('an invalid value is rejected with a description of the valid values', () =
 })
 
 test('lists are split at commas and trimmed', () => {
-  expect(parseSettingValue(settings['log.dirs'], 'a, b')).toEqual({ ok: true, value: ['a', 'b'] })
-  expect(parseSettingValue(settings['log.dirs'], '')).toEqual({ ok: true, value: [] })
+  expect(parseSettingValue(settings['ssl.cipher.suites'], 'a, b')).toEqual({
+    ok: true,
+    value: ['a', 'b'],
+  })
+  expect(parseSettingValue(settings['ssl.cipher.suites'], '')).toEqual({ ok: true, value: [] })
 })
 
 test('any list survives a round trip, regardless of whitespace around its commas', () => {
@@ -46,7 +49,7 @@ test('any list survives a round trip, regardless of whitespace around its commas
   fc.assert(
     fc.property(fc.array(item), fc.constantFrom(',', ', ', ' ,\t'), (value, comma) => {
       for (const text of [printSettingValue(value), value.join(comma)])
-        expect(parseSettingValue(settings['log.dirs'], text)).toEqual({ ok: true, value })
+        expect(parseSettingValue(settings['ssl.cipher.suites'], text)).toEqual({ ok: true, value })
     }),
   )
 })

@@ -1,7 +1,6 @@
 /** The TLS configuration of a node's listeners, for incoming and outgoing connections. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, expect, test } from 'vitest'
-import { present } from '../../../../src/base/assert.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { type NodeTls, openNodeTls } from '../../../../src/edge/tls/node-tls.ts'
@@ -24,8 +23,8 @@ const migrating = {
 
 function open(values: Readonly<Record<string, string>>): NodeTls {
   const parsed = parseSettings([{ source: 'file', where: 'a test', values }])
-  const settings = present(parsed.ok ? parsed.settings : undefined, 'settings')
-  return openNodeTls(settings, { clock: systemClock(), telemetry: { log: () => undefined } })
+  if (!parsed.ok) throw new Error(parsed.message)
+  return openNodeTls(parsed.settings, { clock: systemClock(), telemetry: { log: () => undefined } })
 }
 
 test('outgoing TLS follows the protocol map, and an unknown listener name means the first controller listener', () => {
@@ -54,14 +53,18 @@ test('TLS versions and cipher suites follow the settings', () => {
     ciphers: 'TLS_AES_256_GCM_SHA384:ECDHE-RSA-AES128-GCM-SHA256',
   })
   expect(() => allowedBy({ 'ssl.enabled.protocols': 'TLSv1' })).toThrow('needs TLSv1.2')
-  expect(() => allowedBy({ 'ssl.enabled.protocols': 'TLSv1.2,TLS1.3' })).toThrow('not TLS1.3')
+  expect(() => allowedBy({ 'ssl.enabled.protocols': 'TLSv1.2,TLS1.3' })).toThrow(
+    "not 'TLSv1.2,TLS1.3'",
+  )
   expect(() => allowedBy({ 'ssl.cipher.suites': `${suites},x` })).toThrow('unknown cipher suite x:')
   const older = { 'ssl.cipher.suites': 'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256' }
   expect(allowedBy(older)).toMatchObject({ maxVersion: 'TLSv1.2' })
   expect(() => allowedBy({ ...older, 'ssl.enabled.protocols': 'TLSv1.3' })).toThrow(
     'no cipher suite for',
   )
-  expect(() => allowedBy({ 'ssl.principal.mapping.rules': 'x' })).toThrow('a rule is malformed')
+  expect(() => allowedBy({ 'ssl.principal.mapping.rules': 'x' })).toThrow(
+    'must be a comma-separated list',
+  )
 })
 
 /** Each access-related TLS setting, with a value, a function that reads its effect, and the expected effect. */

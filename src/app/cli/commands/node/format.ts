@@ -3,6 +3,7 @@
  * quorum.
  */
 import { type Command } from 'commander'
+import { parseListener } from '../../../../base/listener-name.ts'
 import { clusterId, directoryId, isUuid, nodeId } from '../../../../base/id.ts'
 import { type Settings } from '../../../../core/config/settings.ts'
 import { type FormattedNode, type InitialController } from '../../../../engine/node/format-node.ts'
@@ -195,10 +196,8 @@ function describe(settings: Settings, cluster: string, formatted: FormattedNode)
 function standalone(settings: Settings, directory: string): InitialController {
   const names = settings['controller.listener.names']
   const all = [...settings['advertised.listeners'], ...settings.listeners]
-  const own = all.find((listener) => names.includes(listener.split('://')[0] ?? ''))
-  const [, listener = '', host = '', port = ''] =
-    /^([A-Za-z_]+):\/\/\[?(.*?)\]?:(\d+)$/.exec(own ?? '') ?? []
-  if (port === '')
+  const endpoint = all.map(parseListener).find((one) => names.includes(one?.listener ?? ''))
+  if (endpoint === undefined)
     throw new CommandError(
       'USAGE',
       '--standalone needs a controller listener in the listeners setting.',
@@ -206,7 +205,7 @@ function standalone(settings: Settings, directory: string): InitialController {
   return {
     nodeId: nodeId(settings['node.id']),
     directoryId: directoryId(directory),
-    endpoint: { listener, host, port: Number(port) },
+    endpoint,
   }
 }
 
