@@ -1,5 +1,6 @@
 /**
- * `npm run docs`: writes the generated pages of `docs/reference`. With `--check` it writes nothing, and fails if a page is stale.
+ * `npm run docs`: writes the generated pages of `docs/reference` and the Helm chart's list of settings. With `--check` it writes nothing,
+ * and fails if a page is stale.
  * Either way it fails if an entry has no description or a Markdown link is broken. Arguments select generators by name.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
@@ -10,6 +11,7 @@ import { type Page, root } from './docs/page.ts'
 
 const generators: Readonly<Record<string, () => Promise<readonly Page[]>>> = {
   configuration: async () => [(await import('./docs/configuration.ts')).configurationPage()],
+  chart: async () => [(await import('./docs/chart-settings.ts')).chartSettingsPage()],
   cli: async () => [await (await import('./docs/cli.ts')).cliPage()],
   metrics: async () => [(await import('./docs/metrics.ts')).metricsPage()],
   errors: async () => [(await import('./docs/errors.ts')).errorsPage()],

@@ -1,13 +1,19 @@
 /** Lints and renders the Helm chart. `helm-cluster.test.ts` installs it. */
-import { readFileSync } from 'node:fs'
-import { describe, expect, test } from 'vitest'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
+import { parseSettings } from '../../src/core/config/parse.ts'
+import { kafkaList } from '../golden/config/kafka-lists.ts'
+import { roundsOf, settingSamples } from '../unit/app/config/setting-samples.ts'
 import { isInstalled, outputOf } from './external-programs.ts'
 import { canRun, programPath } from './kubernetes/programs.ts'
 
 const chart = 'cluster/helm/sluice'
 const monitored = { podMonitor: { enabled: true }, prometheusRule: { enabled: true } }
 const external = { enabled: true, allowAnonymous: true }
+const objectStore = { url: 's3://bucket' }
 
 interface Resource {
   readonly kind: string
@@ -61,8 +67,63 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
     [{ objectStore: { secretName: 'keys' } }, 'objectStore.url'],
     [{ podLabels: { app: 'shop' } }, 'podLabels'],
     [{ config: { 'advertised.listeners': 'CLIENT://a:1' } }, 'The chart sets advertised.listeners'],
+    [{ config: { 'log.retention.hourz': 5 } }, 'log.retention.hourz is not a setting'],
+    [{ config: { 'log.retention.hours': 'long' } }, 'log.retention.hours must be an integer'],
+    [{ config: { 'listener.name.client.ssl.client.auth': 'yes' } }, 'client.auth must be one of'],
+    [{ config: { 'config.providers': 'file' } }, 'Sluice lacks this feature'],
+    [{ config: { 'backup.topics': '.*' } }, 'backup.topics needs an object store'],
+    [{ config: { 'backup.topics': ['a', 'b'] }, objectStore }, 'must be a regular expression'],
   ])('rejects %j', async (values, message) => {
     await expect(render(values, '')).rejects.toThrow(message)
+  })
+
+  test('config accepts and rejects the same values as a node', async () => {
+    const validation = readFileSync(`${chart}/templates/validate.yaml`, 'utf8')
+    const managed = validation.slice(validation.indexOf('$managed'))
+    const rows = settingSamples.filter(({ key }) => !managed.includes(`"${key}"`))
+    expect(rows.length).toBeGreaterThan(100)
+    const ofKafka = {
+      ...Object.fromEntries(
+        kafkaList('broker')
+          .map(([key = '', , ...words]) => [key, words.join(' ')] as const)
+          .filter(([key]) => !managed.includes(`"${key}"`))
+          .filter(
+            ([key, value]) =>
+              parseSettings([{ source: 'file', where: '', values: { [key]: value } }]).ok,
+          ),
+      ),
+      'log.retention.hours': 168,
+      'log.retention.bytes': '9223372036854775807',
+      'num.io.threads': 8,
+      'sasl.kerberos.service.name': 'kafka',
+      'ssl.keystore.type': 'PKCS12',
+      'listener.name.client.plain.connections.max.reauth.ms': 1000,
+      'ssl.enabled.protocols': ['TLSv1.2', 'TLSv1.3'],
+      'auto.create.topics.enable': true,
+    }
+    for (const config of [...roundsOf(rows, 'valid'), ofKafka])
+      await render({ config, objectStore }, '')
+    for (const config of roundsOf(rows, 'invalid')) {
+      const message = await render({ config, objectStore }, '').then(() => '', String)
+      expect(Object.keys(config).filter((key) => !message.includes(`\n${key} must be`))).toEqual([])
+    }
+  })
+
+  test('the upgrade check rejects what only the parser of a node can detect', async () => {
+    const config = { 'ssl.principal.mapping.rules': 'RULE:(/$1/' }
+    const args = ['template', 'sluice', chart, '--show-only=templates/upgrade-check.yaml']
+    const { data = {} } =
+      parseAllDocuments(await helm(args, { config }))
+        .map((document) => document.toJS() as Resource)
+        .find(({ kind }) => kind === 'ConfigMap') ?? {}
+    const dir = mkdtempSync(join(tmpdir(), 'sluice-chart-'))
+    onTestFinished(() => {
+      rmSync(dir, { recursive: true })
+    })
+    for (const [name, text] of Object.entries(data)) writeFileSync(join(dir, name), text)
+    await expect(outputOf(process.execPath, [join(dir, 'check-upgrade.mjs')])).rejects.toThrow(
+      /The nodes would not start. Setting ssl.principal.mapping.rules in .* must be/,
+    )
   })
 
   test('configuration keeps every character and digit', async () => {

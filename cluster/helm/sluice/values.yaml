@@ -127,7 +127,7 @@ prometheusRule:
   enabled: false
   labels: {}
 
-# A Job that fails an upgrade or rollback that would remove replicas or voters, or change a fixed value.
+# A Job that fails an upgrade or rollback that would remove replicas or voters, change a fixed value, or stop the nodes with an invalid setting.
 upgradeCheck:
   enabled: true
   podAnnotations: {}

@@ -1,13 +1,16 @@
-// Runs before an upgrade or rollback, and fails it if it would remove replicas or voters, or change a fixed value.
-// It contacts Sluice only for a scale-down, so that an upgrade can repair a cluster that is down.
+// Runs before an upgrade or rollback, and fails it if it would remove replicas or voters, change a fixed value, or give
+// the nodes a setting that they reject. It contacts Sluice only for a scale-down, so that an upgrade can repair
+// a cluster that is down.
 import { readFileSync } from 'node:fs'
 import { kubernetes, namespacePath, sluice } from './clients.mjs'
-import { controllersOf } from './settings.mjs'
+import { controllersOf, settingsOf } from './settings.mjs'
 
 const { env } = process
 const wanted = JSON.parse(readFileSync(`${import.meta.dirname}/release.json`, 'utf8'))
 
 async function findProblems() {
+  const rejected = await configProblems()
+  if (rejected.length > 0) return rejected
   const set = await existing(
     `/apis/apps/v1/namespaces/${env.NAMESPACE}/statefulsets/${wanted.name}`,
   )
@@ -24,6 +27,21 @@ async function findProblems() {
     ...(set !== undefined && removesBrokers(set) ? await brokerProblems() : []),
     ...(wanted.controllerCount < current.controllerCount ? await voterProblems() : []),
   ]
+}
+
+/** Runs the new image's own parser on the settings of the first broker. */
+async function configProblems() {
+  const pod = { POD: `${wanted.name}-0`, LISTEN_ADDRESS: '0.0.0.0', DATA_DIR: '/data' }
+  const settings = Object.entries(settingsOf(wanted, { ...env, ...pod }, {}))
+  // The other commands of this script ignore these variables.
+  for (const [name, value] of settings) env[name] = value
+  return sluice('config', 'show', `--config=${import.meta.dirname}/node.yaml`).then(
+    () => [],
+    (cause) => {
+      if (cause.cause.code !== 2) throw cause
+      return [`The nodes would not start. ${JSON.parse(cause.cause.stderr).error.message}`]
+    },
+  )
 }
 
 async function existing(path) {

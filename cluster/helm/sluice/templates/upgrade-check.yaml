@@ -40,6 +40,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "sluice.hookMetadata" . | nindent 2 }}
 data: {{- include "sluice.scripts" (list . (list "check-upgrade.mjs" "settings.mjs" "clients.mjs")) | nindent 2 }}
+  node.yaml: {{ include "sluice.nodeConfig" . | quote }}
 ---
 apiVersion: batch/v1
 kind: Job
