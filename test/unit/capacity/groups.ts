@@ -8,7 +8,7 @@ import { capacity, countOf, times } from './capacity.ts'
 const groupId = 'g'
 const sessionTimeoutMs = 10_000
 const rebalanceTimeoutMs = 1000
-const classicJoin = {
+export const classicJoin = {
   groupId,
   memberId: '',
   sessionTimeoutMs,

@@ -288,7 +288,8 @@ export class ClassicGroup {
     }
     const rejection = this.#members.validateJoin(request, this.#protocolType)
     if (rejection !== undefined || this.#members.get(memberId) !== undefined) return rejection
-    if (this.#members.size < this.#settings.memberCountMax) return undefined
+    const isReplacing = this.#members.staticMember(request.instanceId) !== undefined
+    if (isReplacing || this.#members.size < this.#settings.memberCountMax) return undefined
     return reject('GROUP_MAX_SIZE_REACHED', `Group ${this.id} has reached its maximum size.`)
   }
 
