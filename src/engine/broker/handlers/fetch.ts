@@ -73,7 +73,7 @@ function followedStates(deps: BrokerDeps, request: FetchRequest): FollowedStates
   const states = new Map<HostedPartition, PartitionRegistration | undefined>()
   for (const entry of request.partitions) {
     const hosted = deps.partitions.find(entry)
-    if (hosted !== undefined && isFollowerRead(deps, request, hosted))
+    if (hosted !== undefined && isFollowerRead(request, hosted))
       states.set(hosted, hosted.state.registration())
   }
   return states
@@ -228,7 +228,7 @@ function planPartition(
   { listener }: RequestContext,
 ): ReadPlan | undefined {
   const hosted = deps.partitions.find(entry)
-  if (hosted !== undefined && isFollowerRead(deps, request, hosted)) {
+  if (hosted !== undefined && isFollowerRead(request, hosted)) {
     const notServed = checkFollower(deps, hosted, entry)
     if (notServed !== undefined) return { entry, hosted, ...notServed }
     const plan = planRead(deps, request, hosted, entry)

@@ -20,15 +20,11 @@ export interface NotServed {
 
 /**
  * Whether this broker handles the fetch as a follower. Its own selector does not matter, because it may differ from the
- * leader's during a rolling restart.
+ * leader's during a rolling restart. Nor does its rack: a consumer that was sent back to it while it led the partition
+ * may stay for minutes, as kafkajs does even after an error.
  */
-export function isFollowerRead(
-  { viewer }: BrokerDeps,
-  { rack }: FetchRequest,
-  hosted: HostedPartition,
-): boolean {
-  if (rack === undefined || rack === '') return false
-  return rack === viewer.settings['broker.rack'] && hosted.state.following() !== undefined
+export function isFollowerRead({ rack }: FetchRequest, hosted: HostedPartition): boolean {
+  return rack !== undefined && rack !== '' && hosted.state.following() !== undefined
 }
 
 /** Returns undefined if this follower serves the fetch. */

@@ -156,10 +156,9 @@ test('the leader redirects only a consumer whose rack has a follower, and that f
     expect(redirect).toMatchObject({ preferredReadReplica: 2, highWatermark: 2, records: [] })
     expect(fixture.on.nowMs() - before).toBeLessThan(10)
     expect(offsetsOf(await fixture.fetch(2, 0))).toEqual([0, 1])
-    for (const rack of ['a', 'unknown', '']) {
+    for (const rack of ['a', 'unknown', ''])
       expect(offsetsOf(await fixture.fetch(1, 0, { rack }))).toEqual([0, 1])
-      expect((await fixture.fetch(2, 0, { rack }))?.error?.code).toBe('NOT_LEADER_OR_FOLLOWER')
-    }
+    expect((await fixture.fetch(2, 0, { rack: '' }))?.error?.code).toBe('NOT_LEADER_OR_FOLLOWER')
     expect((await fixture.brokers.fetch(2, fixture.topicId))?.error?.code).toBe(
       'NOT_LEADER_OR_FOLLOWER',
     )
@@ -187,6 +186,21 @@ test('the leader redirects only a consumer whose rack has a follower, and that f
     expect((await fixture.fetch(2, 1, { leaderEpoch: 9 }))?.error?.code).toBe(
       'NOT_LEADER_OR_FOLLOWER',
     )
+  })
+})
+
+test('a former leader serves the consumers that were sent back to it, whatever their rack', async () => {
+  await withRacks(async (fixture) => {
+    const { brokers, on } = fixture
+    await fixture.produce(2)
+    await using client = on.newClient()
+    await client.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [3, 1, 2] }])
+    await client.admin.electLeaders()
+    await on.until(() => brokers.replica(1, 't')?.state.following()?.leaderId === 3)
+    await on.sleep(100)
+    // Like kafkajs, which keeps a preferred replica for minutes, this consumer sends no leader epoch.
+    expect(offsetsOf(await fixture.fetch(1, 0))).toEqual([0, 1])
+    expect(await fixture.fetch(1, 9)).toMatchObject({ preferredReadReplica: 3 })
   })
 })
 
