@@ -9,6 +9,8 @@ import { type ItemError } from './error-code.ts'
 export interface TopicNames {
   readonly idOf: (name: string) => TopicId | undefined
   readonly nameOf: (id: string) => string | undefined
+  /** Returns 0 for a topic that does not exist. */
+  readonly partitionCountOf: (name: string) => number
   /** Returns the IDs of all groups that have configs, regardless of the caller's access. */
   readonly configuredGroups?: () => readonly string[]
   /** Returns the error if the caller is not authorized for the operation. Absent if the caller has full access. */

@@ -2,6 +2,7 @@
  * StreamsGroupHeartbeat and StreamsGroupDescribe, the APIs with which Kafka Streams applications receive and inspect
  * task assignments (KIP-1071).
  */
+import { type TopicNames } from '../../api/topic-names.ts'
 import { partitionIndex } from '../../../base/id.ts'
 import { type DescribedGroup, type DescribedMember } from '../../api/consumer-groups.ts'
 import {
@@ -27,7 +28,7 @@ const taskOffsetIntervalMs = 60_000
 
 export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
   needs: ['streams-group-heartbeat'],
-  plan: (request) => ({
+  plan: (request, { topics }) => ({
     operation: 'streams-group-heartbeat',
     request: {
       groupId: request.groupId,
@@ -78,7 +79,7 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
         request: { groupIds: [request.groupId] },
         next: (found) => {
           const group = found.ok ? found.value.groups[0] : undefined
-          const partitionsByUserEndpoint = group === undefined ? null : endpointsIn(group)
+          const partitionsByUserEndpoint = group === undefined ? null : endpointsIn(group, topics)
           const epoch = { endpointInformationEpoch: fields.memberEpoch }
           return { response: { ...response, ...epoch, partitionsByUserEndpoint } }
         },
@@ -111,16 +112,20 @@ export const streamsGroupDescribe = kafkaApi(streamsGroupDescribeApi, {
 
 type Endpoints = Written<typeof streamsGroupHeartbeatApi.response>['partitionsByUserEndpoint']
 
-/** Returns the partitions that each interactive query endpoint hosts. */
-function endpointsIn({ topology, members }: DescribedGroup): Endpoints {
+/**
+ * Returns the partitions that each interactive query endpoint hosts. A subtopology has as many tasks as its largest
+ * source topic has partitions, and clients derive each topic's partition count from these lists.
+ */
+function endpointsIn({ topology, members }: DescribedGroup, topics: TopicNames): Endpoints {
   const partitionsOf = (lists: readonly TaskList[]) =>
     lists.flatMap(({ subtopologyId, partitions }) => {
       const subtopology = topology?.subtopologies.find(({ id }) => id === subtopologyId)
       const repartitionTopics = subtopology?.repartitionSourceTopics.map(({ name }) => name) ?? []
-      return [...(subtopology?.sourceTopics ?? []), ...repartitionTopics].map((topic) => ({
-        topic,
-        partitions,
-      }))
+      return [...(subtopology?.sourceTopics ?? []), ...repartitionTopics].flatMap((topic) => {
+        const partitionCount = topics.partitionCountOf(topic)
+        const existing = partitions.filter((partition) => partition < partitionCount)
+        return existing.length === 0 ? [] : { topic, partitions: existing }
+      })
     })
   return members.flatMap(({ streams }) => {
     if (streams?.endpoint === undefined) return []

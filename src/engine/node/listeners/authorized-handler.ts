@@ -61,6 +61,11 @@ export function topicNamesOf(images: MetadataPublisher): TopicNames {
   return {
     idOf: (name) => images.current().topicIds.get(name),
     nameOf: (id) => images.current().topics.get(id as TopicId)?.name,
+    partitionCountOf: (name) => {
+      const { topicIds, topics } = images.current()
+      const id = topicIds.get(name)
+      return id === undefined ? 0 : (topics.get(id)?.partitions.length ?? 0)
+    },
     configuredGroups: () =>
       [...images.current().configs.keys()]
         .filter((resource) => resource.startsWith(groupResourcePrefix))

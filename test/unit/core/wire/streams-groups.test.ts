@@ -96,17 +96,25 @@ const group: DescribedGroup = {
   members: [member],
 }
 
+/** Other topics have three partitions. */
+type PartitionCounts = Readonly<Record<string, number>>
+
 /** Returns the first step of the plan for a joining member. */
-function join(): OperationSteps<unknown>['streams-group-heartbeat'] {
+function join(
+  partitionCounts: PartitionCounts = {},
+): OperationSteps<unknown>['streams-group-heartbeat'] {
   return expectOperation(
-    streamsGroupHeartbeat.plan(joining as never, {} as never),
+    streamsGroupHeartbeat.plan(
+      joining as never,
+      { topics: { partitionCountOf: (name: string) => partitionCounts[name] ?? 3 } } as never,
+    ),
     'streams-group-heartbeat',
   )
 }
 
 /** Returns the response to a member that joins an empty group and is assigned `tasks`. */
-function joinResponse(): Step<unknown> {
-  const heartbeat = join()
+function joinResponse(partitionCounts?: PartitionCounts): Step<unknown> {
+  const heartbeat = join(partitionCounts)
   const describing = expectOperation(
     heartbeat.next({
       ok: true,
@@ -168,5 +176,12 @@ test('a member with a query endpoint receives the partitions of each endpoint', 
       endpointInformationEpoch: 4,
       partitionsByUserEndpoint: [{ userEndpoint: { host: 'a', port: 80 }, activePartitions }],
     },
+  })
+})
+
+test('an endpoint lists only partitions that exist, although a smaller source topic has as many tasks', () => {
+  const activePartitions = [{ topic: 'words-repartition', partitions: [2] }]
+  expect(joinResponse({ users: 2 })).toMatchObject({
+    response: { partitionsByUserEndpoint: [{ activePartitions }] },
   })
 })
