@@ -57,6 +57,8 @@ export interface GrpcConnectionOptions {
   readonly tls?: ClientTls | undefined
   /** Authenticates before the first request. Absent if the client does not use SASL. */
   readonly authenticator?: ClientAuthenticator | undefined
+  /** A gRPC target with the addresses of the host, in the order to try them. By default, the host name is resolved. */
+  readonly addresses?: string | undefined
   /** Called once, when the connection fails or is closed. */
   readonly onClosed: (fault: TransportFault) => void
 }
@@ -97,7 +99,14 @@ export class Connection {
     }
     const tls = options.tls && { ...options.tls, host, port, onFailure, onPossibleFailure }
     const credentials = createChannelCredentials({ unrefsSockets: role === 'client', tls })
-    this.#client = new Client(`dns:${address}`, credentials, clientOptions(role))
+    this.#client = new Client(options.addresses ?? `dns:${address}`, credentials, {
+      ...clientOptions(role),
+      // The certificate is still checked against the host name.
+      ...(options.addresses !== undefined && {
+        'grpc.default_authority': address,
+        'grpc.ssl_target_name_override': host,
+      }),
+    })
     const { authenticator } = options
     this.#gate =
       authenticator &&
@@ -121,6 +130,11 @@ export class Connection {
   get isClosedByServer(): boolean {
     if (this.#gate?.session === undefined) return false
     return this.#client.getChannel().getConnectivityState(false) === connectivityState.IDLE
+  }
+
+  /** True if no stream was opened and no call is in flight, so that closing the connection fails no request. */
+  get isUnused(): boolean {
+    return this.#streams.size === 0 && this.#calls.size === 0
   }
 
   /** Sends a request on the API's stream or as a unary call, and authenticates first if necessary. */

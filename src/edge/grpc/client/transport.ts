@@ -1,6 +1,7 @@
 /**
  * Implements the `Transport` port over gRPC, for brokers, controllers, the SDK and the CLI. A channel connects on its
- * first request, and reconnects on the first request after a failure. Backoff is the caller's responsibility.
+ * first request, and reconnects on the first request after a failure. Backoff is the caller's responsibility. A
+ * client's channel moves on to another address of its host name if a broker does not respond or is not ready.
  */
 import { createConnection } from 'node:net'
 import { RecentMap } from '../../../base/recent-map.ts'
@@ -18,6 +19,7 @@ import type {
   Transport,
 } from '../../../engine/ports/transport.ts'
 import { type ClientTls } from '../../tls/client-handshake.ts'
+import { AddressRotation } from './address-rotation.ts'
 import { Connection } from './connection.ts'
 import type { ClientAuthenticator } from '../auth/client-authenticator.ts'
 import { warnOfUntestedGrpc } from '../fast-path/grpc-version.ts'
@@ -98,6 +100,8 @@ interface ChannelDeps extends GrpcTransportOptions {
 class GrpcChannel implements Channel {
   readonly #options: ConnectOptions
   readonly #deps: ChannelDeps
+  /** Absent between nodes, whose addresses each stand for one node. */
+  readonly #rotation: AddressRotation | undefined
   #connection: Connection | undefined
   #peer: HelloAnswer | undefined
   #isClosed = false
@@ -105,6 +109,8 @@ class GrpcChannel implements Channel {
   constructor(options: ConnectOptions, deps: ChannelDeps) {
     this.#options = options
     this.#deps = deps
+    const { host, port, role } = options
+    this.#rotation = role === 'client' ? new AddressRotation(host, port) : undefined
   }
 
   async request<A extends ApiName>(
@@ -116,7 +122,14 @@ class GrpcChannel implements Channel {
     if (this.#connection?.isClosedByServer === true)
       this.#connection.close(new TransportFault('disconnected', 'The connection was idle.'))
     this.#connection ??= this.#connect()
-    return await this.#connection.request(api, request, options)
+    const connection = this.#connection
+    const outcome = await connection.request(api, request, options)
+    if (!outcome.ok && outcome.code === 'NOT_READY' && api === 'metadata' && connection.isUnused) {
+      // A new connection also gets past a load balancer that chose this broker.
+      connection.close(new TransportFault('disconnected', 'The broker is not ready.'))
+      this.#rotation?.advance()
+    }
+    return outcome
   }
 
   peer(): HelloAnswer | undefined {
@@ -138,8 +151,10 @@ class GrpcChannel implements Channel {
       onResponse: this.#deps.onResponse,
       tls: tlsFor?.(this.#options.listener),
       authenticator: authenticatorFor?.(this.#options.listener),
+      addresses: this.#rotation?.take(),
       onClosed: (fault) => {
         const { code, message } = fault
+        if (code === 'timeout') this.#rotation?.advance()
         telemetry.log(levelOf(fault), 'connection-ended', { host, port, code, message })
         this.#peer = connection.peer() ?? this.#peer
         if (this.#connection === connection) this.#connection = undefined

@@ -319,6 +319,7 @@ export class ClusterView {
     let cause: unknown
     let foreign: SluiceError | undefined
     let fatal: SluiceError | undefined
+    let notReady: string | undefined
     const addresses = this.candidates()
     for (const address of addresses) {
       if (this.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
@@ -326,6 +327,7 @@ export class ClusterView {
         const outcome = await this.#requestMetadata(address, topics)
         if (outcome.ok && this.#applyMetadata(outcome.value)) return
         if (outcome.ok) foreign = this.#foreignClusterError(address, outcome.value.clusterId)
+        else if (outcome.code === 'NOT_READY') notReady = outcome.message
         else lastFailure = outcome.message
         fatal ??= fatalErrorOf(outcome)
       } catch (failure) {
@@ -338,15 +340,7 @@ export class ClusterView {
     if (foreign !== undefined) throw this.#onForeignCluster(foreign)
     if (fatal !== undefined) throw fatal
     if (this.isClosed) throw new SluiceError('CLOSED', 'the client is closed')
-    const addressList = addresses.map(keyOf).join(', ')
-    const advice = isTlsFailure(cause)
-      ? 'check the TLS options, such as --tls-ca FILE on the command line or tls: { ca } in the SDK'
-      : 'check the address, or start a cluster: npx sluice cluster up'
-    const why = new SluiceError(
-      'BROKER_UNREACHABLE',
-      `no broker responded at ${addressList} (${(lastFailure ?? 'no address').replace(/\.$/, '')}): ${advice}`,
-      { cause },
-    )
+    const why = unreachableError(addresses, { notReady, lastFailure, cause })
     this.#unreachableSinceMs ??= startMs
     const what = 'reading the cluster’s metadata'
     this.waits.failed({ what, why, sinceMs: this.#unreachableSinceMs })
@@ -458,6 +452,28 @@ function keyOf(address: Address): string {
   return address.host.includes(':')
     ? `[${address.host}]:${address.port}`
     : `${address.host}:${address.port}`
+}
+
+/** A broker that responded but is not ready says more than the addresses that are down. */
+function unreachableError(
+  addresses: readonly Address[],
+  failures: {
+    readonly notReady: string | undefined
+    readonly lastFailure: string | undefined
+    readonly cause: unknown
+  },
+): SluiceError {
+  const { notReady, lastFailure = 'no address', cause } = failures
+  const where = `${addresses.map(keyOf).join(', ')} (${(notReady ?? lastFailure).replace(/\.$/, '')})`
+  if (notReady !== undefined) {
+    const message = `no broker is ready at ${where}: try again shortly, or read /readyz on the HTTP port of its node`
+    return new SluiceError('BROKER_UNREACHABLE', message)
+  }
+  const advice = isTlsFailure(cause)
+    ? 'check the TLS options, such as --tls-ca FILE on the command line or tls: { ca } in the SDK'
+    : 'check the address, or start a cluster: npx sluice cluster up'
+  const message = `no broker responded at ${where}: ${advice}`
+  return new SluiceError('BROKER_UNREACHABLE', message, { cause })
 }
 
 /** True if a server is listening, but TLS is missing or its handshake failed. */

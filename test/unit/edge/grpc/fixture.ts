@@ -84,6 +84,7 @@ export function handlerOf(handlers: Handlers): RequestHandler {
 export async function serve(
   handlers: Handlers,
   options: {
+    readonly host?: string
     readonly port?: number
     readonly apis?: readonly ApiName[]
     readonly heldBytesMax?: number
@@ -109,7 +110,7 @@ export async function serve(
     }),
   })
   return listeners.listen({
-    endpoint: { listener: 'CLIENT', host: '127.0.0.1', port: options.port ?? 0 },
+    endpoint: { listener: 'CLIENT', host: options.host ?? '127.0.0.1', port: options.port ?? 0 },
     clusterId: cluster,
     nodeId: nodeId(1),
     apis: options.apis ?? apiNames,
