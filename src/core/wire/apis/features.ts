@@ -7,7 +7,7 @@ import { type Rejection, reject } from '../../api/error-code.ts'
 import { type Read, type Written } from '../schema.ts'
 import { updateFeaturesApi } from '../schemas/cluster.ts'
 import { fixedLevelOf, fromKafkaLevel } from './feature-levels.ts'
-import { errorFields, kafkaApi } from './plan.ts'
+import { adminTimeout, errorFields, kafkaApi } from './plan.ts'
 
 type KafkaFeaturesResponse = Written<typeof updateFeaturesApi.response>
 type FeatureUpdate = Read<typeof updateFeaturesApi.request>['featureUpdates'][number]
@@ -38,7 +38,7 @@ export const updateFeatures = kafkaApi(updateFeaturesApi, {
         })),
         validateOnly,
       },
-      timeoutMs,
+      ...adminTimeout(timeoutMs),
       next: (outcome) => respond(outcome.ok ? undefined : outcome),
     }
   },

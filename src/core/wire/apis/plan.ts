@@ -128,6 +128,14 @@ export function topLevelErrorOf<T>(outcome: Outcome<T>): ItemError | undefined {
   return outcome.ok ? undefined : outcome
 }
 
+/**
+ * The timeout of a step that the controller serves. Clients send 0 or less if the caller set none, and librdkafka then
+ * takes a timeout for success, so such a request gets the default instead of expiring.
+ */
+export function adminTimeout(timeoutMs: number): { readonly timeoutMs?: number } {
+  return timeoutMs > 0 ? { timeoutMs } : {}
+}
+
 /** Returns undefined for a negative index. */
 export function toPartitionIndex(index: number): PartitionIndex | undefined {
   return index < 0 ? undefined : partitionIndex(index)

@@ -7,7 +7,7 @@ import { alterPartitionReassignmentsApi, listPartitionReassignmentsApi } from '.
 import { unregisterBrokerApi } from '../schemas/cluster.ts'
 import { mapItems } from './item-mapping.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { errorFields, kafkaApi, toPartitionIndex } from './plan.ts'
+import { adminTimeout, errorFields, kafkaApi, toPartitionIndex } from './plan.ts'
 
 export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsApi, {
   needs: ['alter-reassignments'],
@@ -30,7 +30,7 @@ export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsA
     return {
       operation: 'alter-reassignments',
       request: { partitions: mapping.entries, ...(!mayChange && { keepsReplicaCount: true }) },
-      timeoutMs,
+      ...adminTimeout(timeoutMs),
       next: (outcome) => {
         const results = mapping.mapResults(
           outcome,
@@ -63,7 +63,7 @@ export const listPartitionReassignments = kafkaApi(listPartitionReassignmentsApi
     return {
       operation: 'list-reassignments',
       request: partitions === undefined ? {} : { partitions },
-      timeoutMs,
+      ...adminTimeout(timeoutMs),
       next: (outcome) => {
         const listed = groupByTopic(
           outcome.ok ? outcome.value.partitions : [],

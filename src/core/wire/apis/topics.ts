@@ -22,6 +22,7 @@ import { unknownTopic } from './partition-mapping.ts'
 import { createdConfigs } from './created-configs.ts'
 import { groupByTopic } from './group-by-topic.ts'
 import {
+  adminTimeout,
   errorFields,
   errorNumber,
   kafkaApi,
@@ -77,7 +78,7 @@ export const createTopics = kafkaApi(createTopicsApi, {
         validateOnly,
         ...(version < quotaErrorsFrom.createTopics && { pausesAfterwards: true }),
       },
-      timeoutMs,
+      ...adminTimeout(timeoutMs),
       next: (outcome) => {
         if (version < configsFrom || !outcome.ok) return respond(outcome)
         return {
@@ -136,7 +137,7 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
         names: mapping.entries.map(({ name }) => name),
         ...(version < quotaErrorsFrom.deleteTopics && { pausesAfterwards: true }),
       },
-      timeoutMs,
+      ...adminTimeout(timeoutMs),
       next: (outcome) => ({
         response: {
           responses: mapping.mapResults(
@@ -169,7 +170,7 @@ export const createPartitions = kafkaApi(createPartitionsApi, {
         validateOnly,
         ...(version < quotaErrorsFrom.createPartitions && { pausesAfterwards: true }),
       },
-      timeoutMs,
+      ...adminTimeout(timeoutMs),
       next: (outcome) => ({
         response: {
           results: mapping.mapResults(
@@ -205,7 +206,7 @@ export const electLeaders = kafkaApi(electLeadersApi, {
         ...(partitions !== undefined && { partitions }),
         ...(electionType === uncleanElection && { isUnclean: true }),
       },
-      timeoutMs,
+      ...adminTimeout(timeoutMs),
       next: (outcome) => {
         if (!outcome.ok) {
           return { response: { errorCode: errorNumber(outcome.code), replicaElectionResults: [] } }

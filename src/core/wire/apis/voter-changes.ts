@@ -8,7 +8,7 @@ import { type ItemError } from '../../api/error-code.ts'
 import { type DescribeQuorumResponse } from '../../api/quorum.ts'
 import { type Read } from '../schema.ts'
 import { addRaftVoterApi, removeRaftVoterApi } from '../schemas/cluster.ts'
-import { errorFields, kafkaApi, type Step } from './plan.ts'
+import { adminTimeout, errorFields, kafkaApi, type Step } from './plan.ts'
 
 type Response = ReturnType<typeof errorFields>
 type Request = Read<typeof removeRaftVoterApi.request> & { readonly timeoutMs?: number }
@@ -50,7 +50,7 @@ function change(operation: Operation, request: Request): Step<Response> {
   return {
     operation,
     request: { nodeId: nodeId(voterId), directoryId: directoryId(voterDirectoryId) },
-    ...(timeoutMs > 0 && { timeoutMs }),
+    ...adminTimeout(timeoutMs),
     next: (outcome) => {
       if (outcome.ok) return { response: errorFields(undefined) }
       // Kafka reports a controller that has not caught up, or another change in progress, with this retriable error.

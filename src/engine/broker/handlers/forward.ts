@@ -1,7 +1,7 @@
 /**
  * Forwards admin requests to the active controller. It retries until the deadline while no controller is known or the
  * request certainly did not arrive. If the request may have arrived, only a read is retried, and a write fails with
- * `UNKNOWN_OUTCOME`.
+ * `UNKNOWN_OUTCOME`. At the deadline, the error blames the quorum only if the controller was seen to be missing.
  */
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { reject, type Outcome } from '../../../core/api/error-code.ts'
@@ -13,6 +13,11 @@ import { type BrokerDeps } from '../broker-deps.ts'
 const retryMs = 100
 const responseMarginMsMax = 100
 
+const noController = reject(
+  'NOT_CONTROLLER',
+  'no active controller is known to the brokers: check that a majority of the controllers is running, then retry',
+)
+
 export async function forward<A extends ApiName>(
   deps: BrokerDeps,
   api: A,
@@ -23,16 +28,18 @@ export async function forward<A extends ApiName>(
   const budgetMs = context.deadlineAtMs - clock.nowMs()
   // Reserves time to respond that no controller was found.
   const responseMarginMs = Math.min(responseMarginMsMax, budgetMs / 10)
+  let isControllerAbsent = false
   for (;;) {
     const remainingMs = context.deadlineAtMs - clock.nowMs() - responseMarginMs
     if (remainingMs <= 0 || context.signal?.aborted === true) {
-      return reject(
-        'NOT_CONTROLLER',
-        'no active controller is known to the brokers: check that a majority of the controllers is running, then retry',
-      )
+      const { leaderId, isSilent } = deps.leadership()
+      if (isControllerAbsent || leaderId === undefined || isSilent === true) return noController
+      const message = `the request ${api} timed out before the controller responded: retry with a longer timeout`
+      return reject('REQUEST_TIMED_OUT', message)
     }
     const outcome = await tryOnce(deps, api, request, { remainingMs, context })
-    if (outcome !== 'again') return outcome
+    if (typeof outcome !== 'string') return outcome
+    isControllerAbsent ||= outcome === 'absent'
     const timeout = { clock, ms: Math.min(retryMs, remainingMs) }
     await deps.controllerChanged.wait({
       timeout,
@@ -46,15 +53,16 @@ async function tryOnce<A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
   attempt: { readonly remainingMs: number; readonly context: Pick<RequestContext, 'signal'> },
-): Promise<Outcome<Apis[A]['response']> | 'again'> {
+): Promise<Outcome<Apis[A]['response']> | 'absent' | 'unanswered'> {
   const { signal } = attempt.context
   try {
     const options = { timeoutMs: attempt.remainingMs, ...(signal !== undefined && { signal }) }
     const outcome = await deps.adminConnection.request(api, request, options)
-    return !outcome.ok && outcome.code === 'NOT_CONTROLLER' ? 'again' : outcome
+    return !outcome.ok && outcome.code === 'NOT_CONTROLLER' ? 'absent' : outcome
   } catch (cause) {
     if (!(cause instanceof TransportFault)) throw cause
-    if (faultOutcome(cause) === 'refused' || operationOf(api).isRead === true) return 'again'
+    if (faultOutcome(cause) === 'refused') return 'absent'
+    if (operationOf(api).isRead === true) return 'unanswered'
     return reject(
       'UNKNOWN_OUTCOME',
       `the controller's response to ${api} was lost: ${cause.message}`,

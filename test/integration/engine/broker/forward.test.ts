@@ -19,3 +19,19 @@ test('a forwarded read is retried on the next controller if the first one crashe
     expect(outcomes.filter(({ ok }) => !ok)).toEqual([])
   })
 })
+
+test('an expired deadline is a timeout, unless the controller is missing', async () => {
+  await withBrokers(3, async (fixture) => {
+    const list = async (timeoutMs: number): Promise<unknown> => {
+      const deadlineAtMs = fixture.nowMs() + timeoutMs
+      const context = { principal: '', listener: '', clientId: '', peer: '', deadlineAtMs }
+      return fixture.node(1).node?.internals().broker()?.handle('list-reassignments', {}, context)
+    }
+    expect(await list(-1000)).toMatchObject({ code: 'REQUEST_TIMED_OUT' })
+    for (const id of [2, 3]) fixture.cluster.stop(fixture.node(id), 'kill')
+    await fixture.sleep(5000)
+    expect(await fixture.request(1, 'list-reassignments', {}, { timeoutMs: 1000 })).toMatchObject({
+      code: 'NOT_CONTROLLER',
+    })
+  })
+})
