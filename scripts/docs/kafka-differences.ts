@@ -146,6 +146,8 @@ export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - Sluice cannot open Kafka’s data directories. [Mirror the topics](../migration/from-kafka.md) instead.
 - A client with an untrusted certificate may see only a closed connection instead of a TLS alert. The node’s log gives the reason.
 - A member with a pattern subscription gets the matching topics in its first assignment, not one heartbeat later.
+- An administrative request with a timeout of 0 or less is executed with a timeout of 30 s. Kafka returns \`REQUEST_TIMED_OUT\` for a change.
+- A starting broker accepts connections, and closes each at its first request after ApiVersions and authentication.
 - An automatically created topic is in the first Metadata response.
 - Metadata responses name the responding broker as the controller, since every broker forwards administrative requests.
 - DescribeConfigs returns Sluice’s own descriptions of settings.`

@@ -143,7 +143,7 @@ const codeInfo = {
   THROTTLED: rejectedRetriable,
   /** The client has exceeded its `controller_mutation_rate` quota. */
   THROTTLING_QUOTA_EXCEEDED: rejectedRetriable,
-  /** The node is starting or shutting down. */
+  /** The node is starting, shutting down or cut off from the controller quorum. Clients try another broker. */
   NOT_READY: rejectedRetriable,
   /** An idempotent producer's batch does not follow its previous one. */
   OUT_OF_ORDER_SEQUENCE_NUMBER: rejected,

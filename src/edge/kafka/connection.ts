@@ -275,6 +275,12 @@ export class KafkaConnection {
         return
       }
     }
+    // Kafka accepts no connections while it starts, so this is what makes its clients try another broker.
+    if (service.listen.isStarting?.() === true && api.needs.length > 0) {
+      send([])
+      this.drain()
+      return
+    }
     const topics = service.listen.topicsSeenBy?.(context) ?? served.topics
     executePlan(
       this.#executor,

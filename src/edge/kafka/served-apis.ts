@@ -11,7 +11,7 @@ import { type KafkaApi, type ServedVersions } from '../../core/wire/apis/plan.ts
 import { kafkaApis } from '../../core/wire/apis/table.ts'
 
 /** An API at the version of one request. */
-export interface ServedApi extends Pick<KafkaApi, 'schema' | 'plan'> {
+export interface ServedApi extends Pick<KafkaApi, 'schema' | 'needs' | 'plan'> {
   readonly version: number
   /** Flexible responses have tagged fields in their header. */
   readonly hasTagsInHeader: boolean
@@ -59,10 +59,10 @@ export class ServedApis {
   find({ apiKey, version }: RequestHeader): ServedApi | string {
     const row = this.#rows.get(apiKey)
     if (row === undefined) return `it requested API ${apiKey}, which this listener does not support`
-    const { schema, plan, min, max } = row
+    const { schema, needs, plan, min, max } = row
     if (version >= min && version <= max) {
       const hasTagsInHeader = schema.key !== apiVersionsApi.key && isFlexible(schema, version)
-      return { schema, plan, version, hasTagsInHeader }
+      return { schema, needs, plan, version, hasTagsInHeader }
     }
     if (schema.key === apiVersionsApi.key) return unsupportedVersionApi(min, max)
     return `it requested ${schema.name} version ${version}, but only versions ${min} to ${max} are supported`
@@ -73,6 +73,7 @@ function unsupportedVersionApi(minVersion: number, maxVersion: number): ServedAp
   const apiKeys = [{ apiKey: apiVersionsApi.key, minVersion, maxVersion }]
   return {
     schema: apiVersionsApi,
+    needs: [],
     version: 0,
     hasTagsInHeader: false,
     plan: () => ({ response: { errorCode: errorNumbers.UNSUPPORTED_VERSION, apiKeys } }),

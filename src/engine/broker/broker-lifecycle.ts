@@ -16,6 +16,7 @@ import { type Settings } from '../../core/config/settings.ts'
 import { supportedFeatures } from '../../core/metadata/features.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
+import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { RejectionMonitor } from '../runtime/rejection-monitor.ts'
 import { Backoff } from '../runtime/backoff.ts'
@@ -31,6 +32,7 @@ export interface BrokerLifecycleDeps {
   readonly identity: BrokerIdentity
   readonly endpoints: readonly Endpoint[]
   readonly directories: LogDirectories
+  readonly metadata: MetadataPublisher
   readonly replicas: ReplicaManager
   readonly registrationState: RegistrationState
   /** Dedicated to registration and heartbeats, so that large requests cannot delay them. */
@@ -326,7 +328,19 @@ export class BrokerLifecycle {
       registrationState.changed.notify()
     }
     if (this.#wantsShutdown) registrationState.transitionTo('stopping')
-    else registrationState.transitionTo(response.isFenced ? 'fenced' : 'running')
+    else registrationState.transitionTo(response.isFenced || !this.#mayRun() ? 'fenced' : 'running')
+  }
+
+  /**
+   * The controller's response can overtake the record that unfences the broker. A starting broker waits for that record,
+   * because its Metadata responses would otherwise list neither itself nor its leaderships.
+   */
+  #mayRun(): boolean {
+    const { identity, metadata, registrationState, replicas } = this.#deps
+    if (registrationState.hasStarted()) return true
+    const own = metadata.current().brokers.get(identity.nodeId)
+    if (own === undefined || own.epoch !== registrationState.brokerEpoch()) return false
+    return !own.isFenced && replicas.appliedOffset() > own.changeOffset
   }
 
   /**

@@ -23,6 +23,7 @@ import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
 import { createBackups } from './backup-wiring.ts'
 import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.ts'
 import { createBrokerDeps, type BrokerDeps, type BrokerOptions } from './broker-deps.ts'
+import { isUpToDateImage } from './broker-identity.ts'
 import { detectFollowerCrashes } from './replication/follower-crash-detector.ts'
 import { groupPositions, type GroupPosition } from './group-positions.ts'
 import { dispatch } from './handlers/dispatch.ts'
@@ -31,7 +32,6 @@ import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
 import { forward } from './handlers/forward.ts'
 import { MissingTopicLog } from './handlers/missing-topic-log.ts'
-import { hasUpToDateImage } from './handlers/not-hosted.ts'
 import { type BrokerState } from './registration-state.ts'
 import { ShareCoordinator, shareStatePlan } from './share/share-coordinator.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
@@ -113,6 +113,7 @@ export class Broker {
       identity,
       endpoints,
       directories,
+      metadata,
       replicas,
       registrationState,
       connection: heartbeatConnection,
@@ -180,7 +181,12 @@ export class Broker {
 
   /** Whether the latest metadata image is up to date. A restarted broker first replays older images. */
   hasUpToDateImage(): boolean {
-    return hasUpToDateImage(this.#deps)
+    return isUpToDateImage(this.#deps.metadata.current(), this.#deps.identity)
+  }
+
+  /** Whether the broker has been unfenced since it started. Until then its listeners reject requests. */
+  hasStarted(): boolean {
+    return this.#deps.registrationState.hasStarted()
   }
 
   state(): BrokerState {

@@ -14,9 +14,15 @@ export class RegistrationState {
   #state: BrokerState = 'starting'
   #epoch: BrokerEpoch | undefined
   #sessionEndsAtMs = -Infinity
+  #hasStarted = false
 
   state(): BrokerState {
     return this.#state
+  }
+
+  /** Whether the broker has been `running`. It stays true if the broker is fenced later. */
+  hasStarted(): boolean {
+    return this.#hasStarted
   }
 
   /** Undefined until the broker is registered. */
@@ -54,6 +60,7 @@ export class RegistrationState {
   transitionTo(state: BrokerState): void {
     if (this.#state === state) return
     this.#state = state
+    if (state === 'running') this.#hasStarted = true
     this.changed.notify()
   }
 }

@@ -132,6 +132,11 @@ export class ReplicaManager {
     }
   }
 
+  /** Whether the replicas lag behind the latest image: it is not applied yet, or logs are being created. */
+  isBehind(): boolean {
+    return this.#opening.size > 0 || this.#appliedOffset < this.#deps.metadata.current().offset
+  }
+
   /** Whether the replica's log is being created. */
   isOpening(id: PartitionId): boolean {
     return this.#opening.size > 0 && this.#opening.has(partitionKey(id))

@@ -150,6 +150,7 @@ interface RegistryDeps extends StateMachineLogDeps {
   readonly ports: Ports
   readonly identity: BrokerIdentity
   readonly metadata: MetadataPublisher
+  readonly registrationState: RegistrationState
   readonly background: Lifecycle
   readonly partitions: Partitions
   readonly leaderCalls: LeaderCalls
@@ -162,6 +163,7 @@ export function createSchemaRegistry(deps: RegistryDeps): SchemaRegistry {
     metadata,
     clusterId: identity.clusterId,
     localId: identity.nodeId,
+    isServing: () => deps.registrationState.isServing(),
     leaderCalls,
     coordinate: (plan) => {
       const { clock, telemetry } = ports

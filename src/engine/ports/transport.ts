@@ -86,6 +86,11 @@ export interface ListenOptions {
   readonly apis: readonly ApiName[]
   readonly handler: RequestHandler
   /**
+   * True until the broker of this listener has been unfenced. Until then `handler` rejects requests, and `topics` and
+   * `topicsSeenBy` may be out of date. Absent on a controller listener.
+   */
+  readonly isStarting?: () => boolean
+  /**
    * Records the outcome of a call of `handler` for the metrics. The caller of `handler` does this in its own
    * continuation, because a wrapper would cost a promise per request. `startMs` is on the monotonic clock.
    */

@@ -39,6 +39,8 @@ export interface SchemaRegistryDeps {
   readonly clusterId: string
   readonly localId: NodeId
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
+  /** False while this broker is fenced. */
+  readonly isServing: () => boolean
   /** Starts the state machine on this broker's replica. */
   readonly coordinate: (
     plan: StateMachineSpec<Registry, RegistryRecord>,
@@ -54,6 +56,11 @@ const responseMarginMs = 100
 const registryOff = reject(
   'SCHEMA_REGISTRY_OFF',
   `The schema registry of this cluster is off. Stop any other registry that writes ${schemasTopic}, then run: sluice schema takeover`,
+)
+/** A fenced broker may be cut off from the quorum, and may have missed the takeover. */
+const registryUnknown = reject(
+  'NOT_READY',
+  'This broker has lost its session with the controller, and cannot tell whether the schema registry is on. Try another broker, or run: sluice doctor',
 )
 
 export class SchemaRegistry {
@@ -101,7 +108,7 @@ export class SchemaRegistry {
         timeout: { clock, ms: takeoverWaitMs },
       }))
     )
-      return registryOff
+      return this.#deps.isServing() ? registryOff : registryUnknown
     const retries = this.#deps.leaderCalls.retries(() => this.#leader(), {
       deadlineAtMs: caller.deadlineAtMs - responseMarginMs,
       signal: caller.signal,

@@ -1,6 +1,6 @@
 /**
- * The JSON API under `/api/v1`, with one route per entry in the endpoint table. Input validation, `http.records.enable`
- * and `http.changes.enable` are enforced here, so that no handler can forget them.
+ * The JSON API under `/api/v1`, with one route per entry in the endpoint table. Readiness, input validation,
+ * `http.records.enable` and `http.changes.enable` are enforced here, so that no handler can forget them.
  */
 import { schemaBytesMax } from '../../../core/schema/limits.ts'
 import { type Endpoint, type EndpointName, endpoints } from '../../../core/web/endpoints.ts'
@@ -41,6 +41,14 @@ const bodyBytesMax: Partial<Record<EndpointName, number>> = {
   'POST /topics/{topic}/records': 8 * 1024 * 1024,
   'POST /subjects/{subject}/versions': 3 * schemaBytesMax,
 }
+/** The only endpoints that a starting broker serves. They do not depend on its metadata. */
+const servedWhileStarting: ReadonlySet<EndpointName> = new Set([
+  'GET /openapi.json',
+  'GET /node',
+  'POST /session',
+  'DELETE /session',
+  'GET /quorum',
+])
 const changeQuery = object({}, { dryRun: flag })
 
 export const api: RouteFamily<ClusterAccess> = {
@@ -66,7 +74,9 @@ async function handle(
   access: ClusterAccess,
 ): Promise<WebResponse> {
   const { takes, kind }: Endpoint = endpoints[endpoint]
-  const { settings } = access.shared.started
+  const { settings, node } = access.shared.started
+  if (access.shared.listen.isStarting?.() === true && !servedWhileStarting.has(endpoint))
+    throw new HttpError(503, 'NOT_READY', `This broker is starting. ${node.whyNotReady()}`)
   if (kind === 'records' && !settings['http.records.enable'])
     throw HttpError.denial({
       status: 403,

@@ -17,6 +17,16 @@ import { withoutResult, type Handlers } from './handlers.ts'
 export const groupHandlers = {
   'GET /groups': async ({ access }) => {
     const status = await VisibleStatus.of(access)
+    const { shared } = access
+    const { nodeId } = shared.listen
+    if (
+      status.groups.length === 0 &&
+      shared.service(StatusPoller).unheardBrokers().includes(nodeId)
+    )
+      throw new SluiceError(
+        'COORDINATOR_NOT_AVAILABLE',
+        `Broker ${nodeId} cannot read the groups that it coordinates. Try again shortly, or run: sluice doctor`,
+      )
     return status.groups.map((group) => status.groupRow(group))
   },
 

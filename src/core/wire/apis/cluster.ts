@@ -31,6 +31,7 @@ export const metadata = kafkaApi(metadataApi, {
       next: (outcome) => {
         if (!outcome.ok) return { end: 'close' } // These versions have no top-level error field.
         const online = onlineOf(outcome.value)
+        if (online.size === 0) return { end: 'close' } // librdkafka would forget every broker.
         const unknown = ids.filter((id) => topics.nameOf(id) === undefined)
         return {
           response: {

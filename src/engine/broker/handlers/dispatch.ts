@@ -9,6 +9,7 @@ import { operationOf, type BrokerApi } from '../../../core/api/operations.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type GroupApi } from '../../coordinator/group-coordinator.ts'
 import { type TransactionApi } from '../../coordinator/transaction-coordinator.ts'
+import { awaitNewLeaders } from './addressed-partitions.ts'
 import { alterConfigs } from './admin/alter-configs.ts'
 import { deleteRecords } from './admin/delete-records.ts'
 import { describeConfigs } from './admin/describe-configs.ts'
@@ -143,13 +144,15 @@ const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
   'alter-configs': alterConfigs,
 }
 
-/** Handlers run in call order up to their first `await`. */
+/** Handlers run in call order up to their first `await`, unless a request is held for a new leader. */
 export async function dispatch<A extends ApiName>(
   deps: HandlerDeps,
   api: A,
   request: Apis[A]['request'],
   context: RequestContext,
 ): Promise<HandlerOutcome<A>> {
+  const held = awaitNewLeaders(deps, api, request, context)
+  if (held !== undefined) await held
   const handler: (typeof handlerOf)[A] = handlerOf[api]
   if (handler !== undefined) return await handler(deps, request, context)
   if (operationOf(api).viaBrokers === true) return forward(deps, api, request, context)

@@ -29,7 +29,6 @@ export async function listOffsets(
 ): Promise<Outcome<ListOffsetsResponse>> {
   const partitions: ListedOffset[] = []
   const { isolation } = request
-  await deps.newLeaders.awaitAll(request.partitions, deadlineAtMs)
   for (const entry of request.partitions) {
     partitions.push(await listOne(deps, entry, { deadlineAtMs, isolation }))
   }

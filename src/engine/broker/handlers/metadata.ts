@@ -1,8 +1,8 @@
-/** Handles Metadata requests from this broker's latest image. Returns `NOT_READY` until that image is up to date. */
+/** Handles Metadata requests from this broker's latest image. */
 import { partitionIndex } from '../../../base/id.ts'
 import { findListener } from '../../../base/listener-name.ts'
-import { reject, type Outcome } from '../../../core/api/error-code.ts'
-import { scheduledTopic } from '../../../core/api/internal-topics.ts'
+import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
+import { isInternalTopic, scheduledTopic } from '../../../core/api/internal-topics.ts'
 import {
   type BrokerDescription,
   type MetadataRequest,
@@ -21,7 +21,6 @@ import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { createTopics, topicsToCreate } from './auto-create.ts'
 import { type HandlerDeps } from './handler-deps.ts'
-import { hasUpToDateImage } from './not-hosted.ts'
 
 /** Responds immediately unless topics have to be created first (`auto-create.ts`). */
 export async function metadata(
@@ -29,7 +28,9 @@ export async function metadata(
   request: MetadataRequest,
   context: RequestContext,
 ): Promise<Outcome<MetadataResponse>> {
-  const topics = hasUpToDateImage(deps) ? topicsToCreate(deps, request, context) : []
+  const uncertain = rejectIfUncertain(deps, request)
+  if (uncertain !== undefined) return uncertain
+  const topics = topicsToCreate(deps, request, context)
   if (topics.length === 0) return describe(deps, request, context)
   const rejected = await createTopics(deps, topics, context)
   const outcome = describe(deps, request, context)
@@ -42,6 +43,19 @@ export async function metadata(
 }
 
 /**
+ * A fenced broker may be cut off from the quorum, so it cannot tell that a topic does not exist. It still describes what
+ * it knows, which diagnostics need during an outage.
+ */
+function rejectIfUncertain(deps: BrokerDeps, { topics }: MetadataRequest): Rejection | undefined {
+  if (deps.registrationState.isServing() || typeof topics === 'string') return undefined
+  const { topicIds } = deps.metadata.current()
+  const unknown = topics.find((name) => !topicIds.has(name) && !isInternalTopic(name))
+  if (unknown === undefined) return undefined
+  const message = `broker ${deps.identity.nodeId} has lost its session with the controller, and cannot tell whether topic ${unknown} exists`
+  return reject('NOT_READY', message)
+}
+
+/**
  * Lists first each broker's endpoint on the listener that received the request, because a client uses the same listener
  * for all brokers.
  */
@@ -51,8 +65,6 @@ function describe(
   { listener }: Pick<RequestContext, 'listener'>,
 ): Outcome<MetadataResponse> {
   const image = deps.metadata.current()
-  if (!hasUpToDateImage(deps))
-    return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const { leaderId, isSilent } = deps.leadership()
   return {
     ok: true,

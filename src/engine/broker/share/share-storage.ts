@@ -12,7 +12,6 @@ import { type LeaderLookup } from '../../state-machine/leader-calls.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { fetchOffsetBounds } from '../group-positions.ts'
 import { coordinatorTopic, createCoordinatorTopic } from '../handlers/find-coordinator.ts'
-import { hasUpToDateImage } from '../handlers/not-hosted.ts'
 
 type ShareCoordinatorApi = 'claim-share-state' | 'save-share-state' | 'reset-share-state'
 
@@ -46,8 +45,6 @@ export function shareStorage(deps: BrokerDeps): ShareStorage {
   return {
     prepare: async (context) => {
       if (coordinatorTopic(deps, 'share group') !== undefined) return undefined
-      if (!hasUpToDateImage(deps))
-        return reject('COORDINATOR_NOT_AVAILABLE', 'The broker is starting.')
       const created =
         requireExtensions(deps.metadata.current(), 'A share group') ??
         (await createCoordinatorTopic(deps, 'share group', context))

@@ -1,7 +1,9 @@
 /**
  * Routes requests according to the operations table: which listener accepts an API, and which component handles it.
- * While a component is not open, its requests get NOT_READY.
+ * While a component is not open, its requests get NOT_READY. So do those of a broker that has not been unfenced yet: its
+ * metadata may be old, so any other response could be wrong.
  */
+import { type NodeId } from '../../../base/id.ts'
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import { rejectUnservedApi } from '../../../core/api/unserved-api.ts'
@@ -23,6 +25,7 @@ export interface RequestTargets {
 export interface ListenerService {
   readonly apis: readonly ApiName[]
   readonly handler: RequestHandler
+  readonly isStarting?: () => boolean
 }
 
 type Handlers = {
@@ -42,14 +45,26 @@ export function controllerService(targets: RequestTargets): ListenerService {
   })
 }
 
+/**
+ * The only APIs that a starting broker serves. Followers check each partition's epoch themselves, and the status of the
+ * quorum, which comes from its leader, shows why a broker does not start.
+ */
+const servedWhileStarting: ReadonlySet<ApiName> = new Set(['replica-fetch', 'describe-quorum'])
+
 /** The service of all other listeners: the APIs that brokers handle or forward. */
-export function brokerService(targets: RequestTargets): ListenerService {
+export function brokerService(targets: RequestTargets, nodeId: NodeId): ListenerService {
+  const starting = reject('NOT_READY', `broker ${nodeId} is starting`)
   return {
     apis: apisOfBrokers(),
+    isStarting: () => targets.broker()?.hasStarted() !== true,
     handler: {
       // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
-      handle: (api, request, context) =>
-        targets.broker()?.handle(api, request, context) ?? Promise.resolve(notReady),
+      handle: (api, request, context) => {
+        const broker = targets.broker()
+        if (broker === undefined) return Promise.resolve(notReady)
+        if (!broker.hasStarted() && !servedWhileStarting.has(api)) return Promise.resolve(starting)
+        return broker.handle(api, request, context)
+      },
     },
   }
 }

@@ -64,7 +64,9 @@ export class NodeListeners {
   async open(planned: PlannedListener): Promise<void> {
     const { ports, settings, identity, images, security, audit, counters, targets } = this.#deps
     const isBrokerListener = planned.role === 'broker'
-    const service = isBrokerListener ? brokerService(targets) : controllerService(targets)
+    const service = isBrokerListener
+      ? brokerService(targets, identity.nodeId)
+      : controllerService(targets)
     const { endpoint, protocol } = planned
     const { authorization, authenticator } = security
     const connections = new ConnectionCounters(endpoint.listener)

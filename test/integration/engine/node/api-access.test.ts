@@ -131,7 +131,7 @@ async function broker(current = image): Promise<{
   const superUsers = new Set([localNodePrincipal])
   const authorizer = new Authorizer({ image: () => current, superUsers, allowsIfNoAcl: false })
   const authorization = { authorizer, isReady: () => true }
-  const part = (): never => ({ handle }) as never
+  const part = (): never => ({ handle, hasStarted: () => true }) as never
   const listeners = new NodeListeners({
     ports,
     settings: { 'inter.broker.listener.name': 'CLIENT' } as never,

@@ -9,7 +9,7 @@ import {
   type DescribeConfigsRequest,
   type DescribeConfigsResponse,
 } from '../../../../core/api/cluster-admin.ts'
-import { type ItemError, type Outcome, reject } from '../../../../core/api/error-code.ts'
+import { type ItemError, type Outcome } from '../../../../core/api/error-code.ts'
 import { describeQuotas, quotaEntityOf } from '../../../../core/config/client-quotas.ts'
 import {
   describeNodeConfig,
@@ -18,7 +18,6 @@ import {
 import { describeGroupConfig } from '../../../../core/config/settings/group-settings.ts'
 import { originalReplicas } from '../../../../core/metadata/image/reassignment.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
-import { hasUpToDateImage } from '../not-hosted.ts'
 
 const noBrokerId = -1
 
@@ -26,8 +25,6 @@ export function describeConfigs(
   deps: BrokerDeps,
   request: DescribeConfigsRequest,
 ): Outcome<DescribeConfigsResponse> {
-  if (!hasUpToDateImage(deps))
-    return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const requested = [...request.resources, ...entitiesOf(deps, request)]
   const resources = requested.map((resource) => {
     const described = describe(deps, resource)

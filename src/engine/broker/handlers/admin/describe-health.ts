@@ -1,17 +1,15 @@
 /** Handles `describe-health`: collects the state of this broker's background duties, which `core/health` judges. */
-import { type Outcome, reject } from '../../../../core/api/error-code.ts'
+import { type Outcome } from '../../../../core/api/error-code.ts'
 import { type BrokerHealth } from '../../../../core/api/health.ts'
 import { restoreHealth } from '../../../../core/health/backup-health.ts'
 import { mirrorHealth } from '../../../../core/health/mirror-health.ts'
 import { scheduleHealth } from '../../../../core/health/schedule-health.ts'
 import { uploadHealth } from '../../../../core/health/upload-health.ts'
 import { type HandlerDeps } from '../handler-deps.ts'
-import { hasUpToDateImage } from '../not-hosted.ts'
 import { objectStoreOf } from './log-dirs.ts'
 
 export async function describeHealth(deps: HandlerDeps): Promise<Outcome<BrokerHealth>> {
-  const { metadata, identity, directories, backups, mirrors, schedules, tiers } = deps
-  if (!hasUpToDateImage(deps)) return reject('NOT_READY', `broker ${identity.nodeId} is starting`)
+  const { metadata, directories, backups, mirrors, schedules, tiers } = deps
   const scheduled = await schedules.healthState()
   const image = metadata.current()
   const stores = directories.all().flatMap(({ path }) => objectStoreOf(deps, path) ?? [])

@@ -1,5 +1,5 @@
 /** Handles DescribeLogDirs and AlterReplicaLogDirs (KIP-113). */
-import { type ItemError, type Outcome, reject } from '../../../../core/api/error-code.ts'
+import { type ItemError, type Outcome } from '../../../../core/api/error-code.ts'
 import {
   type AlterReplicaLogDirsRequest,
   type AlterReplicaLogDirsResponse,
@@ -17,7 +17,6 @@ import { type LogDirectory } from '../../../storage/log-directory.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { inSlices } from '../../../runtime/time-slicer.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
-import { hasUpToDateImage } from '../not-hosted.ts'
 
 export async function describeLogDirs(
   deps: BrokerDeps,
@@ -143,8 +142,6 @@ export function alterReplicaLogDirs(
   deps: BrokerDeps,
   { moves }: AlterReplicaLogDirsRequest,
 ): Outcome<AlterReplicaLogDirsResponse> {
-  if (!hasUpToDateImage(deps))
-    return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const results = moves.map((move) => {
     const error = startMove(deps, move)
     const { topic, partition } = move

@@ -364,10 +364,21 @@ test('the source log of a move is deleted after a restart, even if the move is r
       cluster.stop(node, 'kill')
       cluster.network.links.healAll()
       cluster.start(node)
-      // The request arrives while the broker is registered but still fenced.
+      // The request overtakes the resumption of moves. It bypasses the listener, which rejects it while the broker is fenced.
       while ((own()?.incarnationId ?? before) === before) await fixture.sleep(0.1)
       for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
-      expect([await move(fixture, 3, 't', to), own()?.isFenced]).toEqual(['accepted', true])
+      const moves = [{ topic: 't', partition: partitionIndex(0), path: to }]
+      const context = {
+        principal: '',
+        listener: '',
+        clientId: '',
+        peer: '',
+        deadlineAtMs: Infinity,
+      }
+      const broker = cluster.partsOf(node)?.broker()
+      const outcome = await broker?.handle('alter-replica-log-dirs', { moves }, context)
+      expect(outcome).toEqual({ ok: true, value: { moves: [{ topic: 't', partition: 0 }] } })
+      expect(own()?.isFenced).toBe(true)
       cluster.network.links.healAll()
       await fixture.sleep(3000)
       expect(await countLogs(fixture, 3, topic)).toBe(1)
