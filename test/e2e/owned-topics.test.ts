@@ -71,6 +71,12 @@ test('a deleted queue is explained, found in an older restore point, and restore
     /^Topic jobs restored.*queue work\.\nTopic jobs\.work\.retry restored/,
   )
   expect(restored.stderr).toContain('jobs.work.retry had 1 scheduled record')
+  // A script that restores each topic in turn still succeeds, but no topic is restored twice.
+  for (const [name, status] of [
+    ['jobs.work.retry', 0],
+    ['jobs', 1],
+  ] as const)
+    expect((await cli('backup', 'restore', name, ...store, '--point', older)).status).toBe(status)
   await cli('produce', 'jobs')
   expect((await cli('consume', 'jobs', '--share', '--group', 'work', '--max', '1')).stdout).toBe(
     'new\n',

@@ -6,9 +6,11 @@
 import { type PointTopic } from '../../core/backup/restore-point.ts'
 import { pointOwnership } from '../../core/backup/point-ownership.ts'
 import { settledWithNewId } from '../../core/backup/restored-state.ts'
+import { originsKey, parseOrigins } from '../../core/config/record-origins.ts'
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
 import { type TopicOwnership } from '../../core/ownership/topic-ownership.ts'
 import { type ClusterClient } from '../client/client.ts'
+import { isAuthorizationError } from '../client/cluster/permissions.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type BackupReader, type TopicBackup } from './backup-reader.ts'
 import { backupRecords } from './backup-records.ts'
@@ -94,7 +96,9 @@ class UnitRestore {
       try {
         done.push(await this.#restore(companion, name))
       } catch (cause) {
-        if (!(cause instanceof SluiceError) || cause.code !== 'TOPIC_ALREADY_EXISTS') throw cause
+        // Such a companion is listed as missing. The new name may be too long for its suffix.
+        if (isAuthorizationError(cause) || hasCode(cause, 'INVALID_TOPIC_EXCEPTION')) continue
+        if (!hasCode(cause, 'TOPIC_ALREADY_EXISTS')) throw cause
         if (this.#ownership.ownerOf(companion.name)?.role === 'settled')
           await this.#appendSettled(companion, name)
         else existing.set(companion.name, name)
@@ -173,4 +177,28 @@ class UnitRestore {
       if (rewritten !== undefined) await producer.send(name, { value: rewritten })
     }
   }
+}
+
+/**
+ * Whether the topic is a companion that an earlier run has restored with another topic. A script that restores each
+ * topic in turn must not fail on it.
+ */
+export async function isRestoredCompanion(
+  { admin }: Client,
+  { point, topic }: Pick<UnitSource, 'point' | 'topic'>,
+): Promise<boolean> {
+  const ownership = pointOwnership(point)
+  if (ownership.ownerOf(topic.name) === undefined || ownership.unitOf(topic.name).size === 1)
+    return false
+  if (!(await admin.listTopics()).some(({ name }) => name === topic.name)) return false
+  const config = await admin.describeConfig({ type: 'topic', name: topic.name })
+  const valueOf = (wanted: string): string => config.find(({ key }) => key === wanted)?.value ?? ''
+  const origin = parseOrigins(valueOf(originsKey))?.at(-1)
+  // A topic that was empty has no origin.
+  const isEmpty = topic.partitions.every(({ end }) => end === 0)
+  return valueOf(restoreKey) === '' && (isEmpty || origin?.topicId === topic.id)
+}
+
+function hasCode(cause: unknown, code: SluiceError['code']): boolean {
+  return cause instanceof SluiceError && cause.code === code
 }

@@ -12,6 +12,7 @@ import {
   explainGroupDeletion,
   explainTopicDeletion,
 } from '../../../../src/app/operations/deletion.ts'
+import { unwrap } from '../../../../src/app/web/visible-topics.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { cutTopics, withCompanionNames } from '../../../../src/core/backup/selection.ts'
 import { parseBackupTopics } from '../../../../src/core/config/backup-topics.ts'
@@ -54,6 +55,12 @@ const stateOf = async ({ client }: TieredFixture): Promise<State> =>
 
 async function deadCounts({ admin }: TieredFixture, names: readonly string[]): Promise<number[]> {
   return Promise.all(names.map(async (name) => (await admin.deadLetters.list(name)).count))
+}
+
+/** Below `metadata.version` 6, only an entry with the current topic ID keeps a dead-letter record handled. */
+async function expectCurrentId(fixture: TieredFixture, name: string): Promise<void> {
+  const { id } = await fixture.admin.describeTopic(name)
+  expect((await fixture.values('committed', `${name}.settled`)).at(-1)).toContain(id)
 }
 
 async function restoreOne(
@@ -196,6 +203,7 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
         'topics: audit',
       ])
       expect(await deadCounts(fixture, deadLetterTopics)).toEqual([1, 1, 1])
+      for (const name of deadLetterTopics) await expectCurrentId(fixture, name)
       for (const name of ['jobs.resize.retry', 'mail-later']) await deliverNext(fixture, name)
       for (const group of ['resize', 'mail'] as const)
         expect(await work(fixture, { group })).toEqual(['due', 'later'])
@@ -308,11 +316,55 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
         done.push({ backup, restored: await restoreTopic(client, { backups, backup }, options) })
       }
       expect(await deadCounts(fixture, ['jobs.dead', 'undeliverable'])).toEqual([1, 2])
+      await expectCurrentId(fixture, 'jobs.dead')
       const source = { clusterId: topics[0]?.clusterId ?? '', done, hasSchemas: true }
       const gaps = gapsOf(await clusterDifferences({ admin, backups }, source))
       expect(gaps.filter((gap) => gap.startsWith('queue-state'))).toEqual([
         'queue-state: mail resize',
         'queue-state: undeliverable.settled',
+      ])
+    })
+  })
+
+  test('dead-letter records stay handled in a copy whose records are not rewritten, as those of a mirror', async () => {
+    await onNewCluster(async (fixture) => {
+      const { backups } = await openPoint(frozenStore(complete), fixture.on.cluster.clock, -1)
+      for (const backup of (await backups.list()).topics)
+        await restoreTopic(fixture.client, { backups, backup }, { timeoutMs })
+      expect(await deadCounts(fixture, ['jobs.dead'])).toEqual([1])
+    })
+  })
+
+  test('a restore onto fewer brokers says each difference once', async () => {
+    await onNewCluster(async (fixture) => {
+      const { backups, point } = await openPoint(frozenStore(partial), fixture.on.cluster.clock, -1)
+      const { topics, topicDefaults, configs } = point.document
+      const minIsr = { 'min.insync.replicas': '2' }
+      const document = {
+        ...point.document,
+        topics: topics.map((topic) => ({
+          ...topic,
+          replicationFactor: 3,
+          configs: Object.fromEntries(
+            Object.entries(topic.configs).filter(([key]) => !(key in minIsr)),
+          ),
+        })),
+        topicDefaults: { ...topicDefaults, ...minIsr },
+        configs: [...configs, { resource: { type: 'cluster', name: '' } as const, values: minIsr }],
+      }
+      const gaps = await restoreCluster(
+        fixture.client,
+        { backups, point: { ...point, document } },
+        { timeoutMs },
+      )
+      expect(
+        gaps.filter(({ kind }) => kind === 'replication-factor' || kind === 'topic-config'),
+      ).toEqual([
+        {
+          kind: 'replication-factor',
+          names: namesOf(topics),
+          message: expect.stringContaining('limits min.insync.replicas to 1') as unknown,
+        },
       ])
     })
   })
@@ -367,6 +419,7 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
         gaps: [],
       })
       expect(await deadCounts(fixture, ['undeliverable'])).toEqual([1])
+      await expectCurrentId(fixture, 'undeliverable')
       expect(await restoreOne(fixture, objects, 'jobs')).toEqual({
         topics: ['jobs'],
         gaps: ['broker-dlq', 'jobs.dead', 'jobs.resize.retry', 'mail-later'].map(
@@ -418,6 +471,10 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
         const warning = problems.find((problem) => problem.includes('not selected')) ?? ''
         expect(Array.from(warning.matchAll(/(\S+) \(/g), ([, name]) => name)).toEqual(missing)
       }
+      await fixture.start({ topics: 'undeliverable' })
+      await fixture.brokers.sleep(2000)
+      const { duties } = unwrap(await fixture.brokers.request(1, 'describe-health', {}))
+      expect(JSON.stringify(duties)).toMatch(/"partial".*undeliverable\.settled/)
     })
   })
 })

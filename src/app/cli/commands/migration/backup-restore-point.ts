@@ -8,7 +8,11 @@ import { type NotRestored } from '../../../../engine/backup/not-restored.ts'
 import { readPoint, type RestorePoint } from '../../../../engine/backup/point-reader.ts'
 import { type RestoreOptions } from '../../../../engine/backup/restore.ts'
 import { restorePointSchemas } from '../../../../engine/backup/restore-schemas.ts'
-import { restoreUnit, type TopicOutcome } from '../../../../engine/backup/restore-unit.ts'
+import {
+  isRestoredCompanion,
+  restoreUnit,
+  type TopicOutcome,
+} from '../../../../engine/backup/restore-unit.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { CommandError } from '../../../operations/failure.ts'
@@ -65,6 +69,10 @@ export async function restoreFromPoint(
     // A topic that is also the companion of a named topic is restored with that one.
     for (const topic of named.toSorted((one, other) => sizeOf(other) - sizeOf(one))) {
       if (attempted.has(topic.id)) continue
+      if (run.options.name === undefined && (await isRestoredCompanion(client, { point, topic }))) {
+        shell.note(`Topic ${topic.name} has already been restored with a related topic.`)
+        continue
+      }
       const outcomes = await restoreOne(shell, client, { ...from, topic, named }, run)
       if (typeof outcomes === 'string') problems.push(outcomes)
       else done.push(...outcomes)
@@ -73,7 +81,7 @@ export async function restoreFromPoint(
     done.sort((one, other) => rankOf(named, one) - rankOf(named, other))
     done[0]?.notRestored.push(...schemas)
   })
-  if (done.length > 0) report(shell, done)
+  if (done.length > 0 || problems.length === 0) report(shell, done)
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
 }
 
