@@ -466,15 +466,15 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
     ]
     await withKafkaSource(1, async (fixture) => {
       for (const name of namesOf(state.topics)) fixture.kafka.create(name, 1, overrides.get(name))
-      for (const [topics, except, missing] of cases) {
-        const { problems } = await fixture.start({ topics, except, dryRun: true })
-        const warning = problems.find((problem) => problem.includes('not selected')) ?? ''
-        expect(Array.from(warning.matchAll(/(\S+) \(/g), ([, name]) => name)).toEqual(missing)
-      }
       await fixture.start({ topics: 'undeliverable' })
       await fixture.brokers.sleep(2000)
       const { duties } = unwrap(await fixture.brokers.request(1, 'describe-health', {}))
       expect(JSON.stringify(duties)).toMatch(/"partial".*undeliverable\.settled/)
+      for (const [topics, except, missing] of cases) {
+        const { problems } = await fixture.start({ topics, except })
+        const warning = problems.find((problem) => problem.includes('not selected')) ?? ''
+        expect(Array.from(warning.matchAll(/(\S+) \(/g), ([, name]) => name)).toEqual(missing)
+      }
     })
   })
 })
