@@ -15,7 +15,7 @@ const sections: readonly (readonly [string, RegExp])[] = [
   ['Tiered storage', /^sluice_object_store_/],
   ['Health', /^sluice_health_/],
   ['Backups', /^sluice_backup_/],
-  ['Scheduled records', /^sluice_(share_group_)?scheduled_/],
+  ['Scheduled records', /^sluice_(share_group_)?schedule[ds]?_/],
   ['Mirrors', /^sluice_mirror_/],
   ['Process', /^(process|nodejs|sluice_(broker_process|build|event_loop))_/],
 ]

@@ -130,6 +130,7 @@ export {
 } from '../../engine/client/admin/scheduled-admin.ts'
 export {
   type ChangedSchedule,
+  type ScheduleDetails,
   type Schedule,
   type ScheduleAdmin,
   type ScheduleChangeOptions,

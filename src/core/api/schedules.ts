@@ -19,9 +19,11 @@ import {
 /** The headers that a schedule adds to each record: its name, and the occurrence's time in ms since the Unix epoch. */
 export const occurrenceHeaderNames = { name: 'sluice-schedule', time: 'sluice-schedule-time' }
 
-/** Maximum schedules in one partition of `__scheduled`. One response lists them all. */
-export const scheduleCountMax = 2500
-/** Maximum size of a schedule's record. Each occurrence rewrites the schedule, and no produce quota applies to that. */
+/** Maximum schedules in one partition of `__scheduled`, of which one principal gets half. One response lists them all. */
+export const scheduleSlotCount = 5000
+/** Stands for a schema that a dry run has not registered. It is accepted only with `validateOnly`. */
+export const unregisteredSchemaId = 0x7fffffff
+/** Maximum size of a schedule's record. Each occurrence rewrites the schedule. */
 export const scheduleRecordBytesMax = 65_536
 export const catchUpMsDefault = 600_000
 
@@ -78,17 +80,24 @@ const scheduleDescription = shape({
   nextAtMs: optional(count),
   lastAtMs: optional(count),
   principal: text,
-  /** Why the occurrence at `nextAtMs` cannot be produced. */
+  /** Why the schedule is not delivering now, or would not if it were resumed. */
   problem: optional(text),
   /** The key and value are listed only for a single topic, truncated to 1024 bytes. */
   key: optional(copiedBytes),
   value: optional(copiedBytes),
   valueBytes: count,
+  /** Only in the response to a request for one schedule. Older releases omit it. */
+  definition: optional(scheduleDefinition),
 })
 export type ScheduleDescription = Value<typeof scheduleDescription>
 
 export const listSchedules = {
-  request: shape({ partition, topic: optional(text) }),
+  request: shape({
+    partition,
+    topic: optional(text),
+    /** With `topic`: lists only this schedule, with its definition. */
+    schedule: optional(text),
+  }),
   response: shape({ schedules: list(scheduleDescription) }),
 }
 export type ListSchedulesRequest = Value<typeof listSchedules.request>
@@ -112,6 +121,8 @@ export const changeSchedule = {
     outcome: enumOf(['created', 'updated', 'unchanged', 'removed', 'missing']),
     /** The schedule after the change. Absent if it does not exist. */
     description: optional(scheduleDescription),
+    /** The former owner, if the change gives the schedule a new one. */
+    previousPrincipal: optional(text),
   }),
 }
 export type ChangeScheduleRequest = Value<typeof changeSchedule.request>

@@ -3,6 +3,7 @@
  * and again when it is due, because topics, configuration and ACLs can change in between. It also authorizes
  * cancellations and retries.
  */
+import { commandLine } from '../../base/command-line.ts'
 import { partitionIndex } from '../../base/id.ts'
 import { type Authorizer } from '../access/authorizer.ts'
 import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
@@ -16,7 +17,7 @@ import { rejectMirrorWrite } from '../metadata/image/read-only.ts'
 import { isRegistryTopic } from '../metadata/schemas-topic.ts'
 import { batchHeaderBytes } from '../record/batch-header.ts'
 import { recordBytesMax } from '../record/batch-writer.ts'
-import { schemaIdAt } from '../schema/wire-format.ts'
+import { schemaIdAt, subjectOf } from '../schema/wire-format.ts'
 import { clusterName, type RequestOperation } from '../security/acl.ts'
 import { isInDoubt, markInDoubt, type Entry, type Sender } from './entry.ts'
 
@@ -25,7 +26,11 @@ export interface ValidationContext {
   readonly viewer: NodeConfigContext
   /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
+  /** Returns the IDs of a subject's versions, or undefined if they have not been looked up. */
+  readonly schemaIds?: ((subject: string) => ReadonlySet<number> | undefined) | undefined
 }
+
+const sides = ['key', 'value'] as const
 
 export class EntryValidator {
   readonly image: MetadataImage
@@ -84,11 +89,15 @@ export class EntryValidator {
   /**
    * Returns the reason that the entry's topic would reject its record at the wall-clock time `atMs`, if there is one.
    */
-  validateRecord(entry: Entry, atMs: number): Rejection | undefined {
+  validateRecord(
+    entry: Entry,
+    atMs: number,
+    recordBytes = recordBytesMax(entry.key, entry.value, entry.headers),
+  ): Rejection | undefined {
     const { topic, key, timestampMs } = entry
     const config = this.config(topic)
     const bytesMax = config['max.message.bytes']
-    if (batchHeaderBytes + recordBytesMax(key, entry.value, entry.headers) > bytesMax) {
+    if (batchHeaderBytes + recordBytes > bytesMax) {
       const message = `a record for ${topic} exceeds its max.message.bytes, ${bytesMax}, before compression: send a smaller record or raise the limit`
       return reject('MESSAGE_TOO_LARGE', message)
     }
@@ -108,6 +117,32 @@ export class EntryValidator {
     return reject('INVALID_TIMESTAMP', message)
   }
 
+  /** Returns the subjects to which the schema IDs in a topic's records must belong. */
+  validatedSubjects(topic: string): readonly string[] {
+    if (!this.image.topicIds.has(topic)) return []
+    const config = this.config(topic)
+    return sides
+      .filter((side) => config[validationKeys[side]])
+      .map((side) => subjectOf(topic, side))
+  }
+
+  /**
+   * Returns the rejection of a schema ID that the topic does not accept. The known IDs may be some seconds old, so this
+   * never dead-letters a record: the target decides that.
+   */
+  validateSchemaIds(entry: Entry): Rejection | undefined {
+    const { topic } = entry
+    for (const side of sides) {
+      const [bytes, setting, subject] = [entry[side], validationKeys[side], subjectOf(topic, side)]
+      const id = bytes && schemaIdAt(bytes)
+      if (id === undefined || !this.config(topic)[setting]) continue
+      if (this.#context.schemaIds?.(subject)?.has(id) !== false) continue
+      const message = `a record for ${topic} has a ${side} with schema ID ${id}, but the topic accepts only schemas of the subject ${subject} (${setting}): encode it with a current version`
+      return reject('INVALID_RECORD', message)
+    }
+    return undefined
+  }
+
   /** Returns the reason to dead-letter a due entry, or undefined if it can be delivered. */
   deadLetterReason(entry: Entry, timeOfDayMs: number): string | undefined {
     if (!this.image.topics.has(entry.topicId)) return topicDeletedReason(this.image, entry.topic)
@@ -124,7 +159,7 @@ export class EntryValidator {
     if (caller.principal === entry.principal) return undefined
     const rejection = this.authorize(caller, 'delete', entry.topic)
     if (rejection === undefined || this.authorize(caller, 'describe', entry.topic) === undefined)
-      return rejection
+      return rejection && entry.kind === 'repeat' ? notOwner(caller, entry, rejection) : rejection
     // Do not name the topic: entry IDs are easy to guess, and the caller may not be allowed to know that it exists.
     return reject(
       rejection.code,
@@ -139,7 +174,7 @@ export class EntryValidator {
   retried(caller: Sender, entry: Entry, timeOfDayMs: number): Outcome<Entry> {
     const found = this.writable(caller, entry.topic)
     if (!found.ok) return found
-    const rejection = this.validateRecord(entry, timeOfDayMs)
+    const rejection = this.validateRecord(entry, timeOfDayMs) ?? this.validateSchemaIds(entry)
     if (rejection !== undefined) return rejection
     const { id: topicId, partitions } = found.value
     const { key } = entry
@@ -165,10 +200,15 @@ export class EntryValidator {
   }
 }
 
-/**
- * Checks only that a schema ID is present. Matching it to the topic's subject needs the registry, so the target does
- * that on delivery.
- */
+/** The plain denial advises granting delete permission, with which an application could also delete the topic. */
+function notOwner(caller: Sender, schedule: Entry, { code }: Rejection): Rejection {
+  const { topic, name = '', principal } = schedule
+  const remove = commandLine('schedule remove', [topic, name])
+  const message = `the schedule ${name} of ${topic} belongs to ${principal}, so ${caller.principal} cannot change it. Use another name, or have its owner or an administrator remove it and then set it again: ${remove}`
+  return reject(code, message)
+}
+
+/** Checks only that a schema ID is present, which needs no registry. */
 function sideWithoutSchema(entry: Entry, config: TopicConfig): 'key' | 'value' | undefined {
   const lacksId = (bytes: Uint8Array | undefined): boolean =>
     bytes !== undefined && schemaIdAt(bytes) === undefined

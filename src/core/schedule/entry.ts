@@ -38,7 +38,7 @@ export interface Entry extends Target, Sender {
   readonly topic: string
   /**
    * Why the entry is a dead letter. Otherwise empty, except that a retried dead letter keeps its in-doubt suffix
-   * (`isInDoubt`), and that a schedule states why its next occurrence cannot be produced.
+   * (`isInDoubt`), and that a schedule states why its next occurrence is late or its last one was dead-lettered.
    */
   readonly reason: string
   /** -1 means that the record is timestamped at delivery. */
@@ -97,6 +97,17 @@ export function sharedLane(kind: 'incoming' | 'repeat'): Uint8Array {
   const lane = new Uint8Array(laneBytes)
   lane[laneBytes - 1] = kinds.indexOf(kind)
   return lane
+}
+
+/** The reason of a schedule whose next occurrence is charged to a quota and waits for it. Stored, so it must not change. */
+export const throttledReason =
+  'its owner exceeds its producer_byte_rate: raise that quota, or use fewer or smaller records'
+/** Starts the reason of a schedule while its last occurrence is a dead letter. Stored, so it must not change. */
+export const deadOccurrencePrefix = 'its last occurrence is a dead-letter record: '
+
+/** Whether an entry is a schedule. */
+export function isSchedule({ lane }: EntryHeader): boolean {
+  return kinds[lane[laneBytes - 1] ?? 0] === 'repeat'
 }
 
 /** This text is stored in dead letters and matched by `isInDoubt`, so it must not change. */

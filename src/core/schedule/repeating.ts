@@ -8,9 +8,11 @@ import { assert, present } from '../../base/assert.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { partitionIndex } from '../../base/id.ts'
 import { type Outcome } from '../api/error-code.ts'
-import { occurrenceHeaderNames, type ScheduleDescription } from '../api/schedules.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
-import { type Entry, type Repeat } from './entry.ts'
+import { batchHeaderBytes } from '../record/batch-header.ts'
+import { recordBytesMax } from '../record/batch-writer.ts'
+import { throttledReason, type Entry, type Repeat } from './entry.ts'
+import { occurrenceHeaders } from './occurrence-headers.ts'
 import { type Round, type StoredEntry } from './round.ts'
 import { occurrenceAfter } from './timing.ts'
 
@@ -28,23 +30,36 @@ export function repeatOf({ repeat }: Entry): Repeat {
   return present(repeat, 'the state of a schedule')
 }
 
+/** Charges an occurrence to its owner's produce quota, and returns how long it must wait, in ms. */
+export type ChargeOccurrence = (principal: string, bytes: number) => number
+
 /** Adds the due occurrences of a schedule to the round, at most `countMax`. Returns the number that it attempted. */
-export function produceOccurrences(round: Round, stored: StoredEntry, countMax: number): number {
+export function produceOccurrences(
+  round: Round,
+  stored: StoredEntry,
+  countMax: number,
+  charge: ChargeOccurrence,
+): number {
+  const nowMs = round.now.timeOfDayMs
   let schedule = stored.entry
   let count = 0
   do {
-    schedule = produceOccurrence(round, schedule)
+    schedule = produceOccurrence(round, schedule, charge)
     count += 1
-  } while (count < countMax && schedule.dueMs <= round.now.timeOfDayMs && !round.isFull())
-  round.write(stored.id, schedule)
+  } while (count < countMax && schedule.dueMs <= nowMs && !round.isFull())
+  // A schedule that is still catching up goes behind those that are due, so that it cannot starve them.
+  round.write(stored.id, { ...schedule, dueMs: Math.max(schedule.dueMs, nowMs) })
   const { topic, name = '', reason } = schedule
-  if (reason !== '' && reason !== stored.entry.reason)
-    round.warnings.push({ event: 'schedule-blocked', fields: { topic, schedule: name, reason } })
+  if (![stored.entry.reason, throttledReason, ''].includes(reason))
+    round.warnings.push({
+      event: 'schedule-blocked',
+      fields: { topic, schedule: name, reason },
+    })
   return count
 }
 
 /** Returns the schedule after its next occurrence. If that cannot be produced, it stays due, as in an outage. */
-function produceOccurrence(round: Round, schedule: Entry): Entry {
+function produceOccurrence(round: Round, schedule: Entry, charge: ChargeOccurrence): Entry {
   const repeat = repeatOf(schedule)
   const atMs = present(repeat.nextAtMs, 'the next occurrence of a due schedule')
   const nowMs = round.now.timeOfDayMs
@@ -60,6 +75,12 @@ function produceOccurrence(round: Round, schedule: Entry): Entry {
   const next = isSkipping ? occurrenceAfter(repeat.timing, oldestMs - 1) : following
   if (!next.ok) return blocked(next.message)
   assert(next.value > atMs, 'a schedule would repeat an occurrence')
+  // An occurrence is charged once and then waits for its turn, so that waiting rewrites the schedule only once.
+  if (schedule.reason !== throttledReason) {
+    const { principal, key, value, headers } = occurrence.value
+    const waitMs = charge(principal, batchHeaderBytes + recordBytesMax(key, value, headers))
+    if (waitMs > 0) return { ...schedule, reason: throttledReason, dueMs: nowMs + waitMs }
+  }
   if (isSkipping) {
     const { topic, name = '' } = schedule
     const fields = { topic, schedule: name, fromMs: following.value, untilMs: next.value }
@@ -88,31 +109,9 @@ export function occurrenceOf(
     reason: '',
     name: undefined,
     repeat: undefined,
-    headers: [
-      ...schedule.headers,
-      { name: occurrenceHeaderNames.name, value: name },
-      { name: occurrenceHeaderNames.time, value: utf8(String(atMs)) },
-    ],
+    headers: occurrenceHeaders(schedule, atMs),
   }
-  return validator.validateRecord(value, now.timeOfDayMs) ?? { ok: true, value }
-}
-
-/** Describes a schedule without its key and value. */
-export function describeSchedule(schedule: Entry): ScheduleDescription {
-  const { topic, name = '', principal, reason, value } = schedule
-  const { timing, catchUpMs, nextAtMs, lastAtMs } = repeatOf(schedule)
-  return {
-    topic,
-    schedule: name,
-    ...(timing.type === 'cron'
-      ? { cron: timing.cron, timeZone: timing.timeZone }
-      : { everyMs: timing.everyMs }),
-    catchUpMs,
-    isPaused: nextAtMs === undefined,
-    ...(nextAtMs !== undefined && { nextAtMs }),
-    ...(lastAtMs !== undefined && { lastAtMs }),
-    principal,
-    ...(reason !== '' && { problem: reason }),
-    valueBytes: value?.length ?? 0,
-  }
+  const rejection =
+    validator.validateRecord(value, now.timeOfDayMs) ?? validator.validateSchemaIds(value)
+  return rejection ?? { ok: true, value }
 }

@@ -15,6 +15,7 @@ import { offset, type Offset } from '../../base/id.ts'
 import { type ItemError, type Rejection } from '../api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
 import {
+  deadOccurrencePrefix,
   decodeEntry,
   encodeEntry,
   hasSharedLane,
@@ -25,7 +26,13 @@ import {
   type Sender,
 } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
-import { deduplicationKey, type ScheduleRecord, type DeliveryBatch } from './records.ts'
+import { occurrenceIn } from './occurrence-headers.ts'
+import {
+  deduplicationKey,
+  scheduleKey,
+  type ScheduleRecord,
+  type DeliveryBatch,
+} from './records.ts'
 import { type ClockReading, timeFor } from './schedule-clock.ts'
 import { nameOf, type Lane, type LaneRow, type Schedule } from './schedule.ts'
 
@@ -59,7 +66,7 @@ export interface NameIndex {
 /** An event to log once its round is committed. */
 interface ScheduleWarning {
   readonly event: 'schedule-blocked' | 'schedule-occurrences-skipped'
-  readonly fields: Readonly<Record<string, string | number>>
+  readonly fields: { readonly topic: string } & Readonly<Record<string, string | number>>
 }
 
 export class Round {
@@ -78,7 +85,8 @@ export class Round {
   readonly #names = new Map<string, Offset | undefined>()
   /** New entries. An entry's ID is its offset, which is known only when the round is appended. */
   readonly #added: { readonly bytes: Uint8Array; readonly key: Uint8Array | undefined }[] = []
-  readonly #addedNames = new Set<string>()
+  /** The owners of the schedules that this round has added, by name. */
+  readonly #addedNames = new Map<string, string>()
   readonly #startedTargets = new Set<string>()
   #entryBytes = 0
 
@@ -127,7 +135,7 @@ export class Round {
     const bytes = encodeEntry(entry)
     this.#entryBytes += bytes.length
     this.#added.push({ bytes, key })
-    if (key !== undefined) this.#addedNames.add(nameOf(key))
+    if (key !== undefined) this.#addedNames.set(nameOf(key), entry.principal)
   }
 
   /** Whether this round has added an entry with this name. Only a later round can look it up. */
@@ -135,9 +143,10 @@ export class Round {
     return this.#addedNames.has(nameOf(key))
   }
 
-  /** Returns the number of schedules, including those that this round has added. */
-  scheduleCount(): number {
-    return (this.#schedule.sharedLane('repeat')?.count ?? 0) + this.#addedNames.size
+  /** Returns the owner of each schedule, including those that this round has added. */
+  scheduleOwners(): readonly string[] {
+    const stored = Array.from(this.#schedule.summaries.values(), ({ entry }) => entry.principal)
+    return [...stored, ...this.#addedNames.values()]
   }
 
   /** Assigns a name to an entry, or releases it. */
@@ -211,6 +220,7 @@ export class Round {
     if (action === 'cancel') {
       this.#release(stored)
       this.write(id, undefined)
+      this.#markSchedule(entry, undefined)
       return { isDone: true }
     }
     const retried = this.#validator.retried(caller, entry, this.#now.timeOfDayMs)
@@ -221,6 +231,7 @@ export class Round {
     )
     if (retried.value.name === undefined) this.#release(stored)
     this.write(id, retried.value)
+    this.#markSchedule(entry, undefined)
     return { isDone: true }
   }
 
@@ -303,6 +314,23 @@ export class Round {
     const tally = this.deadLettered.get(reason) ?? { topic: entry.topic, count: 0 }
     tally.count += 1
     this.deadLettered.set(reason, tally)
+    this.#markSchedule(entry, reason)
+  }
+
+  /** If the entry is the last occurrence of a schedule, notes there why it is a dead letter, or that it no longer is. */
+  #markSchedule(entry: Entry, deadReason: string | undefined): void {
+    const occurrence = occurrenceIn(entry)
+    if (occurrence === undefined) return
+    const { name, atMs } = occurrence
+    const schedule = this.named(scheduleKey(entry.topic, name), name)
+    if (schedule?.entry.repeat?.lastAtMs !== atMs) return
+    const { principal, reason: before } = schedule.entry
+    const isChanged =
+      deadReason === undefined
+        ? before.startsWith(deadOccurrencePrefix)
+        : before === '' && principal === entry.principal
+    const reason = deadReason === undefined ? '' : deadOccurrencePrefix + deadReason
+    if (isChanged) this.write(schedule.id, { ...schedule.entry, reason })
   }
 
   /** Releases the entry's deduplication ID, unless a later entry has taken it. */

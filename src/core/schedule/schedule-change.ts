@@ -10,8 +10,8 @@ import { nameProblem } from '../api/scheduled.ts'
 import {
   catchUpMsDefault,
   occurrenceHeaderNames,
-  scheduleCountMax,
   scheduleRecordBytesMax,
+  scheduleSlotCount,
   timingProblem,
   type ChangeScheduleRequest,
   type ChangeScheduleResponse,
@@ -21,11 +21,16 @@ import { partitionOfName } from '../client/scheduled-partition.ts'
 import { requireLevel, schedulesLevel } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { recordBytesMax, type RecordHeader } from '../record/batch-writer.ts'
+import { cronDialectProblem } from './cron-dialects.ts'
 import { encodeEntry, type Entry, type Sender, type Timing } from './entry.ts'
+import { hasShare } from './fair-share.ts'
 import { scheduleKey } from './records.ts'
-import { describeSchedule, occurrenceOf, repeatOf, withRepeat } from './repeating.ts'
+import { occurrenceOf, repeatOf, withRepeat } from './repeating.ts'
 import { type Round } from './round.ts'
 import { jumpConfirmMs } from './schedule-clock.ts'
+import { describeSchedule } from './schedule-state.ts'
+import { summaryOf } from './schedule-summary.ts'
+import { shownTimeZone, timeZoneProblem } from './time-zones.ts'
 import { occurrenceAfter } from './timing.ts'
 
 /** Returns the rejection of a request that is invalid whatever the partition stores. */
@@ -67,48 +72,48 @@ function validateRecordOf(definition: ScheduleDefinition): Rejection | undefined
   return reject('MESSAGE_TOO_LARGE', message)
 }
 
-/** Adds a validated change to the round, unless it is rejected, has no effect or is only to be validated. */
+/** Adds a validated change to the round, unless it is rejected or has no effect. */
 export function decideScheduleChange(
   round: Round,
   request: ChangeScheduleRequest,
   caller: Sender,
 ): Outcome<ChangeScheduleResponse> {
-  const { action, topic, schedule: name, definition, validateOnly } = request
+  const { action, topic, schedule: name, definition } = request
   const client = round.validator.clientOf(caller, request.onBehalfOf)
   const key = scheduleKey(topic, name)
   const stored = round.named(key, name)
+  const upsert = { topic, name, definition, client }
   if (stored === undefined) {
     if (action !== 'upsert') return { ok: true, value: { outcome: 'missing' } }
-    const created =
-      rejectAtLimit(round) ?? defined(round, { topic, name, definition, client }, undefined)
+    const created = rejectAtLimit(round, client) ?? defined(round, upsert, undefined)
     if (!created.ok) return created
-    if (!validateOnly) round.add(created.value, key)
-    return responseOf('created', created.value)
+    round.add(created.value, key)
+    return responseOf(round, 'created', created.value)
   }
   const { id, entry: before } = stored
   const after =
     action === 'upsert'
-      ? defined(round, { topic, name, definition, client }, before)
+      ? defined(round, upsert, before)
       : withPause(round, before, action !== 'resume')
   if (!after.ok) return after
-  if (action !== 'remove' && isUnchanged(before, after.value))
-    return responseOf('unchanged', before)
+  if (action !== 'remove' && isUnchanged(round, before, after.value))
+    return responseOf(round, 'unchanged', before)
   const denial = round.validator.authorizeChange(client, before)
   if (denial !== undefined) return denial
   if (action !== 'remove') {
-    if (!validateOnly) round.write(id, after.value)
-    return responseOf('updated', after.value)
+    round.write(id, after.value)
+    return responseOf(round, 'updated', after.value, before)
   }
-  if (!validateOnly) {
-    round.write(id, undefined)
-    round.assign(key, undefined)
-  }
+  round.write(id, undefined)
+  round.assign(key, undefined)
   return { ok: true, value: { outcome: 'removed' } }
 }
 
-function rejectAtLimit(round: Round): Rejection | undefined {
-  if (round.scheduleCount() < scheduleCountMax) return undefined
-  const message = `a partition of ${scheduledTopic} holds at most ${scheduleCountMax} schedules: remove unused ones, or let one schedule start several jobs`
+function rejectAtLimit(round: Round, { principal }: Sender): Rejection | undefined {
+  const owners = round.scheduleOwners()
+  const ownCount = owners.filter((owner) => owner === principal).length
+  if (hasShare(ownCount, owners.length, scheduleSlotCount)) return undefined
+  const message = `${principal} owns ${ownCount} schedules in this partition of ${scheduledTopic}, which has ${scheduleSlotCount - owners.length} of ${scheduleSlotCount} slots free, and a principal may own only as many as are free: remove unused schedules, or let one start several jobs`
   return reject('POLICY_VIOLATION', message)
 }
 
@@ -126,8 +131,11 @@ function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outco
   if (!target.ok) return target
   const old = before?.repeat
   const timing = timingOf(definition, old?.timing, round.now.acceptedMs)
-  const jump = timing === old?.timing ? undefined : rejectDuringClockJump(round)
-  if (jump !== undefined) return jump
+  const rejection =
+    timing === old?.timing
+      ? undefined
+      : (rejectAmbiguous(timing, old?.timing) ?? rejectDuringClockJump(round))
+  if (rejection !== undefined) return rejection
   const next = nextOccurrence(round, timing, old?.lastAtMs)
   if (!next.ok) return next
   const keepsNext = old !== undefined && (timing === old.timing || old.nextAtMs === undefined)
@@ -138,7 +146,7 @@ function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outco
     dueMs: 0,
     topic,
     name,
-    ...client,
+    ...ownerOf(round, client, before),
     reason: '',
     timestampMs: -1,
     key: definition.key,
@@ -155,6 +163,30 @@ function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outco
   return occurrence.ok ? { ok: true, value } : occurrence
 }
 
+/**
+ * An administrator's edit keeps the owner, whose next upsert would otherwise be denied. The caller takes over only from an
+ * owner that may no longer write to the topic.
+ */
+function ownerOf(round: Round, client: Sender, before: Entry | undefined): Sender {
+  if (before === undefined || before.principal === client.principal || !mayWrite(round, before))
+    return client
+  return { principal: before.principal, peer: before.peer }
+}
+
+function mayWrite({ validator }: Round, schedule: Entry): boolean {
+  return validator.authorize(schedule, 'write', schedule.topic) === undefined
+}
+
+/** An ambiguous expression or time zone that the schedule already has keeps its meaning. */
+function rejectAmbiguous(timing: Timing, old: Timing | undefined): Rejection | undefined {
+  if (timing.type !== 'cron') return undefined
+  const { cron, timeZone } = old?.type === 'cron' ? old : { cron: undefined, timeZone: undefined }
+  const problem =
+    (timing.timeZone === timeZone ? undefined : timeZoneProblem(timing.timeZone)) ??
+    (timing.cron === cron ? undefined : cronDialectProblem(timing.cron))
+  return problem === undefined ? undefined : reject('INVALID_REQUEST', problem)
+}
+
 /** Returns `old` itself if the definition has the same timing, so that an interval keeps its phase. */
 function timingOf(definition: ScheduleDefinition, old: Timing | undefined, nowMs: number): Timing {
   const { cron = '', timeZone = 'UTC', everyMs } = definition
@@ -162,8 +194,9 @@ function timingOf(definition: ScheduleDefinition, old: Timing | undefined, nowMs
     return old?.type === 'interval' && old.everyMs === everyMs
       ? old
       : { type: 'interval', everyMs, anchorMs: nowMs }
-  const isSame = old?.type === 'cron' && old.cron === cron && old.timeZone === timeZone
-  return isSame ? old : { type: 'cron', cron, timeZone }
+  if (old?.type !== 'cron' || ![old.timeZone, shownTimeZone(old.timeZone)].includes(timeZone))
+    return { type: 'cron', cron, timeZone }
+  return old.cron === cron ? old : { ...old, cron }
 }
 
 function withPause(round: Round, schedule: Entry, isPaused: boolean): Outcome<Entry> {
@@ -195,10 +228,11 @@ function rejectDuringClockJump({ now }: Round): Rejection | undefined {
   return reject('NOT_READY', message)
 }
 
-/** Another caller alone is no change, unless the schedule is blocked: its owner may have lost a permission. */
-function isUnchanged(before: Entry, after: Entry): boolean {
-  const { principal, peer, topicId } = before
-  return equalBytes(encodeEntry(before), encodeEntry({ ...after, principal, peer, topicId }))
+/** Another address of the owner is a change only if the stored one may no longer write. */
+function isUnchanged(round: Round, before: Entry, after: Entry): boolean {
+  const { topicId, reason, dueMs } = before
+  const peer = mayWrite(round, before) ? before.peer : after.peer
+  return equalBytes(encodeEntry(before), encodeEntry({ ...after, peer, topicId, reason, dueMs }))
 }
 
 function headersOf({ headers }: ScheduleDefinition): readonly RecordHeader[] {
@@ -206,8 +240,12 @@ function headersOf({ headers }: ScheduleDefinition): readonly RecordHeader[] {
 }
 
 function responseOf(
+  { validator }: Round,
   outcome: ChangeScheduleResponse['outcome'],
   schedule: Entry,
+  { principal }: Entry = schedule,
 ): Outcome<ChangeScheduleResponse> {
-  return { ok: true, value: { outcome, description: describeSchedule(schedule) } }
+  const description = describeSchedule(validator, summaryOf(schedule))
+  const owner = principal === schedule.principal ? {} : { previousPrincipal: principal }
+  return { ok: true, value: { outcome, description, ...owner } }
 }

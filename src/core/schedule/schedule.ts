@@ -1,7 +1,7 @@
 /**
  * The state of one `__scheduled` partition, built by replaying its committed records. Entries live in an on-disk index,
  * whose rows `engine/schedule` reads and writes. A lane is the set of entries of one kind for one target, stored as
- * rows ordered by due time. Memory holds only a few numbers per lane.
+ * rows ordered by due time. Memory holds only a few numbers per lane, and a summary of each schedule.
  *
  * Invariants:
  * - Each entry is either in exactly one lane, or held because its transaction has no marker yet.
@@ -11,8 +11,10 @@ import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { setInt32, setInt64 } from '../../base/big-endian.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import {
+  decodeEntry,
   laneBytes,
   entryHeaderOf,
+  isSchedule,
   readLane,
   sharedLane,
   targetKey,
@@ -28,6 +30,7 @@ import {
   type ScheduleRecord,
   type DeliveryBatch,
 } from './records.ts'
+import { summaryOf, type ScheduleSummary } from './schedule-summary.ts'
 
 export interface Row {
   readonly key: Uint8Array
@@ -87,6 +90,8 @@ export class Schedule {
   readonly lanes = new Map<string, Lane>()
   /** In-flight delivery batches by target. A target has at most one. */
   readonly deliveries = new Map<string, DeliveryBatch>()
+  /** The schedules, by their entry IDs. */
+  readonly summaries = new Map<Offset, ScheduleSummary>()
   readonly #held = new Map<number, HeldBatch[]>()
 
   /** Loads the row of a delivery batch, a held batch or a lane into memory. */
@@ -102,6 +107,11 @@ export class Schedule {
       const record = scheduleCodec.decode({ key, value })
       if (record !== undefined) this.#trackDelivery(record)
     }
+  }
+
+  /** Returns the topics that have schedules. */
+  scheduleTopics(): ReadonlySet<string> {
+    return new Set(Array.from(this.summaries.values(), ({ entry }) => entry.topic))
   }
 
   /** Returns the lane of the incoming entries or of the schedules, unless it is empty. */
@@ -125,6 +135,9 @@ export class Schedule {
     const { id, bytes } = record
     const [before, after] = [draft.headers.get(id), bytes && entryHeaderOf(bytes)]
     draft.headers.set(id, after)
+    if (bytes !== undefined && after !== undefined && isSchedule(after))
+      this.summaries.set(id, summaryOf(decodeEntry(bytes)))
+    else if (before !== undefined && isSchedule(before)) this.summaries.delete(id)
     if (this.#isHeld(id)) return
     if (before !== undefined) this.#removeFromLane(id, before, draft)
     if (after !== undefined) this.#addToLane(id, after, draft)

@@ -114,6 +114,7 @@ interface SchedulingDeps
   readonly partitions: Partitions
   readonly leaderCalls: LeaderCalls
   readonly producerIds: ProducerIdManager
+  readonly schemas: SchemaRegistry
 }
 
 export function createSchedules(
@@ -130,6 +131,8 @@ export function createSchedules(
     newProducerId: async (signal) =>
       deps.producerIds.take({ deadlineAtMs: ports.clock.nowMs() + timeoutMs, signal }),
     leaderCalls: deps.leaderCalls,
+    listVersions: async (subject, deadlineAtMs) =>
+      deps.schemas.handle('list-schemas', { subject }, { deadlineAtMs }),
   })
   deps.partitions.watchTopic(scheduledTopic, (hosted) => {
     const log = stateMachineLog(deps, hosted)

@@ -228,6 +228,14 @@ export const metricCatalog = {
   ),
   sluice_scheduled_dead_letters: gauge('Scheduled records that could not be delivered.', 'topic'),
   sluice_scheduled_late_seconds: gauge('Time by which the most overdue scheduled record is late.'),
+  sluice_schedules_blocked: gauge(
+    'Schedules on this broker that are not paused and are not delivering.',
+    'topic',
+  ),
+  sluice_schedule_skips_total: counter(
+    'Times that a schedule skipped one or more occurrences because they were later than its catch-up window.',
+    'topic',
+  ),
 
   sluice_health_problems: gauge(
     '1 while a background duty fails in this way, and otherwise 0. Only for duties that are in use.',

@@ -18,6 +18,8 @@ import { decideScheduleChange } from '../../core/schedule/schedule-change.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 
 export interface Change<T> {
+  /** The principal whose share of the queue the change takes. */
+  readonly principal: string
   /** Whether the change must wait for the next round, because it depends on something that this one has changed. */
   readonly isBlocked: (round: Round) => boolean
   /** Adds the change to the round. The result is valid once the round is committed. */
@@ -34,6 +36,7 @@ export function entryChange(
   const isBlocked = (round: Round, id: Offset | undefined): boolean =>
     id !== undefined && round.hasChanged(id)
   return {
+    principal: caller.principal,
     isBlocked: (round) => isBlocked(round, ids[0]),
     decide: async (round, index) => {
       if (deduplicationId !== undefined)
@@ -54,6 +57,7 @@ export function scheduleChange(
   caller: Sender,
 ): Change<ChangeScheduleResponse> {
   return {
+    principal: caller.principal,
     isBlocked: (round) => round.hasAdded(scheduleKey(request.topic, request.schedule)),
     decide: async (round, index) => {
       await index.yieldIfBusy()

@@ -13,8 +13,13 @@ import { assert } from '../../base/assert.ts'
 import { offset, type Epoch } from '../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { resolveIncoming, ResolvedTime } from '../../core/schedule/deduplication.ts'
+import { hasShare } from '../../core/schedule/fair-share.ts'
 import { scheduleCodec, type DeliveryBatch, type ClockStamp } from '../../core/schedule/records.ts'
-import { occurrenceCountMax, produceOccurrences } from '../../core/schedule/repeating.ts'
+import {
+  occurrenceCountMax,
+  produceOccurrences,
+  type ChargeOccurrence,
+} from '../../core/schedule/repeating.ts'
 import { Round, deliveryEntryCountMax, type StoredEntry } from '../../core/schedule/round.ts'
 import { type ClockReading, stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -23,6 +28,7 @@ import { type Change } from './changes.ts'
 import { deliver, type DeliveryResult } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
+import { SchemaIds } from './schema-ids.ts'
 
 export interface DispatcherOptions {
   readonly deps: ScheduleDeps
@@ -34,10 +40,18 @@ export interface DispatcherOptions {
   readonly stamp: () => ClockStamp
   /** Requests another call to `step`. */
   readonly wake: () => void
+  readonly occurrences: OccurrenceHooks
+}
+
+/** The accounting of occurrences, which all partitions on a broker share. */
+export interface OccurrenceHooks {
+  readonly charge: ChargeOccurrence
+  readonly onSkipped: (topic: string) => void
 }
 
 /** A change that waits for a round. */
 interface QueuedChange {
+  readonly principal: string
   readonly deadlineAtMs: number
   readonly isBlocked: (round: Round) => boolean
   /** Adds the change to the round, and resolves with the function that sends its result. */
@@ -60,7 +74,8 @@ const stampMsMin = 500
 const stampMsMax = 60_000
 /** The retry delay while the log rejects appends or no producer ID is available. */
 const retryDelayMs = 100
-const changeCountMax = 10_000
+/** One principal gets half of the queue. */
+const changeCountMax = 20_000
 /** The share of a round that incoming entries may take, so that they do not crowd out deliveries. */
 const incomingMax = { count: 1000, bytes: 1024 * 1024 }
 const producerEpochMax = 32_000
@@ -68,6 +83,7 @@ const producerEpochMax = 32_000
 export class Dispatcher {
   readonly epoch: Epoch
   readonly index: ScheduleIndex
+  readonly schemaIds: SchemaIds
   readonly #options: DispatcherOptions
   readonly #abort = new AbortController()
   readonly #inherited: ReadonlySet<DeliveryBatch>
@@ -91,6 +107,7 @@ export class Dispatcher {
   constructor(options: DispatcherOptions) {
     this.epoch = options.epoch
     this.index = options.index
+    this.schemaIds = new SchemaIds(options.deps)
     this.#options = options
     this.#inherited = new Set(options.index.schedule.deliveries.values())
   }
@@ -110,9 +127,12 @@ export class Dispatcher {
   }
 
   /** Resolves once the changes are committed. */
-  async change<T>({ isBlocked, decide }: Change<T>, deadlineAtMs: number): Promise<Outcome<T>> {
+  async change<T>(
+    { principal, isBlocked, decide }: Change<T>,
+    deadlineAtMs: number,
+  ): Promise<Outcome<T>> {
     if (this.isEnded()) return this.#notLeader()
-    if (this.#changes.length >= changeCountMax)
+    if (!this.#mayQueue(principal))
       return reject('THROTTLED', 'too many changes are pending on this broker: try again shortly')
     return new Promise((respond) => {
       const decideAndHold = async (round: Round): Promise<() => void> => {
@@ -121,7 +141,13 @@ export class Dispatcher {
           respond(outcome)
         }
       }
-      this.#changes.push({ deadlineAtMs, isBlocked, decide: decideAndHold, refuse: respond })
+      this.#changes.push({
+        principal,
+        deadlineAtMs,
+        isBlocked,
+        decide: decideAndHold,
+        refuse: respond,
+      })
       this.#options.wake()
     })
   }
@@ -142,12 +168,9 @@ export class Dispatcher {
       return retryDelayMs
     }
     const now = this.#options.now()
-    const round = new Round(
-      this.index.schedule,
-      newEntryValidator(this.#options.deps),
-      now,
-      this.index,
-    )
+    this.schemaIds.refresh(() => this.index.schedule.scheduleTopics())
+    const validator = newEntryValidator(this.#options.deps, this.schemaIds.of)
+    const round = new Round(this.index.schedule, validator, now, this.index)
     for (const { delivery, entries, end } of this.#inFlight.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
@@ -167,6 +190,13 @@ export class Dispatcher {
     if (!this.#append(round)) return retryDelayMs
     if (isStamped) this.#stamp = stamp
     return Infinity
+  }
+
+  #mayQueue(principal: string): boolean {
+    const { length } = this.#changes
+    if (hasShare(length, length, changeCountMax)) return true
+    const own = this.#changes.filter((change) => change.principal === principal)
+    return hasShare(own.length, length, changeCountMax)
   }
 
   /** Starts sending the delivery batches in the index, and drops those that it no longer contains. */
@@ -219,10 +249,12 @@ export class Dispatcher {
     const lane = this.index.schedule.sharedLane('repeat')
     const nowMs = round.now.timeOfDayMs
     if (lane === undefined || lane.first.dueMs > nowMs) return
+    const { charge } = this.#options.occurrences
     let remainingCount = occurrenceCountMax
     for (const { id } of await this.index.dueRows(lane, nowMs, occurrenceCountMax)) {
       if (round.isFull() || remainingCount === 0) break
-      remainingCount -= produceOccurrences(round, await this.index.laneEntry(id), remainingCount)
+      const stored = await this.index.laneEntry(id)
+      remainingCount -= produceOccurrences(round, stored, remainingCount, charge)
     }
   }
 
@@ -314,12 +346,20 @@ export class Dispatcher {
         this.#options.wake()
         return
       }
-      for (const [reason, tally] of round.deadLettered)
-        deps.ports.telemetry.log('warn', 'scheduled-records-dead', { ...tally, reason })
-      for (const { event, fields } of round.warnings)
-        deps.ports.telemetry.log('warn', event, fields)
+      this.#report(round)
     })
     return true
+  }
+
+  /** Logs and counts what a committed round has dead-lettered, blocked or skipped. */
+  #report({ deadLettered, warnings }: Round): void {
+    const { deps, occurrences } = this.#options
+    for (const [reason, tally] of deadLettered)
+      deps.ports.telemetry.log('warn', 'scheduled-records-dead', { ...tally, reason })
+    for (const { event, fields } of warnings) {
+      deps.ports.telemetry.log('warn', event, fields)
+      if (event === 'schedule-occurrences-skipped') occurrences.onSkipped(fields.topic)
+    }
   }
 
   /** Fetches the leader's log handle on each use, because producers append between rounds. */

@@ -6,11 +6,13 @@ import {
   type ScheduledEntry,
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
-import { type ScheduleDescription } from '../../core/api/schedules.ts'
+import { type ListSchedulesRequest, type ScheduleDescription } from '../../core/api/schedules.ts'
 import { retryQueueOf } from '../../core/record/retry-headers.ts'
 import { decodeEntry, hasSharedLane, type Entry } from '../../core/schedule/entry.ts'
+import { type EntryValidator } from '../../core/schedule/entry-validator.ts'
 import { type ClockStamp } from '../../core/schedule/records.ts'
-import { describeSchedule } from '../../core/schedule/repeating.ts'
+import { definitionOf, describeSchedule } from '../../core/schedule/schedule-state.ts'
+import { summaryOf } from '../../core/schedule/schedule-summary.ts'
 import { timeFor } from '../../core/schedule/schedule-clock.ts'
 import { comparePositions, type Lane, type LanePosition } from '../../core/schedule/schedule.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
@@ -75,17 +77,25 @@ export async function listEntries(
   return entries
 }
 
-/** Returns all schedules, or those of one topic with their keys and values. */
+/** Returns all schedules, those of one topic with the start of their keys and values, or one with its definition. */
 export async function listSchedules(
   index: ScheduleIndex,
-  topic: string | undefined,
+  validator: EntryValidator,
+  { topic, schedule: name }: ListSchedulesRequest,
 ): Promise<readonly ScheduleDescription[]> {
+  const summaries = [...index.schedule.summaries]
+  if (topic === undefined) return summaries.map(([, each]) => describeSchedule(validator, each))
   const schedules: ScheduleDescription[] = []
-  for (const id of await index.scheduleIds(topic)) {
+  for (const [id, { entry: listed }] of summaries) {
+    if (listed.topic !== topic || (name !== undefined && listed.name !== name)) continue
     const bytes = await index.entryBytes(id)
-    const entry = bytes && decodeEntry(bytes)
-    if (entry?.kind !== 'repeat') continue
-    schedules.push({ ...describeSchedule(entry), ...(entry.topic === topic && previewOf(entry)) })
+    if (bytes === undefined) continue
+    const entry = decodeEntry(bytes)
+    schedules.push({
+      ...describeSchedule(validator, summaryOf(entry)),
+      ...previewOf(entry),
+      ...(name !== undefined && { definition: definitionOf(entry) }),
+    })
   }
   return schedules
 }

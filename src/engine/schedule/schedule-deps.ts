@@ -1,9 +1,10 @@
 /** The broker components on which scheduled delivery depends. `engine/broker` provides them. */
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
+import { type SubjectVersion } from '../../core/api/schemas.ts'
 import { type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { EntryValidator } from '../../core/schedule/entry-validator.ts'
+import { EntryValidator, type ValidationContext } from '../../core/schedule/entry-validator.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Notifier } from '../runtime/notifier.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
@@ -19,6 +20,11 @@ export interface ScheduleDeps {
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
   readonly newProducerId: (signal: AbortSignal) => Promise<Outcome<number>>
   readonly leaderCalls: LeaderCalls
+  /** Queries the schema registry for the versions of a subject that are not deleted. */
+  readonly listVersions: (
+    subject: string,
+    deadlineAtMs: number,
+  ) => Promise<Outcome<{ readonly versions: readonly SubjectVersion[] }>>
 }
 
 /** One replica of a partition of `__scheduled`. */
@@ -32,6 +38,9 @@ export interface ScheduleLog extends ReplicaLog {
 }
 
 /** Creates a validator for the latest metadata image. */
-export function newEntryValidator({ metadata, viewer, authorizer }: ScheduleDeps): EntryValidator {
-  return new EntryValidator({ image: metadata.current(), viewer, authorizer })
+export function newEntryValidator(
+  { metadata, viewer, authorizer }: ScheduleDeps,
+  schemaIds?: ValidationContext['schemaIds'],
+): EntryValidator {
+  return new EntryValidator({ image: metadata.current(), viewer, authorizer, schemaIds })
 }

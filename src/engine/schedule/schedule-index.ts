@@ -30,11 +30,11 @@ import {
   keyTypes,
   namedEntryId,
   scheduleCodec,
-  scheduleKey,
   type ScheduleRecord,
   type ClockStamp,
 } from '../../core/schedule/records.ts'
 import { type StoredEntry } from '../../core/schedule/round.ts'
+import { summaryOf } from '../../core/schedule/schedule-summary.ts'
 import {
   laneEnd,
   laneRowKey,
@@ -168,13 +168,6 @@ export class ScheduleIndex {
     const value = this.#store.getNow(key)
     this.#sinceYield.rowCount += 1
     return value && namedEntryId(value)
-  }
-
-  /** Returns the entry IDs of all schedules, or of those of one topic. */
-  async scheduleIds(topic: string | undefined): Promise<readonly Offset[]> {
-    const from = topic === undefined ? undefined : scheduleKey(topic, '')
-    const range = from === undefined ? rangeOf(keyTypes.schedule) : { from, to: laneEnd(from) }
-    return (await this.#store.scan(range, Infinity)).map(({ value }) => namedEntryId(value))
   }
 
   /** Yields to the event loop if many rows have been read since the last time. */
@@ -321,6 +314,15 @@ export class ScheduleIndex {
       this.schedule.restore(lane)
       range = { ...range, from: laneEnd(lane.key) }
     }
+    const names = await store.scan(rangeOf(keyTypes.schedule), Infinity)
+    await this.#visit(
+      names.map(({ value }) => namedEntryId(value)),
+      (id, bytes) => {
+        // The row of a name has no checksum, so the entry confirms it.
+        const entry = decodeEntry(bytes)
+        if (entry.kind === 'repeat') this.schedule.summaries.set(id, summaryOf(entry))
+      },
+    )
     const [stamp] = await store.scan(rangeOf(keyTypes.stamp), 1)
     const record = stamp && scheduleCodec.decode(stamp)
     if (record?.type === 'stamp') this.#options.onStamp(record.stamp)

@@ -10,6 +10,7 @@ import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
   nameProblem,
+  scheduledCountMax,
   type ChangeScheduledRequest,
   type ChangeScheduledResponse,
   type ListScheduledRequest,
@@ -23,17 +24,21 @@ import {
 } from '../../core/api/schedules.ts'
 import { type SchedulesState } from '../../core/health/schedule-health.ts'
 import { admit } from '../../core/schedule/admit.ts'
-import { type Sender } from '../../core/schedule/entry.ts'
+import { decodeEntry, type Sender } from '../../core/schedule/entry.ts'
+import { OccurrenceQuotas } from '../../core/schedule/occurrence-quotas.ts'
 import { validateScheduleChange } from '../../core/schedule/schedule-change.ts'
-import { AcceptedWallClock, timeFor } from '../../core/schedule/schedule-clock.ts'
+import { AcceptedWallClock, ScheduleClock, timeFor } from '../../core/schedule/schedule-clock.ts'
+import { problemOf } from '../../core/schedule/schedule-state.ts'
 import { type Lane } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
 import { entryChange, scheduleChange } from './changes.ts'
-import { notLeader, type Dispatcher } from './dispatcher.ts'
+import { notLeader, type Dispatcher, type OccurrenceHooks } from './dispatcher.ts'
+import { decideDryRun } from './dry-run.ts'
 import { countsOf, listEntries, listSchedules } from './listing.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-replica.ts'
+import { SchemaIds } from './schema-ids.ts'
 import { momentOf } from '../runtime/skipped-time.ts'
 
 /**
@@ -42,12 +47,33 @@ import { momentOf } from '../runtime/skipped-time.ts'
  */
 const backlogCountMax = 2000
 
+/** A schedule that this broker runs. One that is paused has no problem. */
+interface LedSchedule {
+  readonly topic: string
+  readonly schedule: string
+  readonly problem: string | undefined
+}
+
 export class ScheduleManager {
   readonly #deps: ScheduleDeps
   readonly #wallClock: AcceptedWallClock
   readonly #replicas = new Map<PartitionIndex, ScheduleReplica>()
   /** Resolves when a partition's latest replica has closed its index. */
   readonly #runs = new Map<PartitionIndex, Promise<void>>()
+  readonly #quotas = new OccurrenceQuotas()
+  /** How often the schedules of each topic have skipped occurrences on this broker, and when they last did. */
+  readonly #skips = new Map<string, { readonly count: number; readonly atMs: number }>()
+  readonly #occurrences: OccurrenceHooks = {
+    charge: (principal, bytes) =>
+      this.#quotas.charge(this.#deps.metadata.current(), principal, bytes, this.#moment().nowMs),
+    onSkipped: (topic) => {
+      const { topicIds } = this.#deps.metadata.current()
+      if (!this.#skips.has(topic))
+        for (const name of this.#skips.keys()) if (!topicIds.has(name)) this.#skips.delete(name)
+      const count = (this.#skips.get(topic)?.count ?? 0) + 1
+      this.#skips.set(topic, { count, atMs: this.#moment().nowMs })
+    },
+  }
 
   constructor(deps: ScheduleDeps) {
     this.#deps = deps
@@ -62,7 +88,7 @@ export class ScheduleManager {
   /** Starts maintaining an index for a replica that this broker now hosts. */
   host(log: ScheduleLog): void {
     const { partition } = log
-    const replica = new ScheduleReplica(this.#deps, log, this.#wallClock)
+    const replica = new ScheduleReplica(this.#deps, log, this.#wallClock, this.#occurrences)
     this.#replicas.set(partition, replica)
     this.#deps.background.spawn('schedule', async (signal) => {
       const before = this.#runs.get(partition) ?? Promise.resolve()
@@ -108,13 +134,17 @@ export class ScheduleManager {
   }
 
   async listSchedules(
-    { partition, topic }: ListSchedulesRequest,
+    request: ListSchedulesRequest,
     context: RequestContext,
   ): Promise<Outcome<ListSchedulesResponse>> {
-    const found = await this.#upToDate(partition, context)
+    const found = await this.#upToDate(request.partition, context)
     if (!found.ok) return found
-    const { index } = found.value.dispatcher
-    return readIndex(async () => ({ schedules: await listSchedules(index, topic) }))
+    const { index, schemaIds } = found.value.dispatcher
+    const topics = [...index.schedule.scheduleTopics()]
+    // Without the registry, the listing goes by the IDs that were last seen.
+    await schemaIds.lookUp(topics.filter((topic) => topic === (request.topic ?? topic)))
+    const validator = newEntryValidator(this.#deps, schemaIds.of)
+    return readIndex(async () => ({ schedules: await listSchedules(index, validator, request) }))
   }
 
   async change(
@@ -131,19 +161,37 @@ export class ScheduleManager {
     }
     const found = await this.#upToDate(request.partition, context)
     if (!found.ok) return found
-    return found.value.dispatcher.change(entryChange(request, context), context.deadlineAtMs)
+    const { dispatcher } = found.value
+    if (request.action === 'retry') {
+      const topics = await readIndex(async () => topicsOf(dispatcher, request))
+      const rejection = topics.ok ? await dispatcher.schemaIds.lookUp(topics.value) : topics
+      if (rejection !== undefined) return rejection
+    }
+    return dispatcher.change(entryChange(request, context), context.deadlineAtMs)
   }
 
   async changeSchedule(
     request: ChangeScheduleRequest,
     context: RequestContext,
   ): Promise<Outcome<ChangeScheduleResponse>> {
-    const found = await this.#upToDate(request.partition, context)
-    if (!found.ok) return found
-    return (
-      validateScheduleChange(this.#deps.metadata.current(), request) ??
-      found.value.dispatcher.change(scheduleChange(request, context), context.deadlineAtMs)
-    )
+    const deps = this.#deps
+    // Any broker can validate the first schedule, so that a dry run need not create `__scheduled`.
+    const isFirst = request.validateOnly && !deps.metadata.current().topicIds.has(scheduledTopic)
+    const found = isFirst ? undefined : await this.#upToDate(request.partition, context)
+    if (found?.ok === false) return found
+    const { replica, dispatcher } = found?.value ?? {}
+    const schemaIds = dispatcher?.schemaIds ?? new SchemaIds(deps)
+    const rejection =
+      validateScheduleChange(deps.metadata.current(), request) ??
+      (request.action === 'upsert' ? await schemaIds.lookUp([request.topic]) : undefined)
+    if (rejection !== undefined) return rejection
+    if (dispatcher !== undefined && !request.validateOnly)
+      return dispatcher.change(scheduleChange(request, context), context.deadlineAtMs)
+    const moment = this.#moment()
+    const now = replica?.now() ?? new ScheduleClock(this.#wallClock, moment).read(moment)
+    const state = { deps, schemaIds, now, index: dispatcher?.index }
+    const decided = await readIndex(() => decideDryRun(state, request, context))
+    return decided.ok ? decided.value : decided
   }
 
   /** Deletes the indexes of partitions that moved out of these log directories while the broker was down. */
@@ -173,26 +221,57 @@ export class ScheduleManager {
       metric('sluice_scheduled_waiting_records', byTopic('waitingCount')),
       metric('sluice_scheduled_dead_letters', byTopic('deadCount')),
       metric('sluice_scheduled_late_seconds', lateMs / 1000),
+      ...this.#scheduleMetrics(),
+    ]
+  }
+
+  #ledSchedules(): readonly LedSchedule[] {
+    return [...this.#replicas.values()].flatMap((replica) => {
+      const found = replica.dispatcher()
+      if (!found.ok) return []
+      const { index, schemaIds } = found.value
+      const validator = newEntryValidator(this.#deps, schemaIds.of)
+      return Array.from(index.schedule.summaries.values(), (summary) => {
+        const { topic, name = '', repeat } = summary.entry
+        const problem = repeat?.nextAtMs === undefined ? undefined : problemOf(validator, summary)
+        return { topic, schedule: name, problem }
+      })
+    })
+  }
+
+  /** Every topic with a schedule has both series, so that `increase` sees its first skip. */
+  #scheduleMetrics(): readonly Metric[] {
+    const blocked = new Map<string, number>()
+    for (const { topic, problem } of this.#ledSchedules())
+      blocked.set(topic, (blocked.get(topic) ?? 0) + (problem === undefined ? 0 : 1))
+    if (blocked.size === 0) return []
+    const byTopic = (countOf: (topic: string) => number | undefined): Metric['samples'] =>
+      Array.from(blocked.keys(), (topic) => ({ labels: { topic }, value: countOf(topic) ?? 0 }))
+    return [
+      metric(
+        'sluice_schedules_blocked',
+        byTopic((topic) => blocked.get(topic)),
+      ),
+      metric(
+        'sluice_schedule_skips_total',
+        byTopic((topic) => this.#skips.get(topic)?.count),
+      ),
     ]
   }
 
   /** Returns the state of the partitions that this broker leads, for `core/health`. */
-  async healthState(): Promise<SchedulesState> {
+  healthState(): SchedulesState {
     const lanes = this.#ledLanes().map(({ topic, kind, lateMs }) => ({
       topic,
       isDead: kind === 'dead',
       lateMs,
     }))
-    const blocked: SchedulesState['blocked'][number][] = []
-    for (const replica of [...this.#replicas.values()]) {
-      const found = replica.dispatcher()
-      const listed = found.ok
-        ? await listSchedules(found.value.index, undefined).catch(ignoreFault)
-        : []
-      for (const { topic, schedule, problem, isPaused } of listed ?? [])
-        if (problem !== undefined && !isPaused) blocked.push({ topic, schedule, problem })
-    }
-    return { lanes, blocked, skips: [] }
+    const blocked = this.#ledSchedules().flatMap(({ topic, schedule, problem }) =>
+      problem === undefined ? [] : { topic, schedule, problem },
+    )
+    const { nowMs } = this.#moment()
+    const skips = Array.from(this.#skips, ([topic, { atMs }]) => ({ topic, agoMs: nowMs - atMs }))
+    return { lanes, blocked, skips }
   }
 
   #ledLanes(): readonly (Lane & { readonly lateMs: number })[] {
@@ -224,8 +303,22 @@ export class ScheduleManager {
   }
 }
 
-/** A listing runs outside the replica's loop, so the index may be closed or fail under it. */
-async function readIndex<T>(read: () => Promise<T>): Promise<Outcome<T>> {
+/** Returns the topics of the entries that a request selects. */
+async function topicsOf(
+  { index }: Dispatcher,
+  { topic, ids }: ChangeScheduledRequest,
+): Promise<readonly string[]> {
+  if (topic !== undefined) return [topic]
+  const topics: string[] = []
+  for (const id of ids.slice(0, scheduledCountMax)) {
+    const bytes = await index.entryBytes(id)
+    if (bytes !== undefined) topics.push(decodeEntry(bytes).topic)
+  }
+  return topics
+}
+
+/** A read outside the replica's loop may find the index closed, or see it fail. */
+async function readIndex<T>(read: () => T | Promise<T>): Promise<Outcome<T>> {
   try {
     return { ok: true, value: await read() }
   } catch (cause) {

@@ -18,7 +18,7 @@ import { Notifier } from '../runtime/notifier.ts'
 import { Backoff } from '../runtime/backoff.ts'
 import { longTermOf, momentOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { Dispatcher, notLeader } from './dispatcher.ts'
+import { Dispatcher, notLeader, type OccurrenceHooks } from './dispatcher.ts'
 import { ScheduleIndex } from './schedule-index.ts'
 import { type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 
@@ -35,6 +35,7 @@ export class ScheduleReplica {
   readonly log: ScheduleLog
   readonly #deps: ScheduleDeps
   readonly #clock: ScheduleClock
+  readonly #occurrences: OccurrenceHooks
   readonly #woken = new Notifier()
   /** Notified after each iteration of the loop. */
   readonly #progressed = new Notifier()
@@ -52,7 +53,13 @@ export class ScheduleReplica {
   /** When the dispatcher has work next, by the long-term clock. */
   #dueAtMs = Infinity
 
-  constructor(deps: ScheduleDeps, log: ScheduleLog, wallClock: AcceptedWallClock) {
+  constructor(
+    deps: ScheduleDeps,
+    log: ScheduleLog,
+    wallClock: AcceptedWallClock,
+    occurrences: OccurrenceHooks,
+  ) {
+    this.#occurrences = occurrences
     this.log = log
     this.#deps = deps
     this.#clock = new ScheduleClock(wallClock, this.#moment())
@@ -164,6 +171,7 @@ export class ScheduleReplica {
       log,
       index,
       epoch,
+      occurrences: this.#occurrences,
       now: () => this.now(),
       stamp: () => this.#clock.stamp(this.#moment()),
       wake: () => {

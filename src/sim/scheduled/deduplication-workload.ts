@@ -40,7 +40,7 @@ export class DeduplicationWorkload {
     let pending: TrackedRecord | undefined
     for (let remaining = 2 + random.below(3); remaining > 0; remaining--) {
       const ifPending = random.chance(0.5) ? 'keep' : 'replace'
-      const delayMs = isLong ? longDelayMs : random.below(150)
+      const delayMs = isLong ? longDelayMs : Math.max(1, random.below(150))
       const name = `${deduplicationId}/${remaining}`
       const tracked = checker.track({
         name,

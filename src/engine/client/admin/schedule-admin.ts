@@ -3,34 +3,34 @@
  * library.
  */
 import { present } from '../../../base/assert.ts'
+import { partitionIndex, type NodeId } from '../../../base/id.ts'
+import { type Outcome } from '../../../core/api/error-code.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { nameProblem } from '../../../core/api/scheduled.ts'
 import {
   timingProblem,
   type ChangeScheduleRequest,
   type ChangeScheduleResponse,
-  type ScheduleDefinition,
   type ScheduleDescription,
 } from '../../../core/api/schedules.ts'
 import { partitionOfName } from '../../../core/client/scheduled-partition.ts'
-import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
-import { withDeadline, remainingMs, type Deadline } from '../cluster/deadline.ts'
+import { remainingMs, type Deadline } from '../cluster/deadline.ts'
 import { existingTopic } from '../cluster/request-any-broker.ts'
+import { requestLeaders, retryUntilDone } from '../cluster/request-leaders.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
-import { SluiceError } from '../errors.ts'
+import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { checkIsObject, checkNames, checkSelector } from '../option-checks.ts'
-import { encodeRecord } from '../producer/encode-record.ts'
 import { type CallOptions, type HeadersInput, type NotInferred } from '../records.ts'
-import { ProducerSchemas } from '../schemas/producer-schemas.ts'
 import { handleOf, nameOf, type NamedTopic, type TopicHandle } from '../topic-handle.ts'
+import { scheduleRecordOf } from './schedule-record.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
 
 /** When a schedule produces a record, and which. Exactly one of `cron` and `everyMs` is required. */
 export interface ScheduleInput<K, V> {
   /** A cron expression with five fields, or six with seconds first, such as `30 9 * * MON-FRI`. */
   readonly cron?: string | undefined
-  /** The IANA time zone of `cron`, such as `Europe/Berlin`. Default `UTC`. */
+  /** The IANA time zone of `cron`, such as `Europe/Berlin`, or an offset such as `+05:30`. Default `UTC`. */
   readonly timeZone?: string | undefined
   /** The interval in ms, from 1000 to 366 days. The first occurrence is one interval after the call. */
   readonly everyMs?: number | undefined
@@ -67,9 +67,9 @@ export interface Schedule {
   readonly nextAtMs?: number
   /** Time of the latest occurrence that produced a record, in ms since the Unix epoch. Absent before the first. */
   readonly lastAtMs?: number
-  /** The principal that last defined the schedule. Its records are written with that principal's ACLs. */
+  /** The owner: the principal that created the schedule. Its records are written with that principal's ACLs and quota. */
   readonly principal: string
-  /** Why the schedule is blocked, such as a deleted topic. It continues when that is fixed. */
+  /** Why the schedule is not delivering now, such as a deleted topic. It continues when that is fixed. */
   readonly problem?: string
   /** The serialized key, truncated to 1024 bytes. Only in the list of one topic. */
   readonly key?: Uint8Array
@@ -79,15 +79,27 @@ export interface Schedule {
   readonly valueBytes: number
 }
 
+/** A schedule with its whole definition. */
+export interface ScheduleDetails extends Schedule {
+  /** The serialized key. Absent if it is null. */
+  readonly key?: Uint8Array
+  /** The serialized value. Absent if it is null. */
+  readonly value?: Uint8Array
+  /** The headers of each record, without the two that the schedule adds. */
+  readonly headers: readonly { readonly name: string; readonly value: Uint8Array | undefined }[]
+}
+
 /** A schedule after a change. */
 export interface ChangedSchedule extends Schedule {
   /** The effect of the call. A call that was retried after a lost response may report `unchanged` for its own change. */
   readonly outcome: 'created' | 'updated' | 'unchanged'
+  /** The former owner, if the caller took the schedule over because that principal may no longer write to the topic. */
+  readonly previousPrincipal?: string
 }
 
 /** Options of a call that changes a schedule. */
 export interface ScheduleChangeOptions extends CallOptions {
-  /** Returns the result without applying the change. Default `false`. */
+  /** Returns the result without changing anything, and registers no schema. Default `false`. */
   readonly validateOnly?: boolean
 }
 
@@ -142,17 +154,55 @@ export class ScheduleAdmin {
     // The lookup below may create the topic, as a producer's does.
     if (change.validateOnly && (await existingTopic(cluster, handle.name, deadline)) === undefined)
       throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${handle.name}`)
-    const topics = [handle.name, scheduledTopic]
-    for (const each of topics) cluster.use(each)
+    const { cron, timeZone, everyMs, catchUpMs, ...record } = input
+    const { validateOnly } = change
+    cluster.use(handle.name)
     try {
       await awaitTopic(cluster, handle.name, deadline)
-      const definition = await definitionOf(cluster, handle, input, deadline)
-      const { partitions } = await awaitTopic(cluster, scheduledTopic, deadline)
+      const definition = {
+        ...(cron !== undefined && { cron }),
+        ...(timeZone !== undefined && { timeZone }),
+        ...(everyMs !== undefined && { everyMs }),
+        ...(catchUpMs !== undefined && { catchUpMs }),
+        ...(await scheduleRecordOf(handle, record, { cluster, deadline, validateOnly })),
+      }
       const request = { ...change, definition, metadataOffset: cluster.cache.offsetOf(handle.name) }
-      return changedSchedule(change, await this.#send(request, partitions.length, deadline))
+      const isFirst = validateOnly && (await this.#client.partitionCount(options)) === 0
+      const preview = isFirst ? await this.#validateFirst(request, deadline) : undefined
+      return changedSchedule(change, preview ?? (await this.#create(request, deadline)))
+    } catch (cause) {
+      if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_REQUEST') throw cause
+      throw new SluiceError('INVALID_ARGUMENT', cause.message, { cause })
     } finally {
-      for (const each of topics) cluster.release(each)
+      cluster.release(handle.name)
     }
+  }
+
+  /**
+   * Returns a schedule with its whole key, value and headers. Requires read permission on the topic.
+   *
+   * @throws SluiceError `RESOURCE_NOT_FOUND` if there is no such schedule.
+   */
+  async get(topic: NamedTopic, name: string, options: CallOptions = {}): Promise<ScheduleDetails> {
+    checkSelector('schedules.get', options, [])
+    throwProblem(nameProblem('the name of a schedule', name))
+    const request = { topic: nameOf(topic), schedule: name }
+    const deadline = this.#client.deadline(options)
+    const partitionCount = await this.#client.partitionCount(options)
+    if (partitionCount === 0) throw notFound(request)
+    const scheduledPartition = partitionOfName(request.topic, name, partitionCount)
+    const call = { scheduledPartition, request, deadline }
+    const { schedules } = (await this.#client.request('list-schedules', call)).response
+    const found = schedules.find(({ schedule }) => schedule === name)
+    if (found === undefined) throw notFound(request)
+    const { definition, ...state } = found
+    if (definition === undefined) {
+      const message = `the leader of ${scheduledTopic}-${scheduledPartition} cannot return a whole definition: upgrade that broker`
+      throw new SluiceError('UNSUPPORTED_VERSION', message)
+    }
+    const { key, value } = definition
+    const headers = definition.headers.map((each) => ({ name: each.header, value: each.value }))
+    return { ...scheduleOf(state), ...(key && { key }), ...(value && { value }), headers }
   }
 
   /**
@@ -219,6 +269,48 @@ export class ScheduleAdmin {
     return outcome === 'removed'
   }
 
+  /** Creates `__scheduled` if necessary. */
+  async #create(request: Change, deadline: Deadline): Promise<ChangeScheduleResponse> {
+    this.#cluster.use(scheduledTopic)
+    try {
+      const { partitions } = await awaitTopic(this.#cluster, scheduledTopic, deadline)
+      return await this.#send(request, partitions.length, deadline)
+    } finally {
+      this.#cluster.release(scheduledTopic)
+    }
+  }
+
+  /**
+   * Validates a schedule before `__scheduled` exists, on a leader of the schedule's topic. Resolves with undefined if that
+   * broker needs `__scheduled`, because it is an older release or the topic has been created meanwhile.
+   */
+  async #validateFirst(
+    change: Change,
+    deadline: Deadline,
+  ): Promise<ChangeScheduleResponse | undefined> {
+    const cluster = this.#cluster
+    const queries = [{ topic: change.topic, partition: 0 }]
+    const send = async (leader: NodeId): Promise<Outcome<ChangeScheduleResponse | undefined>> => {
+      const request = { ...change, partition: partitionIndex(0) }
+      const timeoutMs = remainingMs(cluster.ports.clock, deadline, 1)
+      const options = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
+      const outcome = await cluster.request(leader, 'change-schedule', request, options)
+      const needsTopic = !outcome.ok && outcome.code === 'NOT_LEADER_OR_FOLLOWER'
+      return needsTopic ? { ok: true, value: undefined } : outcome
+    }
+    const [response] = (
+      await retryUntilDone(cluster, queries, deadline, async () =>
+        requestLeaders(cluster, queries, {
+          onFault: 'BROKER_NOT_AVAILABLE',
+          send: async (leader) => ({ ok: true, value: [await send(leader)] }),
+        }),
+      ).catch((cause: unknown) => {
+        throw sluiceErrorOf(cause, 'validating a schedule')
+      })
+    ).values()
+    return response
+  }
+
   /** Does not create `__scheduled`: without it, there is no schedule. */
   async #changeExisting(change: Change, options: CallOptions): Promise<ChangeScheduleResponse> {
     const deadline = this.#client.deadline(options)
@@ -234,14 +326,8 @@ export class ScheduleAdmin {
     deadline: Deadline,
   ): Promise<ChangeScheduleResponse> {
     const scheduledPartition = partitionOfName(request.topic, request.schedule, partitionCount)
-    try {
-      return (
-        await this.#client.request('change-schedule', { scheduledPartition, request, deadline })
-      ).response
-    } catch (cause) {
-      if (!(cause instanceof SluiceError) || cause.code !== 'INVALID_REQUEST') throw cause
-      throw new SluiceError('INVALID_ARGUMENT', cause.message, { cause })
-    }
+    const call = { scheduledPartition, request, deadline }
+    return (await this.#client.request('change-schedule', call)).response
   }
 }
 
@@ -265,49 +351,15 @@ function throwProblem(problem: string | undefined): void {
   if (problem !== undefined) throw new SluiceError('INVALID_ARGUMENT', problem)
 }
 
-/** Serializes the record as a producer would, including the lookup of its schema IDs. */
-async function definitionOf<K, V>(
-  cluster: ClusterView,
-  topic: TopicHandle<K, V>,
-  { cron, timeZone, everyMs, catchUpMs, ...record }: ScheduleInput<K, V>,
-  deadline: Deadline,
-): Promise<ScheduleDefinition> {
-  const { clock, telemetry } = cluster.ports
-  const lifecycle = new Lifecycle(telemetry)
-  let onKnown = (): void => undefined
-  const known = new Promise<void>((resolve) => (onKnown = resolve))
-  const timeoutMs = remainingMs(clock, deadline)
-  const bound = new ProducerSchemas(cluster, { lifecycle, timeoutMs, onKnown }).bind(topic)
-  try {
-    if (bound.pendingIds !== undefined)
-      await withDeadline(known, deadline, { clock, what: 'the schema lookup', outcome: 'refused' })
-  } finally {
-    await lifecycle.close()
-  }
-  if (bound.pendingIds?.end instanceof SluiceError) throw bound.pendingIds.end
-  const { key, value, headers } = encodeRecord(bound, record, 0)
-  return {
-    ...(cron !== undefined && { cron }),
-    ...(timeZone !== undefined && { timeZone }),
-    ...(everyMs !== undefined && { everyMs }),
-    ...(catchUpMs !== undefined && { catchUpMs }),
-    ...(key && { key }),
-    ...(value && { value }),
-    headers: headers.map((each) => ({
-      header: each.name,
-      ...(each.value && { value: each.value }),
-    })),
-  }
+function changedSchedule(change: Change, response: ChangeScheduleResponse): ChangedSchedule {
+  const { outcome, description, ...owner } = response
+  if (outcome === 'missing' || outcome === 'removed') throw notFound(change)
+  return { ...scheduleOf(present(description, 'the schedule in a response')), outcome, ...owner }
 }
 
-function changedSchedule(
-  { topic, schedule }: Change,
-  { outcome, description }: ChangeScheduleResponse,
-): ChangedSchedule {
-  if (outcome !== 'missing' && outcome !== 'removed')
-    return { ...scheduleOf(present(description, 'the schedule in a response')), outcome }
+function notFound({ topic, schedule }: Pick<Change, 'topic' | 'schedule'>): SluiceError {
   const message = `${topic} has no schedule ${schedule}. To list the schedules: sluice schedule list`
-  throw new SluiceError('RESOURCE_NOT_FOUND', message)
+  return new SluiceError('RESOURCE_NOT_FOUND', message)
 }
 
 function scheduleOf({ topic, schedule: name, ...state }: ScheduleDescription): Schedule {

@@ -106,6 +106,10 @@ export class RecordFieldChecker {
 function checkDeduplication({ deduplicationId, delayMs, deliverAtMs }: CheckedRecord): void {
   if (deduplicationId === undefined)
     throw new SluiceError('INVALID_ARGUMENT', 'ifPending needs a deduplicationId')
+  if (typeof delayMs === 'number' && delayMs <= 0) {
+    const message = `deduplicationId applies only while a record is pending, so delayMs must be above 0, not ${delayMs}: use the window in which duplicates can arrive, such as 1000`
+    throw new SluiceError('INVALID_ARGUMENT', message)
+  }
   if (delayMs !== undefined || deliverAtMs !== undefined) return
   const message =
     'deduplicationId applies only while a record is pending: add delayMs or deliverAtMs'

@@ -1,7 +1,6 @@
 /** Tests schedules (repeating jobs) on a simulated cluster. */
 import { expect, test } from 'vitest'
 import { textOf } from '../../../../src/base/bytes.ts'
-import { scheduleCountMax } from '../../../../src/core/api/schedules.ts'
 import { serde, topic } from '../../../../src/app/sdk/index.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { acl, onSchedule, secured } from './schedule-fixture.ts'
@@ -235,21 +234,6 @@ test('invalid schedules are rejected at the call, by name', async () => {
     },
     { 'auto.create.topics.enable': 'false' },
   )
-})
-
-test('a partition holds a limited number of schedules', async () => {
-  await onSchedule(1, async ({ client: { admin } }) => {
-    const input = { everyMs: 86_400_000, value: 'x' }
-    await admin.schedules.upsert('jobs', '0', input)
-    const upserts = Array.from({ length: scheduleCountMax + 2 }, async (_, name) =>
-      admin.schedules.upsert('jobs', String(name), input),
-    )
-    const rejected = (await Promise.allSettled(upserts)).filter(
-      ({ status }) => status === 'rejected',
-    )
-    expect(rejected).toMatchObject([1, 2].map(() => ({ reason: { code: 'POLICY_VIOLATION' } })))
-    expect(await admin.schedules.list()).toHaveLength(scheduleCountMax)
-  })
 })
 
 test('a schedule writes with the ACLs of its owner, and others need delete permission to change it', async () => {

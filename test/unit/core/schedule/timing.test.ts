@@ -20,6 +20,8 @@ test.each([
   ['a wildcard runs in both passes', '*/30 * * * *', 'America/New_York', '11-07T05:00', ['11-07T05:30', '11-07T06:00', '11-07T06:30', '11-07T07:00']],
   ['a change of half an hour repeats nothing', '45 1 * * *', 'Australia/Lord_Howe', '04-03T00:00', ['04-03T14:45', '04-04T15:15']],
   ['a skipped midnight still runs', '@daily', 'America/Havana', '03-13T12:00', ['03-14T05:00', '03-15T04:00']],
+  ['a gap that ends at midnight skips no day', '30 23 * * *', 'America/Nuuk', '03-27T12:00', ['03-28T01:00', '03-29T00:30']],
+  ['such a gap counts for the day on which it starts', '0 15,45 23 * * SAT', 'America/Nuuk', '03-22T00:00', ['03-28T01:00', '04-04T00:15']],
   ['UTC has no changes', '0 2 * * *', 'UTC', '03-13T12:00', ['03-14T02:00', '03-15T02:00']],
   ['day and weekday are alternatives', '0 0 3 * FRI', 'UTC', '01-01T12:00', ['01-03T00:00', '01-08T00:00']],
   ['L is the last day of the month', '0 0 L * *', 'UTC', '02-01T00:00', ['02-28T00:00', '03-31T00:00']],

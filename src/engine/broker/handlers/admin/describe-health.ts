@@ -8,9 +8,9 @@ import { uploadHealth } from '../../../../core/health/upload-health.ts'
 import { type HandlerDeps } from '../handler-deps.ts'
 import { objectStoreOf } from './log-dirs.ts'
 
-export async function describeHealth(deps: HandlerDeps): Promise<Outcome<BrokerHealth>> {
+export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
   const { metadata, directories, backups, mirrors, schedules, tiers } = deps
-  const scheduled = await schedules.healthState()
+  const scheduled = schedules.healthState()
   const image = metadata.current()
   const stores = directories.all().flatMap(({ path }) => objectStoreOf(deps, path) ?? [])
   const duties = [

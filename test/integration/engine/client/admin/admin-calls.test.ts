@@ -318,6 +318,7 @@ const otherCalls: Readonly<
   'schedules.upsert': async (admin, options) =>
     admin.schedules.upsert('t', 'a', { everyMs: 1000, value: 'x' }, options),
   'schedules.remove': async (admin, options) => admin.schedules.remove('t', 'a', options),
+  'schedules.get': async (admin, options) => admin.schedules.get('t', 'a', options),
   'queues.purge': async (admin, options) => admin.queues.purge('t', { ...options, group: 'g' }),
   'schemas.list': async (admin, options) => admin.schemas.list(options),
   'schemas.register': async (admin, options) => admin.schemas.register('s', text, options),

@@ -1,0 +1,167 @@
+/**
+ * Tests the time zones and cron expressions that systems read differently. Each is used with its one meaning, or
+ * rejected with candidates that are accepted. A schedule that an earlier release stored keeps its meaning.
+ */
+import { expect, test } from 'vitest'
+import { offset, partitionIndex } from '../../../../src/base/id.ts'
+import { settingsWith } from '../../../golden/controller/controller-harness.ts'
+import { encodeEntry } from '../../../../src/core/schedule/entry.ts'
+import { Round } from '../../../../src/core/schedule/round.ts'
+import { decideScheduleChange } from '../../../../src/core/schedule/schedule-change.ts'
+import { Schedule } from '../../../../src/core/schedule/schedule.ts'
+import { EntryValidator } from '../../../../src/core/schedule/entry-validator.ts'
+import { withRepeat } from '../../../../src/core/schedule/repeating.ts'
+import { occurrenceAfter } from '../../../../src/core/schedule/timing.ts'
+import { type SluiceError } from '../../../../src/engine/client/errors.ts'
+import { onSchedule } from './schedule-fixture.ts'
+
+/** A Thursday in northern summer. */
+const fromMs = Date.parse('2027-07-01T00:00Z')
+
+/** The UTC time of 09:00 on that day, or the candidates in the error. */
+// prettier-ignore
+const zones: Readonly<Record<string, string | readonly string[]>> = {
+  UTC: '09:00', utc: '09:00', GMT: '09:00', 'Etc/UTC': '09:00', 'Etc/GMT+0': '09:00', UCT: '09:00',
+  'Europe/London': '08:00', 'europe/london': '08:00', GB: '08:00', 'Asia/Kolkata': '03:30', 'Asia/Calcutta': '03:30',
+  'US/Eastern': '13:00', EST5EDT: '13:00', Egypt: '06:00', '+02:00': '07:00', '-0530': '14:30',
+  BST: ['Europe/London', 'Asia/Dhaka'], bst: ['Europe/London'], IST: ['Asia/Kolkata', 'Europe/Dublin'],
+  CST: ['America/Chicago', 'Asia/Shanghai'], AST: ['America/Halifax'], PST: ['America/Los_Angeles'],
+  EST: ['America/New_York', 'America/Panama'], MST: ['America/Denver', 'America/Phoenix'], HST: ['Pacific/Honolulu'],
+  CET: ['Europe/Berlin'], EET: ['Europe/Athens'], WET: ['Europe/Lisbon'], JST: ['Asia/Tokyo'],
+  EDT: ['America/New_York'], CEST: ['Europe/Berlin'], PT: ['America/Los_Angeles'],
+  'Etc/GMT+5': ['+05:00', '-05:00'], 'etc/gmt-14': ['+14:00', '-14:00'], 'GMT+1': ['+01:00', '-01:00'],
+  'UTC+5:30': ['+05:30', '-05:30'], 'GMT-0800': ['-08:00', '+08:00'],
+  'New York': ['America/New_York'], 'Europe/London ': ['Europe/London'], 'SystemV/EST5EDT': [], local: [],
+}
+
+/** The next two occurrences in UTC, or the candidates in the error. */
+// prettier-ignore
+const expressions: Readonly<Record<string, string | readonly string[]>> = {
+  '0 12 * * *': '01 12:00, 02 12:00', '0 12 * * * *': '01 00:12, 01 01:12', '0 0 12 * * ?': '01 12:00, 02 12:00',
+  '0 12 ? * MON': '05 12:00, 12 12:00', '0 0 12 ? * mon': '05 12:00, 12 12:00', '0 0 12 ? * FRI#2': '09 12:00, 13 12:00',
+  '0 0 * * 0': '04 00:00, 11 00:00', '0 0 * * 7': '04 00:00, 11 00:00', '0 0 * * 1': '05 00:00, 12 00:00',
+  '0 0 0 * * 1': '05 00:00, 12 00:00', '0 0 * * SAT-SUN': '03 00:00, 04 00:00', '@weekly': '04 00:00, 11 00:00',
+  '0 0 3 * MON': '03 00:00, 05 00:00', '0 0 1-7 * +MON': '05 00:00, 02 00:00', '0 0 */2 * *': '03 00:00, 05 00:00',
+  '*/45 * * * *': '01 00:45, 01 01:00', '0 0 * * 5L': '30 00:00, 27 00:00',
+  '0 12 * * ? *': ['0 12 * * ?'], '0 9 ? * MON-FRI *': ['0 9 ? * MON-FRI'], '0 9 ? * 2-6 *': ['0 9 ? * MON-FRI'],
+  '0 12 1 1 * 2030': ['0 12 1 1 *'], '0 0 12 * * ? *': ['0 0 12 * * ?'], '0 0 12 ? * 2 2030': ['0 0 12 ? * MON'],
+  '0 0 12 ? * 2': ['0 0 12 ? * MON', '0 0 12 ? * TUE'], '0 0 12 ? * 6#3': ['0 0 12 ? * FRI#3', '0 0 12 ? * SAT#3'],
+  '0 0 12 ? * 6L': ['0 0 12 ? * FRIL', '0 0 12 ? * SATL'], '? ? * * *': ['* * * * *'],
+  '0/15 * * * *': ['*/15 * * * *'], '5/15 * * * *': ['5-59/15 * * * *'], '0 0 0 1/16 * ?': ['0 0 0 */16 * ?'],
+  '0 0 */2 * MON': ['0 0 1-31/2 * +MON', '0 0 1-31/2 * MON'], '0 0 1-7 * */7': ['0 0 1-7 * +0-6/7', '0 0 1-7 * 0-6/7'],
+  '0 0 *,5 * MON': ['0 0 1-31,5 * +MON'], 'CRON_TZ=Asia/Tokyo 0 9 * * *': [], '@every 5m': [], 'rate(5 minutes)': [],
+  'cron(0 12 * * ? *)': [], 'H * * * *': [], '0 22-2 * * *': [], '0 0 * * FRI-MON': [], '*/90 * * * *': [], '@reboot': [],
+}
+
+function occurrences(cron: string, timeZone: string, count: number): readonly string[] {
+  let atMs = fromMs
+  return Array.from({ length: count }, () => {
+    const next = occurrenceAfter({ type: 'cron', cron, timeZone }, atMs)
+    atMs = next.ok ? next.value : NaN
+    return new Date(atMs).toISOString().slice(8, 16).replace('T', ' ')
+  })
+}
+
+test('each spelling has one meaning, or is rejected with candidates that are accepted', async () => {
+  await onSchedule(1, async ({ client: { admin } }) => {
+    const problemOf = async (timing: object): Promise<string | undefined> =>
+      admin.schedules
+        .upsert('jobs', 'a', { cron: '0 9 * * *', value: 'x', ...timing }, { validateOnly: true })
+        .then(
+          () => undefined,
+          (error: unknown) => `${(error as SluiceError).code} ${(error as SluiceError).message}`,
+        )
+    const tables = [
+      ['timeZone', zones, (zone: string) => occurrences('0 9 * * *', zone, 1).join().slice(3)],
+      ['cron', expressions, (cron: string) => occurrences(cron, 'UTC', 2).join(', ')],
+    ] as const
+    for (const [option, table, meaningOf] of tables)
+      for (const [spelling, expected] of Object.entries(table)) {
+        const problem = await problemOf({ [option]: spelling })
+        if (typeof expected === 'string') {
+          expect.soft([problem, meaningOf(spelling)], spelling).toEqual([undefined, expected])
+          continue
+        }
+        expect.soft(problem ?? '', spelling).toContain(`INVALID_ARGUMENT ${option} `)
+        for (const candidate of expected) {
+          expect
+            .soft(problem ?? '', spelling)
+            .toContain(option === 'cron' ? `'${candidate}'` : candidate)
+          expect.soft(await problemOf({ [option]: candidate }), candidate).toBeUndefined()
+        }
+      }
+    // Every abbreviation that this ICU resolves, and every zone that it lists.
+    const letters = Array.from({ length: 26 }, (_, at) => String.fromCharCode(65 + at))
+    const known = letters
+      .flatMap((one) => letters.map((two) => `${one}${two}T`))
+      .filter(
+        (zone) => occurrenceAfter({ type: 'cron', cron: '@daily', timeZone: zone }, fromMs).ok,
+      )
+    const accepted: string[] = []
+    for (const timeZone of known)
+      if ((await problemOf({ timeZone })) === undefined) accepted.push(timeZone)
+    expect(known.length).toBeGreaterThan(30)
+    expect(accepted).toEqual(['GMT', 'UCT'])
+  })
+})
+
+test.each([
+  ['0 9 * * *', 'BST', 'Asia/Dhaka', '2027-07-01T03:00Z'],
+  ['0 9 * * *', 'EST', 'America/Panama', '2027-07-01T14:00Z'],
+  ['0 9 * * *', 'Etc/GMT+5', '-05:00', '2027-07-01T14:00Z'],
+  ['0 9 * * *', 'europe/london', 'Europe/London', '2027-07-01T08:00Z'],
+  ['0 12 * * ? *', 'UTC', 'UTC', '2027-07-01T00:12Z'],
+  ['0 0 */2 * MON', 'UTC', 'UTC', '2027-07-03T00:00Z'],
+])('a stored schedule with %s in %s is shown in %s and keeps its meaning', async (...row) => {
+  const [cron, timeZone, shown, next] = row
+  await onSchedule(1, async ({ cluster, sleep }) => {
+    await sleep(100)
+    const image = cluster.nodes.map((node) => cluster.partsOf(node)?.metadata.current())[0]
+    const topicId = image?.topicIds.get('jobs')
+    if (image === undefined || topicId === undefined) throw new Error('no metadata')
+    const caller = { principal: 'User:ann', peer: '' }
+    const timing = { type: 'cron', cron, timeZone } as const
+    const record = { timestampMs: -1, key: undefined, value: undefined, headers: [] }
+    const target = { topic: 'jobs', topicId, partition: partitionIndex(0), name: 'a' }
+    const stored = withRepeat(
+      { kind: 'repeat', dueMs: 0, reason: '', ...target, ...caller, ...record },
+      { timing, catchUpMs: 600_000, nextAtMs: Date.parse(next), lastAtMs: undefined },
+    )
+    const validator = new EntryValidator({
+      image,
+      viewer: { nodeId: 1, settings: settingsWith({}) },
+      authorizer: undefined,
+    })
+    const now = { elapsedMs: 0, timeOfDayMs: fromMs, acceptedMs: fromMs }
+    const round = new Round(new Schedule(), validator, now, {
+      idOf: () => offset(1),
+      read: () => encodeEntry(stored),
+    })
+    const request = {
+      partition: partitionIndex(0),
+      topic: 'jobs',
+      schedule: 'a',
+      metadataOffset: 0,
+      validateOnly: false,
+    }
+    const change = (action: 'upsert' | 'pause' | 'resume', zone = timeZone) =>
+      decideScheduleChange(
+        round,
+        { ...request, action, definition: { cron, timeZone: zone, headers: [] } },
+        caller,
+      )
+    const description = { cron, timeZone: shown, nextAtMs: Date.parse(next) }
+    for (const zone of [timeZone, shown])
+      expect(change('upsert', zone)).toMatchObject({ value: { outcome: 'unchanged', description } })
+    expect(change('pause')).toMatchObject({ value: { description: { isPaused: true } } })
+    expect(change('resume')).toMatchObject({ value: { outcome: 'updated', description } })
+  })
+})
+
+test.each([0, -1])('a deduplication ID with delayMs %i is rejected', async (delayMs) => {
+  await onSchedule(1, async ({ producer }) => {
+    await expect(
+      producer.send('jobs', { value: 'x', deduplicationId: 'a', delayMs }),
+    ).rejects.toThrow('delayMs must be above 0')
+  })
+})
