@@ -52,6 +52,21 @@ const fields = [
 /** Converts a record to a value for `JSON.stringify`. */
 export function jsonOf(record: PrintableRecord): object {
   const { topic, partition, offset, timestampMs, key, value, headers } = record
+  return {
+    topic,
+    partition,
+    offset,
+    timestampMs,
+    key: jsonBytes(key),
+    value: jsonBytes(value),
+    ...jsonHeaders(headers),
+  }
+}
+
+export function jsonHeaders(headers: readonly Header[]): {
+  readonly headers: Readonly<Record<string, JsonBytes | JsonBytes[]>>
+  readonly headerOrder?: string[]
+} {
   const byName = new Map<string, JsonBytes[]>()
   for (const header of headers) {
     const values = byName.get(header.name)
@@ -66,16 +81,7 @@ export function jsonOf(record: PrintableRecord): object {
   const order = headers.map(({ name }) => name)
   const kept = Object.keys(object).flatMap((name) => (byName.get(name) ?? []).map(() => name))
   const isInOrder = kept.every((name, index) => name === order[index])
-  return {
-    topic,
-    partition,
-    offset,
-    timestampMs,
-    key: jsonBytes(key),
-    value: jsonBytes(value),
-    headers: object,
-    ...(!isInOrder && { headerOrder: order }),
-  }
+  return { headers: object, ...(!isInOrder && { headerOrder: order }) }
 }
 
 /**

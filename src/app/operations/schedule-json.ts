@@ -1,8 +1,12 @@
 /** Shows a schedule in the same way in the CLI and the JSON API. */
-import { type ScheduleView } from '../../core/web/schedule-views.ts'
-import { type Schedule } from '../../engine/client/admin/schedule-admin.ts'
+import { type ScheduleDetailView, type ScheduleView } from '../../core/web/schedule-views.ts'
+import {
+  type ChangedSchedule,
+  type Schedule,
+  type ScheduleDetails,
+} from '../../engine/client/admin/schedule-admin.ts'
 import { type Client } from '../sdk/client.ts'
-import { jsonBytes } from './json-record.ts'
+import { jsonBytes, jsonHeaders } from './json-record.ts'
 import { withReadableFields } from './readable-previews.ts'
 
 /** Like `scheduleJson`, with the keys and values that a registered schema decodes. */
@@ -20,6 +24,33 @@ export async function readableSchedules(
     ...(readableKey && { readableKey }),
     ...(readableValue && { readableValue }),
   }))
+}
+
+/** The whole definition, in the form that `PUT /topics/{topic}/schedules` takes. */
+export async function scheduleDetailJson(
+  client: Client,
+  schedule: ScheduleDetails,
+  options: { readonly logicalTypes: boolean },
+): Promise<ScheduleDetailView> {
+  const { key, value, valueBytes, headers } = schedule
+  const [decoded] = await withReadableFields(client, [{ key, value, valueBytes }], options)
+  const { readableKey, readableValue } = decoded ?? {}
+  return {
+    ...scheduleJson(schedule),
+    key: jsonBytes(key),
+    value: jsonBytes(value),
+    ...jsonHeaders(headers),
+    ...(readableKey && { readableKey }),
+    ...(readableValue && { readableValue }),
+  }
+}
+
+/** Returns a warning if a change gives the schedule a new owner. */
+export function ownerWarnings({ previousPrincipal, principal, topic }: ChangedSchedule): string[] {
+  if (previousPrincipal === undefined) return []
+  return [
+    `The owner changes from ${previousPrincipal}, which may no longer write to ${topic}, to ${principal}. An application that runs as ${previousPrincipal} can no longer change this schedule.`,
+  ]
 }
 
 export function scheduleJson(schedule: Schedule): ScheduleView {
@@ -43,8 +74,10 @@ export function scheduleJson(schedule: Schedule): ScheduleView {
 }
 
 /** Returns a sentence with this predicate, such as `is created`, and the time of the next occurrence. */
-export function scheduleSummary({ topic, name, nextAtMs }: Schedule, predicate: string): string {
+export function scheduleSummary(schedule: Schedule, predicate: string): string {
+  const { topic, name, nextAtMs, problem } = schedule
+  const blocked = problem === undefined ? '' : ` It is not delivering: ${problem}`
   const next =
     nextAtMs === undefined ? 'none until it is resumed' : new Date(nextAtMs).toISOString()
-  return `Schedule ${name} of ${topic} ${predicate}. Next occurrence: ${next}.`
+  return `Schedule ${name} of ${topic} ${predicate}. Next occurrence: ${next}.${blocked}`
 }

@@ -71,6 +71,26 @@ export function ChangeButton<E extends ChangeName, N extends string = never>(
   )
 }
 
+/** Like `ChangeButton`, for a form that must first load what it edits. */
+export function EditButton<E extends ChangeName, N extends string>(props: {
+  readonly title: string
+  readonly load: () => Promise<Omit<Change<E, N>, 'title'>>
+}): VNode | null {
+  if (node.value?.allowsChanges !== true) return null
+  const { title, load } = props
+  const edit = (): void => {
+    load().then(
+      (change) => (open.value = { ...change, title }),
+      (cause: unknown) => (done.value = escapeControls(`${title}: ${apiErrorOf(cause).message}`)),
+    )
+  }
+  return (
+    <button type="button" aria-label={`Edit: ${escapeControls(title)}`} onClick={edit}>
+      Edit
+    </button>
+  )
+}
+
 /** Renders the open dialog, if any, and a toast for the last change. */
 export function Changes(): VNode {
   useEffect(() => {
@@ -81,7 +101,7 @@ export function Changes(): VNode {
   }, [done.value])
   return (
     <>
-      {open.value !== undefined && <Dialog change={open.value} />}
+      {open.value !== undefined && <Dialog key={open.value} change={open.value} />}
       <div class="toast" role="status">
         {done.value}
       </div>

@@ -1,4 +1,4 @@
-/** The Schedules page: repeating jobs with their next occurrence, and the actions to set, pause, resume and remove them. */
+/** The Schedules page: repeating jobs with their next occurrence, and the actions to set, edit, pause, resume and remove them. */
 import type { VNode } from 'preact'
 import type { ScheduleView } from '../../core/web/schedule-views.ts'
 import {
@@ -13,6 +13,7 @@ import {
 import { ChangeButton } from '../components/change.tsx'
 import { type Column, Table } from '../components/table.tsx'
 import { count, escapeControls, time } from '../format.ts'
+import { EditSchedule, SetSchedule } from './schedule-forms.tsx'
 import { useQuery } from '../use-query.ts'
 
 const units = [
@@ -65,7 +66,7 @@ export function Schedules(): VNode {
       <Loaded result={useQuery('GET /schedules')}>
         {(all) => {
           const rows = all.filter(({ topic, name }) => matchesFilter(topic, name))
-          const blocked = rows.filter(({ problem }) => problem !== null)
+          const blocked = rows.filter(({ problem, isPaused }) => problem !== null && !isPaused)
           return (
             <>
               {blocked.slice(0, 5).map(({ topic, name, problem }) => (
@@ -111,41 +112,6 @@ function Repeats({
   return <>{`every ${count(everyMs / unitMs)} ${unit}`}</>
 }
 
-function SetSchedule(): VNode {
-  return (
-    <ChangeButton
-      isMain
-      title="Set schedule"
-      endpoint="PUT /topics/{topic}/schedules"
-      fields={{
-        topic: { label: 'Topic', isNeeded: true },
-        name: {
-          label: 'Name',
-          isNeeded: true,
-          hint: 'An existing schedule with this name is replaced',
-        },
-        cron: { label: 'Cron expression', hint: 'Such as 0 9 * * MON-FRI' },
-        timeZone: { label: 'Time zone', hint: 'Such as Europe/Berlin. Default: UTC' },
-        every: { label: 'Interval in seconds', is: 'number', hint: 'Instead of a cron expression' },
-        key: { label: 'Key' },
-        value: { label: 'Value', is: 'lines', hint: 'JSON, if the topic has a schema' },
-      }}
-      request={({ topic, name, cron, timeZone, every, key, value }) => ({
-        name: topic,
-        input: {
-          name,
-          value,
-          logicalTypes: true,
-          ...(cron !== '' && { cron }),
-          ...(timeZone !== '' && { timeZone }),
-          ...(every !== '' && { everyMs: Math.round(Number(every) * 1000) }),
-          ...(key !== '' && { key }),
-        },
-      })}
-    />
-  )
-}
-
 function Actions({
   schedule: { topic, name, isPaused },
 }: {
@@ -155,6 +121,7 @@ function Actions({
   const verb = isPaused ? 'Resume' : 'Pause'
   return (
     <>
+      <EditSchedule topic={topic} name={name} />
       <ChangeButton
         label={verb}
         title={`${verb} ${name}`}

@@ -89,10 +89,13 @@ export function hexDump(bytes: Uint8Array): string {
 }
 
 /** All headers as pairs, including repeated names. */
-export function headersOf({ headers }: RecordView): readonly (readonly [string, JsonBytes])[] {
-  return Object.entries(headers).flatMap(([name, value]) =>
-    [value].flat().map((one) => [name, one] as const),
-  )
+export function headersOf({
+  headers,
+  headerOrder,
+}: Pick<RecordView, 'headers' | 'headerOrder'>): readonly (readonly [string, JsonBytes])[] {
+  const byName = new Map(Object.entries(headers).map(([name, value]) => [name, [value].flat()]))
+  const order = headerOrder ?? [...byName].flatMap(([name, values]) => values.map(() => name))
+  return order.map((name) => [name, byName.get(name)?.shift() ?? null] as const)
 }
 
 /** A field as one string: its text, or its bytes in base64. */

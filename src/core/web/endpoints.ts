@@ -19,7 +19,13 @@ import {
   integer,
   enumOf,
 } from './json-schema.ts'
-import { newSchedule, scheduleSelector, scheduleView } from './schedule-views.ts'
+import {
+  newSchedule,
+  scheduleDetailView,
+  scheduleQuery,
+  scheduleSelector,
+  scheduleView,
+} from './schedule-views.ts'
 import * as schemaViews from './schema-views.ts'
 import * as operatorViews from './operator-views.ts'
 import * as views from './views.ts'
@@ -302,6 +308,11 @@ export const endpoints = {
     'The schedules of a topic, with their keys and values',
     emptyObject,
     list(scheduleView),
+  ),
+  'GET /topics/{topic}/schedules/definition': recordsEndpoint(
+    'One schedule with its whole key, value and headers',
+    scheduleQuery,
+    scheduleDetailView,
   ),
   'PUT /topics/{topic}/schedules': changeEndpoint(
     'Creates a schedule, or replaces its definition',

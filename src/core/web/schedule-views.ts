@@ -1,16 +1,29 @@
 /** The request and response schemas of the JSON API for schedules (repeating jobs). */
-import { described, flag, integer, type Json, nullable, object, text } from './json-schema.ts'
+import { described, flag, integer, type Json, list, nullable, object, text } from './json-schema.ts'
 import { headersView, jsonBytes, readableFields, schemaFields } from './views.ts'
 
 const name = described('The name of the schedule, unique within its topic.', text)
 
 export const scheduleSelector = object({ name })
 
+const headerOrder = described(
+  'The header names in order, if headers alone would lose it.',
+  list(text),
+)
+
+export const scheduleQuery = object(
+  { name },
+  { logicalTypes: described('Shows Avro decimals, dates and times as readable strings.', flag) },
+)
+
 export const newSchedule = object(
   { name, value: jsonBytes },
   {
     cron: described('A cron expression with five fields, or six with seconds first.', text),
-    timeZone: described('The IANA time zone of cron. Default: UTC.', text),
+    timeZone: described(
+      'The IANA time zone of cron, or an offset such as +05:30. Default: UTC.',
+      text,
+    ),
     everyMs: described('Instead of cron: an interval of at least 1000.', integer),
     catchUpMs: described(
       'How late a missed occurrence may be and still get a record. Default: 600000.',
@@ -18,6 +31,7 @@ export const newSchedule = object(
     ),
     key: jsonBytes,
     headers: headersView,
+    headerOrder,
     ...schemaFields,
     valueSchemaId: described(
       "Encodes the value, a string that contains JSON, with this schema. Default for a string: the latest schema of the topic's subject, if it has one.",
@@ -30,28 +44,33 @@ export const newSchedule = object(
   },
 )
 
-export const scheduleView = object(
-  {
-    topic: text,
-    name,
-    cron: nullable(text),
-    timeZone: nullable(text),
-    everyMs: nullable(integer),
-    catchUpMs: integer,
-    isPaused: flag,
-    nextAtMs: described('Null while the schedule is paused.', nullable(integer)),
-    lastAtMs: described('The latest occurrence that produced a record.', nullable(integer)),
-    principal: described('The owner, with whose ACLs the records are written.', text),
-    problem: described('Why the schedule is blocked.', nullable(text)),
-    valueBytes: integer,
-  },
-  {
-    key: described(
-      'Key and value are listed only for one topic, truncated to 1024 bytes.',
-      jsonBytes,
-    ),
-    value: jsonBytes,
-    ...readableFields,
-  },
-)
+const scheduleFields = {
+  topic: text,
+  name,
+  cron: nullable(text),
+  timeZone: nullable(text),
+  everyMs: nullable(integer),
+  catchUpMs: integer,
+  isPaused: flag,
+  nextAtMs: described('Null while the schedule is paused.', nullable(integer)),
+  lastAtMs: described('The latest occurrence that produced a record.', nullable(integer)),
+  principal: described('The owner, with whose ACLs the records are written.', text),
+  problem: described('Why the schedule is not delivering now.', nullable(text)),
+  valueBytes: integer,
+}
+
+export const scheduleView = object(scheduleFields, {
+  key: described(
+    'Key and value are listed only for one topic, truncated to 1024 bytes.',
+    jsonBytes,
+  ),
+  value: jsonBytes,
+  ...readableFields,
+})
 export type ScheduleView = Json<typeof scheduleView>
+
+export const scheduleDetailView = object(
+  { ...scheduleFields, key: jsonBytes, value: jsonBytes, headers: headersView },
+  { headerOrder, ...readableFields },
+)
+export type ScheduleDetailView = Json<typeof scheduleDetailView>

@@ -1,11 +1,23 @@
 /** The endpoints for schedules (repeating jobs). The leader of `__scheduled` validates every dry run. */
-import { utf8 } from '../../../base/bytes.ts'
+import { equalBytes, utf8 } from '../../../base/bytes.ts'
 import { commandLine } from '../../../base/command-line.ts'
+import { catchUpMsDefault } from '../../../core/api/schedules.ts'
 import { type EndpointRequest } from '../../../core/web/endpoints.ts'
+import {
+  type ChangedSchedule,
+  type ScheduleDetails,
+} from '../../../engine/client/admin/schedule-admin.ts'
+import { isAuthorizationError } from '../../../engine/client/cluster/permissions.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
-import { recordOfJson, type RecordToSend } from '../../operations/json-record.ts'
+import { jsonHeaders, recordOfJson, type RecordToSend } from '../../operations/json-record.ts'
 import { latestSchemaId } from '../../operations/latest-schema.ts'
-import { readableSchedules, scheduleJson, scheduleSummary } from '../../operations/schedule-json.ts'
+import {
+  ownerWarnings,
+  readableSchedules,
+  scheduleDetailJson,
+  scheduleJson,
+  scheduleSummary,
+} from '../../operations/schedule-json.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { requirePermission } from '../status/visible-status.ts'
 import { type EndpointCall, type Handlers, type PlannedChange, withoutResult } from './handlers.ts'
@@ -21,15 +33,30 @@ export const scheduleHandlers = {
   'GET /topics/{topic}/schedules': async ({ access, name: topic }) =>
     readableSchedules(access.client(), await access.client().admin.schedules.list({ topic })),
 
+  'GET /topics/{topic}/schedules/definition': async ({ access, name: topic, input }) => {
+    const { name, logicalTypes = false } = input
+    const schedule = await access.client().admin.schedules.get(topic, name)
+    return scheduleDetailJson(access.client(), schedule, { logicalTypes })
+  },
+
   'PUT /topics/{topic}/schedules': async ({ access, name: topic, input }) => {
     const { schedules } = access.client().admin
     const { name, cron, timeZone, everyMs, catchUpMs } = input
-    const { key, value, headers = [] } = await recordOf(access, topic, input)
+    const record = await recordOf(access, topic, input)
+    const { key, value, headers = [] } = record
     const definition = { cron, timeZone, everyMs, catchUpMs, key, value, headers }
     const preview = await schedules.upsert(topic, name, definition, { validateOnly: true })
+    const before = preview.outcome === 'created' ? undefined : await readable(access, preview)
+    const changed = before && changedParts(before, preview, record)
+    const warnings = [...replacementWarnings(preview, changed, input), ...ownerWarnings(preview)]
+    const list =
+      changed === undefined || changed.length === 0
+        ? ''
+        : ` (${changed.map((part) => partNames[part]).join(', ')})`
     return {
-      summary: scheduleSummary(preview, `will be ${preview.outcome}`),
-      command: setCommand(topic, input),
+      summary: scheduleSummary(preview, `will be ${preview.outcome}${list}`),
+      command: commandOf(topic, input, before && changed && { before, changed }),
+      ...(warnings.length > 0 && { warnings }),
       run: async () => {
         const done = await schedules.upsert(topic, name, definition)
         return { summary: scheduleSummary(done, `is ${done.outcome}`) }
@@ -52,6 +79,68 @@ export const scheduleHandlers = {
   },
 } satisfies Partial<Handlers>
 
+const partNames = {
+  cron: 'cron expression',
+  timeZone: 'time zone',
+  everyMs: 'interval',
+  catchUpMs: 'catch-up window',
+  key: 'key',
+  value: 'value',
+  headers: 'headers',
+} as const
+type Part = keyof typeof partNames
+
+/** Returns the stored definition, unless the caller may not read it or the leader is an older release. */
+async function readable(
+  access: ClusterAccess,
+  { topic, name }: ChangedSchedule,
+): Promise<ScheduleDetails | undefined> {
+  try {
+    return await access.client().admin.schedules.get(topic, name)
+  } catch (cause) {
+    const isOld = cause instanceof SluiceError && cause.code === 'UNSUPPORTED_VERSION'
+    if (isOld || isAuthorizationError(cause)) return undefined
+    throw cause
+  }
+}
+
+function changedParts(
+  before: ScheduleDetails,
+  after: ChangedSchedule,
+  record: RecordToSend,
+): readonly Part[] {
+  const timing = (['cron', 'timeZone', 'everyMs', 'catchUpMs'] as const).filter(
+    (part) => before[part] !== after[part],
+  )
+  const sides = (['key', 'value'] as const).filter((side) => {
+    const [old, next] = [before[side], record[side]]
+    return old === undefined || next === undefined ? old !== next : !equalBytes(old, next)
+  })
+  const [old, next] = [before.headers, record.headers as ScheduleDetails['headers']] // as `recordOfJson` returns them
+  const isSame = JSON.stringify(jsonHeaders(old)) === JSON.stringify(jsonHeaders(next))
+  return [...timing, ...sides, ...(isSame ? [] : (['headers'] as const))]
+}
+
+/** A request replaces the whole definition, so this names what is lost because the request leaves it out. */
+function replacementWarnings(
+  { outcome, cron }: ChangedSchedule,
+  changed: readonly Part[] | undefined,
+  input: NewSchedule,
+): readonly string[] {
+  if (outcome !== 'updated') return []
+  if (changed === undefined)
+    return ['This replaces the whole definition, including its key, value and headers.']
+  const lost = changed.filter((part) =>
+    part === 'value'
+      ? input.value === ''
+      : input[part] === undefined &&
+        (part === 'timeZone' ? cron !== undefined : part !== 'cron' && part !== 'everyMs'),
+  )
+  if (lost.length === 0) return []
+  const names = lost.map((part) => partNames[part]).join(', ')
+  return [`This discards the schedule's current ${names}. To keep them, edit the schedule instead.`]
+}
+
 /** Encodes a string with the schema that the request names, or else with the topic's latest. Base64 is stored as it is. */
 async function recordOf(
   access: ClusterAccess,
@@ -65,13 +154,13 @@ async function recordOf(
     const schemaId = await latestSchemaId(access.client(), topic, side)
     if (schemaId !== undefined) record[`${side}SchemaId`] = schemaId
   }
-  const { key, value, headers, logicalTypes = false } = input
+  const { key, value, headers, headerOrder, logicalTypes = false } = input
   const encoded = await encodeFields(
     access,
     { records: [record], logicalTypes },
     (_, reason) => new SluiceError('INVALID_RECORD', reason),
   )
-  return recordOfJson(utf8(JSON.stringify({ key, value, headers })), encoded.get(0))
+  return recordOfJson(utf8(JSON.stringify({ key, value, headers, headerOrder })), encoded.get(0))
 }
 
 async function planPause(
@@ -94,23 +183,42 @@ async function planPause(
   }
 }
 
-/** The command takes only text, so a placeholder stands for other bytes. */
-function setCommand(topic: string, input: NewSchedule): string {
+/**
+ * Returns `schedule edit` with the changed parts, unless the change removes a key or a header. The command takes only
+ * text, so a placeholder stands for other bytes.
+ */
+function commandOf(
+  topic: string,
+  input: NewSchedule,
+  update: { readonly before: ScheduleDetails; readonly changed: readonly Part[] } | undefined,
+): string {
   const { name, cron, timeZone, everyMs, catchUpMs, key = null, value, headers = {} } = input
+  const old = new Map(Object.entries(jsonHeaders(update?.before.headers ?? []).headers))
+  const isEdit =
+    update !== undefined &&
+    (key !== null || update.before.key === undefined) &&
+    [...old.keys()].every((header) => Object.hasOwn(headers, header))
+  const has = (part: Part): boolean => !isEdit || update.changed.includes(part)
   const shown = (field: unknown): string => (typeof field === 'string' ? field : 'TEXT')
-  return commandLine('schedule set', [topic, name], {
-    cron,
-    'time-zone': timeZone,
-    every: everyMs === undefined ? undefined : `${everyMs}ms`,
-    'catch-up': catchUpMs === undefined ? undefined : `${catchUpMs}ms`,
-    key: key === null ? undefined : shown(key),
-    value: shown(value),
-    'key-schema-id': input.keySchemaId,
-    'key-message': input.keyMessage,
-    'value-schema-id': input.valueSchemaId,
-    'value-message': input.valueMessage,
+  const sideOptions = (side: 'key' | 'value', field: unknown) => ({
+    [side]: shown(field),
+    [`${side}-schema-id`]: input[`${side}SchemaId`],
+    [`${side}-message`]: input[`${side}Message`],
     'logical-types': input.logicalTypes,
-    header: Object.entries(headers).flatMap(([header, values]) =>
+  })
+  const newHeaders = Object.entries(headers).filter(
+    ([header, values]) =>
+      !isEdit || JSON.stringify([values].flat()) !== JSON.stringify([old.get(header)].flat()),
+  )
+  const defaultMs = isEdit ? `${catchUpMsDefault}ms` : undefined
+  return commandLine(`schedule ${isEdit ? 'edit' : 'set'}`, [topic, name], {
+    cron: has('cron') && cron,
+    'time-zone': has('timeZone') && (timeZone ?? (isEdit && cron !== undefined && 'UTC')),
+    every: has('everyMs') && everyMs !== undefined && `${everyMs}ms`,
+    'catch-up': has('catchUpMs') && (catchUpMs === undefined ? defaultMs : `${catchUpMs}ms`),
+    ...(has('key') && key !== null && sideOptions('key', key)),
+    ...(has('value') && sideOptions('value', value)),
+    header: newHeaders.flatMap(([header, values]) =>
       [values].flat().map((each) => `${header}=${shown(each)}`),
     ),
   })

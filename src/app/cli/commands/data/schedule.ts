@@ -1,18 +1,22 @@
-/** `sluice schedule …`: creates, lists, pauses, resumes and removes schedules (repeating jobs). */
-import { type Command } from 'commander'
+/** `sluice schedule …`: creates, edits, lists, pauses, resumes and removes schedules (repeating jobs). */
+import { Option, type Command } from 'commander'
 import { type ScheduleView } from '../../../../core/web/schedule-views.ts'
+import { type JsonBytes } from '../../../../core/web/views.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 import { latestSchemaId } from '../../../operations/latest-schema.ts'
 import {
+  ownerWarnings,
   readableSchedules,
+  scheduleDetailJson,
   scheduleJson,
   scheduleSummary,
 } from '../../../operations/schedule-json.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { withClient, withMissingAcls } from '../../connect.ts'
+import { textCell } from '../../records/record-cells.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
 import { collect, durationMs, Shell } from '../../shell.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
@@ -24,7 +28,7 @@ interface SetOptions {
   readonly every?: string
   readonly catchUp?: string
   readonly key?: string
-  readonly value: string
+  readonly value?: string
   readonly keySchemaId?: string
   readonly keyMessage?: string
   readonly valueSchemaId?: string
@@ -39,7 +43,9 @@ const help = `
 Examples:
   sluice schedule set reports daily --cron '0 9 * * MON-FRI' --time-zone Europe/Berlin --value '{"kind":"sales"}'
   sluice schedule set checks ping --every 30s --value ping
+  sluice schedule edit reports daily --cron '0 10 * * MON-FRI'
   sluice schedule list
+  sluice schedule describe reports daily
   sluice schedule pause reports daily
   sluice schedule resume reports daily
   sluice schedule remove reports daily`
@@ -51,36 +57,19 @@ export function addCommand(program: Command): void {
       'Manage schedules (repeating jobs), which write a record to a topic at each occurrence.',
     )
     .addHelpText('after', help)
+  withDefinitionOptions(schedule.command('set <topic> <name>'), 'set')
+    .description('Create a schedule, or replace its whole definition')
+    .action(defineAction('set'))
+  withDefinitionOptions(schedule.command('edit <topic> <name>'), 'edit')
+    .description('Change the given parts of a schedule, and keep the others')
+    .action(defineAction('edit'))
   schedule
-    .command('set <topic> <name>')
-    .description('Create a schedule, or replace its definition')
-    .option(
-      '--cron <expression>',
-      'minute, hour, day, month and weekday, optionally with seconds first',
-    )
-    .option('--time-zone <zone>', 'IANA time zone of --cron (default: UTC)')
-    .option('--every <duration>', 'an interval instead of --cron, such as 30s, 10m or 7d')
-    .option(
-      '--catch-up <duration>',
-      'how late a missed occurrence may be and still get a record (default: 10m)',
-    )
-    .option('--key <text>', 'the key of each record; JSON if it has a schema')
-    .requiredOption('--value <text>', 'the value of each record; JSON if it has a schema')
-    .option('--key-schema-id <id>', 'like --value-schema-id, for the key')
-    .option('--key-message <name>', 'like --value-message, for the key')
-    .option(
-      '--value-schema-id <id>',
-      'encode the value with this schema (default: the latest of TOPIC-value)',
-    )
-    .option('--value-message <name>', 'the Protobuf message of the value (default: the first)')
-    .option('--logical-types', 'read Avro decimals as numbers, and dates and times in ISO 8601')
-    .option('--no-schemas', 'store the key and value as text, even if the topic has schemas')
-    .option('--header <key=value>', 'add a header to each record (repeatable)', collect)
-    .option('--dry-run', 'validate the schedule and show its next occurrence, without storing it')
-    .action(set)
+    .command('describe <topic> <name>')
+    .description('Show the whole definition and the state of a schedule')
+    .action(describe)
   schedule
     .command('list [topic]')
-    .description('List all schedules, or those of one topic')
+    .description('List all schedules, or those of one topic with their keys and values')
     .action(list)
   schedule
     .command('pause <topic> <name>')
@@ -93,41 +82,119 @@ export function addCommand(program: Command): void {
   schedule.command('remove <topic> <name>').description('Remove a schedule').action(remove)
 }
 
-async function set(
-  topic: string,
-  name: string,
-  options: SetOptions,
-  command: Command,
-): Promise<void> {
-  const shell = Shell.of(command)
-  const { cron, timeZone, every, catchUp, header = [], dryRun = false } = options
-  if ((cron === undefined) === (every === undefined))
-    throw new CommandError(
-      'USAGE',
-      "Specify either --cron, such as --cron '0 9 * * *', or --every.",
+function withDefinitionOptions(command: Command, verb: 'set' | 'edit'): Command {
+  const byDefault = (value: string): string => (verb === 'set' ? ` (default: ${value})` : '')
+  const value = new Option('--value <text>', 'the value of each record; JSON if it has a schema')
+  const header =
+    verb === 'set' ? 'add a header to each record' : 'set a header, and keep the others'
+  return command
+    .option(
+      '--cron <expression>',
+      'minute, hour, day, month and weekday, optionally with seconds first',
     )
-  if (cron === undefined && timeZone !== undefined)
-    throw new CommandError('USAGE', '--time-zone applies only to --cron.')
-  const input = {
-    cron,
-    timeZone,
-    everyMs: every === undefined ? undefined : durationMs(every, '--every'),
-    catchUpMs: catchUp === undefined ? undefined : catchUpMsOf(catchUp),
-    headers: header.map((text) => parseKeyValue(text)),
+    .option('--time-zone <zone>', `IANA time zone of --cron${byDefault('UTC')}`)
+    .option('--every <duration>', 'an interval instead of --cron, such as 30s, 10m or 7d')
+    .option(
+      '--catch-up <duration>',
+      `how late a missed occurrence may be and still get a record${byDefault('10m')}`,
+    )
+    .option('--key <text>', 'the key of each record; JSON if it has a schema')
+    .addOption(value.makeOptionMandatory(verb === 'set'))
+    .option('--key-schema-id <id>', 'like --value-schema-id, for the key')
+    .option('--key-message <name>', 'like --value-message, for the key')
+    .option(
+      '--value-schema-id <id>',
+      'encode the value with this schema (default: the latest of TOPIC-value)',
+    )
+    .option('--value-message <name>', 'the Protobuf message of the value (default: the first)')
+    .option('--logical-types', 'read Avro decimals as numbers, and dates and times in ISO 8601')
+    .option('--no-schemas', 'store the key and value as text, even if the topic has schemas')
+    .option('--header <key=value>', `${header} (repeatable)`, collect)
+    .option('--dry-run', 'validate the schedule and show its next occurrence, without storing it')
+}
+
+function defineAction(
+  verb: 'set' | 'edit',
+): (topic: string, name: string, options: SetOptions, command: Command) => Promise<void> {
+  return async (topic, name, options, command) => {
+    const shell = Shell.of(command)
+    const { cron, timeZone, every, catchUp, header = [], dryRun = false } = options
+    const timingCount = [cron, every].filter((each) => each !== undefined).length
+    if (timingCount > 1 || (timingCount === 0 && verb === 'set'))
+      throw new CommandError(
+        'USAGE',
+        "Specify either --cron, such as --cron '0 9 * * *', or --every.",
+      )
+    if (every !== undefined && timeZone !== undefined)
+      throw new CommandError('USAGE', '--time-zone applies only to --cron.')
+    const everyMs = every === undefined ? undefined : durationMs(every, '--every')
+    const catchUpMs = catchUp === undefined ? undefined : catchUpMsOf(catchUp)
+    const headers = header.map((text) => parseKeyValue(text))
+    const result = await withClient(shell, async (client) => {
+      const { schedules } = client.admin
+      const used = verb === 'edit' ? { topics: [topic], sinks: [topic] } : { sinks: [topic] }
+      return withMissingAcls(client, used, async () => {
+        const old = verb === 'edit' ? await schedules.get(topic, name) : undefined
+        const kept = (old?.headers ?? []).filter(
+          (one) => !headers.some(([key]) => key === one.name),
+        )
+        const definition = {
+          cron: everyMs === undefined ? (cron ?? old?.cron) : undefined,
+          timeZone: everyMs === undefined ? (timeZone ?? old?.timeZone) : undefined,
+          everyMs: cron === undefined ? (everyMs ?? old?.everyMs) : undefined,
+          catchUpMs: catchUpMs ?? old?.catchUpMs,
+          key: (await encodeField(client, topic, 'key', options)) ?? old?.key,
+          value: (await encodeField(client, topic, 'value', options)) ?? old?.value,
+          headers: [...kept.map((one) => [one.name, one.value] as const), ...headers],
+        }
+        return schedules.upsert(topic, name, definition, { validateOnly: dryRun })
+      })
+    })
+    const { outcome, previousPrincipal } = result
+    shell.printResult(
+      { ...scheduleJson(result), outcome, previousPrincipal },
+      scheduleSummary(result, `${dryRun ? 'would be' : 'is'} ${outcome}`),
+    )
+    for (const warning of ownerWarnings(result)) shell.note(warning)
   }
-  const result = await withClient(shell, async (client) =>
-    withMissingAcls(client, { topics: [topic] }, async () => {
-      const key = await encodeField(client, topic, 'key', options)
-      const value = await encodeField(client, topic, 'value', options)
-      const definition = { ...input, key, value }
-      return client.admin.schedules.upsert(topic, name, definition, { validateOnly: dryRun })
-    }),
+}
+
+async function describe(topic: string, name: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const schedule = await withClientWarnIfStale(shell, async (client) =>
+    withMissingAcls(client, { topics: [topic] }, async () =>
+      scheduleDetailJson(client, await client.admin.schedules.get(topic, name), {
+        logicalTypes: false,
+      }),
+    ),
   )
-  const { outcome } = result
-  shell.printResult(
-    { ...scheduleJson(result), outcome },
-    scheduleSummary(result, `${dryRun ? 'would be' : 'is'} ${outcome}`),
+  const [, , repeats = '', state = '', next = '', last = ''] = rowOf(schedule)
+  const headers = Object.entries(schedule.headers).flatMap(([header, values]) =>
+    [values].flat().map((value) => ['Header', `${header}=${bytesText(value)}`]),
   )
+  await shell.printTable(schedule, {
+    head: ['FIELD', 'VALUE'],
+    rows: [
+      ['Repeats', repeats],
+      ['Catch-up', `${schedule.catchUpMs / 1000} s`],
+      ['State', schedule.problem === null ? state : `${state}: ${schedule.problem}`],
+      ['Next', next],
+      ['Last', last],
+      ['Owner', schedule.principal],
+      ['Key', fieldText(schedule, 'key')],
+      ['Value', fieldText(schedule, 'value')],
+      ...headers,
+    ],
+  })
+}
+
+function fieldText(schedule: ScheduleView, side: 'key' | 'value'): string {
+  const readable = side === 'key' ? schedule.readableKey : schedule.readableValue
+  return readable?.json ?? bytesText(schedule[side] ?? null)
+}
+
+function bytesText(bytes: JsonBytes): string {
+  return bytes === null ? '-' : typeof bytes === 'string' ? bytes : `base64:${bytes.base64}`
 }
 
 /** Encodes the key or value with its schema. Without a schema, it stays text. */
@@ -184,12 +251,27 @@ async function list(topic: string | undefined, _options: object, command: Comman
     if (found.length === 0) await requireTopic(client, topic)
     return readableSchedules(client, found)
   })
+  const sides = topic === undefined ? [] : (['key', 'value'] as const)
   await shell.printTable(schedules, {
-    head: ['TOPIC', 'NAME', 'REPEATS', 'STATE', 'NEXT', 'LAST'],
-    rows: schedules.map(rowOf),
+    head: [
+      'TOPIC',
+      'NAME',
+      'REPEATS',
+      'STATE',
+      'NEXT',
+      'LAST',
+      ...sides.map((side) => side.toUpperCase()),
+    ],
+    rows: schedules.map((each) => [
+      ...rowOf(each),
+      ...sides.map((side) => textCell(fieldText(each, side))),
+    ]),
   })
-  for (const { topic: target, name, problem } of schedules)
-    if (problem !== null) shell.note(`Schedule ${name} of ${target} is blocked: ${problem}`)
+  for (const { topic: target, name, problem, isPaused } of schedules)
+    if (problem !== null)
+      shell.note(
+        `Schedule ${name} of ${target} ${isPaused ? 'is paused, and would be' : 'is'} blocked: ${problem}`,
+      )
 }
 
 function rowOf(schedule: ScheduleView): readonly string[] {
