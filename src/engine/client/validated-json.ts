@@ -54,11 +54,12 @@ export function validatedJsonText(schema: StandardSchema<unknown>, value: unknow
       : 'the value'
     throw rejection(code, `the validator rejected ${what}`, issues)
   }
-  const lost = lostInstance(value, output, () => validate(schema, value, code).value)
+  let direct: Validation | undefined
+  const lost = lostInstance(value, output, () => (direct ??= validate(schema, value, code)).value)
   if (lost !== undefined)
     throw unstable(
       lost,
-      'JSON does not keep its type. Convert it to a string or number, or let the validator restore it',
+      'JSON keeps neither types nor getters. Convert it to plain data, or let the validator restore it',
     )
   const text = checkedJsonText(inOrderOf(json, output))
   if (text === given) return text
@@ -124,12 +125,23 @@ function lostInstance(sent: unknown, read: unknown, directOutput: () => unknown)
     if (isInstance(read) && hasOwnJson && JSON.stringify(sent) !== JSON.stringify(read)) return []
   }
   if (hasOwnJson || !isObject(read)) return undefined
+  const getter = isInstance(sent) ? fieldOutsideJson(sent, directOutput()) : undefined
+  if (getter !== undefined && firstDifference(sent[getter], read[getter]) !== undefined)
+    return [getter]
   for (const key of keysOf(sent)) {
     if (!isObject(sent[key]) || !Object.hasOwn(read, key)) continue
     const path = lostInstance(sent[key], read[key], () => fieldOf(directOutput(), key))
     if (path !== undefined) return [key, ...path]
   }
   return undefined
+}
+
+/** Finds a field that the validator reads from an instance but that JSON omits, such as a getter of its class. */
+function fieldOutsideJson(instance: Fields, output: unknown): string | undefined {
+  const written = Object.keys(instance)
+  return Object.keys(output ?? {}).find(
+    (name) => instance[name] !== undefined && !written.includes(name),
+  )
 }
 
 /**

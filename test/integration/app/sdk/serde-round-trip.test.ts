@@ -21,6 +21,10 @@ class Point {
   constructor(x: number) {
     this.x = x
   }
+
+  get double(): number {
+    return 2 * this.x
+  }
 }
 
 class Account {
@@ -105,6 +109,7 @@ const fields: readonly Field[] = [
   rejected('Buffer as anything', z.any(), Buffer.from('a')),
   rejected('class', z.instanceof(Point), new Point(1)),
   rejected('class as anything', z.unknown(), new Point(1)),
+  rejected('getter', z.object({ double: z.number().default(0) }), new Point(1)),
   rejected('Set', z.set(z.number()), new Set([1])),
   rejected('Map', z.map(z.string(), z.number()), new Map([['a', 1]])),
   rejected(
