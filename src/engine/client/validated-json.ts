@@ -54,8 +54,9 @@ export function validatedJsonText(schema: StandardSchema<unknown>, value: unknow
       : 'the value'
     throw rejection(code, `the validator rejected ${what}`, issues)
   }
-  let direct: Validation | undefined
-  const lost = lostInstance(value, output, () => (direct ??= validate(schema, value, code)).value)
+  let asGiven: Validation | undefined
+  const direct = (): unknown => (asGiven ??= validate(schema, value, code)).value
+  const lost = lostInstance({ sent: value, json, read: output, direct })
   if (lost !== undefined)
     throw unstable(
       lost,
@@ -112,35 +113,52 @@ function formatPath(path: Path): string {
   return steps.join('').replace(/^\./, '')
 }
 
+/** One position in a value: as the application passed it, as JSON, and as readers get it. */
+interface Forms {
+  readonly sent: unknown
+  readonly json: unknown
+  readonly read: unknown
+  /** The validator's output for `sent` itself. Undefined if it accepts only the JSON. */
+  readonly direct: () => unknown
+}
+
 /**
  * Finds an instance, such as a `Date`, that readers would get as something else. An instance of the application's own
- * class may become a plain object, if the validator does that to the instance too: `directOutput` tells.
+ * class counts as data, except where a validator that copies objects passes it through unchecked, as `z.unknown()` does.
  */
-function lostInstance(sent: unknown, read: unknown, directOutput: () => unknown): Path | undefined {
+function lostInstance({ sent, json, read, direct }: Forms, isInCopy = false): Path | undefined {
   if (!isObject(sent) || read === undefined) return undefined
   const hasOwnJson = typeof sent['toJSON'] === 'function'
   if (isInstance(sent)) {
     if (!isObject(read) || builtinNameOf(sent) !== builtinNameOf(read)) return []
-    if (!isInstance(read) && isInstance(directOutput())) return []
+    if (isInCopy && read === json) return []
     if (isInstance(read) && hasOwnJson && JSON.stringify(sent) !== JSON.stringify(read)) return []
   }
   if (hasOwnJson || !isObject(read)) return undefined
-  const getter = isInstance(sent) ? fieldOutsideJson(sent, directOutput()) : undefined
-  if (getter !== undefined && firstDifference(sent[getter], read[getter]) !== undefined)
-    return [getter]
+  const getter = isInstance(sent) ? lostGetter(sent, read, direct()) : undefined
+  if (getter !== undefined) return [getter]
   for (const key of keysOf(sent)) {
     if (!isObject(sent[key]) || !Object.hasOwn(read, key)) continue
-    const path = lostInstance(sent[key], read[key], () => fieldOf(directOutput(), key))
+    const inner = {
+      sent: sent[key],
+      json: fieldOf(json, key),
+      read: read[key],
+      direct: () => fieldOf(direct(), key),
+    }
+    const path = lostInstance(inner, read !== json)
     if (path !== undefined) return [key, ...path]
   }
   return undefined
 }
 
-/** Finds a field that the validator reads from an instance but that JSON omits, such as a getter of its class. */
-function fieldOutsideJson(instance: Fields, output: unknown): string | undefined {
-  const written = Object.keys(instance)
-  return Object.keys(output ?? {}).find(
-    (name) => instance[name] !== undefined && !written.includes(name),
+/** Finds a field that the validator takes from an instance but that JSON omits, such as a getter of its class. */
+function lostGetter(sent: Fields, read: Fields, direct: unknown): string | undefined {
+  const written = new Set(Object.keys(sent))
+  return [...Object.keys(read), ...Object.keys(direct ?? {})].find(
+    (name) =>
+      !written.has(name) &&
+      sent[name] !== undefined &&
+      firstDifference(read[name], sent[name]) !== undefined,
   )
 }
 
