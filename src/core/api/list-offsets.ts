@@ -46,7 +46,10 @@ export const listedOffset = shape({
   offset: optional(offset),
   /** Timestamp of the record at that offset. Present only for lookups by timestamp. */
   timestampMs: optional(integer),
+  /** The partition's current leader epoch. */
   leaderEpoch: epoch,
+  /** The leader epoch of the record at `offset`, or the current one for the latest offset (KIP-320). */
+  offsetEpoch: kafkaOnly(epoch),
   highWatermark: offset,
 })
 export type ListedOffset = Value<typeof listedOffset>

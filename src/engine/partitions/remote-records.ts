@@ -42,6 +42,8 @@ export interface RemoteRecords {
    * latest.
    */
   readonly times: (deadlineAtMs: number) => TimedLog
+  /** The epoch of a record that precedes all local records, or undefined while it is unknown. */
+  readonly epochAt: (offset: Offset) => Epoch | undefined
   /** The end of an epoch that precedes all local records, or undefined while it is unknown. */
   readonly endOfEpoch: (epoch: Epoch) => EpochEnd | undefined
   /** Advances the first offset. Returns a reason if success is not confirmed by the deadline. */

@@ -157,6 +157,10 @@ export class TieredPartition implements RemoteRecords {
     })
   }
 
+  epochAt(at: Offset): Epoch | undefined {
+    return new EpochHistory(this.#manifests.current()?.epochs).epochAt(at)
+  }
+
   endOfEpoch(epoch: Epoch): EpochEnd | undefined {
     const manifest = this.#manifests.current()
     if (manifest === undefined) return undefined

@@ -49,7 +49,7 @@ export const listOffsets = kafkaApi(listOffsetsApi, {
               ...(error === undefined && {
                 timestamp: result?.timestampMs ?? -1,
                 offset: result?.offset ?? -1,
-                leaderEpoch: result?.leaderEpoch ?? -1,
+                leaderEpoch: result?.offsetEpoch ?? -1,
               }),
             }))
             .map(({ topic, results }) => ({ name: topic.name, partitions: results })),

@@ -1,6 +1,5 @@
 /** OffsetForLeaderEpoch, which consumers use to detect log truncation after a leader change (KIP-320). */
 import { epoch } from '../../../base/id.ts'
-import { type ItemError } from '../../api/error-code.ts'
 import { type OffsetForLeaderEpochRequest } from '../../api/offset-for-leader-epoch.ts'
 import { offsetForLeaderEpochApi } from '../schemas/log.ts'
 import { mapPartitions } from './partition-mapping.ts'
@@ -8,17 +7,23 @@ import { errorNumber, kafkaApi, noTopicId } from './plan.ts'
 
 type EpochQuery = OffsetForLeaderEpochRequest['partitions'][number]
 
+/** Stands for a missing epoch. No leader has reached it, so the response has no end offset, as in Kafka. */
+const unknownEpoch = epoch(0x7fffffff)
+
 export const offsetForLeaderEpoch = kafkaApi(offsetForLeaderEpochApi, {
   needs: ['offset-for-leader-epoch'],
   plan: ({ topics: named }, { topics }) => {
     const mapping = mapPartitions(
       topics,
       named.map((topic) => ({ ...topic, name: topic.topic, topicId: noTopicId })),
-      (topicId, partition, { leaderEpoch, currentLeaderEpoch }): EpochQuery | ItemError => {
-        if (leaderEpoch < 0)
-          return { code: 'INVALID_REQUEST', message: 'the request has no leader epoch' }
+      (topicId, partition, { leaderEpoch, currentLeaderEpoch }): EpochQuery => {
         const known = currentLeaderEpoch >= 0 && { leaderEpoch: epoch(currentLeaderEpoch) }
-        return { topicId, partition, epoch: epoch(leaderEpoch), ...known }
+        return {
+          topicId,
+          partition,
+          epoch: leaderEpoch < 0 ? unknownEpoch : epoch(leaderEpoch),
+          ...known,
+        }
       },
       ({ partition }) => partition,
     )

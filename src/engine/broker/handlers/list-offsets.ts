@@ -2,7 +2,7 @@
  * Handles ListOffsets. Until a new leader's high watermark reaches the start of its epoch, it may be lower than an
  * offset that was reported earlier, so the leader returns a retriable error instead (KIP-207).
  */
-import { epoch, offset } from '../../../base/id.ts'
+import { epoch, type Epoch, offset, type Offset } from '../../../base/id.ts'
 import { type ErrorCode, type ItemError, type Outcome } from '../../../core/api/error-code.ts'
 import {
   type ListedOffset,
@@ -54,9 +54,21 @@ async function listOne(
       ...common,
       error: { code, message: `cannot list the offsets of ${hosted.topicName}-${partition}` },
     }
-  if (entry.isLocal === true) return { ...common, offset: hosted.log.startOffset() }
-  const found = await find(deps, hosted, { question: entry.question, ...options })
-  return 'code' in found ? { ...common, error: found } : { ...common, ...found }
+  const found =
+    entry.isLocal === true
+      ? { offset: hosted.log.startOffset() }
+      : await find(deps, hosted, { question: entry.question, ...options })
+  if ('code' in found) return { ...common, error: found }
+  const offsetEpoch = entry.question.type === 'latest' ? leaderEpoch : epochAt(hosted, found.offset)
+  return { ...common, ...found, ...(offsetEpoch !== undefined && { offsetEpoch }) }
+}
+
+/** The epoch of the record at an offset. The next record, at the log end offset, gets the current epoch. */
+function epochAt(hosted: HostedPartition, at: Offset | undefined): Epoch | undefined {
+  if (at === undefined) return undefined
+  const { log, state } = hosted
+  if (at >= log.endOffset()) return state.registration()?.leaderEpoch
+  return log.epochs().epochAt(at) ?? hosted.remote()?.epochAt(at)
 }
 
 function validate(

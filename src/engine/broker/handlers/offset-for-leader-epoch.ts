@@ -32,6 +32,8 @@ function lookUp(deps: BrokerDeps, query: EpochQuery): LeaderEpochEnd {
   const leaderEpoch = hosted.state.registration()?.leaderEpoch
   if (leaderEpoch === undefined || epoch > leaderEpoch) return id
   const { log } = hosted
+  // The history has no entry for the current epoch until its first record.
+  if (epoch === leaderEpoch) return { ...id, end: { epoch, endOffset: log.endOffset() } }
   const epochs = log.epochs()
   // If retention has deleted all records of the epoch, it ends where the log's first epoch begins.
   const fallback = { epoch, endOffset: epochs.entries()[0]?.startOffset ?? log.endOffset() }

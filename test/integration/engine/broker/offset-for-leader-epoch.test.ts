@@ -1,8 +1,11 @@
-/** Tests OffsetForLeaderEpoch. */
+/** Tests OffsetForLeaderEpoch, and the epochs that ListOffsets returns. */
 import { expect, test } from 'vitest'
 import { epoch, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { type LeaderEpochEnd } from '../../../../src/core/api/offset-for-leader-epoch.ts'
-import { withBrokers, type BrokerFixture } from './broker-fixture.ts'
+import { listOffsets } from '../../../../src/core/wire/apis/list-offsets.ts'
+import { offsetForLeaderEpoch } from '../../../../src/core/wire/apis/offset-for-leader-epoch.ts'
+import { type KafkaApi } from '../../../../src/core/wire/apis/plan.ts'
+import { batchOf, withBrokers, type BrokerFixture } from './broker-fixture.ts'
 
 async function endsOf(
   fixture: BrokerFixture,
@@ -37,5 +40,60 @@ test('an epoch ends at the first record of a later epoch, and the last one at th
     expect(await endsOf(fixture, { on: 3, topicId, epochs: [first] })).toEqual([
       'NOT_LEADER_OR_FOLLOWER',
     ])
+  })
+})
+
+test('an offset and the epoch beside it describe the same record', async () => {
+  await withBrokers(3, async (fixture) => {
+    const topicId = await fixture.topic('t', [1, 2, 3])
+    await fixture.produce(1, topicId, { bytes: batchOf(['a', 'b'], 500) })
+    fixture.cluster.stop(fixture.node(1), 'kill')
+    await fixture.until(() => fixture.replica(2, 't')?.state.leader() !== undefined)
+    await fixture.sleep(500)
+    const current = (await fixture.describe('t')).leaderEpoch
+    const viaKafka = async (api: KafkaApi, partitions: readonly object[]): Promise<unknown> => {
+      const all = partitions.map((one) => ({
+        partition: 0,
+        partitionIndex: 0,
+        currentLeaderEpoch: -1,
+        ...one,
+      }))
+      const request = { topics: [{ name: 't', topic: 't', partitions: all }] }
+      const step = api.plan(request as never, { topics: { idOf: () => topicId } } as never)
+      if (!('operation' in step)) throw new Error('no operation')
+      const next: (outcome: never) => unknown = step.next
+      return next((await fixture.request(2, step.operation, step.request)) as never)
+    }
+    const responseOf = (...partitions: object[]): object => ({
+      response: { topics: [{ partitions }] },
+    })
+    const at = (...timestamps: number[]): object[] => timestamps.map((timestamp) => ({ timestamp }))
+    const [latest, earliest, maxTimestamp, earliestLocal] = [-1, -2, -3, -4]
+    const old = { offset: 0, leaderEpoch: 0 }
+
+    expect(
+      await viaKafka(listOffsets, at(earliest, earliestLocal, maxTimestamp, 100, latest, 600)),
+    ).toMatchObject(
+      responseOf(
+        old,
+        old,
+        old,
+        old,
+        { offset: 2, leaderEpoch: current },
+        { offset: -1, leaderEpoch: -1 },
+      ),
+    )
+    expect(
+      await viaKafka(offsetForLeaderEpoch, [{ leaderEpoch: current }, { leaderEpoch: -1 }]),
+    ).toMatchObject(
+      responseOf(
+        { leaderEpoch: current, endOffset: 2 },
+        { errorCode: 0, leaderEpoch: -1, endOffset: -1 },
+      ),
+    )
+    await fixture.produce(2, topicId, { bytes: batchOf(['c'], 700) })
+    expect(await viaKafka(listOffsets, at(600))).toMatchObject(
+      responseOf({ offset: 2, leaderEpoch: current }),
+    )
   })
 })

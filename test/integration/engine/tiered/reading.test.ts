@@ -160,7 +160,7 @@ test('a new leader reads from a store that rejects writes', async () => {
   })
 })
 
-test('the end offset of an epoch is known when only the store has its records', async () => {
+test('an epoch’s offsets are known when only the store has its records', async () => {
   await withBrokers(
     3,
     async (fixture) => {
@@ -175,6 +175,12 @@ test('the end offset of an epoch is known when only the store has its records', 
       const partitions = [{ topicId, partition: partitionIndex(0), epoch: epoch(0) }]
       expect(await fixture.request(2, 'offset-for-leader-epoch', { partitions })).toMatchObject({
         value: { partitions: [{ end: { epoch: 0, endOffset: 1 } }] },
+      })
+      const earliest = [
+        { topicId, partition: partitionIndex(0), question: { type: 'earliest' } },
+      ] as const
+      expect(await fixture.request(2, 'list-offsets', { partitions: earliest })).toMatchObject({
+        value: { partitions: [{ offset: 0, offsetEpoch: 0 }] },
       })
     },
     storeSettings,
