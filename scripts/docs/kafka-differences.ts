@@ -148,6 +148,13 @@ export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - A member with a pattern subscription gets the matching topics in its first assignment, not one heartbeat later.
 - An administrative request with a timeout of 0 or less is executed with a timeout of 30 s. Kafka returns \`REQUEST_TIMED_OUT\` for a change.
 - A starting broker accepts connections, and closes each at its first request after ApiVersions and authentication.
+- OffsetCommit and OffsetFetch reject an empty group ID with \`INVALID_GROUP_ID\`.
+- An incremental Fetch response omits a partition without records or an error, even if the request added it or its log start offset has moved.
+- A static member that leads a classic group and returns with JoinGroup below version 9 is told that it leads. Member IDs start with the client ID, also for static members.
+- An EndTxn v5 request that is repeated with the opposite result gets \`PRODUCER_FENCED\` instead of \`INVALID_TXN_STATE\`.
+- FindCoordinator does not look up share coordinators, which only Kafka’s brokers need.
+- ApiVersions accepts any client software name and version.
+- CreateAcls rejects a \`Group:\` principal, a host name instead of an address, and user and delegation token resources.
 - An automatically created topic is in the first Metadata response.
 - Metadata responses name the responding broker as the controller, since every broker forwards administrative requests.
 - DescribeConfigs returns Sluice’s own descriptions of settings.`

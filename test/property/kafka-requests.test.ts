@@ -85,6 +85,7 @@ function respondTo(
     topics: {
       idOf: (name) => (name === 'orders' ? known : undefined),
       nameOf: (id) => (id === known ? 'orders' : undefined),
+      partitionCountOf: (name) => (name === 'orders' ? 3 : 0),
     },
     sessions: new FetchSessions(),
     shareSessions: new ShareSessions(),
@@ -181,7 +182,13 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
       fc.property(anyRequest, fc.constantFrom(...errorCodes), ([version, request], code) => {
         const step = respondTo(api, version, received(api, version, request), code)
         const unknown = unknownNumbers(api, version)
-        return !numbersIn(step).some((number) => unknown.includes(number))
+        const numbers = numbersIn(step)
+        // Kafka, too, skips the other partitions of a transaction if one of them does not exist.
+        const isSkipped = (number: number): boolean =>
+          api.schema.name === 'AddPartitionsToTxn' &&
+          number === errorNumbers.OPERATION_NOT_ATTEMPTED &&
+          numbers.includes(errorNumbers.UNKNOWN_TOPIC_OR_PARTITION)
+        return !numbers.some((number) => unknown.includes(number) && !isSkipped(number))
       }),
       { numRuns: 2000 },
     )

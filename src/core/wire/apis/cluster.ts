@@ -20,8 +20,13 @@ export const metadata = kafkaApi(metadataApi, {
   plan(request, { version, topics, nodeId }) {
     const { topics: named } = request
     const wantsAll = named === null || (version === 0 && named.length === 0)
-    const ids = (named ?? []).flatMap(({ name, topicId }) => (name === null ? [topicId] : []))
-    const names = (named ?? []).flatMap(({ name, topicId }) => name ?? topics.nameOf(topicId) ?? [])
+    // Some clients leave the name empty instead of null when they give an ID.
+    const requested = (named ?? []).map(({ name, topicId }) => ({
+      name: name === '' && topicId !== noTopicId ? null : name,
+      topicId,
+    }))
+    const ids = requested.flatMap(({ name, topicId }) => (name === null ? [topicId] : []))
+    const names = requested.flatMap(({ name, topicId }) => name ?? topics.nameOf(topicId) ?? [])
     return {
       operation: 'metadata',
       request: {

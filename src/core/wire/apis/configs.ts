@@ -16,7 +16,7 @@ import {
   listConfigResourcesApi,
 } from '../schemas/configs.ts'
 import { hidden } from '../../config/value.ts'
-import { mapItems } from './item-mapping.ts'
+import { mapDistinctItems, mapItems } from './item-mapping.ts'
 import { isList, isShown, toKafka, typeOf } from './config-names.ts'
 import { errorFields, errorNumber, kafkaApi, type Step } from './plan.ts'
 
@@ -135,6 +135,13 @@ export function entryFields(type: ConfigResource['type'], entry: ConfigEntry): D
   }
 }
 
+interface RequestedConfig {
+  readonly name: string
+  readonly value: string | null
+  /** Absent in the legacy API. */
+  readonly configOperation?: number
+}
+
 interface AlteredResource extends NamedResource {
   /** Computes the changes from the current effective configs. */
   readonly changes: (
@@ -143,6 +150,8 @@ interface AlteredResource extends NamedResource {
   ) => readonly ConfigChange[]
   /** Kafka names of the configs that the request appends to or subtracts from. */
   readonly listKeys?: readonly string[]
+  /** The configs as the request lists them. */
+  readonly configs: readonly RequestedConfig[]
 }
 
 interface AlterResponse {
@@ -156,9 +165,13 @@ function alter(
   resources: readonly AlteredResource[],
   options: { readonly validateOnly: boolean; readonly needsCurrent: boolean },
 ): Step<AlterResponse> {
-  const mapping = mapItems(resources, (altered): AlteredEntry | ItemError => {
+  const nameOf = ({ resourceType, resourceName }: NamedResource): string =>
+    `resource ${JSON.stringify(resourceName)} of type ${resourceType}`
+  const mapping = mapDistinctItems(resources, nameOf, (altered): AlteredEntry | ItemError => {
     const resource = resourceOf(altered)
     if ('code' in resource) return resource
+    const ambiguous = rejectAmbiguous(altered.configs)
+    if (ambiguous !== undefined) return ambiguous
     const nonListKey = altered.listKeys?.find((name) => !isList(resource.type, name))
     if (nonListKey === undefined) return { resource, changes: altered.changes }
     return {
@@ -198,6 +211,19 @@ function alter(
   }
 }
 
+/** Rejects a key that is listed twice, and a null value that is not a deletion. */
+function rejectAmbiguous(configs: readonly RequestedConfig[]): ItemError | undefined {
+  const seen = new Set<string>()
+  for (const { name, value, configOperation } of configs) {
+    if (seen.has(name))
+      return { code: 'INVALID_REQUEST', message: `${name} appears twice: list it once` }
+    if (value === null && configOperation !== deleteOperation)
+      return { code: 'INVALID_REQUEST', message: `${name} is null: give it a value, or delete it` }
+    seen.add(name)
+  }
+  return undefined
+}
+
 /** The legacy, non-incremental API: configs that the request omits revert to their defaults. */
 export const alterConfigs = kafkaApi(alterConfigsApi, {
   needs: ['alter-configs', 'describe-configs'],
@@ -205,6 +231,7 @@ export const alterConfigs = kafkaApi(alterConfigsApi, {
     alter(
       resources.map(({ configs, ...resource }) => ({
         ...resource,
+        configs,
         changes: (current, type) => {
           const named = configs.map((config) => fromKafka(type, config))
           const overrides = current.filter(({ source }) => source === type)
@@ -231,6 +258,7 @@ export const incrementalAlterConfigs = kafkaApi(incrementalAlterConfigsApi, {
     alter(
       resources.map(({ configs, ...resource }) => ({
         ...resource,
+        configs,
         listKeys: configs
           .filter(({ configOperation }) => configOperation >= appendOperation)
           .map(({ name }) => name),

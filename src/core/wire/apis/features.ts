@@ -4,9 +4,10 @@
  * without effect.
  */
 import { type Rejection, reject } from '../../api/error-code.ts'
+import { supportedFeatures } from '../../metadata/features.ts'
 import { type Read, type Written } from '../schema.ts'
 import { updateFeaturesApi } from '../schemas/cluster.ts'
-import { fixedLevelOf, fromKafkaLevel } from './feature-levels.ts'
+import { fixedFeatures, fixedLevelOf, fromKafkaLevel } from './feature-levels.ts'
 import { adminTimeout, errorFields, kafkaApi } from './plan.ts'
 
 type KafkaFeaturesResponse = Written<typeof updateFeaturesApi.response>
@@ -25,7 +26,7 @@ export const updateFeatures = kafkaApi(updateFeaturesApi, {
         results: featureUpdates.map(({ feature }) => ({ feature, ...errorFields(undefined) })),
       },
     })
-    const rejection = rejectFixedChanges(featureUpdates)
+    const rejection = rejectUnknown(featureUpdates) ?? rejectFixedChanges(featureUpdates)
     if (rejection !== undefined) return respond(rejection)
     const changeable = featureUpdates.filter(({ feature }) => fixedLevelOf(feature) === undefined)
     return {
@@ -43,6 +44,14 @@ export const updateFeatures = kafkaApi(updateFeaturesApi, {
     }
   },
 })
+
+function rejectUnknown(updates: readonly FeatureUpdate[]): Rejection | undefined {
+  const known = [...supportedFeatures, ...fixedFeatures].map(({ name }) => name)
+  const unknown = updates.find(({ feature }) => !known.includes(feature))
+  if (unknown === undefined) return undefined
+  const message = `Unknown feature ${JSON.stringify(unknown.feature.slice(0, 100))}. Known features: ${known.join(', ')}.`
+  return reject('INVALID_UPDATE_VERSION', message)
+}
 
 /** Rejects updates that would change the level of a fixed feature. */
 function rejectFixedChanges(updates: readonly FeatureUpdate[]): Rejection | undefined {

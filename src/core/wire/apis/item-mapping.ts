@@ -46,6 +46,32 @@ export function mapItems<T, E extends object>(
   }
 }
 
+/**
+ * Like `mapItems`, for a request that may name each item only once. As in Kafka, a repeated item is not executed, and
+ * has a single error in the response.
+ */
+export function mapDistinctItems<T, E extends object>(
+  items: readonly T[],
+  nameOf: (item: T) => string,
+  entryOf: (item: T) => E,
+): ItemMapping<T, Exclude<E | ItemError, ItemError>> {
+  const byName = new Map<string, T>()
+  const repeated = new Set<string>()
+  for (const item of items) {
+    const name = nameOf(item)
+    if (byName.has(name)) repeated.add(name)
+    else byName.set(name, item)
+  }
+  return mapItems([...byName.values()], (item): E | ItemError => {
+    const name = nameOf(item)
+    if (!repeated.has(name)) return entryOf(item)
+    return {
+      code: 'INVALID_REQUEST',
+      message: `${name} appears twice in the request: list it once`,
+    }
+  })
+}
+
 function isEntry<E extends object>(entry: E): entry is Exclude<E, ItemError> {
   return !('code' in entry)
 }

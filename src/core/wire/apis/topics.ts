@@ -17,7 +17,7 @@ import {
   deleteTopicsApi,
   electLeadersApi,
 } from '../schemas/topics.ts'
-import { mapItems } from './item-mapping.ts'
+import { mapDistinctItems } from './item-mapping.ts'
 import { unknownTopic } from './partition-mapping.ts'
 import { createdConfigs } from './created-configs.ts'
 import { groupByTopic } from './group-by-topic.ts'
@@ -44,8 +44,8 @@ const quotaErrorsFrom = { createTopics: 6, deleteTopics: 5, createPartitions: 3 
 export const createTopics = kafkaApi(createTopicsApi, {
   needs: ['create-topics', 'describe-configs'],
   plan: ({ topics, validateOnly, timeoutMs }, { version, nodeId: self }) => {
-    const mapping = mapItems(topics, newTopicOf)
-    const byName = new Map(mapping.entries.toReversed().map((entry) => [entry.name, entry]))
+    const mapping = mapDistinctItems(topics, ({ name }) => `topic ${name}`, newTopicOf)
+    const byName = new Map(mapping.entries.map((entry) => [entry.name, entry]))
     const respond = (
       outcome: Outcome<CreateTopicsResponse>,
       brokerConfigs?: Outcome<DescribeConfigsResponse>,
@@ -93,6 +93,12 @@ export const createTopics = kafkaApi(createTopicsApi, {
 
 function newTopicOf(topic: RequestedTopic): NewTopic | ItemError {
   const { name, numPartitions, replicationFactor, assignments } = topic
+  const unset = topic.configs.find(({ value }) => value === null)
+  if (unset !== undefined)
+    return {
+      code: 'INVALID_CONFIG',
+      message: `${name}: ${unset.name} is null: give it a value or omit it`,
+    }
   const configs = Object.fromEntries(
     topic.configs
       .map((config) => fromKafka('topic', config))
@@ -105,6 +111,10 @@ function newTopicOf(topic: RequestedTopic): NewTopic | ItemError {
       ...(numPartitions !== -1 && { partitionCount: numPartitions }),
       ...(replicationFactor !== -1 && { replicationFactor }),
     }
+  }
+  if (numPartitions !== -1 || replicationFactor !== -1) {
+    const message = `${name}: with an assignment, the partition count and the replication factor must be -1`
+    return { code: 'INVALID_REQUEST', message }
   }
   const inOrder = assignments.toSorted((left, right) => left.partitionIndex - right.partitionIndex)
   if (inOrder.some(({ partitionIndex }, index) => partitionIndex !== index)) {
@@ -127,10 +137,14 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
   needs: ['delete-topics'],
   plan: ({ topics, topicNames, timeoutMs }, { topics: names, version }) => {
     const byName = topicNames.map((name) => ({ name, topicId: noTopicId }))
-    const mapping = mapItems([...topics, ...byName], (topic) => {
-      const name = topic.name ?? names.nameOf(topic.topicId)
-      return name === undefined ? unknownTopic(names, topic) : { name }
-    })
+    const mapping = mapDistinctItems(
+      [...topics, ...byName],
+      ({ name, topicId }) => `topic ${name ?? `ID ${topicId}`}`,
+      (topic) => {
+        const name = topic.name ?? names.nameOf(topic.topicId)
+        return name === undefined ? unknownTopic(names, topic) : { name }
+      },
+    )
     return {
       operation: 'delete-topics',
       request: {
@@ -158,11 +172,17 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
 export const createPartitions = kafkaApi(createPartitionsApi, {
   needs: ['create-partitions'],
   plan: ({ topics, validateOnly, timeoutMs }, { version }) => {
-    const mapping = mapItems(topics, ({ name, count, assignments }) => {
-      if (assignments === null) return { name, partitionCount: count }
-      const replicas = replicasOf(assignments)
-      return 'code' in replicas ? replicas : { name, partitionCount: count, assignments: replicas }
-    })
+    const mapping = mapDistinctItems(
+      topics,
+      ({ name }) => `topic ${name}`,
+      ({ name, count, assignments }) => {
+        if (assignments === null) return { name, partitionCount: count }
+        const replicas = replicasOf(assignments)
+        return 'code' in replicas
+          ? replicas
+          : { name, partitionCount: count, assignments: replicas }
+      },
+    )
     return {
       operation: 'create-partitions',
       request: {

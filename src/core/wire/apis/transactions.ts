@@ -33,8 +33,31 @@ export const addPartitionsToTxn = kafkaApi(addPartitionsToTxnApi, {
       v3AndBelowProducerEpoch: producerEpoch,
       v3AndBelowTopics: requested,
     },
-    { version },
+    { version, topics: names },
   ) => {
+    const respond = (errorCodeOf: (topic: string, partition: number) => number) => ({
+      response: {
+        errorCode: 0,
+        resultsByTransaction: [],
+        resultsByTopicV3AndBelow: requested.map(({ name, partitions }) => ({
+          name,
+          resultsByPartition: partitions.map((partitionIndex) => ({
+            partitionIndex,
+            partitionErrorCode: errorCodeOf(name, partitionIndex),
+          })),
+        })),
+      },
+    })
+    // A topic that the caller may not describe is left to the authorizer, which does not reveal whether it exists.
+    const isUnknown = (name: string, partition: number): boolean =>
+      (partition < 0 || partition >= names.partitionCountOf(name)) &&
+      names.rejectionTo?.('describe', { type: 'topic', name }) === undefined
+    if (requested.some(({ name, partitions }) => partitions.some((one) => isUnknown(name, one))))
+      return respond((name, partition) =>
+        errorNumber(
+          isUnknown(name, partition) ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'OPERATION_NOT_ATTEMPTED',
+        ),
+      )
     const topics = requested.map(({ name, partitions }): TopicWithPartitions => ({
       topic: name,
       partitions: partitions.flatMap((index) => toPartitionIndex(index) ?? []),
@@ -42,22 +65,7 @@ export const addPartitionsToTxn = kafkaApi(addPartitionsToTxnApi, {
     return {
       operation: 'add-partitions-to-transaction',
       request: { transactionalId, producerId, producerEpoch, topics },
-      next: (outcome) => {
-        const partitionErrorCode = producerErrorOf(outcome, version >= fencedFrom)
-        return {
-          response: {
-            errorCode: 0,
-            resultsByTransaction: [],
-            resultsByTopicV3AndBelow: requested.map(({ name, partitions }) => ({
-              name,
-              resultsByPartition: partitions.map((partitionIndex) => ({
-                partitionIndex,
-                partitionErrorCode,
-              })),
-            })),
-          },
-        }
-      },
+      next: (outcome) => respond(() => producerErrorOf(outcome, version >= fencedFrom)),
     }
   },
 })

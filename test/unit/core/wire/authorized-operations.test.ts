@@ -30,7 +30,11 @@ test('authorized operations are returned only if the client requests them', () =
         ? undefined
         : ({ code: 'TOPIC_AUTHORIZATION_FAILED', message: '' } as const),
   }
-  const value = { brokers: [], clusterId: 'c', topics: [{ name: 't', partitions: [] }] }
+  const value = {
+    brokers: [{ id: 1, endpoints: [], isFenced: false }],
+    clusterId: 'c',
+    topics: [{ name: 't', partitions: [] }],
+  }
   const responseFor = (isRequested: boolean): unknown => {
     const metadataRequest = {
       topics: [{ name: 't' }],

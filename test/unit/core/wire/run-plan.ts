@@ -33,7 +33,7 @@ export function runPlan(
     responseBytesMax: 0,
     served: [],
     digests: systemPasswords,
-    topics: { idOf: () => undefined, nameOf: () => undefined },
+    topics: { idOf: () => undefined, nameOf: () => undefined, partitionCountOf: () => 1 },
     ...overrides,
   })
   if ('operations' in step) {

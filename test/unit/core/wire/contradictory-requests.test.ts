@@ -1,0 +1,115 @@
+/** As in Kafka, an item that contradicts itself or its request is rejected, and none of it reaches the controller. */
+import { expect, test } from 'vitest'
+import { topicId } from '../../../../src/base/id.ts'
+import { type ErrorCode, reject } from '../../../../src/core/api/error-code.ts'
+import { metadata } from '../../../../src/core/wire/apis/cluster.ts'
+import { alterConfigs, incrementalAlterConfigs } from '../../../../src/core/wire/apis/configs.ts'
+import { updateFeatures } from '../../../../src/core/wire/apis/features.ts'
+import { type KafkaApi, noTopicId } from '../../../../src/core/wire/apis/plan.ts'
+import {
+  createPartitions,
+  createTopics,
+  deleteTopics,
+} from '../../../../src/core/wire/apis/topics.ts'
+import { addPartitionsToTxn } from '../../../../src/core/wire/apis/transactions.ts'
+import { errorNumbers } from '../../../../src/core/wire/error-numbers.ts'
+import { runPlan } from './run-plan.ts'
+
+const id = topicId('B'.repeat(22))
+const topics = { idOf: () => id, nameOf: () => 'bad', partitionCountOf: () => 1 }
+/** Marks the items that reached the operation. */
+const executed = 'POLICY_VIOLATION'
+
+const topic = {
+  name: 'bad',
+  numPartitions: -1,
+  replicationFactor: -1,
+  assignments: [],
+  configs: [],
+}
+const assignments = [{ partitionIndex: 0, brokerIds: [1] }]
+const grown = { name: 'bad', count: 2, assignments: null }
+const byId = { name: null, topicId: id }
+const config = { name: 'retention.ms', value: '1', configOperation: 0 }
+const unset = { ...config, value: null }
+const resource = { resourceType: 2, resourceName: 'bad', configs: [config] }
+
+const creating = (...bad: object[]): object => ({ topics: [...bad, { ...topic, name: 'good' }] })
+const altering = (...bad: object[]): object => ({
+  resources: [...bad, { ...resource, resourceName: 'good' }],
+})
+
+const rows: readonly (readonly [string, KafkaApi, object, ErrorCode?])[] = [
+  ['a topic twice', createTopics, creating(topic, topic)],
+  [
+    'an assignment and a partition count',
+    createTopics,
+    creating({ ...topic, assignments, numPartitions: 1 }),
+  ],
+  [
+    'an assignment and a replication factor',
+    createTopics,
+    creating({ ...topic, assignments, replicationFactor: 1 }),
+  ],
+  ['a null value', createTopics, creating({ ...topic, configs: [unset] }), 'INVALID_CONFIG'],
+  ['a name twice', deleteTopics, { topics: [], topicNames: ['bad', 'good', 'bad'] }],
+  ['an ID twice', deleteTopics, { topics: [byId, byId], topicNames: ['good'] }],
+  [
+    'a topic twice',
+    createPartitions,
+    { topics: [grown, { ...grown, count: 3 }, { ...grown, name: 'good' }] },
+  ],
+  ...[alterConfigs, incrementalAlterConfigs].flatMap((api) => [
+    ['a resource twice', api, altering(resource, resource)] as const,
+    ['a key twice', api, altering({ ...resource, configs: [config, config] })] as const,
+    ['a null value', api, altering({ ...resource, configs: [unset] })] as const,
+  ]),
+]
+
+function errorsIn(step: unknown): readonly number[] {
+  return Array.from(JSON.stringify(step).matchAll(/errorCode":(\d+)/gi), ([, code]) => Number(code))
+}
+
+test.each(rows.map(([what, api, ...rest]) => [api.schema.name, what, api, ...rest] as const))(
+  '%s with %s rejects that item and executes the others',
+  (...[, , api, request, code = 'INVALID_REQUEST']) => {
+    const [sent, step] = runPlan(api, request, reject(executed, ''), { topics })
+    expect(JSON.stringify(sent)).not.toContain('bad')
+    expect(errorsIn(step)).toEqual([errorNumbers[code], errorNumbers[executed]])
+  },
+)
+
+test('AddPartitionsToTxn adds nothing if a partition does not exist, and does not reveal a hidden topic', () => {
+  const request = { v3AndBelowTopics: [{ name: 'orders', partitions: [0, 1] }] }
+  const outcome = reject('TOPIC_AUTHORIZATION_FAILED', '')
+  const steps = runPlan(addPartitionsToTxn, request, outcome, { topics })
+  expect(steps).toHaveLength(1)
+  expect(errorsIn(steps)).toEqual([
+    0,
+    errorNumbers.OPERATION_NOT_ATTEMPTED,
+    errorNumbers.UNKNOWN_TOPIC_OR_PARTITION,
+  ])
+  const hidden = { topics: { ...topics, rejectionTo: () => outcome } }
+  const denied = errorNumbers.TOPIC_AUTHORIZATION_FAILED
+  expect(errorsIn(runPlan(addPartitionsToTxn, request, outcome, hidden))).toEqual([
+    0,
+    denied,
+    denied,
+  ])
+})
+
+test('Metadata finds a topic by ID if its name is empty instead of null', () => {
+  const named = [
+    { name: '', topicId: id },
+    { name: '', topicId: noTopicId },
+  ]
+  const [sent] = runPlan(metadata, { topics: named }, reject(executed, ''), { topics })
+  expect(sent).toMatchObject({ topics: ['bad', ''] })
+})
+
+test('UpdateFeatures rejects an unknown feature with INVALID_UPDATE_VERSION', () => {
+  const request = { featureUpdates: [{ feature: 'no.version', maxVersionLevel: 1 }] }
+  expect(runPlan(updateFeatures, request, reject(executed, ''))).toMatchObject([
+    { response: { errorCode: errorNumbers.INVALID_UPDATE_VERSION } },
+  ])
+})
