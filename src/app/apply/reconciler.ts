@@ -3,7 +3,7 @@ import { present } from '../../base/assert.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type AnyBrokerApi } from '../../core/api/operations.ts'
-import { deadLetterKey } from '../../core/ownership/names.ts'
+import { deadLetterEnableKey, deadLetterKey } from '../../core/ownership/names.ts'
 import { clusterName } from '../../core/security/acl.ts'
 import { credentialOf, scramMechanisms } from '../../core/security/scram.ts'
 import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
@@ -76,7 +76,7 @@ export class Reconciler {
   async validate(changes: readonly Change[], state: State, spec: Spec): Promise<void> {
     const enabled = new Set(
       spec.configs
-        .filter(({ values }) => values['errors.deadletterqueue.group.enable'] === 'true')
+        .filter(({ values }) => values[deadLetterEnableKey] === 'true')
         .map(({ resource }) => resource.name),
     )
     for (const change of changes) {

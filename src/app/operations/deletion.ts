@@ -10,6 +10,9 @@ import { isCancelledOrClosed, SluiceError } from '../../engine/client/errors.ts'
 
 type Client = Pick<ClusterClient, 'admin' | 'connection'>
 
+/** Each topic takes several requests to every broker. */
+const explainedTopicsMax = 20
+
 /** Has no `dependents` if the topic cannot be described. The deletion itself then reports why. */
 export async function explainTopicDeletion(
   { admin }: Client,
@@ -22,6 +25,23 @@ export async function explainTopicDeletion(
     if (!(cause instanceof SluiceError) || isCancelledOrClosed(cause)) throw cause
     return { effects: [`Cannot check what belongs to ${name}: ${cause.message}`] }
   }
+}
+
+/** Like `explainTopicDeletion` for topics that are deleted together. Each sentence starts with its topic. */
+export async function explainPruning(client: Client, names: readonly string[]): Promise<readonly string[]> {
+  const explained = await Promise.all(
+    names.slice(0, explainedTopicsMax).map(async (name) => {
+      const { dependents, effects } = await explainTopicDeletion(client, name)
+      if (dependents === undefined) return effects
+      const { owner: _, ...state } = dependents
+      const topics = state.topics.filter((one) => !names.includes(one.name))
+      // The jobs of a retry topic that is deleted too are counted as its scheduled records.
+      const retryCount = topics.length === state.topics.length ? state.retryCount : 0
+      return deletionEffects(name, { ...state, topics, retryCount }).map((one) => `${name}: ${one}`)
+    }),
+  )
+  const more = `Only the first ${explainedTopicsMax} deleted topics were checked for related state.`
+  return [...explained.flat(), ...(names.length > explainedTopicsMax ? [more] : [])]
 }
 
 export async function explainGroupDeletion(

@@ -26,3 +26,8 @@ const internalTopics: ReadonlySet<string> = new Set([
 export function isInternalTopic(name: string): boolean {
   return internalTopics.has(name)
 }
+
+/** Whether the name is kept for the internal topics of any release, which patterns and auto-creation skip. */
+export function hasInternalPrefix(name: string): boolean {
+  return name.startsWith('__')
+}

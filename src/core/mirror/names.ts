@@ -2,6 +2,7 @@
 import { reject, type Rejection } from '../api/error-code.ts'
 import { type MirrorSettings } from '../api/mirrors.ts'
 import { parseTopicPattern } from '../../base/topic-pattern.ts'
+import { hasInternalPrefix } from '../api/internal-topics.ts'
 
 export type Matches = (name: string) => boolean
 
@@ -48,7 +49,7 @@ export function parseSelection(
   if (!groups.ok) return groups
   return {
     ok: true,
-    topics: (name) => !name.startsWith('__') && topics.matches(name) && !except.matches(name),
+    topics: (name) => !hasInternalPrefix(name) && topics.matches(name) && !except.matches(name),
     except: except.matches,
     groups: groups.matches,
   }

@@ -3,6 +3,7 @@
  * mirror APIs. Without mirrors, it only waits for new images.
  */
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
+import { hasInternalPrefix } from '../../core/api/internal-topics.ts'
 import {
   type MirrorPartitionReport,
   type DescribeMirrorsResponse,
@@ -211,7 +212,7 @@ export class MirrorManager {
         `${settings.from} is this cluster itself: specify the address of the source cluster.`,
       )
     const names = [...sourceMetadata.topics.keys()]
-      .filter((name) => !name.startsWith('__'))
+      .filter((name) => !hasInternalPrefix(name))
       .toSorted()
     if (!names.some(selection.topics)) {
       const seen = names.length === 0 ? 'It lists no topics.' : `It has ${summarizeNames(names)}.`

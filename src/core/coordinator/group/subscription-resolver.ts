@@ -9,6 +9,7 @@ import { reject, type Rejection } from '../../api/error-code.ts'
 import { type MetadataImage, type TopicImage } from '../../metadata/image/image.ts'
 import { type MemberMetadata } from './records.ts'
 import { parseTopicPattern } from '../../../base/topic-pattern.ts'
+import { hasInternalPrefix } from '../../api/internal-topics.ts'
 
 type TopicsImage = Pick<MetadataImage, 'topics' | 'topicIds'> &
   Partial<Pick<MetadataImage, 'mirrors'>>
@@ -164,7 +165,7 @@ export class SubscriptionResolver {
     const parsed = parseTopicPattern(pattern)
     const ids: TopicId[] = []
     for (const [name, id] of this.#image.topicIds.entries()) {
-      if (parsed.ok && !name.startsWith('__') && parsed.matches(name)) ids.push(id)
+      if (parsed.ok && !hasInternalPrefix(name) && parsed.matches(name)) ids.push(id)
     }
     this.#matches.set(pattern, ids)
     return ids

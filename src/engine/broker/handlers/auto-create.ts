@@ -6,7 +6,7 @@
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { adminEntryCountMax } from '../../../core/api/entry-limits.ts'
 import { type NewTopic } from '../../../core/api/cluster-admin.ts'
-import { scheduledTopic } from '../../../core/api/internal-topics.ts'
+import { hasInternalPrefix, scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { type MetadataRequest } from '../../../core/api/metadata.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
@@ -18,7 +18,6 @@ import { type HandlerDeps } from './handler-deps.ts'
 
 /** How long to wait for created topics to appear in this broker's image. */
 const propagationMsMax = 2000
-const internalPrefix = '__'
 
 /** Returns the topics that a metadata request should create, and logs those that the setting excludes. */
 export function topicsToCreate(
@@ -32,7 +31,7 @@ export function topicsToCreate(
   const isEnabled = (): boolean => dynamicSetting(image, deps.viewer, 'auto.create.topics.enable')
   const needsScheduledTopic = missing.includes(scheduledTopic) && supportsExtensions(image)
   const internal = needsScheduledTopic ? [newScheduledTopic(deps)] : []
-  const names = [...new Set(missing)].filter((name) => !name.startsWith(internalPrefix))
+  const names = [...new Set(missing)].filter((name) => !hasInternalPrefix(name))
   if (names.length === 0) return internal
   if (!isEnabled()) {
     deps.missingTopics.add(names, context)

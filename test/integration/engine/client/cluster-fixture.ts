@@ -43,6 +43,8 @@ interface FixtureOptions {
   readonly wallSkewMsMax?: number
   /** Inspects the nodes after each event, from their startup on. */
   readonly watch?: ClusterMonitor
+  /** Clusters with the same seed give their topics the same IDs. Default: one for each node count. */
+  readonly seed?: string
 }
 
 const host = openSimHost()
@@ -58,9 +60,10 @@ export async function onCluster(
     directories = ['/data'],
     wallSkewMsMax = 120_000,
     watch,
+    seed = `client/${nodeCount}`,
   }: FixtureOptions = {},
 ): Promise<void> {
-  const scheduler = new SimScheduler({ seed: `client/${nodeCount}`, host })
+  const scheduler = new SimScheduler({ seed, host })
   const violations: Violation[] = []
   const cluster = new SimCluster(
     scheduler,
@@ -126,7 +129,7 @@ function fixtureOf(cluster: SimCluster): ClusterFixture {
 
 function shapeOf(
   nodeCount: number,
-  { isSplit, settings, racks, directories, wallSkewMsMax }: Required<Omit<FixtureOptions, 'watch'>>,
+  { isSplit, settings, racks, directories, wallSkewMsMax }: Required<Omit<FixtureOptions, 'watch' | 'seed'>>,
 ): ConstructorParameters<typeof SimCluster>[1] {
   return {
     nodes: Array.from({ length: nodeCount + (isSplit ? 3 : 0) }, (_, index) => ({

@@ -10,6 +10,7 @@ import { Reconciler } from '../../../../src/app/apply/reconciler.ts'
 import { parseSpec } from '../../../../src/app/apply/spec.ts'
 import {
   explainGroupDeletion,
+  explainPruning,
   explainTopicDeletion,
 } from '../../../../src/app/operations/deletion.ts'
 import { unwrap } from '../../../../src/app/web/visible-topics.ts'
@@ -28,8 +29,9 @@ import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
 import { findAppTopics } from '../../../../src/engine/streams/plan/app-topics.ts'
 import { frozenStore, openPoint } from '../../../../src/sim/backup/point-checker.ts'
 import { enableBackups, nextPoint } from '../backup/point-fixture.ts'
+import { onCluster } from '../client/cluster-fixture.ts'
 import { withKafkaSource } from '../mirror/mirror-fixture.ts'
-import { type TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
+import { storeSettings, TieredFixture } from '../tiered/tiered-fixture.ts'
 import {
   applicationSettings,
   countOrders,
@@ -114,9 +116,9 @@ test('every file that creates a topic is one whose topics the application has', 
 })
 
 describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) => {
-  const settings = { ...applicationSettings, 'compression.type': compression }
-  const onNewCluster = async (check: (fixture: TieredFixture) => Promise<void>) =>
-    withTieredCluster(1, check, settings)
+  const settings = { ...storeSettings, ...applicationSettings, 'compression.type': compression }
+  const onNewCluster = async (check: (fixture: TieredFixture) => Promise<void>, seed = 'target') =>
+    onCluster(1, async (fixture) => check(new TieredFixture(fixture)), { settings, seed })
   let state: State
   let image: MetadataImage
   let streamsTopics: string[]
@@ -141,7 +143,7 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       await enableBackups(fixture, 'jobs|orders')
       await nextPoint(fixture)
       partial = new Map(fixture.store.objects)
-    })
+    }, 'source')
   })
 
   test('every topic that a feature created has an owner, and every role occurs', () => {
@@ -398,6 +400,9 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
         const isOwned = !(name in userTopics) || name === 'jobs.dead'
         if (name !== 'broker-dlq') expect([name, owner !== undefined]).toEqual([name, isOwned])
       }
+      expect(await explainPruning(client, ['jobs', 'jobs.resize.retry', 'mail-later'])).toContainEqual(
+        expect.stringMatching(/^jobs: .* not deleted: broker-dlq [^]* jobs\.dead\.settled \([^(]*$/),
+      )
       const keptBy = async (group: string) => (await explainGroupDeletion(client, group)).keptTopics
       expect(await keptBy('resize')).toEqual(['jobs.resize.retry'])
       expect(await keptBy('mail')).toEqual(['mail-later'])

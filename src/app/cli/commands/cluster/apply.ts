@@ -8,6 +8,7 @@ import { Scope } from '../../../apply/scope.ts'
 import { readSourceFiles } from '../../../apply/source-files.ts'
 import { parseSpec, type Spec, type UserSpec } from '../../../apply/spec.ts'
 import { lineError } from '../../../apply/yaml-tree.ts'
+import { explainPruning } from '../../../operations/deletion.ts'
 import { CommandError, describeFailure, exitStatus } from '../../../operations/failure.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
@@ -72,6 +73,8 @@ async function run(options: Options, command: Command): Promise<void> {
       { dryRun, changes: lines, plan, lockouts },
       lines.length === 0 ? 'No changes.' : [...lines, ...lockouts].join('\n'),
     )
+    const deleted = changes.flatMap((one) => (one.type === 'delete-topic' ? one.name : []))
+    for (const effect of await explainPruning(client, deleted)) shell.note(effect)
     if (check && changes.length > 0) process.exitCode = exitStatus.drift
     if (dryRun || changes.length === 0) return
     if (lockouts.length > 0 && options.allowLockout !== true)
