@@ -109,11 +109,16 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
     }
   })
 
-  test('the upgrade check rejects what only the parser of a node can detect', async () => {
-    const config = { 'ssl.principal.mapping.rules': 'RULE:(/$1/' }
+  test.each([
+    ['RULE:(/$1/', /The nodes would not start. Setting \S+mapping.rules in .* must be/],
+    // The check continues, and finds no service account.
+    ['RULE:(.*)/$1/', /Cannot check the upgrade: ENOENT.*ca\.crt/],
+  ])('the upgrade check runs the parser of a node on the rule %s', async (rule, message) => {
+    const config = { 'listener.name.external.ssl.principal.mapping.rules': rule }
+    const secret = { enabled: true, secretName: 'secret' }
     const args = ['template', 'sluice', chart, '--show-only=templates/upgrade-check.yaml']
     const { data = {} } =
-      parseAllDocuments(await helm(args, { config }))
+      parseAllDocuments(await helm(args, { config, tls: secret, sasl: secret }))
         .map((document) => document.toJS() as Resource)
         .find(({ kind }) => kind === 'ConfigMap') ?? {}
     const dir = mkdtempSync(join(tmpdir(), 'sluice-chart-'))
@@ -121,9 +126,12 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
       rmSync(dir, { recursive: true })
     })
     for (const [name, text] of Object.entries(data)) writeFileSync(join(dir, name), text)
-    await expect(outputOf(process.execPath, [join(dir, 'check-upgrade.mjs')])).rejects.toThrow(
-      /The nodes would not start. Setting ssl.principal.mapping.rules in .* must be/,
-    )
+    const variables = [
+      ...['NAMESPACE=shop', `SERVICE_ACCOUNT_DIR=${dir}`, 'SLUICE_USER=a', 'SLUICE_PASSWORD=b'],
+      ...['CA', 'CERT', 'KEY'].map((name) => `SLUICE_TLS_${name}=${dir}/tls.pem`),
+    ]
+    const command = [...variables, process.execPath, join(dir, 'check-upgrade.mjs')]
+    await expect(outputOf('env', command)).rejects.toThrow(message)
   })
 
   test('configuration keeps every character and digit', async () => {
