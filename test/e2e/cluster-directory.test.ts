@@ -46,6 +46,17 @@ test('concurrent commands that start nodes keep track of every node', async () =
   expect(existsSync(dir)).toBe(false)
 }, 100_000)
 
+test('settings for a new cluster cause a warning if the cluster exists', async () => {
+  const { status, stderr } = await clusterCommand(original, 'up', '--set', 'num.partitions=2')
+  expect(status).toBe(0)
+  expect(JSON.parse(stderr)).toMatchObject({
+    warning: {
+      code: 'INPUT_IGNORED',
+      message: expect.stringContaining('ignored: --set') as unknown,
+    },
+  })
+})
+
 test('a copied directory has separate records and processes', async () => {
   cpSync(original, copy, { recursive: true })
   expect(JSON.parse((await clusterCommand(copy, 'status')).stdout)).toMatchObject({

@@ -66,17 +66,6 @@ export function reportIgnoredInput(program: Command): void {
   })
 }
 
-/** Warns that options for a new local cluster were given for one that exists. */
-export function warnIfClusterExists(command: Command, names: readonly string[]): void {
-  const flags = command.options
-    .filter((option) => names.includes(option.name()))
-    .filter((option) => command.getOptionValueSource(option.attributeName()) === 'cli')
-    .map((option) => `--${option.name()}`)
-  if (flags.length === 0) return
-  const message = `Warning: the cluster already exists, so these options for a new one are ignored: ${flags.join(', ')}.`
-  warn(command, { code: 'INPUT_IGNORED', message })
-}
-
 /** Values are never shown, because they can be secrets. */
 function repeatedOptions(given: readonly Option[]): readonly string[] {
   const single = given.filter(({ parseArg, argChoices }) => !parseArg || argChoices !== undefined)

@@ -61,7 +61,7 @@ const ofStrings: Readonly<Record<string, Samples>> = {
 }
 
 /** Throws for a new string setting, until it gets samples or is declared to be free text. */
-export function samplesOf(key: string, setting: Setting): Samples {
+function samplesOf(key: string, setting: Setting): Samples {
   if (setting.type === 'boolean') return { valid: ['true', 'FALSE'], invalid: ['yes', ''] }
   if (setting.type === 'choice')
     return { valid: setting.words.map((word) => word.toUpperCase()), invalid: ['other'] }
