@@ -206,7 +206,7 @@ test('the backup route reports the restore points of sluice backup status, filte
     printed.map((point) => ({ ...point, ageMs: expect.any(Number) as unknown })),
   )
   const whole = restorePoints.find(({ clusterId }) => clusterId !== otherClusterId)
-  expect(whole).toMatchObject({ topicCount: 2, credentials: 'omitted' })
+  expect(whole).toMatchObject({ topicCount: 3, credentials: 'omitted' })
   expect(whole?.omittedTopics).toContain('mirrored')
   const visible = (await viewer.call('GET /backups')).restorePoints
   expect(visible).toMatchObject([{ clusterId: whole?.clusterId, topicCount: 1, omittedTopics: [] }])
@@ -273,7 +273,7 @@ describe.runIf(hasBrowser)('in the browser', () => {
       'brokers/*/settings': /sasl\.jaas\.config.*\[hidden\]/,
       mirrors: /mirroredcaught up/,
       storage:
-        /Restore point\d+ \w+ ago.*Users cannot be restored.*:\d\d UTC\+05:30.*2 of \d.*omitted.*Tiered topics.*orders/,
+        /Restore point\d+ \w+ ago.*Users cannot be restored.*:\d\d UTC\+05:30.*3 of \d.*omitted.*Tiered topics.*orders/,
       why: /UTC\+05:30/,
     }
     const visits = await walkPages(page, { first, expected, checksLooks: true })
