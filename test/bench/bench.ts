@@ -45,6 +45,7 @@ import { restore } from './suites/restore.ts'
 import { tiered } from './suites/tiered.ts'
 import { transactions } from './suites/with-kafka/transactions.ts'
 import { schemas } from './suites/schemas.ts'
+import { work } from './suites/work.ts'
 
 const { values, positionals } = parseOrExit(() =>
   parseArgs({
@@ -58,6 +59,7 @@ const { values, positionals } = parseOrExit(() =>
       partitions: { type: 'string' },
       groups: { type: 'string' },
       stored: { type: 'string' },
+      functions: { type: 'boolean', default: false },
       quick: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
       markdown: { type: 'boolean', default: false },
@@ -126,6 +128,7 @@ const suites: Readonly<Record<string, Suite>> = {
   later,
   idle: idle(positiveNumber(values.stored, values.quick ? 1 : 100)),
   failover,
+  work: work(values.case, values.functions),
   endurance: endurance(positiveNumber(values.minutes, 10)),
   ...kafkaSuites,
 }
@@ -140,6 +143,7 @@ const help = `npm run bench -- [suite…] [options]
   with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing, and large without --against
   kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
   queues             also takes --against ${lastRelease.name} and --pairs (default 4)
+  work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK
   --case NAME        with --against: run only this case (repeatable): ${cases.map(({ name }) => name).join(', ')}
@@ -215,8 +219,8 @@ async function runComparison(): Promise<readonly Row[]> {
 }
 
 async function runSuites(): Promise<readonly Row[]> {
-  if (values.case.length > 0 && !positionals.includes('kafka-tools'))
-    usage('--case needs --against or the suite kafka-tools')
+  if (values.case.length > 0 && !positionals.some((name) => ['kafka-tools', 'work'].includes(name)))
+    usage('--case needs --against, or the suite kafka-tools or work')
   const selected =
     positionals.length === 0
       ? Object.keys(suites).filter((name) => name !== 'endurance' && !(name in kafkaSuites))

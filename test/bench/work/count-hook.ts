@@ -1,0 +1,70 @@
+/**
+ * Preloaded into each broker by `work-counter.ts`. On every SIGWINCH it writes what the main thread has done since the
+ * previous one. Counting calls turns off V8's optimizer, so the heap figure is an upper bound.
+ */
+import { renameSync, writeFileSync } from 'node:fs'
+import { type HeapProfiler, type Profiler, Session } from 'node:inspector'
+import { promiseHooks } from 'node:v8'
+import { isMainThread } from 'node:worker_threads'
+
+export interface WorkReport {
+  /** The URL of the script, the function's position in it, its name and its number of calls. */
+  readonly calls: readonly (readonly [string, number, string, number])[]
+  readonly promiseCount: number
+  readonly heapBytes: number
+}
+
+const directory = process.env['WORK_REPORT_DIR']
+if (isMainThread && directory !== undefined && process.argv[1]?.includes('server')) count(directory)
+
+function count(reportDirectory: string): void {
+  const session = new Session()
+  // A session of the same thread responds synchronously.
+  const post = (method: string, parameters?: object): unknown => {
+    let result: unknown
+    session.post(method, parameters, (_, value) => (result = value))
+    return result
+  }
+  const startSampling = (): unknown =>
+    post('HeapProfiler.startSampling', {
+      samplingInterval: 4096,
+      includeObjectsCollectedByMinorGC: true,
+      includeObjectsCollectedByMajorGC: true,
+    })
+  let promiseCount = 0
+  let isSampling = false
+  session.connect()
+  post('Profiler.enable')
+  post('Profiler.startPreciseCoverage', { callCount: true })
+  promiseHooks.onInit(() => (promiseCount += 1))
+  process.on('SIGWINCH', () => {
+    const heap = isSampling
+      ? (post('HeapProfiler.stopSampling') as HeapProfiler.StopSamplingReturnType)
+      : undefined
+    const { result } = post('Profiler.takePreciseCoverage') as Profiler.TakePreciseCoverageReturnType
+    const heapBytes = heap === undefined ? 0 : bytesOf(heap.profile.head)
+    const report: WorkReport = { calls: callsOf(result), promiseCount, heapBytes }
+    const path = `${reportDirectory}/${process.pid}`
+    writeFileSync(`${path}.new`, JSON.stringify(report))
+    startSampling()
+    isSampling = true
+    post('Profiler.takePreciseCoverage') // Discards the calls of this report.
+    promiseCount = 0
+    renameSync(`${path}.new`, path)
+  })
+}
+
+function callsOf(scripts: readonly Profiler.ScriptCoverage[]): WorkReport['calls'] {
+  return scripts
+    .filter(({ url }) => url !== import.meta.url && !url.includes('promise_hooks'))
+    .flatMap(({ url, functions }) =>
+      functions.map(
+        ({ functionName, ranges: [range] }) =>
+          [url, range.startOffset, functionName, range.count] as const,
+      ),
+    )
+}
+
+function bytesOf({ selfSize, children }: HeapProfiler.SamplingHeapProfileNode): number {
+  return children.reduce((sum, child) => sum + bytesOf(child), selfSize)
+}

@@ -1,0 +1,143 @@
+/**
+ * Counts the work that three brokers do for one operation: function calls, distinct functions, promises and heap
+ * allocation. Unlike CPU time, these counts hardly depend on the host or its load.
+ */
+import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { until } from '../../chaos/until.ts'
+import {
+  longFetchTimeout,
+  startTemporaryCluster,
+  type TemporaryCluster,
+} from '../../processes/temporary-cluster.ts'
+import type { WorkReport } from './count-hook.ts'
+
+/** The work of one operation, summed over the brokers. */
+export interface Work {
+  readonly callCount: number
+  /** The functions that run for at least every second operation. */
+  readonly functionCount: number
+  readonly promiseCount: number
+  readonly heapKiB: number
+  /** The calls per operation of each of those functions. */
+  readonly functions: ReadonlyMap<string, number>
+}
+
+interface Window {
+  readonly ms: number
+  readonly reports: readonly WorkReport[]
+}
+
+const warmUpCount = 60
+const windowCount = 3
+const operationsPerWindow = 100
+const idleMs = 1000
+const reportLimitMs = 60_000
+
+export class WorkCounter implements AsyncDisposable {
+  readonly running: TemporaryCluster
+  readonly #directory: string
+  readonly #sources = new Map<string, string>()
+  #startMs = 0
+
+  private constructor(running: TemporaryCluster, directory: string) {
+    this.running = running
+    this.#directory = directory
+  }
+
+  static async start(): Promise<WorkCounter> {
+    const directory = await mkdtemp(join(tmpdir(), 'sluice-work-'))
+    const hook = new URL('count-hook.ts', import.meta.url).href
+    const env = { WORK_REPORT_DIR: directory, NODE_OPTIONS: `--import ${hook}` }
+    const set = [longFetchTimeout, 'offsets.topic.num.partitions=1']
+    return new WorkCounter(await startTemporaryCluster({ env, set }), directory)
+  }
+
+  /**
+   * Runs the operation one at a time, and subtracts what the cluster does while idle. Other work, such as a status
+   * poll, only ever adds to the counts, so each count is the lowest of several windows.
+   */
+  async measure(operation: () => Promise<void>): Promise<Work> {
+    for (let index = 0; index < warmUpCount; index++) await operation()
+    await this.#endWindow()
+    const busy: Window[] = []
+    for (let window = 0; window < windowCount; window++) {
+      for (let index = 0; index < operationsPerWindow; index++) await operation()
+      busy.push(await this.#endWindow())
+    }
+    const idle: Window[] = []
+    for (let window = 0; window < 2; window++) {
+      await pause(idleMs)
+      idle.push(await this.#endWindow())
+    }
+    const [quietest] = idle.sort((left, right) => callCountOf(left) - callCountOf(right))
+    const works = busy.map((window) => this.#workOf(window, quietest))
+    const [least] = works.sort((left, right) => left.callCount - right.callCount)
+    return {
+      ...least,
+      promiseCount: Math.min(...works.map(({ promiseCount }) => promiseCount)),
+      heapKiB: Math.min(...works.map(({ heapKiB }) => heapKiB)),
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.running[Symbol.asyncDispose]()
+    await rm(this.#directory, { recursive: true, force: true })
+  }
+
+  async #endWindow(): Promise<Window> {
+    const ms = performance.now() - this.#startMs
+    const pids = this.running.status.nodes.flatMap(({ pid }) => pid ?? [])
+    for (const pid of pids) process.kill(pid, 'SIGWINCH')
+    const reports: WorkReport[] = []
+    for (const path of pids.map((pid) => join(this.#directory, String(pid)))) {
+      await until(`the report ${path} exists`, reportLimitMs, async () => Promise.resolve(existsSync(path) || undefined))
+      reports.push(JSON.parse(readFileSync(path, 'utf8')) as WorkReport)
+      rmSync(path)
+    }
+    this.#startMs = performance.now()
+    return { ms, reports }
+  }
+
+  #workOf(busy: Window, idle: Window): Work {
+    const calls = new Map<string, number>()
+    let promiseCount = 0
+    let heapBytes = 0
+    for (const { reports } of [busy, idle])
+      for (const report of reports) {
+        const weight = (reports === busy.reports ? 1 : -busy.ms / idle.ms) / operationsPerWindow
+        promiseCount += weight * report.promiseCount
+        heapBytes += weight * report.heapBytes
+        for (const [url, at, name, count] of report.calls) {
+          const key = `${url} ${at} ${name}`
+          calls.set(key, (calls.get(key) ?? 0) + weight * count)
+        }
+      }
+    const frequent = [...calls].filter(([, count]) => count >= 0.5)
+    return {
+      callCount: [...calls.values()].reduce((sum, count) => sum + count, 0),
+      functionCount: frequent.length,
+      promiseCount,
+      heapKiB: heapBytes / 1024,
+      functions: new Map(frequent.map(([key, count]) => [this.#describe(key), count])),
+    }
+  }
+
+  /** Names a function of the bundle by its source file, which the bundler marks with a comment. */
+  #describe(key: string): string {
+    const [url, at, name] = key.split(' ')
+    if (!url.includes('/dist/app/')) return `${url.replace(/.*node_modules\//, '')} ${name}@${at}`
+    const source = this.#sources.get(url) ?? readFileSync(fileURLToPath(url), 'utf8')
+    this.#sources.set(url, source)
+    const regionAt = source.lastIndexOf('// src/', Number(at)) + '// '.length
+    return `${source.slice(regionAt, source.indexOf('\n', regionAt))} ${name}@${at}`
+  }
+}
+
+function callCountOf({ reports }: Window): number {
+  return reports.flatMap(({ calls }) => calls).reduce((sum, [, , , count]) => sum + count, 0)
+}
