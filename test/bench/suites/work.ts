@@ -1,7 +1,7 @@
 /** Counts the work of the most frequent operations (`../work/`). With `listsFunctions`, each function goes to stderr. */
 import { type Row, type Suite } from '../row.ts'
 import { operations } from '../work/operations.ts'
-import { WorkCounter } from '../work/work-counter.ts'
+import { type Work, WorkCounter } from '../work/work-counter.ts'
 
 /** The design goal for one replicated produce request. */
 const produceGoal = { callCount: 2500, functionCount: 400, promiseCount: 15, heapKiB: 50 }
@@ -24,9 +24,18 @@ export function work(names: readonly string[], listsFunctions: boolean): Suite {
         const goal = name === 'produce' && { atMost: produceGoal[key] }
         rows.push({ name: `work: ${name}`, value: counted[key], unit: units[key], ...goal })
       }
-      const lines = [...counted.functions].map(([id, calls]) => `${name}\t${id}\t${calls.toFixed(1)}\n`)
-      if (listsFunctions) process.stderr.write(lines.sort().join(''))
+      if (listsFunctions) process.stderr.write(functionLines(name, counted))
     }
     return rows
   }
+}
+
+/** The calls of each function by file, and then the functions that allocate the most. */
+function functionLines(name: string, { functions, allocations }: Work): string {
+  const calls = [...functions].map(([id, count]) => `${name}\t${id}\t${count.toFixed(1)} calls\n`)
+  const bytes = [...allocations]
+    .filter(([, count]) => count >= 200)
+    .sort((left, right) => right[1] - left[1])
+    .map(([id, count]) => `${name}\t${id}\t${count.toFixed(0)} bytes\n`)
+  return [...calls.sort(), ...bytes].join('')
 }

@@ -11,11 +11,13 @@ export interface WorkReport {
   /** The URL of the script, the function's position in it, its name and its number of calls. */
   readonly calls: readonly (readonly [string, number, string, number])[]
   readonly promiseCount: number
-  readonly heapBytes: number
+  /** The bytes that each function allocated, including those of the built-ins that it called. */
+  readonly heap: readonly (readonly [string, number])[]
 }
 
 const directory = process.env['WORK_REPORT_DIR']
-if (isMainThread && directory !== undefined && process.argv[1]?.includes('server')) count(directory)
+if (isMainThread && directory !== undefined && process.argv[1]?.includes('server') === true)
+  count(directory)
 
 function count(reportDirectory: string): void {
   const session = new Session()
@@ -41,9 +43,12 @@ function count(reportDirectory: string): void {
     const heap = isSampling
       ? (post('HeapProfiler.stopSampling') as HeapProfiler.StopSamplingReturnType)
       : undefined
-    const { result } = post('Profiler.takePreciseCoverage') as Profiler.TakePreciseCoverageReturnType
-    const heapBytes = heap === undefined ? 0 : bytesOf(heap.profile.head)
-    const report: WorkReport = { calls: callsOf(result), promiseCount, heapBytes }
+    const { result } = post(
+      'Profiler.takePreciseCoverage',
+    ) as Profiler.TakePreciseCoverageReturnType
+    const bytes = new Map<string, number>()
+    if (heap !== undefined) addBytes(bytes, heap.profile.head, '')
+    const report: WorkReport = { calls: callsOf(result), promiseCount, heap: [...bytes] }
     const path = `${reportDirectory}/${process.pid}`
     writeFileSync(`${path}.new`, JSON.stringify(report))
     startSampling()
@@ -65,6 +70,13 @@ function callsOf(scripts: readonly Profiler.ScriptCoverage[]): WorkReport['calls
     )
 }
 
-function bytesOf({ selfSize, children }: HeapProfiler.SamplingHeapProfileNode): number {
-  return children.reduce((sum, child) => sum + bytesOf(child), selfSize)
+function addBytes(
+  bytes: Map<string, number>,
+  node: HeapProfiler.SamplingHeapProfileNode,
+  caller: string,
+): void {
+  const { url, functionName, lineNumber } = node.callFrame
+  const name = url === '' ? caller : `${url.replace(/.*\//, '')}:${lineNumber + 1} ${functionName}`
+  bytes.set(name, (bytes.get(name) ?? 0) + node.selfSize)
+  for (const child of node.children) addBytes(bytes, child, name)
 }

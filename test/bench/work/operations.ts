@@ -6,6 +6,7 @@ import { encodeBatch } from '../../../src/core/record/batch-writer.ts'
 import { findCoordinatorApi } from '../../../src/core/wire/schemas/groups.ts'
 import { fetchApi, produceApi } from '../../../src/core/wire/schemas/log.ts'
 import { offsetCommitApi } from '../../../src/core/wire/schemas/offsets.ts'
+import { Notifier } from '../../../src/engine/runtime/notifier.ts'
 import { until } from '../../chaos/until.ts'
 import { waitForTopic } from '../../processes/wait-for-metadata.ts'
 import { TestKafkaClient } from '../../unit/edge/kafka/test-kafka-client.ts'
@@ -26,7 +27,9 @@ export const operations = {
   /** The same request, and the waiting fetch of a Kafka client that it completes. */
   'produce and tail fetch': async (counter) => {
     await using producer = await connectToLeader(counter, 'tail')
-    await using consumer = await TestKafkaClient.connect(present(producer.socket.remotePort, 'a port'))
+    await using consumer = await TestKafkaClient.connect(
+      present(producer.socket.remotePort, 'a port'),
+    )
     let fetchOffset = 0
     return await counter.measure(async () => {
       const partitions = [{ partition: 0, fetchOffset, partitionMaxBytes: 1_048_576 }]
@@ -51,10 +54,18 @@ export const operations = {
     const commit = async (): Promise<number> => {
       const partitions = [{ partitionIndex: 0, committedOffset: committedOffset++ }]
       const topics = [{ name: 'commit', partitions }]
-      coordinator.send(offsetCommitApi, 8, 1, { groupId: 'g', generationIdOrMemberEpoch: -1, topics })
+      coordinator.send(offsetCommitApi, 8, 1, {
+        groupId: 'g',
+        generationIdOrMemberEpoch: -1,
+        topics,
+      })
       return (await coordinator.read(offsetCommitApi, 8)).topics[0].partitions[0].errorCode
     }
-    await until('the coordinator is loaded', readyLimitMs, async () => (await commit()) === 0 || undefined)
+    await until(
+      'the coordinator is loaded',
+      readyLimitMs,
+      async () => (await commit()) === 0 || undefined,
+    )
     return await counter.measure(async () => {
       check('OffsetCommit', await commit())
     })
@@ -65,16 +76,18 @@ export const operations = {
     await createTopic(client, 'jobs')
     const producer = client.producer({ lingerMs: 0 })
     const stop = new AbortController()
-    let handled = Promise.withResolvers<undefined>()
+    const handled = new Notifier()
     const handle = (): void => {
-      handled.resolve(undefined)
+      handled.notify()
     }
-    const worker = client.queue('jobs', { group: 'workers', from: 'earliest' }).run(handle, { signal: stop.signal })
+    const worker = client
+      .queue('jobs', { group: 'workers', from: 'earliest' })
+      .run(handle, { signal: stop.signal })
     try {
       return await counter.measure(async () => {
-        handled = Promise.withResolvers()
+        const isHandled = handled.wait()
         await producer.send('jobs', { value: 'x'.repeat(100) })
-        await Promise.race([handled.promise, worker])
+        await Promise.race([isHandled, worker])
       })
     } finally {
       stop.abort()

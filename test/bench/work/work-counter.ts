@@ -25,6 +25,8 @@ export interface Work {
   readonly heapKiB: number
   /** The calls per operation of each of those functions. */
   readonly functions: ReadonlyMap<string, number>
+  /** The bytes that each function allocates per operation. */
+  readonly allocations: ReadonlyMap<string, number>
 }
 
 interface Window {
@@ -95,7 +97,9 @@ export class WorkCounter implements AsyncDisposable {
     for (const pid of pids) process.kill(pid, 'SIGWINCH')
     const reports: WorkReport[] = []
     for (const path of pids.map((pid) => join(this.#directory, String(pid)))) {
-      await until(`the report ${path} exists`, reportLimitMs, async () => Promise.resolve(existsSync(path) || undefined))
+      await until(`the report ${path} exists`, reportLimitMs, async () =>
+        Promise.resolve(existsSync(path) || undefined),
+      )
       reports.push(JSON.parse(readFileSync(path, 'utf8')) as WorkReport)
       rmSync(path)
     }
@@ -104,26 +108,34 @@ export class WorkCounter implements AsyncDisposable {
   }
 
   #workOf(busy: Window, idle: Window): Work {
-    const calls = new Map<string, number>()
-    let promiseCount = 0
-    let heapBytes = 0
-    for (const { reports } of [busy, idle])
-      for (const report of reports) {
-        const weight = (reports === busy.reports ? 1 : -busy.ms / idle.ms) / operationsPerWindow
-        promiseCount += weight * report.promiseCount
-        heapBytes += weight * report.heapBytes
-        for (const [url, at, name, count] of report.calls) {
-          const key = `${url} ${at} ${name}`
-          calls.set(key, (calls.get(key) ?? 0) + weight * count)
-        }
-      }
+    const weighted = [
+      ...busy.reports.map((report) => ({ report, weight: 1 / operationsPerWindow })),
+      ...idle.reports.map((report) => ({
+        report,
+        weight: -busy.ms / idle.ms / operationsPerWindow,
+      })),
+    ]
+    const totalsOf = (
+      counts: (report: WorkReport) => readonly (readonly [string, number])[],
+    ): Map<string, number> => {
+      const totals = new Map<string, number>()
+      for (const { report, weight } of weighted)
+        for (const [key, count] of counts(report))
+          totals.set(key, (totals.get(key) ?? 0) + weight * count)
+      return totals
+    }
+    const calls = totalsOf(({ calls }) =>
+      calls.map(([url, at, name, count]) => [`${url} ${at} ${name}`, count]),
+    )
+    const allocations = totalsOf(({ heap }) => heap)
     const frequent = [...calls].filter(([, count]) => count >= 0.5)
     return {
-      callCount: [...calls.values()].reduce((sum, count) => sum + count, 0),
+      callCount: sumOf(calls),
       functionCount: frequent.length,
-      promiseCount,
-      heapKiB: heapBytes / 1024,
+      promiseCount: sumOf(totalsOf(({ promiseCount }) => [['', promiseCount]])),
+      heapKiB: sumOf(allocations) / 1024,
       functions: new Map(frequent.map(([key, count]) => [this.#describe(key), count])),
+      allocations,
     }
   }
 
@@ -140,4 +152,8 @@ export class WorkCounter implements AsyncDisposable {
 
 function callCountOf({ reports }: Window): number {
   return reports.flatMap(({ calls }) => calls).reduce((sum, [, , , count]) => sum + count, 0)
+}
+
+function sumOf(counts: ReadonlyMap<string, number>): number {
+  return [...counts.values()].reduce((sum, count) => sum + count, 0)
 }
