@@ -6,20 +6,16 @@
 
 const two32 = 4294967296
 
-function byteAt(bytes: Uint8Array, at: number): number {
-  return bytes[at] ?? 0
-}
-
 export function int16At(bytes: Uint8Array, at: number): number {
-  return ((byteAt(bytes, at) << 24) >> 16) | byteAt(bytes, at + 1)
+  return (((bytes[at] ?? 0) << 24) >> 16) | (bytes[at + 1] ?? 0)
 }
 
 export function int32At(bytes: Uint8Array, at: number): number {
   return (
-    (byteAt(bytes, at) << 24) |
-    (byteAt(bytes, at + 1) << 16) |
-    (byteAt(bytes, at + 2) << 8) |
-    byteAt(bytes, at + 3)
+    ((bytes[at] ?? 0) << 24) |
+    ((bytes[at + 1] ?? 0) << 16) |
+    ((bytes[at + 2] ?? 0) << 8) |
+    (bytes[at + 3] ?? 0)
   )
 }
 
@@ -29,7 +25,7 @@ export function uint32At(bytes: Uint8Array, at: number): number {
 
 /** Reads a signed 64-bit integer. Beyond 2^53 the result is rounded to the nearest double. */
 export function int64At(bytes: Uint8Array, at: number): number {
-  return int32At(bytes, at) * two32 + uint32At(bytes, at + 4)
+  return int32At(bytes, at) * two32 + (int32At(bytes, at + 4) >>> 0)
 }
 
 /** Writes the lower 16 bits. */

@@ -52,20 +52,17 @@ export function portableCrc32c(bytes: Uint8Array, seed = 0): number {
   let crc = ~seed
   let at = 0
   const wordsEnd = bytes.length - (bytes.length % 8)
-  const byte = (index: number): number => bytes[index] ?? 0
-  const cell = (table: Int32Array, index: number): number => table[index & 255] ?? 0
   for (; at < wordsEnd; at += 8) {
-    crc ^= byte(at) | (byte(at + 1) << 8) | (byte(at + 2) << 16) | (byte(at + 3) << 24)
     crc =
-      cell(t7, crc) ^
-      cell(t6, crc >>> 8) ^
-      cell(t5, crc >>> 16) ^
-      cell(t4, crc >>> 24) ^
-      cell(t3, byte(at + 4)) ^
-      cell(t2, byte(at + 5)) ^
-      cell(t1, byte(at + 6)) ^
-      cell(t0, byte(at + 7))
+      (t7[(crc ^ (bytes[at] ?? 0)) & 255] ?? 0) ^
+      (t6[((crc >>> 8) ^ (bytes[at + 1] ?? 0)) & 255] ?? 0) ^
+      (t5[((crc >>> 16) ^ (bytes[at + 2] ?? 0)) & 255] ?? 0) ^
+      (t4[(crc >>> 24) ^ (bytes[at + 3] ?? 0)] ?? 0) ^
+      (t3[bytes[at + 4] ?? 0] ?? 0) ^
+      (t2[bytes[at + 5] ?? 0] ?? 0) ^
+      (t1[bytes[at + 6] ?? 0] ?? 0) ^
+      (t0[bytes[at + 7] ?? 0] ?? 0)
   }
-  for (; at < bytes.length; at++) crc = cell(t0, crc ^ byte(at)) ^ (crc >>> 8)
+  for (; at < bytes.length; at++) crc = (t0[(crc ^ (bytes[at] ?? 0)) & 255] ?? 0) ^ (crc >>> 8)
   return ~crc >>> 0
 }
