@@ -2,7 +2,7 @@
 import { type Mutant } from './mutant.ts'
 
 const rules = 'src/core/replica/follower-reads.ts'
-const fetch = 'src/engine/broker/handlers/fetch.ts'
+const fetch = 'src/engine/broker/handlers/fetch-reads.ts'
 const followerPlan = 'const plan = planRead(deps, request, hosted, entry)'
 const staged = {
   scenario: 'cluster',

@@ -30,7 +30,7 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'remote reads use the aborted transactions of the local log',
-    file: 'src/engine/broker/handlers/fetch.ts',
+    file: 'src/engine/broker/handlers/fetch-reads.ts',
     find: 'aborted && isRemote ? read.aborted : aborted',
     replacement: 'aborted',
   },

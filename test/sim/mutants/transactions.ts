@@ -232,7 +232,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a corrupt leader serves committed records whose marker it skipped',
-    file: 'src/engine/broker/handlers/fetch.ts',
+    file: 'src/engine/broker/handlers/fetch-reads.ts',
     find: 'deps.storage.checkCorruption(hosted)',
     replacement: 'void deps',
     stagedIn: 'test/integration/engine/broker/storage/corrupt-markers.test.ts',
@@ -240,7 +240,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'skipped marker: a re-elected leader serves the records of its transaction',
-    file: 'src/engine/broker/handlers/fetch.ts',
+    file: 'src/engine/broker/handlers/fetch-reads.ts',
     find: 'hosted.producers.firstUndecidedFrom(entry.fetchOffset)',
     replacement: 'undefined',
     stagedIn: 'test/integration/engine/broker/storage/corrupt-markers.test.ts',
@@ -288,7 +288,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a fetch lists an aborted transaction whose marker was removed by compaction',
-    file: 'src/engine/broker/handlers/fetch.ts',
+    file: 'src/engine/broker/handlers/fetch-reads.ts',
     find: 'aborted: withMarkers(records, aborted)',
     replacement: 'aborted',
     stagedIn: 'test/integration/engine/mirror/compacted.test.ts',

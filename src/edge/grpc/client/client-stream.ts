@@ -70,28 +70,30 @@ export class ClientStream<A extends ApiName> {
   }
 
   /** Sends a request and waits for its response. */
-  async request(
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
+  request(
     request: Apis[A]['request'],
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
-    if (this.#fault !== undefined) throw this.#fault
-    const { mapping, clock } = this.#options
-    const correlationId = this.#lastId + 1
-    const { timeoutMs, signal } = options
-    const frame = requestFrame(mapping, { correlationId, timeoutMs, request })
-    if (frame.length > frameBytesMax) {
-      const message = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
-      return reject('MESSAGE_TOO_LARGE', message)
-    }
-    if (!this.#hasCapacity(frame.length)) throw this.#overloaded()
-    this.#lastId = correlationId
-    return await new Promise((resolve, reject) => {
+    return new Promise((resolve, fail) => {
+      if (this.#fault !== undefined) throw this.#fault
+      const { mapping, clock } = this.#options
+      const correlationId = this.#lastId + 1
+      const { timeoutMs, signal } = options
+      const frame = requestFrame(mapping, { correlationId, timeoutMs, request })
+      if (frame.length > frameBytesMax) {
+        const message = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
+        resolve(reject('MESSAGE_TOO_LARGE', message))
+        return
+      }
+      if (!this.#hasCapacity(frame.length)) throw this.#overloaded()
+      this.#lastId = correlationId
       const abort = (): void => {
         this.#abort(correlationId)
       }
       const settle = (outcome: Outcome<Apis[A]['response']> | TransportFault): void => {
         signal?.removeEventListener('abort', abort)
-        if (outcome instanceof TransportFault) reject(outcome)
+        if (outcome instanceof TransportFault) fail(outcome)
         else resolve(outcome)
       }
       const deadlineAtMs = clock.nowMs() + timeoutMs

@@ -113,18 +113,32 @@ class GrpcChannel implements Channel {
     this.#rotation = role === 'client' ? new AddressRotation(host, port) : undefined
   }
 
-  async request<A extends ApiName>(
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
+  request<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
-    if (this.#isClosed) throw closedFault()
-    if (this.#connection?.isClosedByServer === true)
-      this.#connection.close(new TransportFault('disconnected', 'The connection was idle.'))
-    this.#connection ??= this.#connect()
-    const connection = this.#connection
-    const outcome = await connection.request(api, request, options)
-    if (!outcome.ok && outcome.code === 'NOT_READY' && api === 'metadata' && connection.isUnused) {
+    try {
+      if (this.#isClosed) throw closedFault()
+      if (this.#connection?.isClosedByServer === true)
+        this.#connection.close(new TransportFault('disconnected', 'The connection was idle.'))
+      this.#connection ??= this.#connect()
+      const connection = this.#connection
+      const responded = connection.request(api, request, options)
+      return api === 'metadata' ? this.#moveOnIfNotReady(connection, responded) : responded
+    } catch (cause) {
+      const failure = cause as Error
+      return Promise.reject(failure)
+    }
+  }
+
+  async #moveOnIfNotReady<T>(
+    connection: Connection,
+    responded: Promise<Outcome<T>>,
+  ): Promise<Outcome<T>> {
+    const outcome = await responded
+    if (!outcome.ok && outcome.code === 'NOT_READY' && connection.isUnused) {
       // A new connection also gets past a load balancer that chose this broker.
       connection.close(new TransportFault('disconnected', 'The broker is not ready.'))
       this.#rotation?.advance()

@@ -3,6 +3,7 @@
  * common case. From the first message that is compressed, too large or undecodable, it passes all data to grpc-js, so
  * that decompression and error statuses are implemented once.
  */
+import { uint32At } from '../../../base/big-endian.ts'
 
 /** Length of the gRPC message prefix: a compression flag and the message length. */
 export const prefixBytes = 5
@@ -46,9 +47,13 @@ export class MessageReader<M> {
     this.#growBody(this.#filledBytes + chunk.length)
     let at = 0
     while (at < chunk.length && !this.#hasFallenBack) {
-      if (this.#body === undefined) this.#readPrefix(chunk[at++] ?? 0, chunk.length - at)
+      if (this.#body === undefined) at = this.#readPrefix(chunk, at)
       else {
-        const copiedBytes = chunk.copy(this.#body, this.#filledBytes, at)
+        const copiedBytes = Math.min(chunk.length - at, this.#body.length - this.#filledBytes)
+        this.#body.set(
+          new Uint8Array(chunk.buffer, chunk.byteOffset + at, copiedBytes),
+          this.#filledBytes,
+        )
         this.#filledBytes += copiedBytes
         at += copiedBytes
       }
@@ -57,15 +62,20 @@ export class MessageReader<M> {
     if (at < chunk.length) this.#options.fallBack(chunk.subarray(at))
   }
 
-  #readPrefix(byte: number, followingBytes: number): void {
-    this.#prefix[this.#filledBytes++] = byte
-    if (this.#filledBytes < prefixBytes) return
+  /** Consumes as much of a message's prefix as the chunk has, and returns the position after it. */
+  #readPrefix(chunk: Buffer, from: number): number {
+    const prefix = this.#prefix
+    let at = from
+    while (at < chunk.length && this.#filledBytes < prefixBytes)
+      prefix[this.#filledBytes++] = chunk[at++] ?? 0
+    if (this.#filledBytes < prefixBytes) return at
     this.#filledBytes = 0
-    const length = (this.#length = this.#prefix.readUInt32BE(1))
+    const length = (this.#length = uint32At(prefix, 1))
     const { messageBytesMax, trustsLength } = this.#options
-    if (this.#prefix[0] === 0 && length <= messageBytesMax)
-      this.#body = Buffer.allocUnsafe(trustsLength ? length : Math.min(length, followingBytes))
-    else this.#fallBack(this.#prefix)
+    if (prefix[0] === 0 && length <= messageBytesMax)
+      this.#body = Buffer.allocUnsafe(trustsLength ? length : Math.min(length, chunk.length - at))
+    else this.#fallBack(prefix)
+    return at
   }
 
   #growBody(receivedBytes: number): void {

@@ -5,6 +5,7 @@
  */
 import type { Http2Stream } from 'node:http2'
 import type { Writable } from 'node:stream'
+import { setInt32 } from '../../../base/big-endian.ts'
 import type { WireMessage } from '../codec/protobuf.ts'
 import { FramePool } from './frame-pool.ts'
 import { prefixBytes } from './message-reader.ts'
@@ -33,7 +34,7 @@ function frameOf(message: WireMessage): Buffer | undefined {
   try {
     const frame = pool.take(prefixBytes + message.length)
     frame[0] = 0
-    frame.writeUInt32BE(message.length, 1)
+    setInt32(frame, 1, message.length)
     message.copy(frame, prefixBytes)
     return frame
   } catch {

@@ -145,16 +145,31 @@ const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
 }
 
 /** Handlers run in call order up to their first `await`, unless a request is held for a new leader. */
-export async function dispatch<A extends ApiName>(
+// eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
+export function dispatch<A extends ApiName>(
   deps: HandlerDeps,
   api: A,
   request: Apis[A]['request'],
   context: RequestContext,
 ): Promise<HandlerOutcome<A>> {
-  const held = awaitNewLeaders(deps, api, request, context)
-  if (held !== undefined) await held
+  try {
+    const held = awaitNewLeaders(deps, api, request, context)
+    if (held === undefined) return Promise.resolve(handle(deps, api, request, context))
+    return held.then(async () => handle(deps, api, request, context))
+  } catch (cause) {
+    const failure = cause as Error
+    return Promise.reject(failure)
+  }
+}
+
+function handle<A extends ApiName>(
+  deps: HandlerDeps,
+  api: A,
+  request: Apis[A]['request'],
+  context: RequestContext,
+): HandlerOutcome<A> | Promise<HandlerOutcome<A>> {
   const handler: (typeof handlerOf)[A] = handlerOf[api]
-  if (handler !== undefined) return await handler(deps, request, context)
+  if (handler !== undefined) return handler(deps, request, context)
   if (operationOf(api).viaBrokers === true) return forward(deps, api, request, context)
   return reject('INVALID_REQUEST', `brokers do not serve ${api}`)
 }
