@@ -29,7 +29,7 @@ export const crashMutants: readonly CrashMutant[] = [
     file: 'src/engine/storage/journal/group-commit.ts',
     find: '    this.#inFlight = group\n',
     replacement: `    this.#inFlight = group
-    if (this.ring.mode === 'ack') await this.#updateMark(group)
+    if (this.ring.mode === 'ack') void this.#writeMark(group)
 `,
   },
   {

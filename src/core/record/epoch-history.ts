@@ -41,13 +41,13 @@ export class EpochHistory {
   /** Records an append in `epoch` at `startOffset`. Adds an entry only if the epoch is new. */
   assign(epoch: Epoch, startOffset: Offset): void {
     const last = this.#entries.at(-1)
+    if (epoch === last?.epoch && startOffset >= last.startOffset) return
     if (last !== undefined) {
       assert(epoch >= last.epoch, `epoch ${epoch} was appended after epoch ${last.epoch}`)
       assert(
         startOffset >= last.startOffset,
         `offset ${startOffset} was appended below ${last.startOffset}`,
       )
-      if (epoch === last.epoch) return
       assert(startOffset > last.startOffset, `epoch ${last.epoch} would be empty`)
     }
     this.#entries.push({ epoch, startOffset })

@@ -46,7 +46,10 @@ export class Confirmations {
   }
 
   /** The followers that have had a confirmation pending since before `atMs`. */
-  *overdueSince(atMs: number): Generator<NodeId> {
-    for (const [id, requestedAtMs] of this.#requestedAtMs) if (requestedAtMs < atMs) yield id
+  overdueSince(atMs: number): readonly NodeId[] {
+    const overdue: NodeId[] = []
+    for (const [id, requestedAtMs] of this.#requestedAtMs)
+      if (requestedAtMs < atMs) overdue.push(id)
+    return overdue
   }
 }

@@ -87,19 +87,23 @@ export class FollowerSession {
       const position = positionOf(id)
       if (position !== undefined) positions.push(position)
     }
+    const forgotten = this.#forgotten.size === 0 ? [] : this.#takeForgotten()
+    return { sessionEpoch: this.#sessionEpoch, sequence: this.#sequence++, positions, forgotten }
+  }
+
+  #takeForgotten(): readonly PartitionId[] {
     const forgotten = []
     for (const id of this.#forgotten.values()) {
       if (forgotten.length === partitionCountMax) break
       this.#forgotten.delete(id)
       forgotten.push(id)
     }
-    return { ...this.planEmpty(), positions, forgotten }
+    return forgotten
   }
 
   /** Builds the next request without any partitions. */
   planEmpty(): PlannedFetch {
-    const sequence = this.#sequence
-    this.#sequence += 1
+    const sequence = this.#sequence++
     return { sessionEpoch: this.#sessionEpoch, sequence, positions: [], forgotten: [] }
   }
 
@@ -183,9 +187,9 @@ export class LeaderSession {
     return true
   }
 
-  /** The positions that may have updates, longest waiting first. */
-  *candidates(): Generator<ReplicaPosition> {
-    for (const { position } of this.#candidates) yield position
+  /** The partitions that may have updates, longest waiting first. */
+  candidates(): Iterable<Readonly<SessionEntry>> {
+    return this.#candidates
   }
 
   /** Removes a candidate that was served or had no updates, until `mark` is called for it again. */

@@ -63,7 +63,11 @@ export function planIsr(context: IsrContext): readonly NodeId[] | undefined {
   return [...kept, ...joining]
 }
 
-function mustLeave(follower: FollowerProgress | undefined, context: IsrContext): boolean {
+/** Whether an ISR member is no longer in sync. */
+export function mustLeave(
+  follower: FollowerProgress | undefined,
+  context: Pick<IsrContext, 'highWatermark' | 'endOffset' | 'nowMs' | 'lagMsMax'>,
+): boolean {
   if (follower === undefined) return false
   if (follower.isSuspect || follower.isCorrupt) return true
   // An ISR member once had everything below the high watermark, so its disk has lost records.

@@ -21,7 +21,13 @@ import {
 } from '../../base/id.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { Confirmations } from './confirmations.ts'
-import { planIsr, isReplicaOnline, type BrokerInfo, type FollowerProgress } from './isr-change.ts'
+import {
+  isReplicaOnline,
+  mustLeave,
+  planIsr,
+  type BrokerInfo,
+  type FollowerProgress,
+} from './isr-change.ts'
 import { type LogView } from './log-view.ts'
 
 export interface LeaderOptions {
@@ -62,10 +68,12 @@ export interface IsrInputs {
   readonly lagMsMax: number
 }
 
+type MutableProgress = { -readonly [K in keyof FollowerProgress]: FollowerProgress[K] }
+
 export class Leader {
   readonly #localId: NodeId
   readonly #log: LogView
-  readonly #followers = new Map<NodeId, FollowerProgress>()
+  readonly #followers = new Map<NodeId, MutableProgress>()
   readonly epochStartOffset: Offset
   /** Tracks the followers' confirmations of this leader epoch. */
   readonly confirmations = new Confirmations(() =>
@@ -147,6 +155,7 @@ export class Leader {
     return this.#registration.isr.length >= this.#minIsrCount
   }
 
+  /** The returned object changes with each fetch. */
   follower(id: NodeId): FollowerProgress | undefined {
     return this.#followers.get(id)
   }
@@ -186,46 +195,38 @@ export class Leader {
     assert(before !== undefined, 'a fetch from a non-replica was not rejected')
     assert(!this.isStale(fetch.brokerId, fetch.brokerEpoch), 'a stale fetch was not rejected')
     this.#isolatedSinceMs = undefined
-    const lowBefore = this.lowWatermark()
-    const isSameIncarnation = before.brokerEpoch === fetch.brokerEpoch
-    const known = isSameIncarnation ? before : this.#initialProgress(fetch.nowMs, fetch.brokerEpoch)
+    const lowBefore = fetch.logStartOffset > before.logStartOffset ? this.lowWatermark() : undefined
+    const follower = this.#progressOf(before, fetch)
     const end = this.#log.endOffset()
-    let caughtUpAtMs = known.caughtUpAtMs
+    let caughtUpAtMs = follower.caughtUpAtMs
     if (fetch.durableOffset >= end) caughtUpAtMs = fetch.nowMs
-    else if (fetch.durableOffset >= known.endAtFetch) caughtUpAtMs = known.fetchedAtMs
-    this.#followers.set(fetch.brokerId, {
-      brokerEpoch: fetch.brokerEpoch,
-      durableOffset: fetch.durableOffset,
-      logStartOffset: fetch.logStartOffset,
-      highWatermark: fetch.highWatermark,
-      caughtUpAtMs: Math.max(caughtUpAtMs, known.caughtUpAtMs),
-      fetchedAtMs: fetch.nowMs,
-      endAtFetch: end,
-      isSuspect: false,
-      isCorrupt: false,
-    })
-    return this.advanceHighWatermark() || this.lowWatermark() > lowBefore
+    else if (fetch.durableOffset >= follower.endAtFetch) caughtUpAtMs = follower.fetchedAtMs
+    follower.durableOffset = fetch.durableOffset
+    follower.logStartOffset = fetch.logStartOffset
+    follower.highWatermark = fetch.highWatermark
+    follower.caughtUpAtMs = Math.max(caughtUpAtMs, follower.caughtUpAtMs)
+    follower.fetchedAtMs = fetch.nowMs
+    follower.endAtFetch = end
+    follower.isSuspect = false
+    follower.isCorrupt = false
+    return (
+      this.advanceHighWatermark() || (lowBefore !== undefined && this.lowWatermark() > lowBefore)
+    )
   }
 
   /** Marks a follower's log as corrupt, until a later fetch no longer reports that. */
-  followerReportedCorruption({
-    brokerId,
-    brokerEpoch,
-    nowMs,
-  }: Pick<FollowerFetch, 'brokerId' | 'brokerEpoch' | 'nowMs'>): void {
-    const before = this.#followers.get(brokerId)
+  followerReportedCorruption(
+    fetch: Pick<FollowerFetch, 'brokerId' | 'brokerEpoch' | 'nowMs'>,
+  ): void {
+    const before = this.#followers.get(fetch.brokerId)
     assert(before !== undefined, 'a fetch from a non-replica was not rejected')
-    const isSameIncarnation = before.brokerEpoch === brokerEpoch
-    const known = isSameIncarnation ? before : this.#initialProgress(nowMs, brokerEpoch)
-    this.#followers.set(brokerId, { ...known, isCorrupt: true })
+    this.#progressOf(before, fetch).isCorrupt = true
   }
 
   /** Called after an append. Followers that had reached the previous log end offset were caught up until now. */
   appended(endBefore: Offset, nowMs: number): void {
-    for (const [id, follower] of this.#followers) {
-      if (follower.durableOffset === undefined || follower.durableOffset < endBefore) continue
-      this.#followers.set(id, { ...follower, caughtUpAtMs: nowMs })
-    }
+    for (const follower of this.#followers.values())
+      if ((follower.durableOffset ?? -1) >= endBefore) follower.caughtUpAtMs = nowMs
   }
 
   /** Notes that producers consider the records below `end` written, whether or not they are replicated. */
@@ -237,7 +238,7 @@ export class Leader {
   suspect(id: NodeId): boolean {
     const follower = this.#followers.get(id)
     if (follower === undefined || follower.isSuspect) return false
-    this.#followers.set(id, { ...follower, isSuspect: true })
+    follower.isSuspect = true
     return true
   }
 
@@ -261,7 +262,7 @@ export class Leader {
     // A fully caught-up follower never counts as lagging, but it blocks reads if it stops confirming them.
     for (const id of this.confirmations.overdueSince(inputs.nowMs - inputs.lagMsMax))
       this.suspect(id)
-    if (this.#proposal !== undefined || this.#isFullyReplicated()) return undefined
+    if (this.#proposal !== undefined || this.#isFullyInSync(inputs)) return undefined
     const lacking = this.#findIncompleteReplica()
     const planned = planIsr({
       localId: this.#localId,
@@ -335,13 +336,17 @@ export class Leader {
     })
   }
 
-  /** Whether every replica is in the ISR, healthy and caught up. This is the fast path for most partitions. */
-  #isFullyReplicated(): boolean {
+  /** Whether every replica is in the ISR and may stay there. This is the fast path for most fetches. */
+  #isFullyInSync({ nowMs, lagMsMax }: IsrInputs): boolean {
     const { isr, replicas } = this.#registration
     if (isr.length < replicas.length) return false
-    const end = this.#log.endOffset()
-    for (const { durableOffset = -1, isSuspect, isCorrupt } of this.#followers.values())
-      if (durableOffset < end || isSuspect || isCorrupt) return false
+    const context = {
+      highWatermark: this.#highWatermark,
+      endOffset: this.#log.endOffset(),
+      nowMs,
+      lagMsMax,
+    }
+    for (const follower of this.#followers.values()) if (mustLeave(follower, context)) return false
     return true
   }
 
@@ -372,7 +377,18 @@ export class Leader {
     this.#followers.set(id, this.#initialProgress(nowMs, undefined))
   }
 
-  #initialProgress(nowMs: number, brokerEpoch: BrokerEpoch | undefined): FollowerProgress {
+  /** The progress of the fetching incarnation of a follower. A new incarnation starts without any. */
+  #progressOf(
+    known: MutableProgress,
+    { brokerId, brokerEpoch, nowMs }: Pick<FollowerFetch, 'brokerId' | 'brokerEpoch' | 'nowMs'>,
+  ): MutableProgress {
+    if (known.brokerEpoch === brokerEpoch) return known
+    const progress = this.#initialProgress(nowMs, brokerEpoch)
+    this.#followers.set(brokerId, progress)
+    return progress
+  }
+
+  #initialProgress(nowMs: number, brokerEpoch: BrokerEpoch | undefined): MutableProgress {
     return {
       brokerEpoch,
       durableOffset: undefined,

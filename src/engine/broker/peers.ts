@@ -9,6 +9,8 @@ export class Peers {
   readonly #metadata: Pick<MetadataPublisher, 'current'>
   readonly #listener: string
   readonly #localId: NodeId
+  /** The inter-broker endpoint among those of a registration. Every follower fetch looks one up. */
+  readonly #endpoints = new WeakMap<readonly Endpoint[], Endpoint>()
 
   constructor(options: {
     readonly metadata: Pick<MetadataPublisher, 'current'>
@@ -31,7 +33,10 @@ export class Peers {
 
   endpoint(id: NodeId): Endpoint | undefined {
     const endpoints = this.#metadata.current().brokers.get(id)?.endpoints
-    return endpoints && findListener(endpoints, this.#listener)
+    if (endpoints === undefined) return undefined
+    const endpoint = this.#endpoints.get(endpoints) ?? findListener(endpoints, this.#listener)
+    if (endpoint !== undefined) this.#endpoints.set(endpoints, endpoint)
+    return endpoint
   }
 
   /** The IDs of all other brokers. */

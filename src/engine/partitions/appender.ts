@@ -7,6 +7,7 @@ import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { reject, type Rejection } from '../../core/api/error-code.ts'
 import {
   baseOffset as offsetOf,
+  batchBytes,
   forEachBatch,
   nextOffset,
   stampBatch,
@@ -92,12 +93,11 @@ export class Appender {
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()
     let endOffset = baseOffset
-    forEachBatch(records, (at) => {
+    for (let at = 0; at < records.length; at += batchBytes(records, at)) {
       stampBatch(records, at, { baseOffset: endOffset, leaderEpoch })
       endOffset = nextOffset(records, at)
-    })
-    const durable = hosted.appendAsLeader(records, clock.nowMs())
-    this.#announceWhenDurable(hosted, durable)
+    }
+    hosted.appendAsLeader(records, clock.nowMs(), this.#onDurable.bind(this, hosted))
     return { leaderEpoch, baseOffset, endOffset }
   }
 
@@ -114,8 +114,7 @@ export class Appender {
       stampBatch(batches, at, { baseOffset: offsetOf(batches, at), leaderEpoch })
       endOffset = nextOffset(batches, at)
     })
-    const durable = hosted.appendAsLeader(batches, clock.nowMs(), true)
-    this.#announceWhenDurable(hosted, durable)
+    hosted.appendAsLeader(batches, clock.nowMs(), this.#onDurable.bind(this, hosted), true)
     return { leaderEpoch, baseOffset, endOffset }
   }
 
@@ -266,22 +265,23 @@ export class Appender {
     return { ok: true, baseOffset, committed }
   }
 
-  #announceWhenDurable(hosted: HostedPartition, durable: Promise<Offset>): void {
-    const { background, storage, producerMaintenance: maintenance, announcer } = this.#deps
-    background.spawn('append', async () => {
-      try {
-        await durable
-      } catch (cause) {
-        storage.failed(hosted, cause)
-        maintenance.load(hosted)
+  #onDurable(hosted: HostedPartition, failure: Error | undefined): void {
+    const { background, storage, producerMaintenance, announcer, purgatory } = this.#deps
+    try {
+      if (failure !== undefined) {
+        storage.failed(hosted, failure)
+        producerMaintenance.load(hosted)
         return
       }
       const leader = hosted.state.leader()
       if (leader === undefined) announcer.refresh(hosted)
-      else leader.advanceHighWatermark()
-      announcer.partitionChanged(hosted)
+      // The leader's durable offset alone is nothing that a follower needs to know.
+      if (leader?.advanceHighWatermark() === false) purgatory.checkAndComplete(hosted)
+      else announcer.partitionChanged(hosted)
       announcer.flush()
-    })
+    } catch (cause) {
+      background.fail('append', cause)
+    }
   }
 }
 

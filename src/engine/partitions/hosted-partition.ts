@@ -28,6 +28,7 @@ import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type LogPolicy } from '../storage/log-policy.ts'
+import { type AppendListener } from '../storage/log-query.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { type RemoteRecords } from './remote-records.ts'
 import { ProducerStateManager } from './producer-state-manager.ts'
@@ -229,27 +230,30 @@ export class HostedPartition {
     this.state.storageFailed()
   }
 
-  /** Appends stamped batches as the leader. Resolves when they are durable. */
-  async appendAsLeader(bytes: Uint8Array, nowMs: number, mayHaveGaps = false): Promise<Offset> {
+  /** Appends stamped batches as the leader. */
+  appendAsLeader(
+    bytes: Uint8Array,
+    nowMs: number,
+    listener: AppendListener,
+    mayHaveGaps = false,
+  ): void {
     const leader = this.state.leader()
     assert(leader !== undefined && !this.#isBusy, 'an append without leadership')
     assert(this.producers.isCurrent(), 'a leader appended before its producer state was loaded')
     const endBefore = this.log.endOffset()
-    const durable = mayHaveGaps ? this.log.appendFetched(bytes) : this.log.append(bytes)
+    this.log.submit(bytes, mayHaveGaps, listener)
     this.producers.appended(bytes)
     this.counts.records += this.log.endOffset() - endBefore
     this.counts.bytes += bytes.length
     leader.appended(endBefore, nowMs)
-    return await durable
   }
 
-  /** Appends fetched batches as a follower. Resolves when they are durable. */
-  async appendAsFollower(bytes: Uint8Array): Promise<Offset> {
+  /** Appends fetched batches as a follower. */
+  appendAsFollower(bytes: Uint8Array, listener: AppendListener): void {
     assert(this.producers.isCurrent(), 'a follower appended before its producer state was loaded')
     this.followerAppendAtMs = this.#clock.nowMs()
-    const durable = this.log.appendFetched(bytes)
+    this.log.submit(bytes, true, listener)
     this.producers.appended(bytes)
-    return await durable
   }
 
   /** True while appends are briefly paused for a switch of log directory. */
@@ -333,8 +337,9 @@ export class HostedPartition {
 
   /** The position for the next fetch, or undefined if the replica cannot fetch now. */
   position(): ReplicaPosition | undefined {
-    const isFull = this.onlyConfirms()
-    const leaderEpoch = isFull ? this.state.following()?.leaderEpoch : this.followedEpoch()
+    const followed = this.followedEpoch()
+    const isFull = followed === undefined && this.onlyConfirms()
+    const leaderEpoch = isFull ? this.state.following()?.leaderEpoch : followed
     if (leaderEpoch === undefined) return undefined
     const { log, topicId, partition } = this
     const durableOffset = log.durableOffset()

@@ -232,6 +232,7 @@ export class ProducerStateManager {
    * if the directory was reopened after failing to persist the quarantine.
    */
   #isSkipObsolete(state = this.#state): boolean {
+    if (state === undefined || state.skipped().length === 0) return false
     return this.#skipsInLog(state).some((skip) => {
       const ranges = this.#log.corruptRanges()
       return !ranges.some(({ first, next }) => first < skip.next && skip.next <= next)

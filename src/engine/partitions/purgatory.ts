@@ -1,10 +1,12 @@
 /**
  * Holds the delayed produces and fetches of one broker, up to a limit, like Kafka's DelayedOperationPurgatory. Code
- * that changes a partition calls `checkAndComplete` in the same turn. Timers only expire operations that wait too long.
+ * that changes a partition calls `checkAndComplete` in the same turn. Timers only expire operations that wait too long,
+ * and the produces of one partition share a timer.
  *
  * Invariants: a partition's appends complete in offset order, and each operation completes exactly once and is then
  * removed.
  */
+import { DeadlineTimer } from '../runtime/deadline-timer.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import {
   appendStatus,
@@ -39,10 +41,10 @@ export interface DelayedOperation {
 
 interface ProduceEntry {
   readonly operation: DelayedProduce
+  deadlineAtMs: number
+  /** The outcome at the deadline. It is `lost` once this broker no longer leads the partition. */
+  expiry: AppendOutcome
   isComplete: boolean
-  readonly complete: (outcome: AppendOutcome) => void
-  /** Called after losing leadership. The entry then waits only briefly for the next leader to reveal the outcome. */
-  readonly shortenDeadline: () => void
 }
 
 type Watcher = (hosted: HostedPartition) => void
@@ -51,6 +53,8 @@ interface WatchList {
   readonly committed: ProduceEntry[]
   readonly durable: ProduceEntry[]
   readonly watchers: Set<Watcher>
+  /** Due no later than the earliest deadline of the produces. While it is set, the list is kept even if it is empty. */
+  readonly timer: DeadlineTimer
 }
 
 /** How long a former leader waits to learn the outcome of its last appends. */
@@ -87,34 +91,12 @@ export class Purgatory {
       return
     }
     this.#counts.append += 1
-    const expire = (): void => {
-      entry.complete('late')
-    }
     const { deadlineAtMs } = operation
-    let timer = deadlineAtMs === Infinity ? undefined : this.#wheel.at(deadlineAtMs, expire)
-    let isShortened = false
-    const entry: ProduceEntry = {
-      operation,
-      isComplete: false,
-      complete: (outcome) => {
-        if (entry.isComplete) return
-        entry.isComplete = true
-        timer?.cancel()
-        this.#counts.append -= 1
-        operation.onComplete(outcome)
-      },
-      shortenDeadline: () => {
-        if (isShortened) return
-        isShortened = true
-        timer?.cancel()
-        const untilMs = Math.min(operation.deadlineAtMs, this.#clock.nowMs() + unsureMsMax)
-        timer = this.#wheel.at(untilMs, () => {
-          entry.complete('lost')
-        })
-      },
-    }
-    insertByEnd(this.#watchListOf(hosted.key)[operation.until], entry)
-    if (outcome === 'unsure') entry.shortenDeadline()
+    const entry: ProduceEntry = { operation, deadlineAtMs, expiry: 'late', isComplete: false }
+    const list = this.#watchListOf(hosted.key)
+    insertByEnd(list[operation.until], entry)
+    if (outcome === 'unsure') this.#shortenDeadline(list, entry)
+    else if (deadlineAtMs < list.timer.deadlineAtMs) list.timer.set(deadlineAtMs)
   }
 
   /** Delays an operation until `tryComplete` returns true. The caller must have checked the condition once. */
@@ -124,12 +106,12 @@ export class Purgatory {
       return
     }
     this.#counts.look += 1
-    const keys = [...new Set(operation.partitions.map((hosted) => hosted.key))]
+    const { partitions } = operation
     const remove = (): void => {
       this.#counts.look -= 1
       timer.cancel()
       operation.signal?.removeEventListener('abort', expire)
-      for (const key of keys) this.#unwatch(key, watcher)
+      for (const { key } of partitions) this.#unwatch(key, watcher)
     }
     const watcher: Watcher = (hosted) => {
       if (operation.tryComplete(hosted)) remove()
@@ -140,7 +122,7 @@ export class Purgatory {
     }
     const timer = this.#wheel.at(operation.deadlineAtMs, expire)
     operation.signal?.addEventListener('abort', expire, { once: true })
-    for (const key of keys) this.#watchListOf(key).watchers.add(watcher)
+    for (const { key } of partitions) this.#watchListOf(key).watchers.add(watcher)
   }
 
   /** Calls `watcher` whenever the partition changes. Returns a function that unsubscribes. */
@@ -155,9 +137,9 @@ export class Purgatory {
   checkAndComplete(hosted: HostedPartition): void {
     const list = this.#watchLists.get(hosted.key)
     if (list === undefined) return
-    completePrefix(hosted, list.durable)
-    completePrefix(hosted, list.committed)
-    for (const watcher of [...list.watchers]) watcher(hosted)
+    if (list.durable.length > 0) this.#completePrefix(hosted, list, list.durable)
+    if (list.committed.length > 0) this.#completePrefix(hosted, list, list.committed)
+    if (list.watchers.size > 0) for (const watcher of [...list.watchers]) watcher(hosted)
     this.#forgetIfEmpty(hosted.key, list)
   }
 
@@ -165,15 +147,66 @@ export class Purgatory {
   failed(hosted: HostedPartition): void {
     const list = this.#watchLists.get(hosted.key)
     for (const entry of [...(list?.durable ?? []), ...(list?.committed ?? [])])
-      entry.complete('lost')
+      this.#complete(entry, 'lost')
+  }
+
+  /** Entries are in offset order, so the scan stops at the first one that must keep waiting. */
+  #completePrefix(hosted: HostedPartition, list: WatchList, entries: ProduceEntry[]): void {
+    let completedCount = 0
+    let isUnsure = false
+    for (const entry of entries) {
+      const status = entry.isComplete ? 'done' : statusOf(hosted, entry.operation)
+      if (status === 'wait') break
+      if (status === 'unsure') {
+        isUnsure = true
+        this.#shortenDeadline(list, entry)
+        continue
+      }
+      this.#complete(entry, status)
+      completedCount += 1
+    }
+    if (completedCount === 0) return
+    if (isUnsure) removeComplete(entries)
+    else entries.splice(0, completedCount)
+  }
+
+  #complete(entry: ProduceEntry, outcome: AppendOutcome): void {
+    if (entry.isComplete) return
+    entry.isComplete = true
+    this.#counts.append -= 1
+    entry.operation.onComplete(outcome)
+  }
+
+  /** After losing leadership, an entry waits only briefly for the next leader to reveal the outcome. */
+  #shortenDeadline({ timer }: WatchList, entry: ProduceEntry): void {
+    if (entry.expiry === 'lost') return
+    entry.expiry = 'lost'
+    entry.deadlineAtMs = Math.min(entry.deadlineAtMs, this.#clock.nowMs() + unsureMsMax)
+    timer.set(Math.min(timer.deadlineAtMs, entry.deadlineAtMs))
+  }
+
+  /** Completes the produces whose deadline has passed, and sets the timer for the others. */
+  #expireProduces(key: string, list: WatchList): void {
+    const nowMs = this.#clock.nowMs()
+    const { durable, committed, timer } = list
+    let nextAtMs = Infinity
+    for (const entry of [...durable, ...committed])
+      if (entry.deadlineAtMs <= nowMs) this.#complete(entry, entry.expiry)
+      else if (!entry.isComplete) nextAtMs = Math.min(nextAtMs, entry.deadlineAtMs)
+    removeComplete(durable)
+    removeComplete(committed)
+    timer.set(Math.min(timer.deadlineAtMs, nextAtMs))
+    this.#forgetIfEmpty(key, list)
   }
 
   #watchListOf(key: string): WatchList {
-    let list = this.#watchLists.get(key)
-    if (list === undefined) {
-      list = { committed: [], durable: [], watchers: new Set() }
-      this.#watchLists.set(key, list)
-    }
+    const known = this.#watchLists.get(key)
+    if (known !== undefined) return known
+    const timer = new DeadlineTimer(this.#wheel, () => {
+      this.#expireProduces(key, list)
+    })
+    const list: WatchList = { committed: [], durable: [], watchers: new Set(), timer }
+    this.#watchLists.set(key, list)
     return list
   }
 
@@ -185,6 +218,7 @@ export class Purgatory {
   }
 
   #forgetIfEmpty(key: string, list: WatchList): void {
+    if (list.timer.deadlineAtMs !== Infinity) return
     const isEmpty = list.committed.length + list.durable.length + list.watchers.size === 0
     if (isEmpty && this.#watchLists.get(key) === list) this.#watchLists.delete(key)
   }
@@ -193,31 +227,15 @@ export class Purgatory {
 /** Keeps entries in offset order. A duplicate waits for an earlier offset than the latest append. */
 function insertByEnd(entries: ProduceEntry[], entry: ProduceEntry): void {
   const { endOffset } = entry.operation
-  const before = entries.findLastIndex(({ operation }) => operation.endOffset <= endOffset)
-  entries.splice(before + 1, 0, entry)
+  let at = entries.length
+  while (at > 0 && (entries[at - 1]?.operation.endOffset ?? -1) > endOffset) at -= 1
+  if (at === entries.length) entries.push(entry)
+  else entries.splice(at, 0, entry)
 }
 
-/** Entries are in offset order, so the scan stops at the first one that must keep waiting. */
-function completePrefix(hosted: HostedPartition, entries: ProduceEntry[]): void {
-  let completedCount = 0
-  let isUnsure = false
-  for (const entry of entries) {
-    if (!entry.isComplete) {
-      const status = statusOf(hosted, entry.operation)
-      if (status === 'wait') break
-      if (status === 'unsure') {
-        isUnsure = true
-        entry.shortenDeadline()
-        continue
-      }
-      entry.complete(status)
-    }
-    completedCount += 1
-  }
-  if (completedCount === 0) return
-  if (!isUnsure) entries.splice(0, completedCount)
+function removeComplete(entries: ProduceEntry[]): void {
   // Avoid spreading the list into one call, because it can exceed the stack size.
-  else for (const entry of entries.splice(0)) if (!entry.isComplete) entries.push(entry)
+  for (const entry of entries.splice(0)) if (!entry.isComplete) entries.push(entry)
 }
 
 function statusOf(hosted: HostedPartition, operation: DelayedProduce): AppendStatus {

@@ -39,6 +39,26 @@ export class Lifecycle {
     if (!this.#isClosing) this.#guard(name, work)
   }
 
+  /**
+   * Counts a task that runs on callbacks instead of a promise, so that `close` waits for it. The task must call `end`
+   * once, and `fail` before that if it throws.
+   */
+  begin(): void {
+    this.#runningCount += 1
+  }
+
+  end(): void {
+    this.#runningCount -= 1
+    if (this.#runningCount === 0) this.#idle.notify()
+  }
+
+  /** Reports the failure of a task or a callback. It is ignored after `close`. */
+  fail(name: string, cause: unknown): void {
+    if (this.#isClosing) return
+    this.#telemetry.log('error', 'background-work-failed', { name, cause })
+    this.#onFailure(name, cause)
+  }
+
   /** Aborts the signal and waits for all tasks. A second call also waits. */
   async close(): Promise<void> {
     this.#isClosing = true
@@ -47,16 +67,13 @@ export class Lifecycle {
   }
 
   async #guard(name: string, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    this.#runningCount += 1
+    this.begin()
     try {
       await work(this.#signal)
     } catch (cause) {
-      if (this.isClosing) return
-      this.#telemetry.log('error', 'background-work-failed', { name, cause })
-      this.#onFailure(name, cause)
+      this.fail(name, cause)
     } finally {
-      this.#runningCount -= 1
-      if (this.#runningCount === 0) this.#idle.notify()
+      this.end()
     }
   }
 }

@@ -77,3 +77,9 @@ export interface MaxTimestampQuery {
   readonly upTo: Offset
   readonly below: number
 }
+
+/**
+ * Called once for an append, and never synchronously: without an argument when it is durable, or with a `StorageFault`
+ * if its outcome is unknown. It must not throw.
+ */
+export type AppendListener = (failure: Error | undefined) => void

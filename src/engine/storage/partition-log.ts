@@ -14,6 +14,7 @@ import { type EpochHistory } from '../../core/record/epoch-history.ts'
 import { type DiskSpace } from './directory/directory-space.ts'
 import { type LogPolicy } from './log-policy.ts'
 import {
+  type AppendListener,
   type MaxTimestampQuery,
   type LogQuery,
   type LogRead,
@@ -122,21 +123,27 @@ export class PartitionLog {
 
   /**
    * Appends complete batches of one leader epoch, whose offsets are already assigned and start at `endOffset()`. The
-   * end offset advances immediately. Takes ownership of `bytes`, which must never be modified again. Resolves with the
-   * durable offset, or rejects with a `StorageFault` if the outcome is unknown.
+   * end offset advances immediately. Takes ownership of `bytes`, which must never be modified again. `mayHaveGaps`
+   * allows offset gaps, for batches from a log that may be compacted.
    */
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- one promise a batch: async would add two
-  append(bytes: Uint8Array): Promise<Offset> {
-    return this.#log.append(bytes, false)
+  submit(bytes: Uint8Array, mayHaveGaps: boolean, listener: AppendListener): void {
+    this.#log.append(bytes, mayHaveGaps, listener)
   }
 
-  /**
-   * Like `append`, for batches fetched from a leader. Offset gaps are allowed, because the leader's log may be
-   * compacted.
-   */
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- one promise a batch: async would add two
-  appendFetched(bytes: Uint8Array): Promise<Offset> {
-    return this.#log.append(bytes, true)
+  /** Like `submit`. Resolves with the durable offset, or rejects with a `StorageFault` if the outcome is unknown. */
+  async append(bytes: Uint8Array, mayHaveGaps = false): Promise<Offset> {
+    const { state } = this.#log
+    return await new Promise((resolve, reject) => {
+      this.submit(bytes, mayHaveGaps, (failure) => {
+        if (failure === undefined) resolve(state.durable)
+        else reject(failure)
+      })
+    })
+  }
+
+  /** Like `append`, for batches that another replica stored. */
+  async appendFetched(bytes: Uint8Array): Promise<Offset> {
+    return await this.append(bytes, true)
   }
 
   /**

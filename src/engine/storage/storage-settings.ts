@@ -23,6 +23,11 @@ export interface StorageSettings {
   readonly ownFileBytesMin: number
   /** A log is checkpointed once the journal holds this many of its bytes. */
   readonly checkpointBytes: number
+  /**
+   * How long a checkpoint waits for enough data. It costs two fsyncs and a table batch however little it writes, and
+   * the records that wait for it are durable in the journal.
+   */
+  readonly checkpointLingerMs: number
   /** Appends wait while the uncheckpointed bytes of all logs total this much. */
   readonly uncheckpointedBytesMax: number
   /** Memory for caching the newest batches that are already in segment files. */
@@ -61,6 +66,7 @@ export function dataStorageSettings(settings: Settings, directoryCount = 1): Sto
     directSyncBytesMin: 256 * kib,
     ownFileBytesMin: 256 * kib,
     checkpointBytes: 64 * kib,
+    checkpointLingerMs: 1000,
     uncheckpointedBytesMax: settings['queued.max.bytes'] / directoryCount,
     tailCacheBytes: settings['log.tail.cache.bytes'] / directoryCount,
     flushIntervalMs: settings['log.flush.interval.ms'],

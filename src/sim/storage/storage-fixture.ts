@@ -40,6 +40,7 @@ export const smallStorage: StorageSettings = {
   directSyncBytesMin: 0,
   ownFileBytesMin: 4 * kib,
   checkpointBytes: 8 * kib,
+  checkpointLingerMs: 100,
   uncheckpointedBytesMax: 96 * kib,
   tailCacheBytes: 24 * kib,
   flushIntervalMs: 20,

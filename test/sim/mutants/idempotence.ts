@@ -11,9 +11,9 @@ export const idempotenceMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a follower does not track the producers of replicated batches, so failover loses their state',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: `    const durable = this.log.appendFetched(bytes)
+    find: `    this.log.submit(bytes, true, listener)
     this.producers.appended(bytes)`,
-    replacement: `    const durable = this.log.appendFetched(bytes)
+    replacement: `    this.log.submit(bytes, true, listener)
     const blank = bytes.slice()
     for (let at = 0; at < blank.length; at += 12 + new DataView(blank.buffer).getInt32(at + 8))
       blank.fill(255, at + 43, at + 51)

@@ -43,8 +43,8 @@ export const replicaMutants: readonly Mutant[] = [
   },
   {
     name: 'a follower truncates to its high watermark instead of the diverging epoch',
-    file: 'src/engine/broker/replication/replica-fetcher.ts',
-    find: 'const end = planTruncation(hosted.log, fetched.diverging)',
+    file: 'src/engine/broker/replication/follower-writer.ts',
+    find: 'const end = planTruncation(hosted.log, diverging)',
     replacement: 'const end = hosted.state.highWatermark()',
     scenario: 'cluster',
     seedCountMax: 60,

@@ -58,25 +58,24 @@ export class SystemFile implements File {
     })
   }
 
-  async write(position: number, slices: readonly Uint8Array[]): Promise<void> {
-    // Every acknowledgement waits for a write, so this method does without the promises of `#run`.
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every acknowledgement
+  write(position: number, slices: readonly Uint8Array[]): Promise<void> {
     const { isDurable, syncsWrites, syncLatency } = this.#options
     const startMs = performance.now()
-    try {
-      this.#assertOpen('write')
-      this.#assertWritable()
-      let at = position
-      for (let rest of splitIntoWrites(mergeAdjacent(slices)))
-        while (rest.length > 0) {
-          const writtenBytes = await this.#writev(at, rest)
-          at += writtenBytes
-          rest = skipBytes(rest, writtenBytes)
+    return new Promise((resolve, reject) => {
+      const onDone = (cause?: unknown): void => {
+        if (cause !== undefined) {
+          reject(toStorageFault(cause, `write ${this.#path}`))
+          return
         }
-      if (syncsWrites) await this.#handle.datasync()
-      if (isDurable) syncLatency?.record(performance.now() - startMs)
-    } catch (cause) {
-      throw toStorageFault(cause, `write ${this.#path}`)
-    }
+        if (isDurable) syncLatency?.record(performance.now() - startMs)
+        resolve()
+      }
+      this.#writeAll(position, mergeAdjacent(slices), (cause) => {
+        if (cause === undefined && syncsWrites) this.#handle.datasync().then(onDone, onDone)
+        else onDone(cause)
+      })
+    })
   }
 
   async sync(): Promise<void> {
@@ -93,11 +92,16 @@ export class SystemFile implements File {
 
   async allocate(length: number): Promise<void> {
     return this.#run('allocate', async () => {
-      this.#assertWritable()
       zeros ??= new Uint8Array(zeroBytes)
-      let at = (await this.#handle.stat()).size
-      while (at < length)
-        at += await this.#writev(at, [zeros.subarray(0, Math.min(zeroBytes, length - at))])
+      const { size } = await this.#handle.stat()
+      const slices: Uint8Array[] = []
+      for (let at = size; at < length; at += zeroBytes) slices.push(zeros.subarray(0, length - at))
+      await new Promise<void>((resolve, reject) => {
+        this.#writeAll(size, slices, (cause) => {
+          if (cause === undefined) resolve()
+          else reject(cause)
+        })
+      })
     })
   }
 
@@ -110,56 +114,58 @@ export class SystemFile implements File {
   }
 
   /**
-   * Makes one system call, which may be a short write, and returns the number of bytes written. The `writev` of a
-   * `FileHandle` allocates two native buffers per call, so this uses the descriptor.
+   * Makes system calls until all slices are written, then calls `onDone`. The `writev` of a `FileHandle` allocates two
+   * native buffers per call, so this uses the descriptor.
    */
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add turns before each acknowledgement
-  #writev(position: number, slices: readonly Uint8Array[]): Promise<number> {
-    return new Promise((resolve, reject) => {
-      this.#assertOpen('write')
-      writev(this.#handle.fd, slices, position, (cause, writtenBytes) => {
-        this.#writingCount -= 1
-        this.#written.notify()
-        if (cause === null && writtenBytes > 0) resolve(writtenBytes)
-        else reject(cause ?? new StorageFault('io', `write ${this.#path}: nothing written`))
-      })
-      this.#writingCount += 1
+  #writeAll(
+    position: number,
+    slices: readonly Uint8Array[],
+    onDone: (cause?: Error) => void,
+  ): void {
+    if (this.#isClosed || !this.#options.canWrite || slices.length === 0) {
+      onDone(this.#isClosed ? this.#closedFault('write') : this.#readOnlyFault())
+      return
+    }
+    writev(this.#handle.fd, firstWriteOf(slices), position, (cause, writtenBytes) => {
+      this.#writingCount -= 1
+      if (this.#isClosed) this.#written.notify()
+      if (cause !== null || writtenBytes === 0) {
+        onDone(cause ?? new StorageFault('io', `write ${this.#path}: nothing written`))
+        return
+      }
+      const rest = skipBytes(slices, writtenBytes)
+      if (rest.length === 0) onDone()
+      else this.#writeAll(position + writtenBytes, rest, onDone)
     })
+    this.#writingCount += 1
   }
 
-  #assertOpen(operation: string): void {
-    if (this.#isClosed) throw new StorageFault('closed', `${operation} ${this.#path}: it is closed`)
+  #closedFault(operation: string): StorageFault {
+    return new StorageFault('closed', `${operation} ${this.#path}: it is closed`)
   }
 
-  #assertWritable(): void {
-    if (!this.#options.canWrite)
-      throw new StorageFault('denied', `${this.#path} was opened read-only`)
+  #readOnlyFault(): StorageFault | undefined {
+    if (this.#options.canWrite) return undefined
+    return new StorageFault('denied', `${this.#path} was opened read-only`)
   }
 
   async #run<T>(operation: string, work: () => Promise<T>): Promise<T> {
-    this.#assertOpen(operation)
+    if (this.#isClosed) throw this.#closedFault(operation)
     return withStorageFault(`${operation} ${this.#path}`, work)
   }
 }
 
-/** Divides slices into writes of at most `slicesMax` slices and `writeBytesMax` bytes. */
-function splitIntoWrites(slices: readonly Uint8Array[]): readonly (readonly Uint8Array[])[] {
-  const writes: Uint8Array[][] = []
-  let current: Uint8Array[] = []
-  let capacity = 0
-  for (const slice of slices)
-    for (let at = 0; at < slice.length;) {
-      if (capacity === 0 || current.length === slicesMax) {
-        current = []
-        capacity = writeBytesMax
-        writes.push(current)
-      }
-      const chunk = at === 0 && slice.length <= capacity ? slice : slice.subarray(at, at + capacity)
-      current.push(chunk)
-      capacity -= chunk.length
-      at += chunk.length
-    }
-  return writes
+/** Returns the first slices, up to `slicesMax` slices and `writeBytesMax` bytes. */
+function firstWriteOf(slices: readonly Uint8Array[]): readonly Uint8Array[] {
+  let leftBytes = writeBytesMax
+  let count = 0
+  for (const slice of slices) {
+    if (count === slicesMax || leftBytes === 0) return slices.slice(0, count)
+    if (slice.length > leftBytes) return [...slices.slice(0, count), slice.subarray(0, leftBytes)]
+    leftBytes -= slice.length
+    count += 1
+  }
+  return slices
 }
 
 function skipBytes(slices: readonly Uint8Array[], bytes: number): Uint8Array[] {
@@ -168,7 +174,7 @@ function skipBytes(slices: readonly Uint8Array[], bytes: number): Uint8Array[] {
   for (const slice of slices) {
     if (skip >= slice.length) skip -= slice.length
     else {
-      remaining.push(slice.subarray(skip))
+      remaining.push(skip === 0 ? slice : slice.subarray(skip))
       skip = 0
     }
   }
@@ -181,23 +187,18 @@ function skipBytes(slices: readonly Uint8Array[], bytes: number): Uint8Array[] {
  */
 function mergeAdjacent(slices: readonly Uint8Array[]): readonly Uint8Array[] {
   const joined: Uint8Array[] = []
-  let first: Uint8Array | undefined
-  let length = 0
-  const flush = (): void => {
-    if (first === undefined) return
-    const isOne = length === first.length
-    joined.push(isOne ? first : new Uint8Array(first.buffer, first.byteOffset, length))
-  }
+  let last: Uint8Array | undefined
   for (const slice of slices) {
     if (slice.length === 0) continue
-    if (first?.buffer === slice.buffer && first.byteOffset + length === slice.byteOffset) {
-      length += slice.length
-      continue
+    // Comparing offsets first avoids `buffer`, which moves a small array off the heap.
+    const isAdjacent = last !== undefined && last.byteOffset + last.length === slice.byteOffset
+    if (isAdjacent && last?.buffer === slice.buffer) {
+      last = new Uint8Array(last.buffer, last.byteOffset, last.length + slice.length)
+      joined[joined.length - 1] = last
+    } else {
+      last = slice
+      joined.push(slice)
     }
-    flush()
-    first = slice
-    length = slice.length
   }
-  flush()
   return joined
 }

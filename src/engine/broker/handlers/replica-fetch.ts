@@ -10,11 +10,11 @@ import {
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 
-export async function replicaFetch(
+export function replicaFetch(
   deps: BrokerDeps,
   request: ReplicaFetchRequest,
   context: RequestContext,
-): Promise<Outcome<ReplicaFetchResponse>> {
+): Outcome<ReplicaFetchResponse> | Promise<Outcome<ReplicaFetchResponse>> {
   const { replicaId, brokerEpoch } = request
   if (context.broker?.brokerId !== replicaId) {
     return reject('CLUSTER_AUTHORIZATION_FAILED', `the caller is not broker ${replicaId}`)
@@ -28,5 +28,5 @@ export async function replicaFetch(
       `broker ${replicaId} has registered again with a newer epoch`,
     )
   }
-  return await deps.sessions.fetch(request, context)
+  return deps.sessions.fetch(request, context)
 }

@@ -130,16 +130,14 @@ export function hasPendingRound(hosted: HostedPartition, followerId: NodeId): bo
 
 export function fetchedOf(
   hosted: HostedPartition,
-  update: Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild'> & {
-    readonly records?: readonly Uint8Array[]
-  },
+  update: Partial<Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild' | 'records'>>,
 ): ReplicaFetched {
   return {
     topicId: hosted.topicId,
     partition: hosted.partition,
     highWatermark: hosted.state.highWatermark(),
     logStartOffset: hosted.log.startOffset(),
+    records: [],
     ...update,
-    records: update.records ?? [],
   }
 }

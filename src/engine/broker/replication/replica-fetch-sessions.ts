@@ -23,6 +23,7 @@ import { type Confirmations } from '../../../core/replica/confirmations.ts'
 import { checkReplicaFetch } from '../../../core/replica/fetch-check.ts'
 import { LeaderSession, partitionKey } from '../../../core/replica/fetch-session.ts'
 import { type Clock } from '../../ports/clock.ts'
+import { DeadlineTimer } from '../../runtime/deadline-timer.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type TimerWheel, type WheelEntry } from '../../runtime/timer-wheel.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
@@ -55,8 +56,7 @@ interface DelayedFetch {
   readonly bytesMax: number
   /** When the follower accepts throttled records again, or 0 if it accepts them now. */
   readonly acceptsAtMs: number
-  readonly respond: (response: ReplicaFetchResponse) => void
-  readonly timer: WheelEntry
+  readonly respond: (outcome: Outcome<ReplicaFetchResponse>) => void
   /** Its signal is read only for `contact`, because creating one for every fetch is expensive. */
   readonly context: RequestContext
 }
@@ -80,8 +80,10 @@ interface SessionState {
   /** The rounds that the follower's next position confirms, by partition. */
   readonly pendingRounds: Map<string, PendingRound>
   delayed: DelayedFetch | undefined
+  /** Ends the wait of the delayed fetch. */
+  readonly expiryTimer: DeadlineTimer
   /** Sends an advanced high watermark, unless records are sent first. */
-  watermarkTimer: { readonly atMs: number; readonly entry: WheelEntry } | undefined
+  readonly watermarkTimer: DeadlineTimer
   /** The throttled partitions, and the timer that rechecks them. */
   readonly throttled: Set<HostedPartition>
   throttleTimer: WheelEntry | undefined
@@ -120,28 +122,33 @@ export class ReplicaFetchSessions {
   }
 
   /** Responds as soon as a partition has an update, or with an empty response when the wait expires. */
-  async fetch(
+  fetch(
     request: ReplicaFetchRequest,
     context: RequestContext,
-  ): Promise<Outcome<ReplicaFetchResponse>> {
+  ): Outcome<ReplicaFetchResponse> | Promise<Outcome<ReplicaFetchResponse>> {
     const state = this.#sessionOf(request)
     if (state === undefined || !state.session.accept(request)) {
       return reject('INVALID_REQUEST', 'unknown fetch session: start a new one')
     }
     const nowMs = this.#deps.clock.nowMs()
     state.seenAtMs = nowMs
-    state.delayed?.respond({ partitions: [] })
-    const response = this.#delayFetch(state, request, context)
+    respondEmpty(state)
+    const { bytesMax, copyAfterMs } = request
+    const acceptsAtMs = copyAfterMs === 0 ? 0 : nowMs + copyAfterMs
+    const response = new Promise<Outcome<ReplicaFetchResponse>>((respond) => {
+      state.delayed = { bytesMax, acceptsAtMs, respond, context }
+    })
+    state.expiryTimer.set(Math.min(context.deadlineAtMs, nowMs + request.waitMsMax))
     // The first request of a session does not follow a response, so it may predate the pending rounds.
     if (request.sequence === 0) state.pendingRounds.clear()
     for (const position of request.positions) {
       // Confirm first, because a follower with an overdue confirmation may not join the ISR.
       if (state.pendingRounds.size > 0) this.#confirm(state, position)
-      this.#acknowledge(state, position)
+      this.#acknowledge(state, position, nowMs)
     }
     this.#ready.add(state)
     this.flush()
-    return { ok: true, value: await response }
+    return response
   }
 
   /** Marks a partition as changed. `flush` completes the fetches that wait for it. */
@@ -182,7 +189,7 @@ export class ReplicaFetchSessions {
 
   /** Completes all delayed fetches with an empty response. */
   close(): void {
-    for (const state of this.#sessions.values()) state.delayed?.respond({ partitions: [] })
+    for (const state of this.#sessions.values()) respondEmpty(state)
     this.#sessions.clear()
     this.#ready.clear()
   }
@@ -194,16 +201,24 @@ export class ReplicaFetchSessions {
     for (const [otherKey, other] of this.#sessions) {
       const { replicaId, brokerEpoch: epoch } = other.session
       if (replicaId === request.replicaId && epoch < request.brokerEpoch) {
-        other.delayed?.respond({ partitions: [] })
+        respondEmpty(other)
         this.#sessions.delete(otherKey)
       }
     }
     const session = new LeaderSession(request)
-    const state = {
+    const { wheel } = this.#deps
+    const state: SessionState = {
       session,
       pendingRounds: new Map<string, PendingRound>(),
       delayed: undefined,
-      watermarkTimer: undefined,
+      expiryTimer: new DeadlineTimer(wheel, () => {
+        // Send a delayed high watermark update now. Its own timer could fire between two fetches every time.
+        if (state.watermarkTimer.deadlineAtMs !== Infinity) this.#tryComplete(state, true)
+        respondEmpty(state)
+      }),
+      watermarkTimer: new DeadlineTimer(wheel, () => {
+        this.#tryComplete(state, true)
+      }),
       seenAtMs: 0,
       throttled: new Set<HostedPartition>(),
       throttleTimer: undefined,
@@ -212,34 +227,8 @@ export class ReplicaFetchSessions {
     return state
   }
 
-  async #delayFetch(
-    state: SessionState,
-    request: ReplicaFetchRequest,
-    context: RequestContext,
-  ): Promise<ReplicaFetchResponse> {
-    const { clock, wheel } = this.#deps
-    const expiresAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
-    return await new Promise((resolve) => {
-      const respond = (response: ReplicaFetchResponse): void => {
-        delayed.timer.cancel()
-        if (state.delayed === delayed) state.delayed = undefined
-        resolve(response)
-      }
-      const expire = (): void => {
-        // Send a delayed high watermark update now. Its own timer could fire between two fetches every time.
-        if (state.watermarkTimer !== undefined) this.#tryComplete(state, true)
-        if (state.delayed === delayed) respond({ partitions: [] })
-      }
-      const { copyAfterMs } = request
-      const acceptsAtMs = copyAfterMs === 0 ? 0 : clock.nowMs() + copyAfterMs
-      const timer = wheel.at(expiresAtMs, expire)
-      const delayed = { bytesMax: request.bytesMax, acceptsAtMs, respond, timer, context }
-      state.delayed = delayed
-    })
-  }
-
   /** Records the follower's durable offset, if its position is valid for the leader's log. */
-  #acknowledge(state: SessionState, position: ReplicaPosition): void {
+  #acknowledge(state: SessionState, position: ReplicaPosition, nowMs: number): void {
     const hosted = this.#deps.partitions.find(position)
     const leader = hosted?.state.leader()
     if (hosted === undefined || leader === undefined || position.isFull === true) return
@@ -247,10 +236,15 @@ export class ReplicaFetchSessions {
     const fetcher = { replicaId, brokerEpoch: epoch }
     const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
     const { durableOffset, logStartOffset, highWatermark } = position
-    const fetch = { brokerId: replicaId, brokerEpoch: epoch, nowMs: this.#deps.clock.nowMs() }
-    const hasMoved =
-      verdict.type === 'serve' &&
-      leader.followerFetched({ ...fetch, durableOffset, logStartOffset, highWatermark })
+    const fetch = {
+      brokerId: replicaId,
+      brokerEpoch: epoch,
+      durableOffset,
+      logStartOffset,
+      highWatermark,
+      nowMs,
+    }
+    const hasMoved = verdict.type === 'serve' && leader.followerFetched(fetch)
     if (isCorruptBeforeDivergence(verdict, position)) leader.followerReportedCorruption(fetch)
     else if (verdict.type !== 'serve') return
     this.#deps.isr.maybeUpdateIsr(hosted)
@@ -285,35 +279,21 @@ export class ReplicaFetchSessions {
       updates.every(hasOnlyOffsets)
     ) {
       for (const partition of updates) state.session.mark(partition)
-      this.#scheduleWatermarkUpdate(state, isUrgent)
+      const atMs = this.#deps.clock.nowMs() + watermarkDelayMs[isUrgent ? 'urgent' : 'relaxed']
+      state.watermarkTimer.set(Math.min(state.watermarkTimer.deadlineAtMs, atMs))
       return
     }
+    // The updates are no longer marked in the session, so this fetch must not expire without them.
     state.delayed = undefined
+    state.expiryTimer.set(Infinity)
     for (const [key, round] of pending) state.pendingRounds.set(key, round)
     // This response carries the current high watermark. A later advance starts a new delay.
-    state.watermarkTimer?.entry.cancel()
-    state.watermarkTimer = undefined
-    if (reading === undefined) {
-      delayed.respond({ partitions: updates })
-      return
-    }
-    // The updates are no longer marked in the session, so this response must not expire without them.
-    delayed.timer.cancel()
-    this.#deps.background.spawn('replica-read', async () => {
-      delayed.respond({ partitions: [...updates, await reading] })
-    })
-  }
-
-  #scheduleWatermarkUpdate(state: SessionState, isUrgent: boolean): void {
-    const { clock, wheel } = this.#deps
-    const atMs = clock.nowMs() + watermarkDelayMs[isUrgent ? 'urgent' : 'relaxed']
-    if (state.watermarkTimer !== undefined && state.watermarkTimer.atMs <= atMs) return
-    state.watermarkTimer?.entry.cancel()
-    const entry = wheel.at(atMs, () => {
-      state.watermarkTimer = undefined
-      this.#tryComplete(state, true)
-    })
-    state.watermarkTimer = { atMs, entry }
+    state.watermarkTimer.set(Infinity)
+    if (reading === undefined) delayed.respond({ ok: true, value: { partitions: updates } })
+    else
+      this.#deps.background.spawn('replica-read', async () => {
+        delayed.respond({ ok: true, value: { partitions: [...updates, await reading] } })
+      })
   }
 
   /** Collects the updates for a response. Stops at the first disk read, because its size is not known yet. */
@@ -322,7 +302,7 @@ export class ReplicaFetchSessions {
     const pending: [string, PendingRound][] = []
     let bytesLeft = bytesMax
     let isUrgent = this.#deps.hasFollowerReads
-    for (const position of state.session.candidates()) {
+    for (const { position } of state.session.candidates()) {
       if (bytesLeft <= 0) break
       const hosted = this.#deps.partitions.find(position)
       // A partition that is not hosted yet is marked again once it is.
@@ -406,7 +386,14 @@ export class ReplicaFetchSessions {
   ): void {
     const known = hosted.state.leader()?.follower(state.session.replicaId)
     if (known?.durableOffset === undefined || known.brokerEpoch !== state.session.brokerEpoch) {
-      this.#acknowledge(state, position)
+      this.#acknowledge(state, position, this.#deps.clock.nowMs())
     }
   }
+}
+
+/** Completes the session's delayed fetch, if it has one, without updates. */
+function respondEmpty(state: SessionState): void {
+  state.delayed?.respond({ ok: true, value: { partitions: [] } })
+  state.delayed = undefined
+  state.expiryTimer.set(Infinity)
 }

@@ -1,55 +1,43 @@
 /**
  * Replicates a set of partitions from one leader, like Kafka's ReplicaFetcherThread. One fetch is in flight, and the
  * next is sent after the response has been written, so each request reports what is really on disk. Adding a partition
- * makes the leader complete the delayed fetch early. An outside change to a log cancels that fetch.
+ * makes the leader complete the delayed fetch early. An outside change to a log abandons that fetch.
+ *
+ * While fetches succeed, the cycle runs on callbacks: `#fetch`, `#onResponse`, `FollowerWriter`, `#onApplied`, `#fetch`.
+ * `run` takes over when the fetcher has to wait, back off or start a new session.
  */
-import { type BrokerEpoch, offset, type NodeId, type Offset } from '../../../base/id.ts'
+import { type BrokerEpoch, type NodeId } from '../../../base/id.ts'
+import { type Outcome } from '../../../core/api/error-code.ts'
+import { type Hello } from '../../../core/api/hello.ts'
 import {
-  type ReplicaFetched,
   type ReplicaFetchRequest,
+  type ReplicaFetchResponse,
   type ReplicaPosition,
 } from '../../../core/api/replica-fetch.ts'
-import { type Hello } from '../../../core/api/hello.ts'
-import { isCompacted } from '../../../core/config/settings/topic-settings.ts'
-import { planTruncation } from '../../../core/replica/fetch-check.ts'
-import { FollowerSession } from '../../../core/replica/fetch-session.ts'
+import { FollowerSession, type PartitionId } from '../../../core/replica/fetch-session.ts'
 import { PartitionMap } from '../../../core/replica/partition-map.ts'
-import { StorageFault, TransportFault } from '../../ports/fault.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
 import { type Channel } from '../../ports/transport.ts'
+import { Backoff } from '../../runtime/backoff.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { onAbort } from '../../runtime/on-abort.ts'
-import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { RejectionMonitor } from '../../runtime/rejection-monitor.ts'
-import { Backoff } from '../../runtime/backoff.ts'
 import { type TimerWheel } from '../../runtime/timer-wheel.ts'
-import { type PartitionLog } from '../../storage/partition-log.ts'
-import { planFollowerAppends } from '../../partitions/follower-append.ts'
-import { type Announcer } from '../../partitions/announcer.ts'
-import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type ProducerMaintenance } from '../../partitions/producer-maintenance.ts'
-import { type Purgatory } from '../../partitions/purgatory.ts'
-import { type StorageFailureHandler } from '../../partitions/storage-failure-handler.ts'
-import { type ReplicationQuotaManager } from './replication-quota-manager.ts'
 import { type Peers } from '../peers.ts'
 import { type RegistrationState } from '../registration-state.ts'
+import { FollowerWriter, type FollowerWriterDeps } from './follower-writer.ts'
 
 /** The dependencies that all fetchers of a broker share. */
-export interface ReplicaFetcherDeps {
+export interface ReplicaFetcherDeps extends FollowerWriterDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry' | 'transport'>
-  readonly localId: NodeId
   readonly registrationState: RegistrationState
   readonly hello: () => Hello
   readonly wheel: TimerWheel
-  readonly background: Lifecycle
   readonly waitMsMax: number
   readonly bytesMax: number
   readonly peers: Peers
-  readonly storage: StorageFailureHandler
-  readonly maintenance: ProducerMaintenance
-  readonly purgatory: Purgatory
-  readonly announcer: Announcer
-  readonly throttle: ReplicationQuotaManager
 }
 
 /** Identifies one of the fetchers for a leader. */
@@ -63,9 +51,12 @@ export interface FetcherId {
 interface OpenChannel {
   readonly host: string
   readonly port: number
-  readonly brokerEpoch: BrokerEpoch | undefined
+  readonly brokerEpoch: BrokerEpoch
   readonly channel: Channel
 }
+
+/** Why the fetch cycle stopped. `idle` means that there is no partition to fetch, or no leader to fetch from. */
+type CycleEnd = 'idle' | 'failed' | 'interrupted'
 
 /** The fetch session ID of each kind of fetcher. */
 const sessionIds = { synced: 1, 'catching-up': 2, written: 3 } as const
@@ -82,12 +73,16 @@ export class ReplicaFetcher {
   readonly #sent = new PartitionMap<ReplicaPosition>()
   readonly #changed = new Notifier()
   readonly #rejections: RejectionMonitor
-  readonly #switchFetcher: (hosted: HostedPartition) => void
-  /** Cancels the fetch in flight. It is replaced only after an abort, because creating one is expensive. */
-  #cancel = new AbortController()
-  #isFetching = false
-  /** Makes the leader complete the fetch in flight. Undefined if there is none or this was already requested. */
-  #wakeLeader: (() => void) | undefined
+  readonly #backoff: Backoff
+  readonly #writer: FollowerWriter
+  /** Hands control back to `run`. Undefined while the cycle is stopped. */
+  #endCycle: ((end: CycleEnd) => void) | undefined
+  /** The fetch whose response is awaited. The response to any other is ignored. */
+  #inFlight: ReplicaFetchRequest | undefined
+  /** Whether the leader was already asked to complete that fetch. */
+  #isLeaderWoken = false
+  /** The updates of the last response that are not on disk yet. */
+  #applyingCount = 0
   #open: OpenChannel | undefined
 
   /**
@@ -101,7 +96,17 @@ export class ReplicaFetcher {
     this.#deps = deps
     this.#id = id
     this.#rejections = new RejectionMonitor(deps.ports, 'replica-fetch')
-    this.#switchFetcher = switchFetcher
+    this.#backoff = new Backoff({ initialMs: 25, maxMs: 500 }, deps.ports.entropy)
+    this.#writer = new FollowerWriter(deps, {
+      rejections: this.#rejections,
+      has: this.has.bind(this),
+      retryLater: this.#retryLater.bind(this),
+      onAppended: (hosted, isBehind) => {
+        if (isBehind !== (id.kind === 'catching-up')) switchFetcher(hosted)
+      },
+      onApplied: this.#onApplied.bind(this),
+      log: this.#log.bind(this),
+    })
   }
 
   /**
@@ -120,7 +125,7 @@ export class ReplicaFetcher {
     // Ignore this partition in the response that is in flight.
     this.#sent.delete(hosted)
     this.#session.add(hosted)
-    this.#wakeLeader?.()
+    this.#wakeLeader()
     this.#changed.notify()
   }
 
@@ -147,10 +152,9 @@ export class ReplicaFetcher {
 
   /** Fetches until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, entropy } = this.#deps.ports
-    const backoff = new Backoff({ initialMs: 25, maxMs: 500 }, entropy)
+    const { clock } = this.#deps.ports
     onAbort(signal, () => {
-      this.#interrupt()
+      this.#stop('interrupted')
     })
     while (!signal.aborted) {
       if (this.#partitions.size === 0) {
@@ -159,76 +163,127 @@ export class ReplicaFetcher {
         this.#session.restart()
         continue
       }
-      if (!this.#canFetch()) {
-        await this.#changed.wait({ signal, timeout: { clock, ms: retryMs } })
-        continue
-      }
-      const result = await this.#fetchOnce()
-      if (result === 'well') {
-        backoff.reset()
-        continue
-      }
-      this.#session.restart()
-      if (result === 'interrupted') continue
-      await this.#changed.wait({ signal, timeout: { clock, ms: backoff.nextMs() } })
+      const end = await new Promise<CycleEnd>((resolve) => {
+        this.#endCycle = resolve
+        this.#fetch()
+      })
+      if (end !== 'idle') this.#session.restart()
+      if (end === 'interrupted' || this.#partitions.size === 0) continue
+      const ms = end === 'failed' ? this.#backoff.nextMs() : retryMs
+      if (end === 'failed' || this.#channel() === undefined)
+        await this.#changed.wait({ signal, timeout: { clock, ms } })
     }
     await this.#open?.channel.close()
   }
 
-  #canFetch(): boolean {
-    return (
-      this.#deps.registrationState.brokerEpoch() !== undefined &&
-      this.#deps.peers.endpoint(this.#id.leaderId) !== undefined
-    )
+  #fetch(): void {
+    const { waitMsMax, bytesMax, localId, throttle } = this.#deps
+    const open = this.#partitions.size === 0 ? undefined : this.#channel()
+    if (open === undefined) {
+      this.#stop('idle')
+      return
+    }
+    const { sessionEpoch, sequence, positions, forgotten } = this.#session.plan(this.#positionOf)
+    const request: ReplicaFetchRequest = {
+      replicaId: localId,
+      brokerEpoch: open.brokerEpoch,
+      sessionId: sessionIds[this.#id.kind],
+      sessionEpoch,
+      sequence,
+      waitMsMax: this.#session.hasMore() ? 0 : waitMsMax,
+      bytesMax,
+      copyAfterMs: throttle.fetchAfterMs(),
+      positions,
+      forgotten,
+    }
+    this.#inFlight = request
+    this.#isLeaderWoken = false
+    open.channel
+      .request('replica-fetch', request, { timeoutMs: waitMsMax + responseGraceMs })
+      .then(this.#onResponse.bind(this, request), this.#onFault.bind(this, request))
   }
 
+  readonly #positionOf = (id: PartitionId): ReplicaPosition | undefined => {
+    const hosted = this.#partitions.get(id)
+    const position = hosted?.position()
+    if (position?.isFull === true) return position
+    if (hosted === undefined || position === undefined || this.#writer.resetIfUnsafe(hosted))
+      return undefined
+    this.#sent.set(hosted, position)
+    return position
+  }
+
+  #onResponse(request: ReplicaFetchRequest, outcome: Outcome<ReplicaFetchResponse>): void {
+    if (request !== this.#inFlight) return
+    this.#inFlight = undefined
+    try {
+      if (outcome.ok) this.#apply(outcome.value)
+      else {
+        this.#log('replica-fetch-refused', { code: outcome.code, message: outcome.message })
+        this.#rejections.recordRejection(outcome, this.#id.leaderId)
+        this.#stop('failed')
+      }
+    } catch (cause) {
+      this.#deps.background.fail('replica-fetch', cause)
+    }
+  }
+
+  #onFault(request: ReplicaFetchRequest, cause: unknown): void {
+    if (!(cause instanceof TransportFault)) this.#deps.background.fail('replica-fetch', cause)
+    else if (request === this.#inFlight) {
+      this.#log('replica-fetch-failed', { code: cause.code, message: cause.message })
+      this.#stop('failed')
+    }
+  }
+
+  #apply({ partitions }: ReplicaFetchResponse): void {
+    this.#rejections.recordSuccess(this.#id.leaderId)
+    this.#backoff.reset()
+    this.#applyingCount = 1 // Holds back the next fetch until every update has started.
+    for (const fetched of partitions) {
+      const hosted = this.#partitions.get(fetched)
+      if (hosted === undefined) continue
+      this.#session.touch(hosted)
+      const followedEpoch = hosted.followedEpoch()
+      // Back off, because a leader of an older release would resend the same update immediately.
+      if (followedEpoch === undefined && hosted.onlyConfirms()) this.#retryLater(hosted)
+      const sent = this.#sent.get(hosted)
+      // Ignore the response if the leader epoch has changed since the request.
+      if (sent === undefined || followedEpoch !== sent.leaderEpoch) continue
+      this.#applyingCount += 1
+      this.#writer.apply({ hosted, fetched, sent })
+    }
+    this.#onApplied()
+  }
+
+  #onApplied(): void {
+    this.#applyingCount -= 1
+    if (this.#applyingCount === 0 && this.#endCycle !== undefined) this.#fetch()
+  }
+
+  #stop(end: CycleEnd): void {
+    this.#endCycle?.(end)
+    this.#endCycle = undefined
+    this.#inFlight = undefined
+  }
+
+  /** Abandons the fetch in flight. The first request of the next session makes the leader complete it. */
   #interrupt(): void {
-    // Pass a reason, because the default one allocates an exception with a stack trace on each call.
-    if (this.#isFetching) this.#cancel.abort('interrupted')
+    if (this.#inFlight !== undefined) this.#stop('interrupted')
     this.#changed.notify()
   }
 
-  async #fetchOnce(): Promise<'well' | 'badly' | 'interrupted'> {
-    const channel = this.#channel()
-    const request = this.#plan()
-    if (channel === undefined || request === undefined) return 'badly'
-    if (this.#cancel.signal.aborted) this.#cancel = new AbortController()
-    this.#isFetching = true
-    this.#wakeLeader = () => {
-      this.#wakeLeader = undefined
-      const empty = { ...request, ...this.#session.planEmpty(), waitMsMax: 0, bytesMax: 0 }
-      this.#deps.background.spawn('end-fetch', async () => this.#endFetch(channel, empty))
-    }
-    try {
-      const timeoutMs = this.#deps.waitMsMax + responseGraceMs
-      const outcome = await channel.request('replica-fetch', request, {
-        timeoutMs,
-        signal: this.#cancel.signal,
-      })
-      this.#isFetching = false
-      this.#wakeLeader = undefined
-      if (!outcome.ok) {
-        this.#log('replica-fetch-refused', { code: outcome.code, message: outcome.message })
-        this.#rejections.recordRejection(outcome, this.#id.leaderId)
-        return 'badly'
-      }
-      this.#rejections.recordSuccess(this.#id.leaderId)
-      await this.#apply(outcome.value.partitions)
-      return 'well'
-    } catch (cause) {
-      if (!(cause instanceof TransportFault)) throw cause
-      if (cause.code === 'cancelled') return 'interrupted'
-      this.#log('replica-fetch-failed', { code: cause.code, message: cause.message })
-      return 'badly'
-    } finally {
-      this.#isFetching = false
-      this.#wakeLeader = undefined
-    }
+  #wakeLeader(): void {
+    const channel = this.#open?.channel
+    if (this.#inFlight === undefined || this.#isLeaderWoken || channel === undefined) return
+    this.#isLeaderWoken = true
+    const empty = { ...this.#inFlight, ...this.#session.planEmpty(), waitMsMax: 0, bytesMax: 0 }
+    this.#deps.background.spawn('end-fetch', async () => this.#endFetch(channel, empty))
   }
 
   /**
    * Completes the delayed fetch by sending an empty request, since a newer request of a session completes the older
-   * one. Cancelling the fetch instead would restart the session, so every new topic would cost a full fetch.
+   * one. Abandoning the fetch instead would restart the session, so every new topic would cost a full fetch.
    */
   async #endFetch(channel: Channel, empty: ReplicaFetchRequest): Promise<void> {
     try {
@@ -240,211 +295,21 @@ export class ReplicaFetcher {
     this.#interrupt()
   }
 
-  #channel(): Channel | undefined {
+  /** Returns undefined until this broker is registered and knows the leader's endpoint. */
+  #channel(): OpenChannel | undefined {
     const endpoint = this.#deps.peers.endpoint(this.#id.leaderId)
-    if (endpoint === undefined) return undefined
-    const { host, port } = endpoint
     const brokerEpoch = this.#deps.registrationState.brokerEpoch()
+    if (endpoint === undefined || brokerEpoch === undefined) return undefined
+    const { host, port } = endpoint
     const open = this.#open
-    if (open?.host === host && open.port === port && open.brokerEpoch === brokerEpoch)
-      return open.channel
-    const previous = open?.channel
+    if (open?.host === host && open.port === port && open.brokerEpoch === brokerEpoch) return open
     const hello = this.#deps.hello()
     const channel = this.#deps.ports.transport.connect({ ...endpoint, hello, role: 'broker' })
     this.#open = { host, port, brokerEpoch, channel }
     this.#session.restart()
-    if (previous !== undefined)
-      this.#deps.background.spawn('close-stream', async () => previous.close())
-    return channel
-  }
-
-  #plan(): ReplicaFetchRequest | undefined {
-    const brokerEpoch = this.#deps.registrationState.brokerEpoch()
-    if (brokerEpoch === undefined) return undefined
-    const planned = this.#session.plan((id) => {
-      const hosted = this.#partitions.get(id)
-      const position = hosted?.position()
-      if (position?.isFull === true) return position
-      if (hosted === undefined || position === undefined || this.#resetIfUnsafe(hosted))
-        return undefined
-      this.#sent.set(hosted, position)
-      return position
-    })
-    return {
-      replicaId: this.#deps.localId,
-      brokerEpoch,
-      sessionId: sessionIds[this.#id.kind],
-      waitMsMax: this.#session.hasMore() ? 0 : this.#deps.waitMsMax,
-      bytesMax: this.#deps.bytesMax,
-      copyAfterMs: this.#deps.throttle.fetchAfterMs(),
-      ...planned,
-    }
-  }
-
-  async #apply(partitions: readonly ReplicaFetched[]): Promise<void> {
-    const writes: Promise<void>[] = []
-    for (const fetched of partitions) {
-      const hosted = this.#partitions.get(fetched)
-      if (hosted === undefined) continue
-      this.#session.touch(hosted)
-      // Back off, because a leader of an older release would resend the same update immediately.
-      if (hosted.onlyConfirms()) this.#retryLater(hosted)
-      const sent = this.#sent.get(hosted)
-      // Ignore the response if the leader epoch has changed since the request.
-      if (sent === undefined || hosted.followedEpoch() !== sent.leaderEpoch) continue
-      writes.push(this.#orRetry(hosted, this.#applyOne(hosted, fetched, sent)))
-    }
-    await allOf(writes)
-  }
-
-  async #applyOne(
-    hosted: HostedPartition,
-    fetched: ReplicaFetched,
-    sent: ReplicaPosition,
-  ): Promise<void> {
-    const corruptFrom = fetched.mayRebuild === true ? hosted.log.corruptFrom() : undefined
-    if (fetched.error !== undefined) await this.#handleError(hosted, fetched)
-    else if (corruptFrom !== undefined) await this.#rebuild(hosted, corruptFrom)
-    else if (fetched.diverging !== undefined) {
-      const end = planTruncation(hosted.log, fetched.diverging)
-      // If compaction removed records in favour of newer ones that are now truncated, only the leader has the removed
-      // records, so the whole log is fetched again.
-      const isWhole = end >= hosted.log.supersededBy()
-      this.#log('log-truncated', {
-        ...logFieldsOf(hosted),
-        isWhole,
-        from: hosted.log.endOffset(),
-        to: end,
-      })
-      await this.#truncate(hosted, async (log) =>
-        isWhole ? log.truncateTo(end) : log.restartAt(log.startOffset()),
-      )
-    } else await this.#append(hosted, fetched, sent)
-  }
-
-  /** Announces a completed write, so that the partition's current fetcher reports the new position. */
-  #announceChange(hosted: HostedPartition): void {
-    const { announcer } = this.#deps
-    announcer.refresh(hosted)
-    announcer.partitionChanged(hosted)
-    announcer.flush()
-  }
-
-  /** Awaits a write. On a storage fault, reports it and backs off the partition. */
-  async #orRetry(hosted: HostedPartition, writing: Promise<void>): Promise<void> {
-    try {
-      await writing
-    } catch (cause) {
-      if (!(cause instanceof StorageFault)) throw cause
-      this.#deps.storage.failed(hosted, cause)
-      this.#retryLater(hosted)
-    }
-  }
-
-  async #append(
-    hosted: HostedPartition,
-    fetched: ReplicaFetched,
-    sent: ReplicaPosition,
-  ): Promise<void> {
-    const { log, state } = hosted
-    const bytes = fetched.records.reduce((sum, slice) => sum + slice.length, 0)
-    this.#deps.throttle.count('follower', hosted, { followerId: this.#deps.localId, bytes })
-    const planned = planFollowerAppends(fetched.records, {
-      startOffset: log.startOffset(),
-      endOffset: log.endOffset(),
-      epochMax: sent.leaderEpoch,
-      lastEpoch: log.lastEpoch(),
-    })
-    if (!planned.ok) {
-      this.#log('replica-fetch-unusable', { ...logFieldsOf(hosted), message: planned.message })
-      this.#retryLater(hosted)
-      return
-    }
-    if (planned.restartsAt !== undefined) {
-      const { restartsAt } = planned
-      await this.#truncate(hosted, async (target) => target.restartAt(restartsAt))
-      if (hosted.followedEpoch() !== sent.leaderEpoch) return
-    }
-    if (!hosted.producers.isCurrent()) {
-      this.#deps.maintenance.load(hosted)
-      this.#retryLater(hosted)
-      return
-    }
-    // The leader may have compacted records away in favour of newer committed ones that this log does not have yet.
-    if (isCompacted(hosted.config()) && fetched.highWatermark > log.endOffset())
-      log.raiseSuperseded(fetched.highWatermark)
-    const appends = planned.runs.map(async (run) => await hosted.appendAsFollower(run))
-    // This may commit records that this broker appended when it was the leader.
-    if (state.updateFollowerHighWatermark(fetched.highWatermark))
-      this.#deps.purgatory.checkAndComplete(hosted)
-    const isBehind = planned.endOffset < fetched.highWatermark
-    await allOf(appends)
-    // This replica may have become leader meanwhile, with its high watermark waiting only for this write.
-    if (state.leader()?.advanceHighWatermark() === true) {
-      this.#deps.announcer.partitionChanged(hosted)
-      this.#deps.announcer.flush()
-    }
-    // The log start offset is capped at the log end offset. If the leader's start is beyond that, the leader rejects
-    // the next fetch as out of range.
-    const start = Math.min(fetched.logStartOffset, log.endOffset())
-    if (start > log.startOffset()) await hosted.startAt(offset(start))
-    if (!this.has(hosted) || hosted.followedEpoch() !== sent.leaderEpoch) {
-      this.#announceChange(hosted)
-    } else if (isBehind !== (this.#id.kind === 'catching-up')) this.#switchFetcher(hosted)
-  }
-
-  /**
-   * Resets the log after an unclean election if it cannot be trusted, and returns true if a reset has begun.
-   *
-   * Compaction may have removed records in favour of newer ones that this log does not have yet, and the new leader may
-   * lack those. An empty log is also reset if its producer state may describe records that the election lost. No
-   * position is sent meanwhile, because the leader would rely on records that are about to be deleted.
-   */
-  #resetIfUnsafe(hosted: HostedPartition): boolean {
-    const count = hosted.state.registration()?.uncleanElectionCount ?? 0
-    if (hosted.uncleanElectionsChecked >= count) return false
-    const isWhole = hosted.log.endOffset() >= hosted.log.supersededBy()
-    if (isWhole && !hasUnverifiedProducers(hosted, this.#deps.localId)) {
-      hosted.uncleanElectionsChecked = count
-      return false
-    }
-    const restart = async (log: PartitionLog): Promise<void> => {
-      await log.restartAt(log.startOffset())
-      hosted.uncleanElectionsChecked = count
-    }
-    this.#deps.background.spawn('reset-log', async () =>
-      this.#orRetry(hosted, this.#truncate(hosted, restart)),
-    )
-    return true
-  }
-
-  /** Truncates a log before its corrupt range, so that the records are fetched again. */
-  async #rebuild(hosted: HostedPartition, from: Offset): Promise<void> {
-    this.#log('damaged-log-cut', { ...logFieldsOf(hosted), from: hosted.log.endOffset(), to: from })
-    // Reset a compacted log, because the leader may have removed tombstones for records that would remain here.
-    const isWhole = isCompacted(hosted.config()) || hosted.log.supersededBy() > from
-    await this.#truncate(hosted, async (log) =>
-      isWhole ? log.restartAt(log.startOffset()) : truncateBefore(log, from),
-    )
-  }
-
-  async #handleError(hosted: HostedPartition, fetched: ReplicaFetched): Promise<void> {
-    this.#log('replica-fetch-refused', { ...logFieldsOf(hosted), ...fetched.error })
-    // Responses omit partitions without updates, so only a new epoch ends a series of rejections.
-    const subject = `${hosted.topicName}-${hosted.partition} at epoch ${hosted.followedEpoch() ?? ''}`
-    if (fetched.error !== undefined) this.#rejections.recordRejection(fetched.error, subject)
-    if (fetched.error?.code === 'OFFSET_OUT_OF_RANGE') {
-      await this.#truncate(hosted, async (log) => log.restartAt(fetched.logStartOffset))
-    } else this.#retryLater(hosted)
-  }
-
-  async #truncate(
-    hosted: HostedPartition,
-    operation: Parameters<HostedPartition['truncate']>[0],
-  ): Promise<void> {
-    const { failure } = await hosted.truncate(operation)
-    this.#announceChange(hosted)
-    if (failure !== undefined) throw failure.cause
+    if (open !== undefined)
+      this.#deps.background.spawn('close-stream', async () => open.channel.close())
+    return this.#open
   }
 
   /** Backs off the partition. A leader change ends the backoff. */
@@ -460,35 +325,4 @@ export class ReplicaFetcher {
   #log(event: string, fields: Readonly<Record<string, unknown>>): void {
     this.#deps.ports.telemetry.log('debug', event, { ...this.#id, ...fields })
   }
-}
-
-/**
- * Whether an empty log has producer state that may come from a diverged history. Its position has no epoch, so the
- * leader cannot validate it as it does for other logs (`fetch-check.ts`).
- */
-function hasUnverifiedProducers({ log, state }: HostedPartition, localId: NodeId): boolean {
-  const registration = state.registration()
-  if (log.endOffset() === 0 || registration === undefined) return false
-  const { isr, elr, leaderEpoch } = registration
-  if (isr.includes(localId) || elr.includes(localId)) return false
-  return log.endOffset() === log.startOffset() && log.producersSnapshot()?.epoch !== leaderEpoch
-}
-
-/** Truncates a log to `from`, or resets it if the corruption prevents locating that offset. */
-async function truncateBefore(log: PartitionLog, from: Offset): Promise<void> {
-  try {
-    await log.truncateTo(from)
-  } catch (cause) {
-    if (!(cause instanceof StorageFault) || cause.code !== 'corrupt') throw cause
-    await log.restartAt(log.startOffset())
-  }
-}
-
-/** Like `Promise.all`, but cheaper for the usual single promise. */
-function allOf(promises: readonly Promise<unknown>[]): Promise<unknown> | undefined {
-  return promises.length > 1 ? Promise.all(promises) : promises[0]
-}
-
-function logFieldsOf(hosted: HostedPartition): Readonly<Record<string, unknown>> {
-  return { topic: hosted.topicName, partition: hosted.partition }
 }

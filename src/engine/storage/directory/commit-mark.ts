@@ -133,10 +133,18 @@ export class CommitMark {
 
   /** Records a ring's progress. It is written soon, together with other pending updates. */
   recordRing(mode: FlushMode, reached: Partial<RingMark>): void {
-    const { rings } = this.#state
-    const ring = { ...rings[mode], ...reached }
-    this.#state = { ...this.#state, rings: { ...rings, [mode]: ring } }
+    const { rings, tableNumber, ids, end } = this.#state
+    const { acknowledged = rings[mode].acknowledged, floor = rings[mode].floor } = reached
+    const next = { ack: rings.ack, interval: rings.interval }
+    next[mode] = { acknowledged, floor }
+    this.#state = { rings: next, tableNumber, ids, end }
     this.#changed.notify()
+  }
+
+  /** Like `recordRing`, for the last acknowledged group alone. */
+  recordAcknowledged(mode: FlushMode, acknowledged: number): void {
+    if (this.#state.rings[mode].acknowledged !== acknowledged)
+      this.recordRing(mode, { acknowledged })
   }
 
   /** Records that a table batch is synced. */

@@ -168,10 +168,8 @@ export class JournalRing {
    * again.
    */
   bodiesBytesMax(): number {
-    const smallest = [...this.#free, this.#newest().file].reduce(
-      (least, { capacity }) => Math.min(least, capacity),
-      Infinity,
-    )
+    let smallest = this.#newest().file.capacity
+    for (const { capacity } of this.#free) smallest = Math.min(smallest, capacity)
     return Math.min(groupBytesMax, Math.floor(smallest / 3))
   }
 

@@ -280,7 +280,9 @@ class MutableLogState {
   /** Appends batches in memory. `mayHaveGaps` allows offset gaps, for batches from a compacted log. */
   append(bytes: Uint8Array, mayHaveGaps: boolean): TailEntry {
     const run = runOf([bytes], mayHaveGaps ? this.end : undefined)
-    assert(run.first === this.end, `appended at ${run.first}, the log ends at ${this.end}`)
+    // The message is built only on failure, because this runs for every append.
+    if (run.first !== this.end)
+      assert(false, `appended at ${run.first}, the log ends at ${this.end}`)
     return this.appendRun(run, bytes)
   }
 

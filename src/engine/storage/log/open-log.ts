@@ -10,11 +10,11 @@ import { assert } from '../../../base/assert.ts'
 import { offset as offsetOf, type Offset } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
-import { type GroupCommit } from '../journal/group-commit.ts'
+import { failLater, type GroupCommit } from '../journal/group-commit.ts'
 import { type TruncationEntry } from '../journal/journal-group.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type FlushMode, type LogPolicy } from '../log-policy.ts'
-import { isBehind } from '../log-query.ts'
+import { type AppendListener, isBehind } from '../log-query.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type ExtentRewriter } from '../maintenance/extent-rewriter.ts'
 import { type Checkpointer } from '../maintenance/checkpointer.ts'
@@ -33,8 +33,7 @@ export interface OpenLogDeps extends TableDeps {
 /** An append that is in the log but is not committed until the exclusive operation completes. */
 interface DeferredAppend {
   readonly entry: TailEntry
-  readonly resolve: (end: Promise<Offset>) => void
-  readonly reject: (cause: StorageFault) => void
+  readonly listener: AppendListener
 }
 
 export class OpenLog {
@@ -52,21 +51,17 @@ export class OpenLog {
     this.deps = deps
   }
 
-  /** See `PartitionLog.append`. */
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- one promise a batch: async would add two
-  append(bytes: Uint8Array, mayHaveGaps: boolean): Promise<Offset> {
+  /** See `PartitionLog.submit`. */
+  append(bytes: Uint8Array, mayHaveGaps: boolean, listener: AppendListener): void {
     const { state } = this
     try {
       this.deps.guard.assertAppendable()
       if (state.phase === 'dropped') throw this.#truncatedFault()
       const entry = state.append(bytes, mayHaveGaps)
-      if (state.phase === 'open') return this.#commit.append(state, entry)
-      return new Promise((resolve, reject) => {
-        this.#deferred.push({ entry, resolve, reject })
-      })
+      if (state.phase === 'open') this.#commit.append(state, entry, listener)
+      else this.#deferred.push({ entry, listener })
     } catch (cause) {
-      const fault = cause as Error
-      return Promise.reject(fault)
+      failLater(listener, cause as Error)
     }
   }
 
@@ -185,9 +180,13 @@ export class OpenLog {
 
   /** Commits deferred appends in order, and rejects those that were truncated. */
   #submit(deferred: readonly DeferredAppend[]): void {
-    for (const { entry, resolve, reject } of deferred)
-      if (entry.isGone) reject(this.#truncatedFault())
-      else resolve(this.#commit.append(this.state, entry))
+    for (const { entry, listener } of deferred)
+      try {
+        if (entry.isGone) throw this.#truncatedFault()
+        this.#commit.append(this.state, entry, listener)
+      } catch (cause) {
+        failLater(listener, cause as Error)
+      }
   }
 
   /**

@@ -25,8 +25,6 @@ const roundBytesMax = 1024 * 1024
  * fsyncs per second, and the latency at 20,000 records/s on three brokers was 80 to 110 ms instead of 50 to 80 ms.
  */
 const roundThresholdFactor = 16
-/** The maximum time to wait for a full round. */
-const lingerMs = 100
 /** More logs in one round would block the event loop. */
 const roundLogsMax = 256
 
@@ -113,12 +111,12 @@ export class Checkpointer {
 
   /** Runs rounds until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, guard } = this.#deps
+    const { clock, guard, settings } = this.#deps
     while (!signal.aborted && guard.failure() === undefined)
       if (this.#queue.size === 0) await this.#arrival.wait({ signal })
       else if (this.#hasRound()) await this.#runNextRound()
       else {
-        await this.#due.wait({ signal, timeout: { clock, ms: lingerMs } })
+        await this.#due.wait({ signal, timeout: { clock, ms: settings.checkpointLingerMs } })
         if (!this.#hasRound()) this.#isUrgent = this.#queue.size > 0
       }
   }

@@ -216,10 +216,10 @@ test('a hanging transaction is aborted in its partition once all coordinators ha
       const topicId = await fixture.topic('t', [1])
       await fixture.request(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
       const stray = { id: 777, epoch: 0 }
-      await present(fixture.replica(1, 't'), 'the leader').appendAsLeader(
-        batchOf(stray, 0),
-        fixture.nowMs(),
-      )
+      const leader = present(fixture.replica(1, 't'), 'the leader')
+      await new Promise((resolve) => {
+        leader.appendAsLeader(batchOf(stray, 0), fixture.nowMs(), resolve)
+      })
       await fixture.produce(1, topicId)
       fixture.cluster.stop(fixture.node(3), 'kill')
       await fixture.sleep(5000)

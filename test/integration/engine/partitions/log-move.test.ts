@@ -79,7 +79,9 @@ test('when a compacted log is refetched, its future log keeps no record that the
     'compact',
     async (hosted) => {
       await hosted.truncate(async (log) => log.restartAt(offset(0)))
-      await hosted.appendAsFollower(left.slice())
+      await new Promise((resolve) => {
+        hosted.appendAsFollower(left.slice(), resolve)
+      })
     },
     async (_, log) => {
       expect(log.directory().path).toBe('/b')

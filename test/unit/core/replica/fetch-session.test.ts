@@ -35,7 +35,7 @@ function request(
 }
 
 function keysOf(session: LeaderSession): readonly string[] {
-  return [...session.candidates()].map(partitionKey)
+  return [...session.candidates()].map(({ position }) => partitionKey(position))
 }
 
 test('a follower sends every position once, then only the touched ones', () => {

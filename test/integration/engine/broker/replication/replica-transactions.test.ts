@@ -27,7 +27,9 @@ async function write(
           producer: { id: 7, epoch: 0, baseSequence: 0 },
         })
   stampBatch(bytes, 0, { baseOffset: hosted.log.endOffset(), leaderEpoch })
-  await hosted.appendAsLeader(bytes, fixture.nowMs())
+  await new Promise((resolve) => {
+    hosted.appendAsLeader(bytes, fixture.nowMs(), resolve)
+  })
   expect(await fixture.produce(leaderId, hosted.topicId)).not.toHaveProperty('error')
 }
 

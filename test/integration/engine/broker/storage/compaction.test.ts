@@ -92,7 +92,7 @@ test('a burst larger than segment.bytes rolls the segment, so that earlier recor
       const large = async (): Promise<unknown> =>
         fixture.produce(1, id, { bytes: keyedBatch(0, [['large', 'x'.repeat(57_000)]]) })
       await Promise.all(Array.from({ length: 20 }, large))
-      await fixture.sleep(900)
+      await fixture.sleep(1800) // A checkpoint waits a second for more records.
       const segments = fixture.replica(1, 't')?.log.segments() ?? []
       expect(segments.map(({ bytes }) => bytes <= segmentBytes)).toEqual([true, true])
     },

@@ -32,7 +32,9 @@ async function appendEach(fixture: BrokerFixture, batches: readonly Uint8Array[]
   const { leaderEpoch } = present(hosted.state.leader(), 'a leader').registration()
   for (const bytes of batches) {
     stampBatch(bytes, 0, { baseOffset: hosted.log.endOffset(), leaderEpoch })
-    await hosted.appendAsLeader(bytes, fixture.nowMs())
+    await new Promise((resolve) => {
+      hosted.appendAsLeader(bytes, fixture.nowMs(), resolve)
+    })
     hosted.log.checkpointSoon()
     await fixture.sleep(500)
   }

@@ -52,12 +52,12 @@ test('a segment rolls by the age of its first record, so retention deletes only 
         const id = await fixture.topic('t', [1], configs)
         for (const hoursAgo of [5, 5, 5, 0, 0]) {
           await fixture.produce(1, id, { bytes: batchOf([value], nowMs - hoursAgo * hourMs) })
-          await fixture.sleep(200) // Records that wait in the journal together would end up in the same segment.
+          await fixture.sleep(1100) // Records that wait in the journal together would end up in the same segment.
         }
         await fixture.sleep(4000)
         start = fixture.replica(1, 't')?.log.startOffset()
       },
-      { 'log.retention.check.interval.ms': '3000' },
+      { 'log.retention.check.interval.ms': '8000' },
     )
     return start
   }

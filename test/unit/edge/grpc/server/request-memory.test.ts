@@ -8,10 +8,8 @@ import { epoch, offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
 import { nativeCompressor } from '../../../../../src/edge/compression/codecs.ts'
 import { connectionBytesMax } from '../../../../../src/edge/listener/limits.ts'
-import {
-  Recompressor,
-  type RecompressionTarget,
-} from '../../../../../src/engine/partitions/recompressor.ts'
+import { LogValidator } from '../../../../../src/engine/partitions/log-validator.ts'
+import { writePolicyOf } from '../../../../../src/engine/partitions/write-policy.ts'
 import { SteadyTime } from '../../../../../src/engine/runtime/steady-time.ts'
 import { connect, producedAt, serve, hostDeps, topic } from '../fixture.ts'
 
@@ -19,12 +17,15 @@ const config = {
   'compression.type': 'gzip',
   'cleanup.policy': ['delete'],
   'max.message.bytes': 2_000_000,
+  'message.timestamp.before.max.ms': -1,
+  'message.timestamp.after.max.ms': Infinity,
 } as never
 
 test('cancelled requests count against the limit while the broker still holds their records', async () => {
   const { clock } = hostDeps
   const time = new SteadyTime(clock)
-  const repacker = new Recompressor({ clock, time, compressor: nativeCompressor() })
+  const policy = writePolicyOf(config, {}, 0 as never)
+  const validator = new LogValidator({ clock, time, compressor: nativeCompressor() })
   let heldBytes = 0
   let peakBytes = 0
   const listener = await serve({
@@ -33,8 +34,9 @@ test('cancelled requests count against the limit while the broker still holds th
       const bytes = partitions.reduce((sum, { records }) => sum + records.length, 0)
       heldBytes += bytes
       peakBytes = Math.max(peakBytes, heldBytes)
-      const partition: RecompressionTarget = { key: 'p', config: () => config, deadlineAtMs }
-      for (const { records } of partitions) await repacker.run(partition, records, () => undefined)
+      const entry = { key: 'p', policy: () => policy, deadlineAtMs }
+      for (const { records } of partitions)
+        await validator.enqueue({ ...entry, records }, () => undefined)
       heldBytes -= bytes
       return producedAt(1)
     },

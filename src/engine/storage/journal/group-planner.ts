@@ -1,0 +1,300 @@
+/**
+ * Queues the writes of one flush mode, and decides which of them form the next group and where their bytes go.
+ *
+ * A log's bytes in a group go to one of three destinations (with default settings):
+ * - From 256 KiB: directly to the log's dedicated segment file.
+ * - From 32 KiB: directly to a segment file that the logs of its topic share.
+ * - Otherwise: to the journal, in a single write that also records where the direct writes went.
+ *
+ * A log with uncheckpointed bytes can still write directly. The direct write absorbs those bytes by writing them again
+ * ahead of the new ones, which checkpoints their journal entries. Otherwise a busy log would never leave the journal.
+ *
+ * Invariants:
+ * - The appends and truncations of a log are written in call order.
+ * - Each of them is in exactly one group. If one does not fit, it waits, and so does every later write of its log.
+ */
+import { type Reservation, type SegmentHandle } from '../files/segment-files.ts'
+import { type HeldEntry, type LogState } from '../log/log-state.ts'
+import { extentBytesMax, extentsOf, maxTimestampOf } from '../log/placement.ts'
+import { type TailEntry } from '../log/tail.ts'
+import { type Checkpointer } from '../maintenance/checkpointer.ts'
+import { type Extent } from '../table/extent.ts'
+import { type TableDeps } from '../table/segment-table.ts'
+import { type IntervalFlush } from './interval-flush.ts'
+import {
+  groupHeadBytes,
+  type JournalEntry,
+  paddingOf,
+  type TruncationEntry,
+} from './journal-group.ts'
+import { type CommittedGroup, type GroupLocation, type JournalRing } from './journal-ring.ts'
+
+/** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
+const checkpointAllFraction = 0.6
+
+/** An append or a truncation entry that is waiting for its group. */
+export interface WaitingWrite {
+  readonly log: LogState
+  readonly entry: TailEntry | undefined
+  readonly truncation: TruncationEntry | undefined
+  /** Called once, with the group or with the failure. It must not throw. */
+  readonly onDone: (failure: Error | undefined, group?: CommittedGroup) => void
+}
+
+/** A write of one log that bypasses the journal and goes to a segment file. */
+export interface DirectWrite {
+  readonly log: LogState
+  readonly items: readonly WaitingWrite[]
+  readonly absorbed: readonly HeldEntry[]
+  readonly entries: readonly TailEntry[]
+  readonly extents: readonly Extent[]
+  readonly handle: SegmentHandle
+}
+
+interface SegmentReservation extends Reservation {
+  readonly segmentId: number
+}
+
+export interface WriteGroup {
+  readonly journaled: readonly WaitingWrite[]
+  readonly direct: readonly DirectWrite[]
+  readonly location: GroupLocation
+  readonly slices: readonly Uint8Array[]
+}
+
+export interface GroupPlannerDeps extends TableDeps {
+  readonly interval: IntervalFlush
+  readonly checkpointer: Checkpointer
+}
+
+/** The waiting writes of one log. */
+interface LogQueue {
+  readonly log: LogState
+  readonly writes: WaitingWrite[]
+  /** The number and size of the appends that precede the first truncation entry. */
+  appendCount: number
+  appendBytes: number
+}
+
+/** The writes that a group has taken so far. */
+interface Selection {
+  readonly journaled: WaitingWrite[]
+  readonly direct: DirectWrite[]
+  entryCount: number
+  bodiesBytes: number
+  readonly bodiesBytesMax: number
+}
+
+export class GroupPlanner {
+  readonly #ring: JournalRing
+  readonly #deps: GroupPlannerDeps
+  #queues = new Map<LogState, LogQueue>()
+
+  constructor(ring: JournalRing, deps: GroupPlannerDeps) {
+    this.#ring = ring
+    this.#deps = deps
+  }
+
+  get isEmpty(): boolean {
+    return this.#queues.size === 0
+  }
+
+  add(write: WaitingWrite): void {
+    const { log, entry } = write
+    let queue = this.#queues.get(log)
+    if (queue === undefined) {
+      queue = { log, writes: [], appendCount: 0, appendBytes: 0 }
+      this.#queues.set(log, queue)
+    }
+    if (entry !== undefined && queue.appendCount === queue.writes.length) {
+      queue.appendCount += 1
+      queue.appendBytes += entry.bytes.length
+    }
+    queue.writes.push(write)
+  }
+
+  /** Removes and returns all waiting writes. */
+  takeAll(): readonly WaitingWrite[] {
+    const all = [...this.#queues.values()].flatMap(({ writes }) => writes)
+    this.#queues = new Map()
+    return all
+  }
+
+  /** Forms the next group from the waiting writes that fit. Returns undefined if none can start now. */
+  next(): WriteGroup | undefined {
+    const { journaled, direct } = this.#select(this.#isThrottled())
+    if (journaled.length === 0 && direct.length === 0) return undefined
+    const entries: JournalEntry[] = []
+    for (const { log, extents } of direct)
+      for (const run of extents) {
+        const { position, fileId, segmentId } = run
+        entries.push({ kind: 'extent', logId: log.logId, run, position, fileId, segmentId })
+      }
+    const bodies: Uint8Array[] = []
+    let bodiesBytes = 0
+    for (const { log, entry, truncation } of journaled) {
+      if (truncation !== undefined) entries.push({ ...truncation, logId: log.logId })
+      if (entry === undefined) continue
+      entries.push({ kind: 'held', logId: log.logId, run: entry.run, position: bodiesBytes })
+      bodies.push(entry.bytes)
+      bodiesBytes += entry.bytes.length
+    }
+    const { bytes, location, isNewGeneration } = this.#ring.encode(entries, bodiesBytes)
+    // Checkpoint every log that keeps a journal file other than the newest two in use.
+    if (isNewGeneration) this.#deps.checkpointer.checkpointAllSoon(this.#ring.staleGenerations())
+    const slices = [bytes, ...bodies, paddingOf(bytes.length + bodiesBytes)]
+    return { journaled, direct, location, slices }
+  }
+
+  /** True while appends must wait for journal capacity. Also triggers the checkpoints that free it. */
+  #isThrottled(): boolean {
+    const { settings, checkpointer, interval, table } = this.#deps
+    const { uncheckpointedBytesMax, journalCountMax } = settings
+    const { uncheckpointedBytes } = checkpointer
+    const isTooLong = this.#ring.generations().length > journalCountMax
+    if (!isTooLong && uncheckpointedBytes < uncheckpointedBytesMax * checkpointAllFraction)
+      return false
+    // Checkpoint the logs of both flush modes, because their uncheckpointed bytes count against the same limit.
+    if (!checkpointer.isBehind) checkpointer.checkpointAllSoon()
+    if (!isTooLong && uncheckpointedBytes < uncheckpointedBytesMax) return false
+    if (isTooLong && this.#ring.mode === 'interval') interval.expedite()
+    table.expedite()
+    return true
+  }
+
+  /**
+   * Decides for each log whether it writes directly, writes to the journal, or waits for a later group. Throttling does
+   * not delay truncations, or the appends that a truncation is waiting for.
+   */
+  #select(isThrottled: boolean): Selection {
+    const queues = this.#queues
+    this.#queues = new Map()
+    const bodiesBytesMax = this.#ring.bodiesBytesMax()
+    const group: Selection = {
+      journaled: [],
+      direct: [],
+      entryCount: 0,
+      bodiesBytes: 0,
+      bodiesBytesMax,
+    }
+    const directBytesMin = this.#directBytesMin(queues, bodiesBytesMax)
+    for (const queue of queues.values()) {
+      const { log, writes, appendCount } = queue
+      log.setWritesDirectly(queue.appendBytes >= directBytesMin)
+      const count = countWithinSegment(queue)
+      if (count === 0) this.#deps.checkpointer.checkpointSoon(log)
+      const mustWait = count === 0 || (isThrottled && appendCount > 0 && log.phase === 'open')
+      const takenCount = mustWait ? 0 : this.#take(queue, count, group)
+      if (takenCount < writes.length) for (const write of writes.slice(takenCount)) this.add(write)
+    }
+    return group
+  }
+
+  /** The size from which a log's appends bypass the journal in this group. */
+  #directBytesMin(queues: ReadonlyMap<LogState, LogQueue>, bodiesBytesMax: number): number {
+    const { directBytesMin, directSyncBytesMin } = this.#deps.settings
+    if (this.#ring.mode !== 'ack') return directBytesMin
+    let directBytes = 0
+    for (const { appendBytes } of queues.values())
+      if (appendBytes >= directBytesMin) directBytes += appendBytes
+    // With `ack`, direct writes cost an extra fsync. For a small amount that is slower than writing it twice, to the
+    // journal now and to a segment file later. Data that is too large for the journal must still be written directly.
+    return directBytes >= Math.min(directSyncBytesMin, bodiesBytesMax) ? directBytesMin : Infinity
+  }
+
+  /** Adds up to `count` of a log's first writes to the group, and returns how many it added. */
+  #take({ log, writes, appendCount }: LogQueue, count: number, group: Selection): number {
+    if (log.writesDirectly) {
+      // Only the appends before the first truncation entry can be written directly. Later writes wait.
+      const direct = this.#planDirectWrite(
+        log,
+        writes.slice(0, Math.min(count, appendCount)),
+        group,
+      )
+      if (direct !== undefined) {
+        group.direct.push(direct)
+        return direct.items.length
+      }
+    }
+    let takenCount = 0
+    for (const write of writes) {
+      if (takenCount === count || !this.#addToJournal(write, group)) break
+      takenCount += 1
+    }
+    return takenCount
+  }
+
+  /** Returns false if the write does not fit into this journal group. */
+  #addToJournal(write: WaitingWrite, group: Selection): boolean {
+    const length = write.entry?.bytes.length ?? 0
+    // A write that is too large for the journal is written directly once the log is checkpointed.
+    if (length > group.bodiesBytesMax) this.#deps.checkpointer.checkpointSoon(write.log)
+    const bodiesBytes = group.bodiesBytes + length
+    if (bodiesBytes > group.bodiesBytesMax) return false
+    if (!this.#ring.hasSpace(groupHeadBytes(group.entryCount + 1) + bodiesBytes)) return false
+    group.entryCount += 1
+    group.bodiesBytes = bodiesBytes
+    group.journaled.push(write)
+    return true
+  }
+
+  /**
+   * Reserves segment file space for a log's appends and for the bytes that the journal holds for it. Returns undefined
+   * if the appends must go through the journal.
+   */
+  #planDirectWrite(
+    log: LogState,
+    items: readonly WaitingWrite[],
+    group: Selection,
+  ): DirectWrite | undefined {
+    if (this.#deps.checkpointer.isCheckpointing(log)) return undefined
+    if (log.held.some(({ entry }) => entry === undefined)) return undefined
+    const entryCount = group.entryCount + items.length + log.held.length
+    if (!this.#ring.hasSpace(groupHeadBytes(entryCount) + group.bodiesBytes)) return undefined
+    const entries: TailEntry[] = []
+    for (const { entry } of [...log.held, ...items])
+      if (entry !== undefined && !entry.isGone) entries.push(entry)
+    const reserved = this.#reserveFor(log, entries)
+    if (reserved === undefined) return undefined
+    group.entryCount = entryCount
+    const { handle, segmentId, position } = reserved
+    const extents = extentsOf(entries, { segmentId, fileId: handle.fileId, position })
+    return { log, items, absorbed: log.takeHeld(), entries, extents, handle }
+  }
+
+  /**
+   * Reserves space in the log's dedicated file if that is ready and the write reaches `ownFileBytesMin` or the
+   * journal's group limit. Otherwise reserves space in a shared file.
+   */
+  #reserveFor(log: LogState, entries: readonly TailEntry[]): SegmentReservation | undefined {
+    const { writer } = log
+    const bytes = entries.reduce((sum, entry) => sum + entry.bytes.length, 0)
+    const request = { bytes, newestMs: maxTimestampOf(entries) }
+    if (bytes >= Math.min(this.#deps.settings.ownFileBytesMin, this.#ring.bodiesBytesMax())) {
+      const own = writer.reserve(request)
+      if (own !== undefined) return { ...own, segmentId: own.handle.fileId }
+      writer.prepareSoon(request)
+    }
+    const segmentId = writer.readySegment(request)
+    if (segmentId === undefined) {
+      writer.prepareSoon()
+      return undefined
+    }
+    const location = log.sharedAllocator.reserve(bytes)
+    if (location === undefined) return undefined
+    writer.fill(request)
+    return { ...location, segmentId }
+  }
+}
+
+/**
+ * Returns how many of a log's first writes fit into one segment, or into one extent if segments are smaller. The
+ * appends in a group share a segment with the bytes that the journal holds for the log. Taking an entire burst would
+ * create an oversized active segment, which compaction cannot touch. Returns 0 while the held bytes leave no space.
+ */
+function countWithinSegment({ log, writes, appendCount, appendBytes }: LogQueue): number {
+  let leftBytes = Math.max(log.policy.segmentBytes, extentBytesMax) - log.heldBytes
+  if (appendBytes <= leftBytes || appendCount < writes.length) return writes.length
+  const beyond = writes.findIndex(({ entry }) => (leftBytes -= entry?.bytes.length ?? 0) < 0)
+  return log.heldBytes > 0 ? beyond : Math.max(1, beyond)
+}
