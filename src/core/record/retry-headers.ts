@@ -9,6 +9,8 @@ import { type RecordHeader } from './batch-writer.ts'
 export interface RetryOwner {
   /** Differs from the ID of the topic that holds the record after mirroring or a restore, which change all topic IDs. */
   readonly retryTopicId: string
+  /** The ID of the queue's topic, unless the record's ID contains it. */
+  readonly topicId?: string | undefined
   readonly topic: string
   readonly group: string
 }
@@ -16,23 +18,27 @@ export interface RetryOwner {
 export const retryHeaderName = 'sluice-retry'
 /** Follows `retryHeaderName`. Older workers reject any addition to that header, but drop the headers after it. */
 const ownerHeaderName = 'sluice-retry-queue'
-/** `RETRY-TOPIC-ID TOPIC GROUP`. Only a group ID can contain spaces. */
-const ownerPattern = /^(\S+) (\S+) (.+)$/s
+/**
+ * `RETRY-TOPIC-ID[/TOPIC-ID] TOPIC GROUP`. Only a group ID can contain spaces. With a topic ID, older workers take the
+ * record for one from another cluster and run it, instead of concluding from its ID that the topic was deleted.
+ */
+const ownerPattern = /^([^\s/]+)(?:\/(\S+))? (\S+) (.+)$/s
 /** Keeps a listing of scheduled records small, whatever headers a producer has written. */
 const queueLengthMax = 1024
 
-export function ownerHeaderOf({ retryTopicId, topic, group }: RetryOwner): RecordHeader {
-  return { name: ownerHeaderName, value: utf8(`${retryTopicId} ${topic} ${group}`) }
+export function ownerHeaderOf({ retryTopicId, topicId, topic, group }: RetryOwner): RecordHeader {
+  const ids = topicId === undefined ? retryTopicId : `${retryTopicId}/${topicId}`
+  return { name: ownerHeaderName, value: utf8(`${ids} ${topic} ${group}`) }
 }
 
 /** Decodes the header that follows the retry header. */
 export function ownerOf(header: RecordHeader | undefined): RetryOwner | undefined {
   if (header?.name !== ownerHeaderName || header.value === undefined) return undefined
   // Any producer can write this header, and `TextDecoder` tolerates invalid UTF-8.
-  const [, retryTopicId, topic, group] =
+  const [, retryTopicId, topicId, topic, group] =
     ownerPattern.exec(new TextDecoder().decode(header.value)) ?? []
   if (retryTopicId === undefined || topic === undefined || group === undefined) return undefined
-  return { retryTopicId, topic, group }
+  return { retryTopicId, topicId, topic, group }
 }
 
 /**

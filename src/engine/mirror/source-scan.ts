@@ -171,11 +171,13 @@ async function scanTopics(
   const skipped: { readonly name: string; readonly reason: string }[] = []
   const differences: MirrorDifference[] = []
   const sourceOnly: { readonly topic: string; readonly key: string }[] = []
-  for (const { resourceName: name, errorCode, configs } of await describeConfigs(
-    link,
-    'topic',
-    names,
-  )) {
+  const described = await describeConfigs(link, 'topic', names)
+  // Sluice describes a topic's origins only on request, and Kafka ignores a key that it does not know.
+  const ofOrigins = await describeConfigs(link, 'topic', names, [originsKey])
+  const originsByName = new Map(ofOrigins.map((result) => [result.resourceName, result]))
+  for (const { resourceName: name, errorCode: ownError, configs } of described) {
+    const withOrigins = originsByName.get(name)
+    const errorCode = ownError === 0 ? (withOrigins?.errorCode ?? 0) : ownError
     const { id, partitions = [] } = topics.get(name) ?? {}
     if (errorCode !== 0) {
       const hint = errorCode === errorNumbers.TOPIC_AUTHORIZATION_FAILED ? permissionHint : ''
@@ -187,7 +189,8 @@ async function scanTopics(
     const planned = planConfigs(name, configs)
     for (const one of planned.skipped) differences.push({ kind: 'config', topic: name, ...one })
     for (const key of planned.sourceOnlyKeys) sourceOnly.push({ topic: name, key })
-    const origins = configs.find((config) => config.name === originsKey)?.value ?? undefined
+    const origins =
+      withOrigins?.configs.find((config) => config.name === originsKey)?.value ?? undefined
     const topic = {
       name,
       partitionCount: partitions.length,
@@ -220,6 +223,7 @@ export async function describeConfigs(
   link: SourceLink,
   of: keyof typeof resourceTypes,
   names: readonly string[],
+  configurationKeys: readonly string[] | null = null,
 ): Promise<DescribedConfigs> {
   const all: DescribedConfigs[number][] = []
   for (const chunk of inChunks(names)) {
@@ -227,7 +231,7 @@ export async function describeConfigs(
     const resources = chunk.map((name) => ({
       resourceType,
       resourceName: name,
-      configurationKeys: null,
+      configurationKeys,
     }))
     const request = { resources, includeSynonyms: false, includeDocumentation: false }
     const { results } = await link.request(describeConfigsApi, request, { min: 1, max: 4 })

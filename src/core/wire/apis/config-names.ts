@@ -40,7 +40,7 @@ export function toKafka(
 
 /**
  * Sluice-only settings are hidden until they are set, because tools copy described configs to Kafka, which would reject
- * them.
+ * them. A request that names one gets it anyway.
  */
 export function isShown({
   key,

@@ -83,7 +83,9 @@ export const describeConfigs = kafkaApi(describeConfigsApi, {
               resourceType,
               resourceName,
               configs: (described?.entries ?? [])
-                .filter(isShown)
+                .filter(
+                  (entry) => isShown(entry) || configurationKeys?.includes(entry.key) === true,
+                )
                 .map((entry) => entryFields(described?.resource.type ?? 'broker', entry))
                 .filter(({ name }) => isRequested(configurationKeys, name))
                 .toSorted(byName)

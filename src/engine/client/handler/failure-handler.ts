@@ -29,6 +29,8 @@ export interface FinalFailure extends Failure {
    * and then without its key, value and headers too.
    */
   readonly omits?: 'stack' | 'content'
+  /** The `record.id` of a job, which it keeps if its dead-letter record is retried. */
+  readonly recordId?: string
 }
 
 /** The dead-letter topic rejected a record as too large. The caller tries again with `omits`. */
@@ -185,7 +187,7 @@ export class FailureHandler<K, V> {
   async #writeDeadLetter(
     record: ConsumedRecord<K, V>,
     content: RawRecord & Pick<HandledRecord<K, V>, 'headers'>,
-    { error, attemptCount, omits }: FinalFailure,
+    { error, attemptCount, omits, recordId: id }: FinalFailure,
     writer: RecordWriter,
   ): Promise<void> {
     const { options, group } = this.#deps
@@ -196,7 +198,13 @@ export class FailureHandler<K, V> {
     const to = nameOf(options.deadLetter)
     const isLocationOnly = omits === 'content'
     const stack = omits === undefined ? stackOf(error) : undefined
-    const details = { error, attempts: attemptCount, group, ...(stack !== undefined && { stack }) }
+    const details = {
+      error,
+      attempts: attemptCount,
+      group,
+      ...(id !== undefined && { id }),
+      ...(stack !== undefined && { stack }),
+    }
     const deadLetter = isLocationOnly
       ? {
           value: undefined,

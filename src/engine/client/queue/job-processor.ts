@@ -2,6 +2,12 @@
  * Runs one attempt of a queue record and decides how to acknowledge it. The broker counts deliveries, so any worker may
  * make the next attempt. `handler/` decides what follows a failure.
  */
+import {
+  carriedRecordId,
+  recordIdOf,
+  topicIdOf,
+  withoutRecordId,
+} from '../../../core/record/record-id.ts'
 import { type RetryOwner } from '../../../core/record/retry-headers.ts'
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
 import { Notifier } from '../../runtime/notifier.ts'
@@ -106,7 +112,7 @@ export class JobProcessor<K, V> {
       const original = this.#originalOf(job, read)
       const { id, record, priorAttempts, owner } = original
       // Jobs from the queue's own topic must reach the handler synchronously.
-      if (owner !== undefined && !this.#isOfCurrentTopic(id)) {
+      if (owner !== undefined && !this.#isOfCurrentTopic(id, owner)) {
         const decision = await this.#divert(job, original, owner)
         if (decision !== undefined) return decision
         if (ending.aborted || job.isAborted()) return returnUncounted
@@ -117,7 +123,8 @@ export class JobProcessor<K, V> {
         attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
       if ('error' in decoded)
         return job.isAborted() ? returnUncounted : this.#rejectUnhandled(job, original, decoded)
-      const { topic, partition, offset, timestampMs, key, value, headers } = decoded
+      const { topic, partition, offset, timestampMs, key, value } = decoded
+      const headers = withoutRecordId(decoded.headers)
       const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
       const context = new JobContext(job, attempt)
       const span = startSpan(queued, attempt, rules)
@@ -140,9 +147,9 @@ export class JobProcessor<K, V> {
     }
   }
 
-  #isOfCurrentTopic(id: string): boolean {
+  #isOfCurrentTopic(id: string, owner: RetryOwner): boolean {
     const { cluster, topic } = this.#deps
-    return topicIdOf(id) === cluster.cache.topic(topic.name)?.id
+    return queueTopicIdOf(id, owner) === cluster.cache.topic(topic.name)?.id
   }
 
   /**
@@ -165,7 +172,7 @@ export class JobProcessor<K, V> {
     try {
       // The cached ID may be the outdated one.
       const current = await existingTopic(cluster, topic.name, { atMs: Infinity, signal: ending })
-      if (current?.id === topicIdOf(id)) return undefined
+      if (current?.id === queueTopicIdOf(id, owner)) return undefined
     } catch (cause) {
       if (ending.aborted) return returnUncounted
       throw cause
@@ -195,10 +202,11 @@ export class JobProcessor<K, V> {
     try {
       await requireRetryTopic()
       const retryTopicId = cluster.cache.topic(retryTopic)?.id
+      const topicId = topicIdOf(original.id) === job.source.topicId ? undefined : job.source.topicId
       const owner =
         this.#isRetry(job) || retryTopicId === undefined
           ? original.owner
-          : { retryTopicId, topic: this.#deps.topic.name, group }
+          : { retryTopicId, topicId, topic: this.#deps.topic.name, group }
       await producer().send(retryTopic, retryOf({ ...original, owner }, { priorAttempts, delayMs }))
       return accept
     } catch (cause) {
@@ -226,8 +234,9 @@ export class JobProcessor<K, V> {
 
   async #reject(job: Job<K, V>, failure: Failure): Promise<AckDecision> {
     const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.restore()).record
+    const { id: recordId } = this.#originalOf(job, job.restore())
     try {
-      await this.#failures.giveUp(read, failure, this.#deps.producer())
+      await this.#failures.giveUp(read, { ...failure, recordId }, this.#deps.producer())
     } catch (cause) {
       throw withRecoveryHint(cause, failure)
     } finally {
@@ -241,15 +250,18 @@ export class JobProcessor<K, V> {
   }
 
   #originalOf(job: Job<K, V>, record: ConsumedRecord<K, V>): OriginalRecord<K, V> {
-    const { topicId, partition } = job.source
     const original = this.#isRetry(job) ? originalOf(record, this.#deps.topic) : undefined
-    return original ?? { id: `${topicId}:${partition}:${record.offset}`, record, priorAttempts: 0 }
+    if (original !== undefined) return original
+    const { originId, source } = job
+    const id =
+      carriedRecordId(record, originId) ?? recordIdOf(originId, source.partition, record.offset)
+    return { id, record, priorAttempts: 0 }
   }
 }
 
-/** The topic ID in a record ID. */
-function topicIdOf(recordId: string): string {
-  return recordId.slice(0, recordId.indexOf(':'))
+/** The ID that the queue's topic had when a job went to the retry topic. */
+function queueTopicIdOf(recordId: string, { topicId }: RetryOwner): string {
+  return topicId ?? topicIdOf(recordId)
 }
 
 /**
