@@ -8,5 +8,6 @@ test('under faults, every restore point is consistent, and the applications resu
   const verdict = await runSeeds(runBackupSeed, { firstSeed: 1, seedCount: 1 }, openSimHost())
   expect(verdict.failed).toBeUndefined()
   expect(verdict.counts['restores']).toBe(1)
+  expect(verdict.counts['partial restore points']).toBeGreaterThan(0)
   expect(verdict.counts['transfers']).toBeGreaterThan(0)
 })

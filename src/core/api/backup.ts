@@ -6,6 +6,7 @@ import {
   count,
   enumOf,
   list,
+  nonEmptyList,
   offset,
   optional,
   partition,
@@ -27,6 +28,8 @@ export const partitionCopy = shape({
 })
 export type PartitionCopy = Value<typeof partitionCopy>
 
+const partitionId = shape({ topicId, partition })
+
 export const backupStep = {
   /** Performs one step of an attempt. A broker accepts the steps of its latest attempt, once each and in order. */
   request: shape({
@@ -47,12 +50,20 @@ export const backupStep = {
     sequence: count,
     /** The value of `backup.topics`. */
     topics: text,
+    /** Topics that are neither copied nor waited for. Later steps may add more. */
+    skippedTopics: nonEmptyList(topicId),
+    /** The same for partitions of the coordinators' topics. */
+    skippedShards: nonEmptyList(partitionId),
   }),
   response: shape({
     /** The offset of the broker's metadata image. */
     imageOffset: offset,
     /** Only for `resume`: the partitions that the broker has led throughout the cut. */
-    led: list(shape({ topicId, partition })),
+    led: list(partitionId),
+    /** Only for `prepare`: the partitions that the broker leads, but that would fail the cut. */
+    unready: nonEmptyList(partitionId),
+    /** Only for `resume`, if shards are skipped: the partitions in which a transaction was open or ended during the cut. */
+    transactional: nonEmptyList(partitionId),
     /** Only for `upload`, once it has finished. `groups` names the document with offsets and share states. */
     uploaded: optional(shape({ partitions: list(partitionCopy), groups: text })),
   }),

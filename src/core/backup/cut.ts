@@ -15,13 +15,17 @@
  * The other steps follow the flow of a record: a job is scheduled before it is acknowledged, a scheduled record is
  * delivered before its entry is deleted, and a schema is registered before it is used. A record that moves during the
  * cut may therefore appear twice, but is never missing.
+ *
+ * Unavailable partitions, and what depends on them, are skipped from `pause` on (`partial-point.ts`).
  */
 import { partitionIndex } from '../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../api/backup.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { schemasTopic } from '../api/schemas.ts'
-import { type TopicImage } from '../metadata/image/image.ts'
+import { type MetadataImage } from '../metadata/image/image.ts'
 import { partitionKey } from '../replica/fetch-session.ts'
+import { type Outage } from './partial-point.ts'
+import { type PointGaps } from './restore-point.ts'
 import { type CutTopics } from './selection.ts'
 
 export type CutStep = BackupStepRequest['step']
@@ -42,34 +46,42 @@ export function samplingStep(topicName: string): CutStep {
   return topicName === schemasTopic ? 'resume' : 'topics'
 }
 
-/** Returns the name of a partition without a leader, which makes a cut impossible. */
-export function findLeaderless(topics: CutTopics): string | undefined {
-  return findPartition(topics, (topic, index) => topic.partitions[index]?.leader === undefined)
-}
-
 /**
- * Returns the name of a partition that no broker has led throughout the cut. `topics` must come from an image that is
- * at least as new as that of every broker, or a transaction could include a partition that it does not list.
+ * Returns the name of a partition outside `gaps` that no broker has led throughout the cut. The topics must come from
+ * an image that is at least as new as that of every broker, or a transaction could include a partition that it does not
+ * list.
  */
 export function findUncovered(
-  topics: CutTopics,
+  { copied, coordinators }: CutTopics,
   responses: readonly BackupStepResponse[],
+  gaps: PointGaps | undefined,
 ): string | undefined {
   const covered = new Set(responses.flatMap(({ led }) => led.map(partitionKey)))
-  return findPartition(
-    topics,
-    ({ id }, index) =>
-      !covered.has(partitionKey({ topicId: id, partition: partitionIndex(index) })),
-  )
+  const missing = new Set(gaps?.topics.map(({ id }) => id))
+  const shards = new Set(gaps?.coordinators.map(({ topic, partition }) => `${topic}-${partition}`))
+  for (const { id: topicId, name, partitions } of [...copied, ...coordinators])
+    for (const index of missing.has(topicId) ? [] : partitions.keys()) {
+      const isCovered = covered.has(partitionKey({ topicId, partition: partitionIndex(index) }))
+      if (!isCovered && !shards.has(`${name}-${index}`)) return `${name}-${index}`
+    }
+  return undefined
 }
 
-function findPartition(
-  { copied, coordinators }: CutTopics,
-  isWanted: (topic: TopicImage, index: number) => boolean,
-): string | undefined {
-  for (const topic of [...copied, ...coordinators]) {
-    const index = topic.partitions.findIndex((_, at) => isWanted(topic, at))
-    if (index >= 0) return `${topic.name}-${index}`
+/** What brokers ignore during a cut: the gaps, and unselected topics in which a commit could not be completed. */
+export function skippedBy(
+  image: MetadataImage,
+  { unavailable }: Outage,
+  gaps: PointGaps | undefined,
+): Pick<BackupStepRequest, 'skippedTopics' | 'skippedShards'> {
+  const skippedShards = (gaps?.coordinators ?? []).flatMap(({ topic, partition }) => {
+    const topicId = image.topicIds.get(topic)
+    return topicId === undefined ? [] : { topicId, partition }
+  })
+  const topics = new Set(unavailable.map(({ topicId }) => topicId))
+  for (const { id } of gaps?.topics ?? []) topics.add(id)
+  for (const { topicId } of skippedShards) topics.delete(topicId)
+  return {
+    ...(topics.size > 0 && { skippedTopics: [...topics] }),
+    ...(skippedShards.length > 0 && { skippedShards }),
   }
-  return undefined
 }

@@ -7,6 +7,7 @@ import { partitionIndex } from '../../base/id.ts'
 import { type PartitionCopy, partitionCopy } from '../api/backup.ts'
 import { type ConfigResource, configResource } from '../api/cluster-admin.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
+import { schemasTopic } from '../api/schemas.ts'
 import { acl, alterUsers } from '../api/security.ts'
 import * as kinds from '../api/shape.ts'
 import { quotaEntityOf } from '../config/client-quotas.ts'
@@ -36,6 +37,17 @@ const pointTopic = shape({
 })
 export type PointTopic = kinds.Value<typeof pointTopic>
 
+/** What a partial restore point lacks, because partitions were unavailable (`partial-point.ts`). */
+const pointGaps = shape({
+  /** `lastPoint` is the name of the newest restore point that has the topic. */
+  topics: list(shape({ id: topicId, name: text, reason: text, lastPoint: optional(text) })),
+  /** Partitions of the coordinators' topics. `groups` are the groups that the last complete restore point had in them. */
+  coordinators: list(
+    shape({ topic: text, partition, partitionCount: count, reason: text, groups: list(text) }),
+  ),
+})
+export type PointGaps = kinds.Value<typeof pointGaps>
+
 export const pointDocument = shape({
   topics: list(pointTopic),
   /** The names of the documents with committed offsets and share states. */
@@ -52,6 +64,8 @@ export const pointDocument = shape({
   hasRegistry: flag,
   /** What the cluster had and the restore point lacks. */
   omitted: shape({ topics: list(text), mirrorCount: count, brokerConfigs: list(text) }),
+  /** Present only in a document of the kind `partial`. `omitted` lists these topics too. */
+  partial: optional(pointGaps),
 })
 export type PointDocument = kinds.Value<typeof pointDocument>
 
@@ -79,6 +93,7 @@ export interface UploadedCut {
   readonly topics: readonly TopicImage[]
   readonly partitions: readonly PartitionCopy[]
   readonly groups: readonly string[]
+  readonly gaps: PointGaps | undefined
 }
 
 /** Builds a restore point without credentials. The cut must cover all partitions of its topics. */
@@ -105,7 +120,8 @@ export function pointDocumentOf(
     configs: configsOf(image, inventory.clusterConfigKeys),
     acls: [...image.acls.values()],
     userNames: [...image.users.keys()].toSorted(),
-    hasRegistry: takeoverOf(image) !== undefined,
+    // An empty registry would assign the schema IDs of the restored records to other schemas.
+    hasRegistry: takeoverOf(image) !== undefined && included.has(schemasTopic),
     omitted: {
       topics: inventory.topics
         .map(({ name }) => name)
@@ -115,7 +131,17 @@ export function pointDocumentOf(
         (key) => /^broker\/(.+)/.exec(key)?.[1] ?? [],
       ),
     },
+    ...(cut.gaps && { partial: cut.gaps }),
   }
+}
+
+/** Whether a restore point has any topic but those that are always included. Otherwise it is no backup. */
+export function hasUserTopics({
+  topics,
+}: {
+  readonly topics: readonly { readonly name: string }[]
+}): boolean {
+  return topics.some(({ name }) => !isInternalTopic(name) && name !== schemasTopic)
 }
 
 export function topicSpecOf(image: MetadataImage, { name, partitions }: TopicImage): TopicSpec {

@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.ts'
 import { setInt32 } from '../../base/big-endian.ts'
 import { ByteReader, equalBytes, utf8 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
-import { offset, type TopicId } from '../../base/id.ts'
+import { offset, type Offset, type TopicId } from '../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { type ShareStart } from '../api/share-groups.ts'
@@ -92,28 +92,45 @@ export function settledWithNewId(value: Uint8Array, newIds: NewTopicIds): Uint8A
 }
 
 /**
+ * Returns where a group resumes. The records beyond the backup's `end` are lost, so a later position would skip as many
+ * new ones. A group that has reached `end` also skips the control batches with which a restore ends, or they would
+ * count as lag until the next record arrives.
+ */
+export function restoredPosition(
+  position: number,
+  { end, logEnd }: { readonly end: number; readonly logEnd: number },
+): Offset {
+  return offset(position < end ? position : logEnd)
+}
+
+/**
  * Returns the states of one share group for all partitions of the topics that it consumes. Records in flight become
  * available again. A partition that the group had not reached starts at its log start offset, so that none is skipped.
  */
 export function restoredShares(
   shares: GroupsDocument['shares'],
   topics: ReadonlyMap<string, PointTopic>,
-  newIds: NewTopicIds,
+  {
+    ids,
+    logEnds,
+  }: { readonly ids: NewTopicIds; readonly logEnds: ReadonlyMap<string, readonly number[]> },
 ): readonly ShareStart[] {
   const saved = new Map(shares.map((share) => [partitionKey(share), share.state]))
   return [...new Set(shares.map(({ topicId }) => topicId))].flatMap((oldId) => {
-    const topicId = newIds.get(oldId)
+    const topicId = ids.get(oldId)
     if (topicId === undefined) return []
     return (topics.get(oldId)?.partitions ?? []).map((copy): ShareStart => {
       const bytes = saved.get(partitionKey(copy))
       const share = bytes === undefined ? initialShare(copy.start) : decodeShare(bytes)
       // After an unclean election, a group may have consumed records that the log no longer has.
-      const endOffset = Math.min(share.endOffset, copy.end)
+      const consumedEnd = Math.min(share.endOffset, copy.end)
+      const logEnd = logEnds.get(oldId)?.[copy.partition] ?? copy.end
+      const endOffset = restoredPosition(consumedEnd, { end: copy.end, logEnd })
       const open = share.open
-        .filter(({ first }) => first < endOffset)
+        .filter(({ first }) => first < consumedEnd)
         .map((range) => ({
           ...range,
-          last: Math.min(range.last, endOffset - 1),
+          last: Math.min(range.last, consumedEnd - 1),
           ...(range.phase === 'held' && ({ phase: 'free', waitMs: 0, workerId: '' } as const)),
         }))
       const state = encodeShare({ ...share, endOffset, open })

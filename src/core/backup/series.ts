@@ -4,12 +4,14 @@
  *
  *   CLUSTER/backups/SERIES/head.json                  lists the restore points; updated with conditional writes
  *   CLUSTER/backups/SERIES/points/NAME.point          topics, partitions and cluster metadata
+ *   CLUSTER/backups/SERIES/points/NAME.partial        the same for a partial restore point; older releases ignore it
  *   CLUSTER/backups/SERIES/points/NAME.groups         the committed offsets and share states that one broker read
  *   CLUSTER/backups/SERIES/TOPIC/PARTITION/NAME.KIND  manifests, pages and records, as in tiered storage
  *
  * Everything but the head is written once, under a name that begins with the sequence of its restore point.
  *
  * Invariant: restore point N references only objects with sequence N, and objects that restore point N - 1 references.
+ * For a topic that N - 1 lacks, they are those of the restore point that N - 1 names as the last one with that topic.
  */
 import { assert } from '../../base/assert.ts'
 import { MalformedBytesError, utf8 } from '../../base/bytes.ts'
@@ -29,15 +31,18 @@ export interface PointEntry {
   readonly sequence: number
   /** The wall-clock time at which the cut began. */
   readonly atMs: number
+  readonly isPartial: boolean
 }
+
+export type DocumentKind = 'point' | 'partial' | 'groups'
 
 export const headName = 'head.json'
 export const pointsDirectory = 'points/'
 
 const pointCountMax = 10_000
 const head = shape({ points: list(text) })
-const objectPattern = /^(\d{10})-[\w-]+\.(?:point|groups|manifest|page|records)$/
-const documentPattern = /^(\d{10})-(\d+)-([\da-f]+)-[\w-]{22}\.(point|groups)$/
+const objectPattern = /^(\d{10})-[\w-]+\.(?:point|partial|groups|manifest|page|records)$/
+const documentPattern = /^(\d{10})-(\d+)-([\da-f]+)-[\w-]{22}\.(point|partial|groups)$/
 
 export function backupsPrefix(clusterId: string): string {
   return `${clusterId}/backups/`
@@ -57,9 +62,9 @@ export function copyName(
 
 /** A document's name has its time and checksum, so that a listing can replace a lost head. */
 export function documentName(
-  kind: 'point' | 'groups',
+  kind: DocumentKind,
   bytes: Uint8Array,
-  { sequence, atMs, uuid }: Omit<PointEntry, 'name'> & { readonly uuid: string },
+  { sequence, atMs, uuid }: Pick<PointEntry, 'sequence' | 'atMs'> & { readonly uuid: string },
 ): string {
   const time = Math.max(0, Math.floor(atMs))
   return `${String(sequence).padStart(10, '0')}-${time}-${checksumOf(bytes)}-${uuid}.${kind}`
@@ -80,7 +85,8 @@ export function checkedDocument(name: string, bytes: Uint8Array): Uint8Array {
 /** Returns undefined for any name but that of a restore point's document. */
 export function pointEntryOf(name: string): PointEntry | undefined {
   const [, sequence, atMs, , kind] = documentPattern.exec(name) ?? []
-  return kind === 'point' ? { name, sequence: Number(sequence), atMs: Number(atMs) } : undefined
+  if (kind !== 'point' && kind !== 'partial') return undefined
+  return { name, sequence: Number(sequence), atMs: Number(atMs), isPartial: kind === 'partial' }
 }
 
 /** Returns the sequence in an object's name, or undefined if the name is not one of a series. */
@@ -97,9 +103,8 @@ export function encodeHead(points: readonly PointEntry[]): Uint8Array {
 export function decodeHead(bytes: Uint8Array): readonly PointEntry[] {
   const names = decodeDocument(head, bytes).points
   const points = names.flatMap((name) => pointEntryOf(name) ?? [])
-  const first = points[0]?.sequence ?? 0
-  if (points.length === names.length && points.every(({ sequence }, at) => sequence === first + at))
-    return points
+  const isAscending = points.every(({ sequence }, at) => sequence > (points[at - 1]?.sequence ?? 0))
+  if (points.length === names.length && isAscending) return points
   throw new MalformedBytesError('its list of restore points is invalid')
 }
 
@@ -119,7 +124,28 @@ export function withPoint(
 }
 
 /**
- * Whether an object may be deleted, given the oldest restore point of any head and the names that it references in the
+ * Adds to `retained`, the result of `withPoint`, the expired restore points that must stay: the last complete one, and
+ * those in `lastPoints`, which have the topics that the oldest retained one lacks.
+ */
+export function withNeededPoints(
+  points: readonly PointEntry[],
+  retained: readonly PointEntry[],
+  lastPoints: ReadonlySet<string>,
+): readonly PointEntry[] {
+  const complete = [...points, ...retained].findLast(({ isPartial }) => !isPartial)
+  const expired = points.filter(({ sequence }) => sequence < (retained[0]?.sequence ?? 0))
+  return [...expired.filter((one) => one === complete || lastPoints.has(one.name)), ...retained]
+}
+
+/** The newest restore points, as far back as none is missing between them. */
+export function consecutivePoints(points: readonly PointEntry[]): readonly PointEntry[] {
+  const next = nextSequence(points)
+  return points.filter(({ sequence }, at) => sequence === next - (points.length - at))
+}
+
+/**
+ * Whether an object may be deleted. `oldest` is one of the `consecutivePoints` of any head that also lists the last
+ * restore points of its missing topics, with the names that it and the head's older restore points reference in the
  * object's directory. By the invariant, no later restore point references such an object.
  */
 export function isExpired(

@@ -43,6 +43,8 @@ export class Transactions {
   readonly #open = new Map<number, OpenTransaction>()
   #ended: EndedTransaction[] = []
   #aborted: AbortedRange[] = []
+  /** The offset of the last marker that ended a transaction. Snapshots omit it. */
+  lastMarker: Offset | undefined
 
   /** Rebuilds the state from a snapshot. */
   static restore({ open, ended, aborted }: TransactionEntries): Transactions {
@@ -96,6 +98,7 @@ export class Transactions {
     if (first === undefined) return
     this.#open.delete(producerId)
     this.#ended.push({ first, last })
+    this.lastMarker = last
     if (!isCommit) this.#aborted.push({ producerId, first, last })
   }
 

@@ -36,8 +36,10 @@ export function createBackups(
     pauseCommits: (durationMsMax) => {
       const pause = transactions.pauseCommits(durationMsMax)
       return {
-        drain: async (partitions) => {
-          const drains = partitions.map(async (partition) => transactions.drain(partition, pause))
+        drain: async (partitions, isSkipped) => {
+          const drains = partitions.map(async (partition) =>
+            transactions.drain(partition, pause, isSkipped),
+          )
           return (await Promise.all(drains)).every(Boolean)
         },
         end: () => pause.end(),

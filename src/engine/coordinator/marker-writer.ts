@@ -48,6 +48,8 @@ export type MarkerWriteResult = 'written' | 'followed' | 'stopped'
 export class MarkerWriter {
   readonly #deps: MarkerWriterDeps
   readonly #pending = new Map<NodeId, PendingRequest>()
+  /** The partitions that still lack a marker, for each write in progress. */
+  readonly #remaining = new Map<string, readonly MarkedPartition[]>()
   readonly #rejections: RejectionMonitor
 
   constructor(deps: MarkerWriterDeps) {
@@ -59,6 +61,25 @@ export class MarkerWriter {
   async write(
     ending: EndingTransaction,
     coordinator: { readonly coordinatorEpoch: number; readonly signal: AbortSignal },
+  ): Promise<MarkerWriteResult> {
+    try {
+      return await this.#write(ending, coordinator)
+    } finally {
+      this.#remaining.delete(keyOf(ending, coordinator.coordinatorEpoch))
+    }
+  }
+
+  /** The partitions in which a write has failed so far. Undefined unless it is being retried. */
+  remaining(
+    ending: EndingTransaction,
+    coordinatorEpoch: number,
+  ): readonly MarkedPartition[] | undefined {
+    return this.#remaining.get(keyOf(ending, coordinatorEpoch))
+  }
+
+  async #write(
+    ending: EndingTransaction,
+    coordinator: Parameters<MarkerWriter['write']>[1],
   ): Promise<MarkerWriteResult> {
     let result: MarkerWriteResult = 'written'
     let remaining: readonly MarkedPartition[] = ending.topics.flatMap(({ topic, partitions }) =>
@@ -80,6 +101,7 @@ export class MarkerWriter {
         this.#rejections.recordSuccess(ending.producerId)
         return result
       }
+      this.#remaining.set(keyOf(ending, coordinator.coordinatorEpoch), remaining)
       const error = remaining.find((marked) => marked.error !== undefined)?.error
       if (error !== undefined) this.#rejections.recordRejection(error, ending.producerId)
       if (!(await retries.backOff())) break
@@ -155,4 +177,8 @@ export class MarkerWriter {
     }
     return byLeader
   }
+}
+
+function keyOf({ producerId, producerEpoch }: EndingTransaction, coordinatorEpoch: number): string {
+  return `${producerId}/${producerEpoch}/${coordinatorEpoch}`
 }

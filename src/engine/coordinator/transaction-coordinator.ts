@@ -282,13 +282,20 @@ export class TransactionCoordinator {
     return this.#pause
   }
 
-  /** Resolves with true once every commit in a shard has all its markers, or with false if the pause ends first. */
-  async drain(partition: PartitionIndex, pause: CommitPause): Promise<boolean> {
+  /** Resolves with true once a shard's commits lack markers only in skipped partitions, or with false if the pause ends. */
+  async drain(
+    partition: PartitionIndex,
+    pause: CommitPause,
+    isSkipped: (of: { readonly topic: string; readonly partition: number }) => boolean,
+  ): Promise<boolean> {
     const shard = this.#options.coordinator.shardFor(partition)
     while (shard.ok && pause.isActive()) {
       this.#flushCompletions()
       const ending = await this.#completeEnding(shard.value)
-      if (ending?.some(({ isCommit }) => isCommit) !== true) return ending !== undefined
+      const isPending = (each: EndingTransaction): boolean =>
+        each.isCommit &&
+        this.#options.markers.remaining(each, shard.value.epoch)?.every(isSkipped) !== true
+      if (ending?.some(isPending) !== true) return ending !== undefined
       await sleep(this.#options.ports.clock, drainPollMs)
     }
     return false

@@ -108,6 +108,13 @@ export class ProducerStateManager {
     return this.#state?.transactions.open() ?? []
   }
 
+  /** Whether a transaction is open, or has ended at or after `from` since this state was loaded. */
+  hasTransactionFrom(from: Offset): boolean {
+    const transactions = this.#state?.transactions
+    if (transactions === undefined) return true
+    return transactions.open().length > 0 || (transactions.lastMarker ?? -1) >= from
+  }
+
   /** Whether the producer has an open transaction. If an epoch is given, the transaction must belong to that epoch. */
   hasTransaction(producerId: number, producerEpoch?: number): boolean {
     return this.#state?.transactions.isOpen(producerId, producerEpoch) === true

@@ -19,8 +19,11 @@ export type BackupStore = Pick<TierDeps, 'bucket' | 'ensureChecked' | 'upload' |
 
 /** A pause of this broker's transaction commits. */
 export interface PausedCommits {
-  /** Resolves with true once every commit in these partitions of `__transaction_state` has all its markers. */
-  readonly drain: (partitions: readonly PartitionIndex[]) => Promise<boolean>
+  /** Resolves with true once every commit in these partitions of `__transaction_state` has all its markers, except skipped ones. */
+  readonly drain: (
+    partitions: readonly PartitionIndex[],
+    isSkipped: (of: { readonly topic: string; readonly partition: number }) => boolean,
+  ) => Promise<boolean>
   /** Returns false if the pause had already timed out. */
   readonly end: () => boolean
 }

@@ -5,8 +5,9 @@
  */
 import { isUuid } from '../../base/id.ts'
 import { type DutyHealth, type RestorePointSummary } from '../../core/api/health.ts'
+import { leaderlessPartitions } from '../../core/backup/partial-point.ts'
 import { pointDocument } from '../../core/backup/restore-point.ts'
-import { type PointEntry } from '../../core/backup/series.ts'
+import { nextSequence, type PointEntry } from '../../core/backup/series.ts'
 import { clusterResource, dynamicSetting } from '../../core/config/effective-config.ts'
 import {
   backupLevel,
@@ -23,6 +24,7 @@ import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
 import { Backoff } from '../runtime/backoff.ts'
 import { sleep } from '../runtime/sleep.ts'
+import { briefBudgetMs } from '../tiered/store-retries.ts'
 import { type StoredSeries } from '../tiered/stored-series.ts'
 import {
   AttemptFailure,
@@ -40,6 +42,8 @@ const pollMsMax = 1000
 /** The longest interval between reads of the head, and between failed attempts. */
 const checkMsMax = 60_000
 const retryMsMin = 500
+/** Once every partition has a leader again, a partial restore point of this age is followed by another at once. */
+const completionDelayMs = 30_000
 /** A sweep lists every partition's directory, and list requests cost money. */
 const sweepIntervalMsMax = 3_600_000
 
@@ -51,6 +55,7 @@ export class BackupManager {
   #newestAtMs: number | undefined
   /** Whether `#newestAtMs` comes from the store. Otherwise its absence proves nothing. */
   #isHeadKnown = false
+  #isNewestPartial = false
   #contents: PointContents | undefined
   #corruption: string | undefined
   /** The reason of the last failed attempt, and when the first of the consecutive ones began. */
@@ -146,7 +151,7 @@ export class BackupManager {
     const seriesId = await this.#seriesId()
     if (seriesId === undefined) return
     const series = openSeries(this.#deps, seriesId)
-    const head = await series.head().catch((cause: unknown) => {
+    const head = await series.head(briefBudgetMs).catch((cause: unknown) => {
       if (isCorruption(cause)) this.#corruption = cause.message
       throw cause
     })
@@ -157,15 +162,17 @@ export class BackupManager {
         `the cluster is being restored: finish the restore, or unset ${clusterRestoreKey}`,
       )
     const startedAtMs = ports.clock.nowMs()
-    const points = await takeRestorePoint(this.#deps, series, head)
-    const [oldest, newest] = [points[0], points.at(-1)]
+    // A failover is over within one retry, and should not leave a partial restore point behind.
+    const allowsPartial = this.#failure !== undefined || this.#isNewestPartial
+    const points = await takeRestorePoint(this.#deps, series, { head, allowsPartial })
+    const newest = points.at(-1)
     const durationMs = Math.round(ports.clock.nowMs() - startedAtMs)
     ports.telemetry.log('info', 'restore-point-taken', {
       seriesId,
       sequence: newest?.sequence,
       durationMs,
     })
-    if (oldest !== undefined) this.#sweepIfDue(series, oldest)
+    this.#sweepIfDue(series, points)
     await this.#inspect(series, newest)
   }
 
@@ -188,6 +195,7 @@ export class BackupManager {
   #noteNewest(newest: PointEntry | undefined, contents?: PointContents): void {
     this.#isHeadKnown = true
     this.#newestAtMs = newest?.atMs
+    this.#isNewestPartial = newest?.isPartial === true
     this.#contents = contents
     this.#corruption = undefined
   }
@@ -210,16 +218,17 @@ export class BackupManager {
     throw new AttemptFailure(`the controller has not set ${seriesKey}`)
   }
 
-  #sweepIfDue(series: StoredSeries, oldest: PointEntry): void {
+  #sweepIfDue(series: StoredSeries, points: readonly PointEntry[]): void {
     const { metadata, viewer, ports, background } = this.#deps
     const retentionMs = dynamicSetting(metadata.current(), viewer, 'backup.retention.ms')
     const idleMs = ports.clock.nowMs() - this.#sweptAtMs
-    const isDue = oldest.sequence > 1 && idleMs >= Math.min(sweepIntervalMsMax, retentionMs / 4)
+    const hasExpired = points.length < nextSequence(points) - 1
+    const isDue = hasExpired && idleMs >= Math.min(sweepIntervalMsMax, retentionMs / 4)
     if (!isDue || this.#isSweeping) return
     this.#isSweeping = true
     this.#sweptAtMs = ports.clock.nowMs()
     background.spawn('backup-sweep', async () => {
-      await sweepSeries(requireStore(this.#deps).bucket, series, oldest).catch((cause: unknown) => {
+      await sweepSeries(requireStore(this.#deps).bucket, series, points).catch((cause: unknown) => {
         ports.telemetry.log('warn', 'backup-sweep-failed', { reason: reasonOf(cause) })
       })
       this.#isSweeping = false
@@ -229,7 +238,9 @@ export class BackupManager {
   /** A restore point from the future, by a wrong clock, must not stop backups. */
   #isPointDue(): boolean {
     const ageMs = this.#deps.ports.clock.wallMs() - (this.#newestAtMs ?? -Infinity)
-    return Math.abs(ageMs) >= this.#intervalMs()
+    if (Math.abs(ageMs) >= this.#intervalMs()) return true
+    const mayComplete = this.#isNewestPartial && ageMs >= completionDelayMs
+    return mayComplete && leaderlessPartitions(this.#deps.metadata.current()).length === 0
   }
 
   #ageMs(): number | undefined {

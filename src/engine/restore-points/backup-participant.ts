@@ -2,6 +2,7 @@
  * Handles `backup-step` on every broker. It takes part in one attempt at a time: a new attempt ends the previous one,
  * and so does the silence of the broker that coordinates it.
  */
+import { groupBy } from '../../base/group-by.ts'
 import { isUuid } from '../../base/id.ts'
 import {
   type BackupStepRequest,
@@ -9,7 +10,7 @@ import {
   type PartitionCopy,
 } from '../../core/api/backup.ts'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
-import { pointDocument } from '../../core/backup/restore-point.ts'
+import { type PointDocument, pointDocument } from '../../core/backup/restore-point.ts'
 import { nextSequence } from '../../core/backup/series.ts'
 import { partitionKey } from '../../core/replica/fetch-session.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -96,16 +97,24 @@ export class BackupParticipant {
 
   async #perform(
     attempt: Attempt,
-    { step }: BackupStepRequest,
+    request: BackupStepRequest,
     deadlineAtMs: number,
   ): Promise<Omit<BackupStepResponse, 'imageOffset'>> {
-    const { cut } = attempt
+    const [{ cut }, { step }] = [attempt, request]
     requireStore(this.#deps)
+    cut.skip(request)
     if (step === 'upload') return { led: [], ...(await this.#awaitUpload(attempt, deadlineAtMs)) }
     if (step === 'abort') this.#end(attempt)
     else await cut.perform(step, deadlineAtMs)
-    const led = step === 'resume' ? cut.led : []
-    return { led: led.map(({ hosted: { topicId, partition } }) => ({ topicId, partition })) }
+    const isResumed = step === 'resume'
+    const unready = step === 'prepare' ? cut.unready() : []
+    const transactional =
+      isResumed && request.skippedShards !== undefined ? cut.transactional() : []
+    return {
+      led: isResumed ? cut.led.map(({ hosted }) => idOf(hosted)) : [],
+      ...(unready.length > 0 && { unready: unready.map(idOf) }),
+      ...(transactional.length > 0 && { transactional: transactional.map(idOf) }),
+    }
   }
 
   /** Starts the upload, and waits for half of the request's timeout. */
@@ -165,7 +174,7 @@ export class BackupParticipant {
     })
     if (failures[0] !== undefined) throw new AttemptFailure(failures[0])
     const of = { sequence, atMs: clock.wallMs(), uuid: entropy.uuid() }
-    return { partitions: partitions.flat(), groups: await series.write('groups', cut.groups, of) }
+    return { partitions: partitions.flat(), groups: await series.write('groups', cut.groups(), of) }
   }
 
   #copierOf(hosted: HostedPartition, series: StoredSeries): PartitionCopier {
@@ -179,7 +188,14 @@ export class BackupParticipant {
   }
 }
 
-/** Returns the partitions of the restore point before `sequence`. If it is corrupt, everything is copied again. */
+function idOf({ topicId, partition }: HostedPartition): BackupStepResponse['led'][number] {
+  return { topicId, partition }
+}
+
+/**
+ * Returns the partitions of the restore point before `sequence`, and the last copies of the topics that it lacks. What
+ * is corrupt is copied again.
+ */
 async function previousCopies(
   series: StoredSeries,
   sequence: number,
@@ -189,8 +205,19 @@ async function previousCopies(
     throw new AttemptFailure(
       `restore point ${sequence} is not the next one in this broker's store: check that all brokers have the same remote.log.storage.url`,
     )
-  const newest = points.at(-1)
-  const point = newest && (await unlessDamaged(series.read(pointDocument, newest.name)))
-  const copies = (point?.topics ?? []).flatMap(({ partitions }) => partitions)
+  const read = async (name: string | undefined): Promise<PointDocument | undefined> =>
+    name === undefined ? undefined : unlessDamaged(series.read(pointDocument, name))
+  const point = await read(points.at(-1)?.name)
+  const topics = [...(point?.topics ?? [])]
+  for (const [name, missing] of groupBy(
+    point?.partial?.topics ?? [],
+    (one) => one.lastPoint ?? '',
+  )) {
+    // Only the objects of a listed restore point are safe from a sweep.
+    const last = await read(points.find((one) => one.name === name)?.name)
+    const ids = new Set(missing.map(({ id }) => id))
+    topics.push(...(last?.topics ?? []).filter(({ id }) => ids.has(id)))
+  }
+  const copies = topics.flatMap(({ partitions }) => partitions)
   return new Map(copies.map((copy) => [partitionKey(copy), copy]))
 }

@@ -3,7 +3,7 @@
  * partitions that the broker led when the attempt began. Every step throws `AttemptFailure` if it cannot be completed.
  */
 import { present } from '../../base/assert.ts'
-import { type Offset, type PartitionIndex } from '../../base/id.ts'
+import { type Offset, partitionIndex } from '../../base/id.ts'
 import { type BackupStepRequest } from '../../core/api/backup.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../core/api/internal-topics.ts'
@@ -14,6 +14,7 @@ import { cutTopics } from '../../core/backup/selection.ts'
 import { parseBackupTopics } from '../../core/config/backup-topics.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { isCompacted } from '../../core/config/settings/topic-settings.ts'
+import { partitionKey } from '../../core/replica/fetch-session.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { bytesOf, type TopicSpec } from '../../core/tiered/manifest.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -26,6 +27,8 @@ export interface LedPartition {
   /** Undefined for a coordinator's partition, which is not copied. */
   readonly topic: TopicSpec | undefined
   readonly start: Offset
+  /** The last stable offset when the attempt began. */
+  readonly stable: Offset
   end?: Offset
 }
 
@@ -34,11 +37,13 @@ const confirmationCountMax = 1000
 
 export class BrokerCut {
   readonly request: BackupStepRequest
-  readonly led: LedPartition[] = []
+  led: LedPartition[] = []
   /** The partitions that must not be compacted, because their copy has not ended. */
   readonly uncopied = new Set<HostedPartition>()
-  groups: GroupsDocument = { offsets: [], shares: [] }
   readonly #deps: BackupDeps
+  /** What each coordinator's partition held. */
+  readonly #groups = new Map<LedPartition, Partial<GroupsDocument>>()
+  #skipped = new Set<string>()
   #pause: PausedCommits | undefined
   #completedCount = 0
   #isRunning = false
@@ -52,6 +57,39 @@ export class BrokerCut {
   /** Whether all steps before the upload have succeeded. */
   isComplete(): boolean {
     return this.#completedCount === cutSteps.length
+  }
+
+  /** Drops the partitions that the coordinating broker leaves out. */
+  skip({ skippedTopics = [], skippedShards = [] }: BackupStepRequest): void {
+    if (skippedTopics.length + skippedShards.length === 0) return
+    this.#skipped = new Set([...skippedTopics, ...skippedShards.map(partitionKey)])
+    for (const { hosted } of this.led) if (this.#isSkipped(hosted)) this.uncopied.delete(hosted)
+    this.led = this.led.filter(({ hosted }) => !this.#isSkipped(hosted))
+  }
+
+  /** The partitions whose end offset is unknown, or that cannot take the marker of an open transaction. */
+  unready(): readonly HostedPartition[] {
+    return [...this.#deps.hosted()].filter((hosted) => {
+      const leader = hosted.state.leader()
+      if (leader === undefined) return false
+      const isStuck = !leader.hasEnoughInSync() && hosted.producers.openTransactions().length > 0
+      return isStuck || !this.#deps.isHighWatermarkCurrent(hosted)
+    })
+  }
+
+  /** The partitions in which a transaction was open at any time since the attempt began. */
+  transactional(): readonly HostedPartition[] {
+    return this.led.flatMap(({ hosted, stable }) =>
+      hosted.producers.hasTransactionFrom(stable) ? hosted : [],
+    )
+  }
+
+  groups(): GroupsDocument {
+    const parts = this.led.flatMap((each) => this.#groups.get(each) ?? [])
+    return {
+      offsets: parts.flatMap(({ offsets = [] }) => offsets),
+      shares: parts.flatMap(({ shares = [] }) => shares),
+    }
   }
 
   async perform(step: CutStep, deadlineAtMs: number): Promise<void> {
@@ -108,7 +146,13 @@ export class BrokerCut {
       if (leader === undefined || !isWanted) continue
       const problem = hosted.remote()?.firstOffsetProblem()
       if (problem !== undefined) throw new AttemptFailure(`${nameOf(hosted)}: ${problem}`)
-      this.led.push({ hosted, leader, topic, start: hosted.firstOffset() })
+      this.led.push({
+        hosted,
+        leader,
+        topic,
+        start: hosted.firstOffset(),
+        stable: hosted.lastStableOffset(),
+      })
       if (topic !== undefined) this.uncopied.add(hosted)
     }
   }
@@ -116,27 +160,33 @@ export class BrokerCut {
   async #pauseCommits(): Promise<void> {
     const { metadata, viewer, pauseCommits } = this.#deps
     this.#pause = pauseCommits(dynamicSetting(metadata.current(), viewer, 'backup.pause.max.ms'))
-    if (await this.#pause.drain(this.#ledOf(transactionsTopic))) return
+    const shards = this.led.flatMap(({ hosted }) =>
+      hosted.topicName === transactionsTopic ? hosted.partition : [],
+    )
+    const isDrained = await this.#pause.drain(shards, ({ topic, partition }) => {
+      const topicId = metadata.current().topicIds.get(topic)
+      return (
+        topicId !== undefined && this.#isSkipped({ topicId, partition: partitionIndex(partition) })
+      )
+    })
+    if (isDrained) return
     throw new AttemptFailure('transactions that are being committed did not complete in time')
   }
 
   async #readGroups(deadlineAtMs: number): Promise<void> {
     const { readOffsets, readShares } = this.#deps
-    const readAll = async <T>(
-      topic: string,
-      read: (partition: PartitionIndex, deadlineAtMs: number) => Promise<Outcome<readonly T[]>>,
-    ): Promise<readonly T[]> => {
-      const reads = this.#ledOf(topic).map(async (partition) => read(partition, deadlineAtMs))
-      return (await Promise.all(reads)).flatMap((outcome) => {
+    const reads = this.led.map(async (each) => {
+      const { topicName, partition } = each.hosted
+      const valueOf = <T>(outcome: Outcome<T>): T => {
         if (outcome.ok) return outcome.value
-        throw new AttemptFailure(`${topic} cannot be read: ${outcome.message}`)
-      })
-    }
-    const [offsets, shares] = await Promise.all([
-      readAll(offsetsTopic, readOffsets),
-      readAll(shareStateTopic, readShares),
-    ])
-    this.groups = { offsets, shares }
+        throw new AttemptFailure(`${topicName} cannot be read: ${outcome.message}`)
+      }
+      if (topicName === offsetsTopic)
+        this.#groups.set(each, { offsets: valueOf(await readOffsets(partition, deadlineAtMs)) })
+      if (topicName === shareStateTopic)
+        this.#groups.set(each, { shares: valueOf(await readShares(partition, deadlineAtMs)) })
+    })
+    await Promise.all(reads)
   }
 
   #readEnd(each: LedPartition): void {
@@ -158,10 +208,8 @@ export class BrokerCut {
     })
   }
 
-  #ledOf(topicName: string): readonly PartitionIndex[] {
-    return this.led.flatMap(({ hosted }) =>
-      hosted.topicName === topicName ? hosted.partition : [],
-    )
+  #isSkipped(id: Pick<HostedPartition, 'topicId' | 'partition'>): boolean {
+    return this.#skipped.has(id.topicId) || this.#skipped.has(partitionKey(id))
   }
 }
 

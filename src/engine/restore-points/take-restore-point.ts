@@ -5,11 +5,12 @@
 import { present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../../core/api/backup.ts'
-import { type CutStep, cutSteps, findLeaderless, findUncovered } from '../../core/backup/cut.ts'
+import { type CutStep, cutSteps, findUncovered } from '../../core/backup/cut.ts'
 import { encodeDocument } from '../../core/backup/json-codec.ts'
-import { credentialsOf, pointDocumentOf } from '../../core/backup/restore-point.ts'
-import { cutTopics, withCompanionNames } from '../../core/backup/selection.ts'
-import { nextSequence, type PointEntry, pointEntryOf, withPoint } from '../../core/backup/series.ts'
+import { describeGaps } from '../../core/backup/partial-point.ts'
+import { credentialsOf, groupsDocument, pointDocumentOf } from '../../core/backup/restore-point.ts'
+import { withCompanionNames } from '../../core/backup/selection.ts'
+import { nextSequence, type PointEntry, pointEntryOf } from '../../core/backup/series.ts'
 import { parseBackupTopics } from '../../core/config/backup-topics.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { encryptionKeyLengthMin } from '../../core/config/settings/backup-settings.ts'
@@ -17,6 +18,8 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SeriesHead, type StoredSeries } from '../tiered/stored-series.ts'
 import { AttemptFailure, type BackupDeps, requireStore } from './backup-deps.ts'
+import { CutScope } from './cut-scope.ts'
+import { nextPoints, withHistory } from './series-history.ts'
 
 type Uploaded = NonNullable<BackupStepResponse['uploaded']>
 
@@ -24,65 +27,87 @@ const stepTimeoutMs = 10_000
 const pollRetryMs = 1000
 /** An upload continues without its connection, so a few lost polls do not end the attempt. */
 const lostPollCountMax = 3
+/** A log entry names at most this many gaps. */
+const gapCountMax = 10
 
-/** Returns the restore points of the new head. Rejects with `AttemptFailure` or `ObjectStoreFault`. */
+/**
+ * Returns the restore points of the new head. Rejects with `AttemptFailure` or `ObjectStoreFault`. Without
+ * `allowsPartial`, an unavailable partition of the cut fails the attempt.
+ */
 export async function takeRestorePoint(
   deps: BackupDeps,
   series: StoredSeries,
-  head: SeriesHead,
+  { head, allowsPartial }: { readonly head: SeriesHead; readonly allowsPartial: boolean },
 ): Promise<readonly PointEntry[]> {
   const { metadata, viewer, ports, time } = deps
   const before = metadata.current()
   const topics = dynamicSetting(before, viewer, 'backup.topics')
   const pattern = parseBackupTopics(topics)
   if (!pattern.ok) throw new AttemptFailure(pattern.message)
-  const leaderless = findLeaderless(cutTopics(before, pattern.matches))
-  if (leaderless !== undefined) throw new AttemptFailure(`${leaderless} has no leader`)
+  const scope = new CutScope(before, pattern.matches, allowsPartial)
   await requireStore(deps).ensureChecked()
   const [sequence, atMs] = [nextSequence(head.points), ports.clock.wallMs()]
   const plan = { attemptId: ports.entropy.uuid(), ...series.location, sequence }
-  const brokers = new Brokers(deps, { ...plan, topics: withCompanionNames(before, topics) })
+  const brokers = new Brokers(deps, { ...plan, topics: withCompanionNames(before, topics) }, scope)
   try {
-    let responses: readonly BackupStepResponse[] = []
-    for (const step of cutSteps) responses = await brokers.perform(step)
-    const image = await imageAtLeast(deps, Math.max(...responses.map((one) => one.imageOffset)))
-    const cut = cutTopics(image, pattern.matches)
-    const uncovered = findUncovered(cut, responses)
-    if (uncovered !== undefined) throw new AttemptFailure(`the leader of ${uncovered} has changed`)
+    const image = await cutAll(deps, brokers, scope)
     const uploaded = await brokers.upload()
-    const document = pointDocumentOf(image, viewer, {
-      topics: cut.copied,
-      partitions: uploaded.flatMap(({ partitions }) => partitions),
-      groups: uploaded.map(({ groups }) => groups),
-    })
+    const groups = uploaded.map((one) => one.groups)
+    if (scope.gaps !== undefined) {
+      const parts = await Promise.all(groups.map(async (name) => series.read(groupsDocument, name)))
+      scope.update(image, { shares: parts.flatMap(({ shares }) => shares) })
+    }
+    const gaps = scope.gaps && (await withHistory(series, head.points, scope.gaps))
+    const partitions = uploaded.flatMap((one) => one.partitions)
+    const cut = { topics: scope.included(), partitions, groups, gaps }
+    const document = pointDocumentOf(image, viewer, cut)
     const credentials = encryptedCredentials(deps, image)
     const of = { sequence, atMs, uuid: ports.entropy.uuid() }
-    const name = await series.write('point', { ...document, credentials }, of)
+    const name = await series.write(gaps ? 'partial' : 'point', { ...document, credentials }, of)
+    const added = present(pointEntryOf(name), 'a restore point')
     const keepFromMs =
       time.bounds().earliestMs - dynamicSetting(image, viewer, 'backup.retention.ms')
-    const points = withPoint(
-      head.points,
-      present(pointEntryOf(name), 'a restore point'),
-      keepFromMs,
-    )
-    if (await series.swapHead(points, head.version)) return points
-    throw new AttemptFailure('another broker has taken a restore point meanwhile')
+    const points = await nextPoints(series, head.points, { added, keepFromMs })
+    if (!(await series.swapHead(points, head.version)))
+      throw new AttemptFailure('another broker has taken a restore point meanwhile')
+    const reason = describeGaps(document, series.location.seriesId).slice(0, gapCountMax).join(' ')
+    if (gaps !== undefined)
+      ports.telemetry.log('warn', 'restore-point-partial', { sequence, reason })
+    return points
   } finally {
     await brokers.abort()
   }
+}
+
+/** Performs the steps before the upload. Returns an image that is at least as new as that of every broker. */
+async function cutAll(deps: BackupDeps, brokers: Brokers, scope: CutScope): Promise<MetadataImage> {
+  let responses: readonly BackupStepResponse[] = []
+  for (const step of cutSteps) {
+    responses = await brokers.perform(step)
+    if (step === 'prepare') scope.addUnready(responses.flatMap(({ unready = [] }) => unready))
+  }
+  const image = await imageAtLeast(deps, Math.max(...responses.map((one) => one.imageOffset)))
+  scope.update(image, {
+    transactional: responses.flatMap(({ transactional = [] }) => transactional),
+  })
+  const uncovered = findUncovered(scope.topics, responses, scope.gaps)
+  if (uncovered !== undefined) throw new AttemptFailure(`the leader of ${uncovered} has changed`)
+  return image
 }
 
 /** Sends the steps of one attempt to the brokers that were unfenced when it began. */
 class Brokers {
   readonly #deps: BackupDeps
   readonly #plan: Omit<BackupStepRequest, 'step'>
+  readonly #scope: CutScope
   readonly #ids: readonly NodeId[]
 
-  constructor(deps: BackupDeps, plan: Omit<BackupStepRequest, 'step'>) {
+  constructor(deps: BackupDeps, plan: Omit<BackupStepRequest, 'step'>, scope: CutScope) {
     const { attemptId, seriesId, sequence, topics } = plan
     const registered = [...deps.metadata.current().brokers.values()]
     this.#deps = deps
     this.#plan = { attemptId, seriesId, sequence, topics }
+    this.#scope = scope
     this.#ids = registered.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
   }
 
@@ -115,7 +140,8 @@ class Brokers {
   }
 
   async #call(id: NodeId, step: CutStep): Promise<BackupStepResponse | undefined> {
-    const outcome = await this.#deps.callBroker(id, { ...this.#plan, step }, stepTimeoutMs)
+    const request = { ...this.#plan, ...this.#scope.skipped(), step }
+    const outcome = await this.#deps.callBroker(id, request, stepTimeoutMs)
     if (outcome?.ok === false) throw new AttemptFailure(`broker ${id}: ${outcome.message}`)
     return outcome?.value
   }

@@ -8,6 +8,7 @@ import { decodeDocument, encodeDocument } from '../../core/backup/json-codec.ts'
 import {
   checkedDocument,
   decodeHead,
+  type DocumentKind,
   documentName,
   encodeHead,
   headName,
@@ -66,7 +67,7 @@ export class StoredSeries {
 
   /** Returns the document's name. */
   async write(
-    kind: 'point' | 'groups',
+    kind: DocumentKind,
     document: object,
     of: Parameters<typeof documentName>[2],
   ): Promise<string> {

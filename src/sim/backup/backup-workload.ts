@@ -1,10 +1,11 @@
 /**
  * The workload of the `backup` scenario. It runs the drill while the cluster and its store fail, and copies the bucket
- * whenever a restore point is published. At the end it checks the newest and the oldest restore point of each copy,
- * restores one into a new cluster, and lets the applications resume there.
+ * whenever a restore point is published. It then leaves partitions without a leader. At the end it checks the restore
+ * points of each copy, restores a complete one into a new cluster, and lets the applications resume there.
  */
+import { present } from '../../base/assert.ts'
 import { type Random } from '../../base/random.ts'
-import { headName } from '../../core/backup/series.ts'
+import { decodeHead, headName, type PointEntry } from '../../core/backup/series.ts'
 import { restoreCluster } from '../../engine/backup/restore-cluster.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
@@ -16,7 +17,10 @@ import { type StoreFaultKind } from '../network/sim-object-store.ts'
 import { SimCluster } from '../sim-cluster.ts'
 import { checkIncluded, checkResumed } from './drill-rules.ts'
 import { Drill, drillTopics, readDrillTopics, rowsConfig } from './drill.ts'
-import { checkPoint, frozenStore, type OpenPoint, openPoint } from './point-checker.ts'
+import { checkPoint, type OpenPoint, openPoint } from './point-checker.ts'
+import { frozenStore } from '../network/frozen-store.ts'
+import { SeriesChecker } from './series-checker.ts'
+import { stageOutage } from './staged-outage.ts'
 
 export interface BackupPlan {
   readonly faultKinds: readonly StoreFaultKind[]
@@ -30,6 +34,7 @@ export interface BackupPlan {
 /** The bucket at the moment when a restore point was published. */
 interface BucketCopy {
   readonly objects: ReadonlyMap<string, Uint8Array>
+  readonly head: readonly PointEntry[]
   /** The number of transfers that had been acknowledged. */
   readonly committedCount: number
 }
@@ -47,8 +52,6 @@ export class BackupWorkload implements ScenarioWorkload {
   #starting: Promise<void> | undefined
   /** The number of restore points when the faults ended. */
   #healedCount: number | undefined
-  #stopping: Promise<void> | undefined
-  #isStopped = false
 
   constructor(context: WorkloadContext, plan: BackupPlan) {
     const { cluster, count } = context
@@ -58,10 +61,12 @@ export class BackupWorkload implements ScenarioWorkload {
     this.#drill = this.#drillOn(cluster)
     cluster.objectStore.onChange = (key, bytes) => {
       if (bytes === undefined && key.includes('/backups/')) count('objects expired')
-      if (!key.endsWith(`/${headName}`)) return
+      if (bytes === undefined || !key.endsWith(`/${headName}`)) return
+      const head = decodeHead(bytes)
+      if (head.at(-1)?.isPartial === true) count('partial restore points')
       count(this.#healedCount === undefined ? 'restore points under faults' : 'restore points')
       const committedCount = this.#drill.committed.length
-      this.#copies.push({ objects: new Map(cluster.objectStore.objects), committedCount })
+      this.#copies.push({ objects: new Map(cluster.objectStore.objects), head, committedCount })
     }
   }
 
@@ -82,38 +87,61 @@ export class BackupWorkload implements ScenarioWorkload {
 
   /** The drill continues until two more restore points exist, so that these are also taken under load. */
   pendingWork(): string | undefined {
-    if (this.#copies.length < (this.#healedCount ?? 0) + 2) return 'no restore point is taken'
-    this.#stopping ??= this.#drill.stop().finally(() => (this.#isStopped = true))
-    this.#stopping.catch(() => undefined)
-    return this.#isStopped ? undefined : 'the drill is stopping'
+    const isDone =
+      this.#copies.length >= (this.#healedCount ?? 0) + 2 && this.#kinds().at(-1) === false
+    return isDone ? undefined : 'no complete restore point is taken'
   }
 
   async close(): Promise<readonly Violation[]> {
     const { cluster } = this.#context
-    await Promise.all([this.#starting, this.#stopping])
-    const copies = [...this.#copies]
+    await this.#starting
     const client = clientOf(cluster)
+    const stalls = await stageOutage(this.#context, client, () => this.#kinds())
+    if (stalls.length > 0) return stalls
+    await this.#drill.stop()
+    const copies = [...this.#copies]
     await client.admin.alterConfig({ type: 'cluster', name: '' }, { 'backup.topics': '' })
     await client.close()
-    for (const [index, { objects }] of copies.entries()) {
-      const store = frozenStore(objects)
-      const newest = await checkPoint(await openPoint(store, cluster.clock, -1))
-      const oldest = await checkPoint(await openPoint(store, cluster.clock, 0))
+    const series = new SeriesChecker()
+    for (const [index, copy] of copies.entries()) {
       const earlier = this.#drill.committed.slice(0, copies[index - 1]?.committedCount ?? 0)
-      const violations = [
-        ...newest.violations,
-        ...oldest.violations,
-        ...checkIncluded(newest.topics, earlier),
-      ]
+      const violations = await this.#checkCopy(copy, series, earlier)
       if (violations.length > 0) return violations
     }
+    // In a copy whose newest restore point is partial, this is the one that expiry had to keep.
+    const usable = copies.filter(({ head }) => head.some(isComplete))
     const { objects = new Map() } =
-      copies.at(-1 - this.#random.below(Math.ceil(copies.length / 2))) ?? {}
-    return this.#restoreAndResume(await openPoint(frozenStore(objects), cluster.clock, -1))
+      usable.at(-1 - this.#random.below(Math.ceil(usable.length / 2))) ?? {}
+    return this.#restoreAndResume(await openPoint(frozenStore(objects), cluster.clock, isComplete))
   }
 
   counts(): Readonly<Record<string, number>> {
     return { transfers: this.#drill.committed.length }
+  }
+
+  #kinds(): readonly boolean[] {
+    return this.#copies.map(({ head }) => head.at(-1)?.isPartial === true)
+  }
+
+  /** `earlier` are the transfers that were acknowledged before the newest restore point began. */
+  async #checkCopy(
+    { objects, head }: BucketCopy,
+    series: SeriesChecker,
+    earlier: readonly string[],
+  ): Promise<readonly Violation[]> {
+    const open = async ({ name }: PointEntry): Promise<OpenPoint> =>
+      openPoint(frozenStore(objects), this.#context.cluster.clock, (one) => one.name === name)
+    const entry = present(head.at(-1), 'a restore point')
+    const newest = await open(entry)
+    const { topics, violations } = await checkPoint(newest)
+    const { needed, violations: ofSeries } = series.observe(head, entry, newest.point.document)
+    const hasDebits =
+      newest.point.document.partial?.topics.every(({ name }) => name !== 'debits') ?? true
+    const all = [...violations, ...ofSeries, ...(hasDebits ? checkIncluded(topics, earlier) : [])]
+    for (const older of head)
+      if (older === head[0] || needed.some(({ name }) => name === older.name))
+        all.push(...(await checkPoint(await open(older))).violations)
+    return all
   }
 
   async #configureTopics(): Promise<void> {
@@ -182,6 +210,10 @@ const targetShape: ConstructorParameters<typeof SimCluster>[1] = {
   directories: ['/data'],
   wallSkewMsMax: 0,
   delays: { usualMs: 0.2, slowChance: 0, slowMsMax: 0 },
+}
+
+function isComplete({ isPartial }: PointEntry): boolean {
+  return !isPartial
 }
 
 function clientOf(cluster: SimCluster): ClusterClient {

@@ -2,6 +2,7 @@
  * The oracle of the backup drill (`drill.ts`). Each function returns the rules that the committed records of the
  * drill's topics violate.
  */
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type Violation } from '../checker/history.ts'
 
 export interface DrillRecord {
@@ -21,6 +22,8 @@ export interface DrillProgress {
   /** The values of the scheduled records that are waiting. */
   readonly scheduled: ReadonlySet<string>
   readonly rowsEnd: number
+  /** The topics that a partial restore point says it lacks. No rule relies on them. */
+  readonly missing: ReadonlySet<string>
 }
 
 export function isAborted(transferId: string): boolean {
@@ -64,19 +67,29 @@ export function checkRestorePoint(
   )
   const read = consumed('totals', 'debits').length
   const unaudited = consumed('audit', 'credits').filter((id) => !noted.has(`audited ${id}`))
+  const { missing } = progress
+  const has = (...names: readonly string[]): boolean => names.every((name) => !missing.has(name))
+  const isInternal = (name: string): boolean => name.startsWith('totals-')
+  const lostState = [...missing].filter((name) => isInternal(name))
+  const lostJobs = consumed('work', 'jobs').filter((job) => !isContinued(job))
   return [
-    ...checkTransfers(topics),
+    ...checkTransfers(topics, missing),
     ...checkRows(topics, progress.rowsEnd),
-    ...violation('B2 no group skips a record', 'unaudited credits', unaudited),
+    ...violation('B2 no group skips a record', 'unaudited credits', has('notes') ? unaudited : []),
     ...violation(
       'B2 no group skips a record',
       'lost jobs',
-      consumed('work', 'jobs').filter((job) => !isContinued(job)),
+      has('notes', scheduledTopic) ? lostJobs : [],
+    ),
+    ...violation(
+      'B7 a unit is whole or absent',
+      'missing internal topics',
+      [...topics.keys()].some((name) => isInternal(name)) ? lostState : [],
     ),
     ...violation(
       'B3 state matches offsets',
       'totals',
-      counted + inFlight === read
+      counted + inFlight === read || !has('debits', 'totals', ...lostState)
         ? []
         : [`${counted} counted and ${inFlight} in flight, of ${read} read`],
     ),
@@ -117,13 +130,18 @@ export function checkIncluded(
   return violation('B5 a restore point has every earlier write', 'missing transfers', missing)
 }
 
-function checkTransfers(topics: DrillTopics): readonly Violation[] {
-  const [debits, credits] = [valuesOf(topics, 'debits'), valuesOf(topics, 'credits')]
+function checkTransfers(
+  topics: DrillTopics,
+  missing: ReadonlySet<string> = new Set(),
+): readonly Violation[] {
+  const sides = ['debits', 'credits'].flatMap((name) =>
+    missing.has(name) ? [] : valuesOf(topics, name),
+  )
   const receipts = [...valuesOf(topics, 'notes')].flatMap(
     (note) => /^receipt (.+)/.exec(note)?.[1] ?? [],
   )
-  const torn = [...new Set([...debits, ...credits, ...receipts])].filter(
-    (id) => !debits.has(id) || !credits.has(id) || isAborted(id),
+  const torn = [...new Set([...sides.flatMap((side) => [...side]), ...receipts])].filter(
+    (id) => sides.some((side) => !side.has(id)) || isAborted(id),
   )
   return violation('B1 a transaction is whole or absent', 'torn or aborted transfers', torn)
 }

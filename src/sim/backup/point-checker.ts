@@ -4,6 +4,7 @@ import { textOf } from '../../base/bytes.ts'
 import { offset } from '../../base/id.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type PointTopic } from '../../core/backup/restore-point.ts'
+import { type PointEntry } from '../../core/backup/series.ts'
 import {
   forEachBatch,
   isControl,
@@ -42,11 +43,11 @@ export interface OpenPoint {
 
 type CommittedRecord = readonly [partition: number, record: RecordView]
 
-/** Opens the oldest (0) or the newest (-1) restore point of the only series. */
+/** Opens the oldest (0) or the newest (-1) restore point of the only series, or the newest one that a function accepts. */
 export async function openPoint(
   store: ObjectStore,
   clock: Clock,
-  index: 0 | -1,
+  which: 0 | -1 | ((entry: PointEntry) => boolean),
 ): Promise<OpenPoint> {
   const bucket = new Bucket({
     store,
@@ -56,7 +57,8 @@ export async function openPoint(
     signal: new AbortController().signal,
   })
   const { series, points } = present((await listSeries(bucket))[0], 'a series')
-  const point = await readPoint(series, present(points.at(index), 'a restore point'))
+  const entry = typeof which === 'number' ? points.at(which) : points.findLast(which)
+  const point = await readPoint(series, present(entry, 'a restore point'))
   return { backups: new BackupReader(bucket), point }
 }
 
@@ -80,8 +82,9 @@ export async function checkPoint({ backups, point }: OpenPoint): Promise<{
     violations.push(...checkOffsets(point, topic))
   }
   const rowsEnd = point.document.topics.find(({ name }) => name === 'rows')?.partitions[0]?.end ?? 0
+  const missing = new Set(point.document.partial?.topics.map(({ name }) => name))
   violations.push(
-    ...checkRestorePoint(topics, { isConsumed: consumptionOf(point), scheduled, rowsEnd }),
+    ...checkRestorePoint(topics, { isConsumed: consumptionOf(point), scheduled, rowsEnd, missing }),
   )
   const named = violations.map(({ rule, message }) => ({
     rule,
@@ -159,26 +162,4 @@ function drillRecordOf([partition, record]: CommittedRecord): DrillRecord {
     (bytes) => bytes && String.fromCharCode(...bytes),
   )
   return { partition, offset: record.offset, key: key ?? '', value }
-}
-
-/** A read-only store with the contents that a bucket had at one moment. It responds at once. */
-export function frozenStore(objects: ReadonlyMap<string, Uint8Array>): ObjectStore {
-  const readOnly = async (): Promise<never> => Promise.reject(new Error('a restore never writes'))
-  return {
-    url: 'sim://copy',
-    get: async (key) => {
-      const bytes = objects.get(key)
-      return Promise.resolve(bytes && { bytes, version: '' })
-    },
-    read: async (key, { position, length }) =>
-      Promise.resolve(objects.get(key)?.slice(position, position + length)),
-    list: async (prefix) => {
-      const keys = [...objects.keys()].filter((key) => key.startsWith(prefix))
-      const names = keys.map((key) => key.slice(prefix.length).replace(/\/.*/, '/'))
-      return Promise.resolve([...new Set(names)].toSorted())
-    },
-    put: readOnly,
-    swap: readOnly,
-    remove: readOnly,
-  }
 }

@@ -46,7 +46,7 @@ function backupShape(random: Random): BackupShape {
     },
     partitionCounts: [],
     producerCount: 0,
-    // The faults are rarer than in other scenarios, because a restore point needs every leader.
+    // The faults are rarer than in other scenarios, because any leader change fails an attempt.
     faultPauseMs: 2 * shape.faultPauseMs,
     diskLatencyFactor: Math.min(10, shape.diskLatencyFactor),
     wallSkewMsMax: 0,

@@ -3,6 +3,7 @@ import { type Mutant } from './mutant.ts'
 
 const defaults = { scenario: 'backup', seedCountMax: 20 } as const
 const staged = { ...defaults, stagedIn: 'test/integration/engine/backup/restore-points.test.ts' }
+const partial = { ...defaults, stagedIn: 'test/integration/engine/backup/partial-points.test.ts' }
 
 export const backupMutants: readonly Mutant[] = [
   {
@@ -32,5 +33,26 @@ export const backupMutants: readonly Mutant[] = [
     file: 'src/engine/restore-points/partition-copier.ts',
     find: 'hasLostRecords = true',
     replacement: 'void 0',
+  },
+  {
+    ...defaults,
+    name: 'partial restore point: expiry drops the last restore point of a missing topic',
+    file: 'src/core/backup/series.ts',
+    find: 'one === complete || lastPoints.has(one.name)',
+    replacement: 'false',
+  },
+  {
+    ...partial,
+    name: 'partial restore point: a unit is split',
+    file: 'src/core/backup/partial-point.ts',
+    find: 'ownership.unitOf(name)',
+    replacement: '[name]',
+  },
+  {
+    ...partial,
+    name: 'partial restore point: transactions without a coordinator are included',
+    file: 'src/engine/restore-points/broker-cut.ts',
+    find: 'hosted.producers.hasTransactionFrom(stable)',
+    replacement: 'false',
   },
 ]

@@ -27,7 +27,7 @@ export const backupSettings = {
   'backup.retention.ms': int(
     'dynamic',
     86_400_000,
-    'Time for which a restore point is kept, in ms. The newest one is always kept, and at most 10,000 are.',
+    'Time for which a restore point is kept, in ms. The newest one and the newest complete one are always kept, and at most 10,000 others are.',
   ),
   'backup.pause.max.ms': int(
     'dynamic',

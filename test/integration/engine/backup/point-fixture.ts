@@ -1,6 +1,7 @@
 /** Helpers for tests of restore points on a simulated cluster. */
 import { decodeHead, headName } from '../../../../src/core/backup/series.ts'
-import { frozenStore, type OpenPoint, openPoint } from '../../../../src/sim/backup/point-checker.ts'
+import { type OpenPoint, openPoint } from '../../../../src/sim/backup/point-checker.ts'
+import { frozenStore } from '../../../../src/sim/network/frozen-store.ts'
 import { type TieredFixture } from '../tiered/tiered-fixture.ts'
 
 export const cluster = { type: 'cluster', name: '' } as const
