@@ -77,12 +77,14 @@ const commonSettings = {
 
 const clockSettings = {
   real: {
+    'backup.interval.ms': '200',
     'broker.session.timeout.ms': '5000',
     'group.consumer.heartbeat.interval.ms': '200',
   },
   // Waiting is free in virtual time, but periodic work is not. These longer intervals cut the CPU time of a virtual
   // hour from 8 s to 3 s.
   virtual: {
+    'backup.interval.ms': '5000',
     'group.consumer.heartbeat.interval.ms': '1000',
     'controller.quorum.fetch.max.wait.ms': '2000',
     'controller.quorum.fetch.timeout.ms': '4000',

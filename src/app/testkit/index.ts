@@ -2,4 +2,5 @@
 
 export { type TestClusterOptions } from './cluster-plan.ts'
 export { recordOf, type RecordToRead } from './record-of.ts'
+export { type TestBackup } from './test-backup.ts'
 export { TestCluster } from './test-cluster.ts'

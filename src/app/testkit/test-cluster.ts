@@ -2,7 +2,9 @@
  * `TestCluster` runs real node code inside the test process, on in-memory disks and an in-memory network. Its clients
  * are ordinary SDK clients that run outside the simulator; only their requests and responses cross into it.
  */
+import { present } from '../../base/assert.ts'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
+import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
 import { type ClientPorts } from '../../engine/client/cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../../engine/client/errors.ts'
 import { type Compressor } from '../../engine/ports/compressor.ts'
@@ -22,11 +24,13 @@ import { HostTime } from './host-time.ts'
 import { leaderOf, missingReplicas, progressOf, unreadyNode } from './wait-conditions.ts'
 import { testClientPorts } from './client-ports.ts'
 import { type RealPorts } from './real-ports.ts'
+import type { BackupSource, TestBackup } from './test-backup.ts'
 import { type TestTime } from './test-time.ts'
 import { VirtualTime } from './virtual-time.ts'
 
 /** The poll interval of the wait methods, in cluster time. */
 const pollIntervalMs = 5
+const backupPollMs = 100
 /** A start is normally quick, but can be slow on an overloaded host. */
 const startTimeoutMs = 60_000
 /** How long clients may take to flush their records when the cluster closes. */
@@ -57,6 +61,7 @@ export class TestCluster {
   readonly #clock: ClientPorts['clock']
   readonly #realPorts: RealPorts | undefined
   readonly #compressor: Compressor
+  readonly #isStoreOnDisk: boolean
   #hostCount = 0
   #closing: Promise<void> | undefined
 
@@ -71,12 +76,18 @@ export class TestCluster {
     this.#compressor = clock === 'real' ? nativeCompressor() : simCompressor()
     const time = clock === 'real' ? new HostTime() : new VirtualTime(plan)
     this.#time = time
+    // Virtual time cannot wait for a real disk.
+    const storeUrl = shape.settings['remote.log.storage.url'] ?? ''
+    this.#isStoreOnDisk = clock === 'real' && storeUrl.startsWith('file:')
     this.#cluster = new SimCluster<Timeline>(time.timeline, shape, {
       violate: ({ message }) => this.#defects.push(message),
       onResponse: () => undefined,
       portsOf: (node, process, simulated) => {
         const clock = time.withSkips({ ...simulated.clock, wallMs: () => time.wallMs() }, process)
-        const ports = { ...simulated, clock, compressor: this.#compressor }
+        const store = this.#isStoreOnDisk && {
+          openObjectStore: async () => openObjectStore(storeAddressOf(node.settings)),
+        }
+        const ports = { ...simulated, clock, compressor: this.#compressor, ...store }
         return realPorts?.portsFor(node, process, ports) ?? ports
       },
       onLog: ({ node, level, event, fields }) => {
@@ -274,6 +285,36 @@ export class TestCluster {
   }
 
   /**
+   * Waits for a complete restore point that has everything written so far. The cluster needs the
+   * settings `remote.log.storage.url` and `backup.topics`. The default timeout is that of `waitUntil`.
+   */
+  async backup(options: { readonly timeoutMs?: number } = {}): Promise<TestBackup> {
+    const sinceMs = this.nowMs()
+    const { findBackup, requireBackups } = await import('./test-backup.ts')
+    await using client = this.client()
+    const source = this.#backupSource(client)
+    await requireBackups(source)
+    let backup: TestBackup | undefined
+    const missing = async (): Promise<string | undefined> => {
+      await sleep(this.#clock, backupPollMs)
+      backup = await findBackup(source, sinceMs)
+      return backup ? undefined : 'no complete restore point was taken: pass a logger to see why'
+    }
+    await this.#until(missing, options.timeoutMs ?? this.#time.timeoutMs)
+    return present(backup, 'a restore point')
+  }
+
+  /**
+   * Restores the result of another cluster's `backup`, like `sluice backup restore --whole-cluster --no-users`.
+   * Resolves with a sentence for each thing that was not restored.
+   */
+  async restore(backup: TestBackup): Promise<readonly string[]> {
+    const { restoreBackup } = await import('./test-backup.ts')
+    await using client = this.client()
+    return await restoreBackup(this.#backupSource(client), backup)
+  }
+
+  /**
    * Returns the cluster's wall-clock time in ms since the Unix epoch. Virtual time starts at
    * `startAt`.
    */
@@ -360,6 +401,11 @@ export class TestCluster {
       })
     })
     release()
+  }
+
+  #backupSource(client: Client): BackupSource {
+    const objects = this.#isStoreOnDisk ? undefined : this.#cluster.objectStore.objects
+    return { client, ports: client.connection().ports, settings: this.#node(1).settings, objects }
   }
 
   #newHost(): Omit<ClientPorts, 'telemetry'> {
