@@ -88,6 +88,7 @@ test('status and the metric show the age of the newest restore point', async () 
   await using client = clientOf('admin', 'old password')
   await client.admin.createTopic('orders', { partitions: 1 })
   await client.admin.users.set('ann', 'her password')
+  await client.admin.users.set('bob', 'his old password')
   await client.admin.acls.add([
     { principal: 'User:ann', resourceType: 'topic', name: 'orders', operation: 'write' },
     { principal: 'User:ann', resourceType: 'topic', name: 'audit', operation: 'read' },
@@ -149,6 +150,8 @@ test('verify reads the store, and names a corrupt object and a wrong key', async
 
 test('one command restores users, ACLs and records into a new cluster that already takes its own restore points', async () => {
   await start('new password')
+  await using admin = clientOf('admin', 'new password')
+  await admin.admin.users.set('bob', 'his new password')
   await until('the new cluster has a restore point', 60_000, async () => (await statusOf())[1])
   const restore = ['backup', 'restore', '--whole-cluster', ...store]
   expect(await cli(...restore)).toMatchObject({
@@ -157,7 +160,7 @@ test('one command restores users, ACLs and records into a new cluster that alrea
   })
   await withFlippedByte(await fileEndingIn('.records'), async () => {
     expect((await cli(...restore, '--key-file', 'key')).stderr).toMatch(
-      /orders has lost[^]*--skip-damaged/,
+      /already existed in this cluster, and keep their credentials: bob\.[^]*orders has lost[^]*--skip-damaged/,
     )
   })
   const restored = await cli(...restore, '--key-file', 'key', '--json')
@@ -166,6 +169,19 @@ test('one command restores users, ACLs and records into a new cluster that alrea
     topics: ['audit', 'orders'],
     aclCount: 2,
   })
+  // The first run has created ann.
+  expect(restored.stdout).not.toContain('already existed')
+  await admin.admin.users.remove('ann')
+  const users = await cli(
+    'backup',
+    'restore',
+    '--users-only',
+    ...store,
+    '--key-file',
+    'key',
+    '--json',
+  )
+  expect(JSON.parse(users.stdout)).toEqual({ point: pointId, users: ['ann'], keptUsers: ['bob'] })
   await using ann = clientOf('ann', 'her password')
   // The new cluster writes its own audit log, so the old one has another name, with the same ACLs.
   const oldAudit = /restored as (audit-until-\w+)/.exec(restored.stdout)?.[1] ?? ''

@@ -1,13 +1,23 @@
 /** Summarizes the restore points in an object store, for `sluice backup status` and the HTTP API. */
+import { describeGaps } from '../../core/backup/partial-point.ts'
 import { type PointDocument, pointDocument } from '../../core/backup/restore-point.ts'
 import { bytesOf } from '../../core/tiered/manifest.ts'
 import { type RestorePointView } from '../../core/web/operator-views.ts'
-import { type FoundSeries, orDamage, pointId } from '../../engine/backup/point-reader.ts'
+import {
+  describeCorruption,
+  type FoundSeries,
+  newestIntactPoint,
+  orDamage,
+  pointId,
+  type RestorePoint,
+} from '../../engine/backup/point-reader.ts'
 import { mapBounded } from '../../engine/runtime/semaphore.ts'
 
 /** The part of a status that depends neither on the current time nor on the caller's ACLs. */
-interface PointSummary extends Omit<RestorePointView, 'ageMs' | 'topicCount' | 'bytes'> {
+export interface PointSummary extends Omit<RestorePointView, 'ageMs' | 'topicCount' | 'bytes'> {
   readonly topics: readonly { readonly name: string; readonly bytes: number }[]
+  /** What a partial restore point lacks. These sentences name topics and groups. */
+  readonly gaps: readonly string[]
 }
 
 export interface PointSummaries {
@@ -17,33 +27,51 @@ export interface PointSummaries {
   readonly problems: readonly { readonly clusterId: string; readonly message: string }[]
 }
 
+interface ReadPoints {
+  readonly points: readonly Pick<RestorePoint, 'id' | 'atMs' | 'document'>[]
+  readonly problems: readonly string[]
+}
+
 const concurrencyMax = 8
 
-/** Reads the newest restore point of each series, or all of them. Rejects with `ObjectStoreFault`. */
+/** Reads the newest intact restore point of each series, or all of them. Rejects with `ObjectStoreFault`. */
 export async function summarizePoints(
   found: readonly FoundSeries[],
   which: 'newest' | 'all',
 ): Promise<PointSummaries> {
-  const problems = found.flatMap(({ series, problem: message }) =>
-    message === undefined ? [] : [{ clusterId: series.location.clusterId, message }],
-  )
-  const selected = found.flatMap(({ series, points }) =>
-    (which === 'all' ? points : points.slice(-1)).map((entry) => ({ series, entry })),
-  )
-  const points = await mapBounded(concurrencyMax, selected, async ({ series, entry }) => {
-    const { clusterId } = series.location
+  const points: PointSummary[] = []
+  const problems: PointSummaries['problems'][number][] = []
+  for (const one of found) {
+    const { clusterId, seriesId } = one.series.location
+    const read = which === 'all' ? await readAll(one) : await readNewest(one)
+    for (const message of [one.problem ?? [], read.problems].flat())
+      problems.push({ clusterId, message })
+    for (const { id, atMs, document } of read.points)
+      points.push({ id, clusterId, atMs, ...contentsOf(document, seriesId) })
+  }
+  return { points: points.toSorted((one, other) => other.atMs - one.atMs), problems }
+}
+
+async function readNewest({ series, points }: FoundSeries): Promise<ReadPoints> {
+  const { point, problems } = await newestIntactPoint(series, points)
+  return { points: point === undefined ? [] : [point], problems }
+}
+
+async function readAll({ series, points: entries }: FoundSeries): Promise<ReadPoints> {
+  const problems: string[] = []
+  const points = await mapBounded(concurrencyMax, entries, async (entry) => {
     const document = await orDamage(series.read(pointDocument, entry.name))
     if (typeof document !== 'string')
-      return [{ id: pointId(series, entry), clusterId, atMs: entry.atMs, ...contentsOf(document) }]
-    problems.push({ clusterId, message: document })
+      return [{ id: pointId(series, entry), atMs: entry.atMs, document }]
+    problems.push(describeCorruption(series, entry, document))
     return []
   })
-  return { points: points.flat().toSorted((one, other) => other.atMs - one.atMs), problems }
+  return { points: points.flat(), problems }
 }
 
 /** The status names, counts and measures only the topics that `isVisible` accepts. */
 export function pointStatusOf(
-  { id, clusterId, atMs, topics, credentials, omittedTopics }: PointSummary,
+  { id, clusterId, atMs, topics, credentials, omittedTopics, isPartial }: PointSummary,
   nowMs: number,
   isVisible: (topic: string) => boolean = () => true,
 ): RestorePointView {
@@ -57,15 +85,21 @@ export function pointStatusOf(
     bytes: visible.reduce((sum, { bytes }) => sum + bytes, 0),
     credentials,
     omittedTopics: omittedTopics.filter((name) => isVisible(name)),
+    isPartial,
   }
 }
 
-function contentsOf(document: PointDocument): Omit<PointSummary, 'id' | 'clusterId' | 'atMs'> {
+function contentsOf(
+  document: PointDocument,
+  seriesId: string,
+): Omit<PointSummary, 'id' | 'clusterId' | 'atMs'> {
   const { topics, userNames, credentials, omitted } = document
   const withUsers = credentials === undefined ? 'omitted' : 'encrypted'
   return {
     topics: topics.map(({ name, partitions }) => ({ name, bytes: bytesOf(partitions) })),
     credentials: userNames.length === 0 ? 'none' : withUsers,
     omittedTopics: omitted.topics,
+    isPartial: document.partial !== undefined,
+    gaps: describeGaps(document, seriesId),
   }
 }

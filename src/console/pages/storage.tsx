@@ -209,10 +209,11 @@ const restorePointColumns: readonly Column<RestorePointView>[] = [
   {
     head: 'Topics',
     is: 'number',
-    cell: ({ topicCount, omittedTopics }) =>
-      omittedTopics.length === 0
-        ? count(topicCount)
-        : `${count(topicCount)} of ${count(topicCount + omittedTopics.length)}`,
+    cell: ({ topicCount, omittedTopics, isPartial }) => {
+      const total =
+        omittedTopics.length === 0 ? '' : ` of ${count(topicCount + omittedTopics.length)}`
+      return `${count(topicCount)}${total}${isPartial ? ' (partial)' : ''}`
+    },
   },
   { head: 'Size', is: 'number extra', cell: ({ bytes }) => size(bytes) },
   { head: 'Credentials', is: 'extra', cell: ({ credentials }) => credentials },

@@ -99,6 +99,10 @@ const restorePointView = object({
     enumOf(['none', 'encrypted', 'omitted']),
   ),
   omittedTopics: described('The topics that the restore point does not include.', list(text)),
+  isPartial: described(
+    'Whether it lacks selected topics or groups, because partitions were unavailable.',
+    flag,
+  ),
 })
 export type RestorePointView = Json<typeof restorePointView>
 

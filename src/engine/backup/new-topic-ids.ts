@@ -3,7 +3,7 @@
  * topic with such records (`hasTopicIds`) must be restored after the topics that they name.
  */
 import { concatBytes } from '../../base/bytes.ts'
-import { type TopicId } from '../../base/id.ts'
+import { type Offset, type TopicId } from '../../base/id.ts'
 import { hasTopicIds, withNewTopicIds } from '../../core/backup/restored-state.ts'
 import {
   batchHeaderBytes,
@@ -27,6 +27,8 @@ export function inRestoreOrder<T>(
 export class NewTopicIds {
   /** By the topic's ID in the backup. */
   readonly ids = new Map<string, TopicId>()
+  /** The log end offsets of each restored topic, by its ID in the backup. */
+  readonly logEnds = new Map<string, readonly Offset[]>()
   readonly #compressor: Compressor
 
   constructor(compressor: Compressor) {
@@ -34,7 +36,10 @@ export class NewTopicIds {
   }
 
   /** The options with which `restoreTopic` takes part. */
-  optionsFor({ topicId, spec }: TopicBackup): Pick<RestoreOptions, 'onCreated' | 'rewrite'> {
+  optionsFor({
+    topicId,
+    spec,
+  }: TopicBackup): Pick<RestoreOptions, 'onCreated' | 'onFinalized' | 'rewrite'> {
     const rewrite = async (batches: Uint8Array): Promise<Uint8Array> => {
       const rewritten: Uint8Array[] = []
       for (const batch of splitBatches(batches))
@@ -43,6 +48,7 @@ export class NewTopicIds {
     }
     return {
       onCreated: (id) => this.ids.set(topicId, id),
+      onFinalized: (ends) => this.logEnds.set(topicId, ends),
       ...(hasTopicIds(spec.name) && { rewrite }),
     }
   }

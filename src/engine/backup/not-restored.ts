@@ -8,11 +8,13 @@ import { isInternalTopic, scheduledTopic } from '../../core/api/internal-topics.
 import { schemasTopic } from '../../core/api/schemas.ts'
 import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
 import { countedKinds, type Inventory } from '../../core/tiered/inventory.ts'
+import { describeGaps } from '../../core/backup/partial-point.ts'
+import { continuityLevel } from '../../core/metadata/features.ts'
 import { type Admin } from '../client/admin/admin.ts'
 import { SluiceError } from '../client/errors.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { type BackupReader, type TopicBackup } from './backup-reader.ts'
-import { orDamage } from './point-reader.ts'
+import { orDamage, type RestorePoint } from './point-reader.ts'
 import { type RestoredTopic } from './restore.ts'
 
 export interface NotRestored {
@@ -22,6 +24,8 @@ export interface NotRestored {
     | 'group-offsets'
     | 'replication-factor'
     | 'topic-config'
+    | 'record-ids'
+    | 'partial-point'
     | 'expired-records'
     | 'streams-state'
     | 'compacted-topics'
@@ -128,7 +132,7 @@ async function dataDifferences(
 
 export async function configDifferences(
   { admin, backups }: ComparisonDeps,
-  { backup, restored: { name } }: RestoredBackup,
+  { backup, restored: { name, keepsRecordIds } }: RestoredBackup,
 ): Promise<readonly NotRestored[]> {
   const { spec } = backup
   const topicDefaults = await backups.topicDefaults(backup)
@@ -157,7 +161,24 @@ export async function configDifferences(
       [name],
       `replication factor ${factor} instead of ${spec.replicationFactor}${cap}.`,
     )
+  if (!keepsRecordIds)
+    add(
+      'record-ids',
+      [name],
+      `new values of record.id, because this cluster is below metadata.version ${continuityLevel}.`,
+    )
   return found
+}
+
+/** Says what a partial restore point lacks, and why. */
+export function partialGaps({ document, series }: RestorePoint): readonly NotRestored[] {
+  const { topics = [], coordinators = [] } = document.partial ?? {}
+  const names = [...topics.map(({ name }) => [name]), ...coordinators.map(({ groups }) => groups)]
+  return describeGaps(document, series.location.seriesId).map((message, at) => ({
+    kind: 'partial-point',
+    names: names[at] ?? [],
+    message,
+  }))
 }
 
 /** Combines the entries that say the same about several topics, in the place of the first one. */

@@ -121,6 +121,51 @@ export async function readPoint(series: StoredSeries, entry: PointEntry): Promis
   return { id: pointId(series, entry), series, atMs: entry.atMs, document, offsets, shares }
 }
 
+/**
+ * Reads the newest restore point whose documents are intact, and says what is wrong with each newer one. The records
+ * are not read.
+ */
+export async function newestIntactPoint(
+  series: StoredSeries,
+  points: readonly PointEntry[],
+): Promise<{ readonly point?: RestorePoint; readonly problems: readonly string[] }> {
+  const problems: string[] = []
+  for (const entry of points.toReversed()) {
+    const point = await orDamage(readPoint(series, entry))
+    if (typeof point !== 'string') return { point, problems }
+    problems.push(describeCorruption(series, entry, point))
+  }
+  return { problems }
+}
+
+export function describeCorruption(
+  series: StoredSeries,
+  entry: PointEntry,
+  reason: string,
+): string {
+  return `Restore point ${pointId(series, entry)} is corrupt: ${reason}.`
+}
+
+/**
+ * Reads a restore point. If it is corrupt, a string says so and names the one before it that can be used instead. An
+ * older restore point loses more, so only the user may choose it.
+ */
+export async function readPointOrAdvice(
+  found: readonly FoundSeries[],
+  { series, entry }: { readonly series: StoredSeries; readonly entry: PointEntry },
+): Promise<RestorePoint | string> {
+  const point = await orDamage(readPoint(series, entry))
+  if (typeof point !== 'string') return point
+  const { points = [] } = found.find((one) => one.series === series) ?? {}
+  const older = points.filter(({ sequence }) => sequence < entry.sequence)
+  const { point: intact } = await newestIntactPoint(series, older)
+  const advice =
+    intact === undefined
+      ? 'No older restore point is intact.'
+      : `The newest intact restore point before it is from ${new Date(intact.atMs).toISOString()}. To use that one, add: --point ${intact.id}`
+  return `${describeCorruption(series, entry, point)} ${advice}`
+}
+
 /** Reads the manifests of one topic of a restore point. */
 export async function topicBackupOf(point: RestorePoint, topic: PointTopic): Promise<TopicBackup> {
   const { id, series, document } = point

@@ -31,17 +31,18 @@ import {
   mergeTopics,
   type NotRestored,
   orUnchecked,
+  partialGaps,
   type RestoredBackup,
   storeDifference,
 } from './not-restored.ts'
 import { type RestorePoint, topicBackupOf } from './point-reader.ts'
 import {
   alterConfigs,
-  existingUsers,
   restoreAcls,
   restoreConfigs,
+  restoreMissingUsers,
   type RestoreTarget,
-  restoreUsers,
+  targetOf,
   throwIfSet,
 } from './restore-metadata.ts'
 import { restoreShares } from './restore-shares.ts'
@@ -56,6 +57,8 @@ export interface ClusterRestoreOptions extends Pick<
   readonly skipsAcls?: boolean
   /** If set, the restore skips corrupt or missing records. */
   readonly onSkipped?: (topic: string, loss: BackupLoss) => void
+  /** Called at once, because a resumed restore cannot tell these users from the ones that it has created. */
+  readonly onUsersKept?: (kept: NotRestored) => void
   /** Called with a topic's backup and its effective configuration before any record is copied. */
   readonly onConfigured?: (
     backup: RestoredBackup['backup'],
@@ -126,10 +129,7 @@ class ClusterRestore {
     this.#point = point
     this.#options = options
     this.#newIds = new NewTopicIds(cluster.ports.compressor)
-    this.#target = {
-      cluster,
-      deadline: () => ({ atMs: cluster.ports.clock.nowMs() + options.timeoutMs }),
-    }
+    this.#target = targetOf(client, options.timeoutMs)
   }
 
   async run(): Promise<readonly NotRestored[]> {
@@ -152,7 +152,7 @@ class ClusterRestore {
     )
     if (!isCopied) {
       await restoreConfigs(this.#target, configs.get('cluster') ?? [])
-      await this.#restoreUsers()
+      await this.#restoreUsers({ isResumed: pointId !== undefined })
       await restoreAcls(this.#target, acls)
       await this.#restoreTopics()
       await restoreConfigs(this.#target, configs.get('group') ?? [])
@@ -192,18 +192,15 @@ class ClusterRestore {
     })
   }
 
-  /** A user of the target keeps its password, because it may be the one that runs the restore. */
-  async #restoreUsers(): Promise<void> {
-    const { changes = [] } = this.#options.credentials ?? {}
-    if (changes.length === 0) return
-    const existing = await existingUsers(this.#target)
-    await restoreUsers(
-      this.#target,
-      changes.filter(({ name }) => !existing.has(name)),
-    )
-    const kept = this.#point.document.userNames.filter((name) => existing.has(name))
+  async #restoreUsers({ isResumed }: { readonly isResumed: boolean }): Promise<void> {
+    const { credentials, onUsersKept } = this.#options
+    if (credentials === undefined) return
+    const { kept } = await restoreMissingUsers(this.#target, credentials)
     const prefix = 'These users already existed in this cluster, and keep their credentials'
-    this.#notRestored.push(...listing('users', prefix, kept))
+    for (const entry of listing('users', prefix, isResumed ? [] : kept)) {
+      onUsersKept?.(entry)
+      this.#notRestored.push(entry)
+    }
   }
 
   /** After a failure no further topic is begun, and the running ones finish before the call rejects. */
@@ -255,7 +252,7 @@ class ClusterRestore {
   }
 
   async #restoreShares(): Promise<void> {
-    for (const [group, error] of await restoreShares(this.#target, this.#point, this.#newIds.ids))
+    for (const [group, error] of await restoreShares(this.#target, this.#point, this.#newIds))
       throwIfSet(error, `The state of queue ${group}`)
   }
 
@@ -283,6 +280,7 @@ function omissionsOf(
   const message = `Mirrors are not backed up: the source cluster had ${mirrorCount}. Their topics are restored as ordinary topics.`
   return [
     ...listing('topics', 'The restore point does not include these topics', topics),
+    ...partialGaps(point),
     ...dependentGaps(point),
     ...listing(
       'users',
@@ -290,7 +288,9 @@ function omissionsOf(
         ? 'The source cluster had no backup.encryption.key, so these users are not backed up'
         : 'These users were skipped',
       credentials === undefined ? document.userNames : [],
-      'Create them again with: sluice user set NAME',
+      document.credentials === undefined
+        ? 'Create them again with: sluice user set NAME'
+        : `To restore them later, run: sluice backup restore --users-only --point ${point.id} --key-file FILE`,
     ),
     ...listing(
       'cluster-config',

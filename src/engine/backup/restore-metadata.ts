@@ -17,6 +17,14 @@ export interface RestoreTarget {
   readonly deadline: () => Deadline
 }
 
+export function targetOf(
+  client: { readonly connection: () => ClusterView },
+  timeoutMs: number,
+): RestoreTarget {
+  const cluster = client.connection()
+  return { cluster, deadline: () => ({ atMs: cluster.ports.clock.nowMs() + timeoutMs }) }
+}
+
 /** Below the limit on the entries of a request. */
 const chunkCount = 2000
 
@@ -61,16 +69,30 @@ export async function restoreAcls(
   }
 }
 
-export async function existingUsers({
-  cluster,
-  deadline,
-}: RestoreTarget): Promise<ReadonlySet<string>> {
+async function existingUsers({ cluster, deadline }: RestoreTarget): Promise<ReadonlySet<string>> {
   const { users } = await requestAnyBroker(cluster, 'describe-users', {}, { deadline: deadline() })
   return new Set(users.map(({ name }) => name))
 }
 
+/** A user of the target keeps its password, because it may be the one that runs the restore. */
+export async function restoreMissingUsers(
+  target: RestoreTarget,
+  { changes }: CredentialsDocument,
+): Promise<{ readonly restored: readonly string[]; readonly kept: readonly string[] }> {
+  const existing = await existingUsers(target)
+  await restoreUsers(
+    target,
+    changes.filter(({ name }) => !existing.has(name)),
+  )
+  const names = [...new Set(changes.map(({ name }) => name))].toSorted()
+  return {
+    restored: names.filter((name) => !existing.has(name)),
+    kept: names.filter((name) => existing.has(name)),
+  }
+}
+
 /** The credentials of one user go into one request, so that no user is left with only some of its mechanisms. */
-export async function restoreUsers(
+async function restoreUsers(
   { cluster, deadline }: RestoreTarget,
   credentials: CredentialsDocument['changes'],
 ): Promise<void> {

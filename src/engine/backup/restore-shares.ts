@@ -1,10 +1,10 @@
 /** Restores the delivery state of share groups from a restore point. */
 import { groupBy } from '../../base/group-by.ts'
-import { type TopicId } from '../../base/id.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { restoredShares } from '../../core/backup/restored-state.ts'
 import { alterShareOffsets } from '../client/admin/alter-share-offsets.ts'
 import { CoordinatorClient } from '../client/cluster/coordinator-client.ts'
+import { type NewTopicIds } from './new-topic-ids.ts'
 import { type RestorePoint } from './point-reader.ts'
 import { type RestoreTarget } from './restore-metadata.ts'
 
@@ -12,7 +12,7 @@ import { type RestoreTarget } from './restore-metadata.ts'
 export async function restoreShares(
   { cluster, deadline }: RestoreTarget,
   point: RestorePoint,
-  newIds: ReadonlyMap<string, TopicId>,
+  newIds: NewTopicIds,
 ): Promise<ReadonlyMap<string, ItemError | undefined>> {
   const results = new Map<string, ItemError | undefined>()
   const topics = new Map(point.document.topics.map((topic) => [topic.id, topic]))

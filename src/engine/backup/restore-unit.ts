@@ -104,7 +104,7 @@ class UnitRestore {
         else existing.set(companion.name, name)
       }
     }
-    const queues = await restoreShares(this.#target, point, this.#newIds.ids)
+    const queues = await restoreShares(this.#target, point, this.#newIds)
     await alterConfigs(
       this.#target,
       done.map(({ restored: { name } }) => ({

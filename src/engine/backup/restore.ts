@@ -12,6 +12,7 @@ import { offset, partitionIndex, type Offset, type TopicId } from '../../base/id
 import { type ConfigEntry } from '../../core/api/cluster-admin.ts'
 import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
 import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
+import { restoredPosition } from '../../core/backup/restored-state.ts'
 import {
   closeOrigins,
   formatOrigins,
@@ -53,6 +54,8 @@ export interface RestoreOptions {
   readonly keepsLocked?: boolean
   /** Called with the topic's new ID. */
   readonly onCreated?: (id: TopicId) => void
+  /** Called with the log end offset of each partition, once nothing more is appended. */
+  readonly onFinalized?: (logEnds: readonly Offset[]) => void
   /** Changes each run of batches before it is sent. */
   readonly rewrite?: (batches: Uint8Array) => Promise<Uint8Array>
 }
@@ -121,6 +124,8 @@ interface RestoreDeps {
   readonly options: RestoreOptions
 }
 
+type FinalizedPartition = RestoredTopic['partitions'][number] & { readonly logEnd: Offset }
+
 class Restore {
   readonly #deps: RestoreDeps
   readonly #source: string
@@ -165,10 +170,12 @@ class Restore {
     if (skipped.length > 0 && this.#deps.options.onSkipped === undefined)
       throw new ObjectStoreFault(skipped.map(describeBackupLoss).join('\n'), 'damaged')
     if (progress !== copied) await admin.alterConfig(resource, { [restoreKey]: copied })
-    const partitions = await mapBounded(partitionConcurrencyMax, indexes, async (index) =>
+    const finalized = await mapBounded(partitionConcurrencyMax, indexes, async (index) =>
       this.#finalize(index),
     )
-    const groups = await this.#commitAll(id, groupOffsets, partitions)
+    this.#deps.options.onFinalized?.(finalized.map(({ logEnd }) => logEnd))
+    const partitions = finalized.map(({ start, end }) => ({ start, end }))
+    const groups = await this.#commitAll(id, groupOffsets, finalized)
     if (this.#deps.options.keepsLocked !== true)
       await admin.alterConfig(resource, { [restoreKey]: undefined })
     const { config: given = {} } = this.#deps.options
@@ -280,7 +287,7 @@ class Restore {
     if (reached < start) await this.#send(partition, { reached, records: [encodeGap(start)] })
   }
 
-  async #finalize(partition: number): Promise<RestoredTopic['partitions'][number]> {
+  async #finalize(partition: number): Promise<FinalizedPartition> {
     const manifest = this.#deps.backup.manifests.get(partition)
     const start = manifest?.start ?? offset(0)
     const logEnd = await this.#send(partition, {
@@ -288,7 +295,11 @@ class Restore {
       records: [],
       finalStart: start,
     })
-    return { start, end: offset(Math.min(manifest === undefined ? 0 : endOf(manifest), logEnd)) }
+    return {
+      start,
+      end: offset(Math.min(manifest === undefined ? 0 : endOf(manifest), logEnd)),
+      logEnd,
+    }
   }
 
   /** Returns the partition's log end offset. The request is idempotent. */
@@ -316,14 +327,10 @@ class Restore {
     return responses.get(target)?.endOffset ?? request.reached
   }
 
-  /**
-   * Caps each committed offset at the end of the backup. The records beyond it are lost, and an uncapped offset would
-   * make the group skip as many new records.
-   */
   async #commitAll(
     topicId: TopicId,
     positions: readonly StoredOffset[],
-    ranges: RestoredTopic['partitions'],
+    ranges: readonly FinalizedPartition[],
   ): Promise<Pick<RestoredTopic, 'groups' | 'groupsLeftOut'>> {
     const groups: string[] = []
     const groupsLeftOut: { group: string; reason: string }[] = []
@@ -333,7 +340,7 @@ class Restore {
         const range = ranges[partition]
         if (position.group !== group || range === undefined || committed < 0) return []
         // The leader epoch of a commit is not restored, because the restored batches have this cluster's epochs.
-        const at = offset(isFromStart === true ? range.start : Math.min(committed, range.end))
+        const at = restoredPosition(isFromStart === true ? range.start : committed, range)
         return [{ topicId, partition: partitionIndex(partition), offset: at, metadata }]
       })
       const calls = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })

@@ -4,7 +4,8 @@ import { restoreCluster } from '../../../../src/engine/backup/restore-cluster.ts
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
-import { frozenStore, openPoint } from '../../../../src/sim/backup/point-checker.ts'
+import { openPoint } from '../../../../src/sim/backup/point-checker.ts'
+import { frozenStore } from '../../../../src/sim/network/frozen-store.ts'
 import { wrapRequests } from '../../../../src/sim/network/wrap-requests.ts'
 import { numbers, type TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
 import { cluster, enableBackups, nextPoint } from './point-fixture.ts'
@@ -123,6 +124,8 @@ async function expectRestored(fixture: TieredFixture): Promise<void> {
     offsets: [7],
     deadLetters: 1,
   })
+  // Only the job that was in flight is left.
+  expect((await admin.groups.describe('work')).partitions).toMatchObject([{ lag: 1 }])
   await using producer = client.producer()
   await producer.send(jobs, { value: 'new' })
   const seen = await work(
@@ -158,13 +161,15 @@ test('a restore that is interrupted after each of its changes resumes with the s
     for (const { machine } of on.cluster.nodes) machine.wallSkewMs = 300_000
     await on.sleep(45_000)
     const seen = new Set<string>()
+    // Each run appends control batches, which caught-up groups skip.
+    const varying = ['records', 'token', 'offset', 'startOffset', 'state']
     const interrupted = new Error('interrupted')
     let runCount = 0
     for (let isDone = false; !isDone; runCount++) {
       const { transport } = on.cluster.clientPorts()
       const wrapped = wrapRequests(transport, (channel) => async (api, request, limits) => {
         const outcome = await channel.request(api, request, limits)
-        const change = `${api} ${JSON.stringify(request, (key, value: unknown) => (['records', 'token'].includes(key) ? undefined : value))}`
+        const change = `${api} ${JSON.stringify(request, (key, value: unknown) => (varying.includes(key) ? undefined : value))}`
         const isLast = change.includes('[{"key":"backup.restore.from"}]')
         if (!/^(alter-|commit-|take-)/.test(api) || seen.has(change) || isLast) return outcome
         seen.add(change)

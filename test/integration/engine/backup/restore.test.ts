@@ -50,9 +50,10 @@ test('an empty cluster gets records, configs and committed offsets capped at the
         keepsRecordIds: true,
         skipped: [],
       })
-      const committed = async (group: string) =>
-        (await fixture.admin.groups.describe(group)).partitions[0]?.committed
-      expect([await committed('slow'), await committed('quick')]).toEqual([10, 30])
+      const partitionsOf = async (group: string) =>
+        (await fixture.admin.groups.describe(group)).partitions
+      expect((await partitionsOf('slow'))[0]?.committed).toBe(10)
+      expect(await partitionsOf('quick')).toMatchObject([{ committed: 31, lag: 0 }, { lag: 0 }])
       expect(await fixture.admin.describeConfig({ type: 'topic', name: 't' })).toContainEqual(
         expect.objectContaining({ key: 'max.message.bytes', value: '5000' }),
       )

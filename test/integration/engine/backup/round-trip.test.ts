@@ -79,7 +79,13 @@ async function commitsOf(fixture: TieredFixture, groupId: string) {
   const request = { groupId, partitions: 'all', isStableRequired: false } as const
   const fetched = await calls.request('fetch-offsets', request, deadline)
   if (!fetched.ok) throw new Error(fetched.message)
-  return fetched.value.partitions.map(({ partition, committed }) => ({ partition, ...committed }))
+  const ends = await fixture.admin.listOffsets('t', { type: 'latest' })
+  // A restore appends a control batch, which a group at the end of a partition skips.
+  return fetched.value.partitions.map(({ partition, committed }) => ({
+    partition,
+    ...committed,
+    ...(committed?.offset === ends[partition]?.offset && { offset: 'end' }),
+  }))
 }
 
 /** Returns everything that a client can observe of the topic. */

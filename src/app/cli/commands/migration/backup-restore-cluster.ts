@@ -1,24 +1,34 @@
 /** `sluice backup restore --whole-cluster`: restores a restore point into a cluster that has none of its topics. */
+import { describeGaps } from '../../../../core/backup/partial-point.ts'
+import { type PointEntry } from '../../../../core/backup/series.ts'
 import { bytesOf } from '../../../../core/tiered/manifest.ts'
 import { type NotRestored } from '../../../../engine/backup/not-restored.ts'
-import { readPoint, type RestorePoint } from '../../../../engine/backup/point-reader.ts'
+import { pointId, type RestorePoint } from '../../../../engine/backup/point-reader.ts'
 import {
   type ClusterRestoreOptions,
   restoreCluster,
   targetStateOf,
 } from '../../../../engine/backup/restore-cluster.ts'
-import { type RestoreOptions } from '../../../../engine/backup/restore.ts'
+import { restoreMissingUsers, targetOf } from '../../../../engine/backup/restore-metadata.ts'
+import { type RestoreOptions, type RestoringClient } from '../../../../engine/backup/restore.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
 import { agoText, describeLoss, expiredBytes } from '../../../operations/backup-summary.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { withClient } from '../../connect.ts'
 import { type Shell } from '../../shell.ts'
-import { decryptUsers, openBackupStore, requirePoint, type StoreOptions } from './backup-store.ts'
+import {
+  decryptUsers,
+  openBackupStore,
+  requireIntactPoint,
+  requirePoint,
+  type StoreOptions,
+} from './backup-store.ts'
 
 export interface ClusterRestoreFlags extends StoreOptions {
   readonly point?: string
   readonly users?: boolean
+  readonly usersOnly?: boolean
   readonly acls?: boolean
   readonly skipDamaged?: boolean
 }
@@ -39,9 +49,12 @@ export async function restoreWholeCluster(
     )
     const isResumed = target.pointId?.startsWith(`${id ?? ''}/`) === true
     const { series, entry } = requirePoint(candidates, isResumed ? target.pointId : id)
-    const { problem } = found.find((one) => one.series === series) ?? {}
+    const { problem, points = [] } = found.find((one) => one.series === series) ?? {}
     if (problem !== undefined) shell.note(`${problem}. The restore point was found by a listing.`)
-    const point = await readPoint(series, entry)
+    const point = await requireIntactPoint(found, { series, entry })
+    if (flags.usersOnly === true)
+      return restoreUsersOnly(shell, client, { point, key: store.key, ...options })
+    if (entry.isPartial && !isResumed && id !== point.id) throw partialPointError(point, points)
     const credentials = flags.users === false ? undefined : decryptUsers(point, store.key)
     if (typeof credentials === 'string')
       throw new CommandError(
@@ -69,13 +82,58 @@ export async function restoreWholeCluster(
   })
 }
 
+/** A partial restore point loses topics and an older one loses records, so only the user may choose between them. */
+function partialPointError(
+  { id, series, document }: RestorePoint,
+  points: readonly PointEntry[],
+): CommandError {
+  const complete = points.findLast(({ isPartial }) => !isPartial)
+  const other =
+    complete === undefined
+      ? 'No restore point is complete.'
+      : `To restore the newest complete one, from ${new Date(complete.atMs).toISOString()}, add: --point ${pointId(series, complete)}`
+  const lines = [
+    `The newest restore point, ${id}, is partial. Nothing was restored.`,
+    ...describeGaps(document, series.location.seriesId).map((gap) => `  - ${gap}`),
+    `To restore it without these, add: --point ${id}`,
+    other,
+  ]
+  return new CommandError('FAILED', lines.join('\n'))
+}
+
+/** Completes a restore that ran with `--no-users`. It changes nothing else, so applications may be running. */
+async function restoreUsersOnly(
+  shell: Shell,
+  client: RestoringClient,
+  {
+    point,
+    key,
+    timeoutMs,
+  }: { readonly point: RestorePoint; readonly key: string; readonly timeoutMs: number },
+): Promise<void> {
+  const credentials =
+    decryptUsers(point, key) ??
+    `Restore point ${point.id} has no credentials: its cluster had no users, or no backup.encryption.key.`
+  if (typeof credentials === 'string') throw new CommandError('FAILED', credentials)
+  const { restored, kept } = await restoreMissingUsers(targetOf(client, timeoutMs), credentials)
+  const names = restored.length === 0 ? 'none' : restored.join(', ')
+  shell.printResult(
+    { point: point.id, users: restored, keptUsers: kept },
+    `Users restored from ${point.id}: ${names}.`,
+  )
+  if (kept.length > 0)
+    shell.note(
+      `These users already exist in this cluster, and keep their credentials: ${kept.join(', ')}.`,
+    )
+}
+
 /** Each loss is reported immediately, because a restore that is interrupted and resumed does not encounter it again. */
 function callbacks(
   shell: Shell,
   { document }: RestorePoint,
   { skipDamaged = false }: ClusterRestoreFlags,
   lost: NotRestored[],
-): Pick<ClusterRestoreOptions, 'onCopied' | 'onSkipped' | 'onConfigured'> {
+): Pick<ClusterRestoreOptions, 'onCopied' | 'onSkipped' | 'onConfigured' | 'onUsersKept'> {
   const total = formatBytes(bytesOf(document.topics.flatMap(({ partitions }) => partitions)))
   const add = (kind: NotRestored['kind'], name: string, message: string): void => {
     shell.endProgress()
@@ -98,6 +156,9 @@ function callbacks(
       )
       const message = `${formatBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them. To keep them, restore with --config retention.ms=-1.`
       if (bytes > 0) add('expired-records', name, message)
+    },
+    onUsersKept: ({ message }) => {
+      shell.note(message)
     },
     ...(skipDamaged && { onSkipped }),
   }

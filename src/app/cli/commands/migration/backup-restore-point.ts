@@ -4,8 +4,8 @@ import { pointOwnership } from '../../../../core/backup/point-ownership.ts'
 import { type PointTopic } from '../../../../core/backup/restore-point.ts'
 import { type BackupReader } from '../../../../engine/backup/backup-reader.ts'
 import { choosePointTopic } from '../../../../engine/backup/choose-backups.ts'
-import { type NotRestored } from '../../../../engine/backup/not-restored.ts'
-import { readPoint, type RestorePoint } from '../../../../engine/backup/point-reader.ts'
+import { type NotRestored, partialGaps } from '../../../../engine/backup/not-restored.ts'
+import { type RestorePoint } from '../../../../engine/backup/point-reader.ts'
 import { type RestoreOptions } from '../../../../engine/backup/restore.ts'
 import { restorePointSchemas } from '../../../../engine/backup/restore-schemas.ts'
 import {
@@ -25,7 +25,7 @@ import {
   progressCallbacks,
   report,
 } from './backup-restore-report.ts'
-import { type BackupStore, requirePoint } from './backup-store.ts'
+import { type BackupStore, requireIntactPoint, requirePoint } from './backup-store.ts'
 
 interface PointRestore {
   readonly names: readonly string[]
@@ -49,7 +49,7 @@ export async function restoreFromPoint(
 ): Promise<void> {
   const found = await store.series()
   const { series, entry } = requirePoint(found, run.flags.point)
-  const point = await readPoint(series, entry)
+  const point = await requireIntactPoint(found, { series, entry })
   const { points = [] } = found.find((one) => one.series === series) ?? {}
   const named: PointTopic[] = []
   for (const name of run.names) {
@@ -79,7 +79,7 @@ export async function restoreFromPoint(
       for (const { backup } of done) attempted.add(backup.topicId)
     }
     done.sort((one, other) => rankOf(named, one) - rankOf(named, other))
-    done[0]?.notRestored.push(...schemas)
+    done[0]?.notRestored.push(...schemas, ...partialGaps(point))
   })
   if (done.length > 0 || problems.length === 0) report(shell, done)
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))

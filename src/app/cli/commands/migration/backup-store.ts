@@ -13,6 +13,7 @@ import {
   decryptCredentials,
   type FoundSeries,
   listSeries,
+  readPointOrAdvice,
   type RestorePoint,
 } from '../../../../engine/backup/point-reader.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
@@ -84,6 +85,19 @@ export function requirePoint(
   const chosen = choosePoint(found, id)
   if (typeof chosen === 'string') throw new CommandError('FAILED', chosen)
   return chosen
+}
+
+/** Reads a restore point, or fails with the ID of an intact one. */
+export async function requireIntactPoint(
+  ...call: Parameters<typeof readPointOrAdvice>
+): Promise<RestorePoint> {
+  const point = await readPointOrAdvice(...call)
+  if (typeof point === 'string') throw new CommandError('FAILED', point)
+  return point
+}
+
+export function describeEmptyPoint(id: string): string {
+  return `Restore point ${id} has no topics, so it is not a backup. Check that backup.topics matches whole topic names. In a .properties file, double each backslash.`
 }
 
 /** Returns undefined if the restore point has no credentials. A string says why they cannot be decrypted. */

@@ -3,13 +3,15 @@
  * cluster and without writing.
  */
 import { type Command } from 'commander'
+import { describeGaps } from '../../../../core/backup/partial-point.ts'
+import { hasUserTopics } from '../../../../core/backup/restore-point.ts'
 import { type PointEntry } from '../../../../core/backup/series.ts'
 import { type TopicBackup } from '../../../../engine/backup/backup-reader.ts'
 import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
 import {
-  orDamage,
+  type FoundSeries,
   pointId,
-  readPoint,
+  readPointOrAdvice,
   topicBackupOf,
 } from '../../../../engine/backup/point-reader.ts'
 import {
@@ -25,6 +27,7 @@ import { Shell } from '../../shell.ts'
 import {
   type BackupStore,
   decryptUsers,
+  describeEmptyPoint,
   openBackupStore,
   requirePoint,
   type StoreOptions,
@@ -48,14 +51,10 @@ export async function verify(flags: VerifyFlags, command: Command): Promise<void
   const store = await openBackupStore(shell, flags)
   const found = await store.series()
   const points =
-    flags.point === undefined
-      ? found.flatMap(({ series, points: all }) =>
-          all.slice(-1).map((entry) => ({ series, entry })),
-        )
-      : [requirePoint(found, flags.point)]
+    flags.point === undefined ? found.flatMap(newestOf) : [requirePoint(found, flags.point)]
   const tiered = flags.point === undefined ? await store.topics() : { topics: [], unreadable: [] }
   const rows: Verified[] = []
-  for (const point of points) rows.push(await verifyPoint(shell, store, point))
+  for (const point of points) rows.push(await verifyPoint(shell, { store, found }, point))
   for (const backup of tiered.topics) {
     const { spec, clusterId } = backup
     const row: Verified = {
@@ -96,15 +95,24 @@ export async function verify(flags: VerifyFlags, command: Command): Promise<void
     )
 }
 
+/** The newest restore point of a series and, if that is partial, the newest complete one. */
+function newestOf({ series, points }: FoundSeries): readonly ReturnType<typeof requirePoint>[] {
+  const chosen = new Set([points.at(-1), points.findLast(({ isPartial }) => !isPartial)])
+  return [...chosen].flatMap((entry) => (entry === undefined ? [] : { series, entry }))
+}
+
 async function verifyPoint(
   shell: Shell,
-  store: BackupStore,
+  { store, found }: { readonly store: BackupStore; readonly found: readonly FoundSeries[] },
   { series, entry }: { readonly series: StoredSeries; readonly entry: PointEntry },
 ): Promise<Verified> {
   const [name, { clusterId }] = [pointId(series, entry), series.location]
   const row: Verified = { type: 'restore-point', name, clusterId, bytes: 0, problems: [] }
-  const point = await orDamage(readPoint(series, entry))
+  const point = await readPointOrAdvice(found, { series, entry })
   if (typeof point === 'string') return { ...row, problems: [point] }
+  if (!hasUserTopics(point.document)) row.problems.push(describeEmptyPoint(name))
+  const gaps = describeGaps(point.document, series.location.seriesId)
+  if (gaps.length > 0) shell.note([`Restore point ${name} is partial.`, ...gaps].join('\n'))
   const users = decryptUsers(point, store.key)
   if (typeof users === 'string' && store.key !== '') row.problems.push(users)
   else if (typeof users === 'string')

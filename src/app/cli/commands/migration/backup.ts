@@ -2,7 +2,7 @@
  * `sluice backup …`: lists and checks the backups in an object store, and restores them into a cluster. The CLI reads the
  * store directly, not through a broker.
  */
-import { type Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
 import { formatBytes, formatDuration } from '../../../doctor/format-units.ts'
 import { restore } from './backup-restore.ts'
@@ -42,8 +42,15 @@ export function addCommand(program: Command): void {
     .addHelpText('after', help)
   withStore(backup.command('status'))
     .description('Show the age and contents of the newest restore point; needs no running cluster')
-    .option('--all', 'list every restore point, not only the newest of each cluster')
-    .option('--max-age <duration>', 'exit with status 1 if the newest restore point is older')
+    .option(
+      '--all',
+      'list every restore point with its topics, not only the newest of each cluster',
+    )
+    .option('--topic <name>', 'only the restore points that have this topic')
+    .option(
+      '--max-age <duration>',
+      'exit with status 1 unless every cluster has a complete restore point of at most this age',
+    )
     .action(status)
   withStore(backup.command('verify'))
     .description(
@@ -71,6 +78,14 @@ export function addCommand(program: Command): void {
     )
     .option('--key-file <file>', keyFileHelp)
     .option('--no-users', 'with --whole-cluster, do not restore users')
+    .addOption(
+      new Option(
+        '--users-only',
+        'restore only the users that the cluster lacks, as after --no-users',
+      )
+        .implies({ wholeCluster: true })
+        .conflicts(['users', 'acls', 'config', 'replicationFactor', 'skipDamaged']),
+    )
     .option('--no-acls', 'with --whole-cluster, do not restore ACLs')
     .option(
       '--all',
