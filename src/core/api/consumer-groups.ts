@@ -30,7 +30,12 @@ export type TopicPartitionList = Value<typeof topicPartitionList>
 
 export const findCoordinator = {
   /** Looks up the coordinators of groups or transactional IDs. Any broker can respond. */
-  request: shape({ type: enumOf(['group', 'transaction']), keys: list(text) }),
+  request: shape({
+    type: enumOf(['group', 'transaction']),
+    keys: list(text),
+    /** If the coordinators' topic does not exist, reports that the keys are not found instead of creating it. */
+    createsNothing: optional(trueOrAbsent),
+  }),
   /** In request order. */
   response: shape({
     coordinators: list(

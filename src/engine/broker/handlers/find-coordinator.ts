@@ -9,7 +9,7 @@ import {
   type FindCoordinatorRequest,
   type FindCoordinatorResponse,
 } from '../../../core/api/consumer-groups.ts'
-import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
+import { reject, type ItemError, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import {
   offsetsTopic,
   shareStateTopic,
@@ -36,9 +36,13 @@ type Found = FindCoordinatorResponse['coordinators'][number]
 /** Responds from this broker's image. Other brokers may learn of a new coordinator sooner. */
 export async function findCoordinator(
   deps: BrokerDeps,
-  { type, keys }: FindCoordinatorRequest,
+  { type, keys, createsNothing }: FindCoordinatorRequest,
   context: RequestContext,
 ): Promise<Outcome<FindCoordinatorResponse>> {
+  if (createsNothing === true && (await isAbsent(deps, type, context))) {
+    const coordinators = keys.map((key) => ({ key, error: notFound(type, key) }))
+    return { ok: true, value: { coordinators } }
+  }
   const topic = coordinatorTopic(deps, type) ?? (await createCoordinatorTopic(deps, type, context))
   if (!('id' in topic)) return topic
   const coordinators = keys.map((key): Found => {
@@ -48,6 +52,24 @@ export async function findCoordinator(
     return { key, error: { code: 'COORDINATOR_NOT_AVAILABLE', message } }
   })
   return { ok: true, value: { coordinators } }
+}
+
+function notFound(type: FindCoordinatorRequest['type'], key: string): ItemError {
+  if (type === 'group') return { code: 'GROUP_ID_NOT_FOUND', message: `There is no group ${key}.` }
+  const message = `No producer has initialized the transactional ID “${key}”.`
+  return { code: 'TRANSACTIONAL_ID_NOT_FOUND', message }
+}
+
+/** This broker's image may be behind, so only the controller can confirm that the topic does not exist. */
+async function isAbsent(
+  deps: BrokerDeps,
+  type: CoordinatorType,
+  context: RequestContext,
+): Promise<boolean> {
+  if (coordinatorTopic(deps, type) !== undefined) return false
+  const request = { ...creationOf(deps, type), validateOnly: true }
+  const outcome = await forward(deps, 'create-topics', request, context)
+  return outcome.ok && outcome.value.topics[0]?.error === undefined
 }
 
 /** The internal topic of a coordinator type, or undefined if it does not exist yet. */
@@ -88,12 +110,29 @@ export async function createCoordinatorTopic(
   type: CoordinatorType,
   context: RequestContext,
 ): Promise<TopicImage | Rejection> {
-  const { metadata, ports, viewer } = deps
+  const { metadata, ports } = deps
+  const { name } = topics[type]
+  const outcome = await forward(deps, 'create-topics', creationOf(deps, type), context)
+  const error = outcome.ok ? outcome.value.topics[0]?.error : outcome
+  if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') {
+    const message = `Cannot create the topic ${name}, which stores every ${type}: ${error.message}`
+    return reject('COORDINATOR_NOT_AVAILABLE', message)
+  }
+  const ms = context.deadlineAtMs - ports.clock.nowMs()
+  await metadata.published.until(() => coordinatorTopic(deps, type) !== undefined, {
+    timeout: { clock: ports.clock, ms },
+  })
+  return (
+    coordinatorTopic(deps, type) ?? reject('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
+  )
+}
+
+function creationOf({ metadata, viewer }: BrokerDeps, type: CoordinatorType): CreateTopicsRequest {
   const { settings } = viewer
   const { name, keys } = topics[type]
   const partitionCount = settings[`${keys}.num.partitions`]
   const replicationFactor = settings[`${keys}.replication.factor`]
-  const request: CreateTopicsRequest = {
+  return {
     topics: [
       {
         name,
@@ -107,17 +146,4 @@ export async function createCoordinatorTopic(
     ],
     validateOnly: false,
   }
-  const outcome = await forward(deps, 'create-topics', request, context)
-  const error = outcome.ok ? outcome.value.topics[0]?.error : outcome
-  if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') {
-    const message = `Cannot create the topic ${name}, which stores every ${type}: ${error.message}`
-    return reject('COORDINATOR_NOT_AVAILABLE', message)
-  }
-  const ms = context.deadlineAtMs - ports.clock.nowMs()
-  await metadata.published.until(() => coordinatorTopic(deps, type) !== undefined, {
-    timeout: { clock: ports.clock, ms },
-  })
-  return (
-    coordinatorTopic(deps, type) ?? reject('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
-  )
 }

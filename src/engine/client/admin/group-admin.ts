@@ -292,31 +292,35 @@ export class GroupAdmin {
     return deadlineOf(this.#deps.cluster.ports.clock, options, this.#deps.timeoutMs)
   }
 
-  async #request<A extends HandledBy<'group-coordinator'>>(
+  /** Resolves with undefined if there is no such group. A cluster that has had no group gets no `__consumer_offsets`. */
+  async #read<A extends HandledBy<'group-coordinator'>>(
     group: string,
     api: A,
     request: Apis[A]['request'],
     deadline: Deadline,
-  ): Promise<Apis[A]['response']> {
-    const outcome = await new CoordinatorClient(this.#deps.cluster, {
-      type: 'group',
-      key: group,
-    }).request(api, request, deadline)
+  ): Promise<Apis[A]['response'] | undefined> {
+    const target = { type: 'group', key: group, createsNothing: true } as const
+    const outcome = await new CoordinatorClient(this.#deps.cluster, target).request(
+      api,
+      request,
+      deadline,
+    )
     if (outcome.ok) return outcome.value
+    if (outcome.code === 'GROUP_ID_NOT_FOUND') return undefined
     throw new SluiceError(outcome.code, outcome.message)
   }
 
   async #describe(group: string, deadline: Deadline): Promise<DescribedGroup> {
-    const response = await this.#request(group, 'describe-groups', { groupIds: [group] }, deadline)
-    const [described] = response.groups
+    const response = await this.#read(group, 'describe-groups', { groupIds: [group] }, deadline)
+    const described = response?.groups[0]
     throwItemError(described?.error)
     if (described !== undefined) return described
-    throw new SluiceError('GROUP_ID_NOT_FOUND', `there is no group ${group}`)
+    throw new SluiceError('GROUP_ID_NOT_FOUND', `There is no group ${group}.`)
   }
 
   async #isShare(group: string, deadline: Deadline): Promise<boolean> {
-    const response = await this.#request(group, 'describe-groups', { groupIds: [group] }, deadline)
-    return response.groups[0]?.type === 'share'
+    const response = await this.#read(group, 'describe-groups', { groupIds: [group] }, deadline)
+    return response?.groups[0]?.type === 'share'
   }
 
   /** The committed offsets of the group, by `keyOf`. */
@@ -326,17 +330,19 @@ export class GroupAdmin {
     deadline: Deadline,
   ): Promise<ReadonlyMap<string, Committed>> {
     if (isShare) {
-      const response = await this.#request(
+      const response = await this.#read(
         group,
         'describe-share-offsets',
         { groupId: group },
         deadline,
       )
-      const topicPartitions = response.partitions.flatMap((one) => shareProgressOf(one, topics))
+      const topicPartitions = (response?.partitions ?? []).flatMap((one) =>
+        shareProgressOf(one, topics),
+      )
       return new Map(topicPartitions.map((entry) => [keyOf(entry), entry]))
     }
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
-    const { partitions } = await this.#request(group, 'fetch-offsets', request, deadline)
+    const { partitions = [] } = (await this.#read(group, 'fetch-offsets', request, deadline)) ?? {}
     return new Map(
       partitions.flatMap(({ topicId, partition, committed }) => {
         const topic = topics.get(topicId)?.name

@@ -81,7 +81,8 @@ export class TransactionAdmin {
     request: Apis[A]['request'],
     options: CallOptions,
   ): Promise<Apis[A]['response']> {
-    const calls = new CoordinatorClient(this.#cluster, { type: 'transaction', key })
+    const read = api === 'describe-transactions' && ({ createsNothing: true } as const)
+    const calls = new CoordinatorClient(this.#cluster, { type: 'transaction', key, ...read })
     const outcome = await calls.request(api, request, this.#deadline(options))
     if (!outcome.ok) throw errorOfRejection(outcome)
     return outcome.value

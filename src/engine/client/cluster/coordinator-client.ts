@@ -29,6 +29,8 @@ export interface CoordinatorKey {
   readonly type: 'group' | 'transaction'
   /** The group ID or transactional ID. */
   readonly key: string
+  /** For a call that only reads: in a cluster without coordinators, it fails with a not-found error and creates none. */
+  readonly createsNothing?: true
 }
 
 /** APIs that coordinators serve. */
@@ -129,7 +131,8 @@ export class CoordinatorClient {
     const backoff = new Backoff(retryBackoff, entropy)
     const sinceMs = clock.nowMs()
     for (;;) {
-      const request = { type: this.#target.type, keys: [this.key] }
+      const { type, createsNothing } = this.#target
+      const request = { type, keys: [this.key], ...(createsNothing && { createsNothing }) }
       const found = await requestAnyBroker(this.#cluster, 'find-coordinator', request, { deadline })
       const { nodeId, error } = found.coordinators[0] ?? {}
       const isKnown = this.#cluster.cache.brokers.some(({ id }) => id === nodeId)
