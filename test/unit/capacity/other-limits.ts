@@ -4,14 +4,12 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   // Schedules and scheduled records, which have their own tests.
   schedules: [
     'core/api/scheduled.ts#scheduledCountMax',
-    'core/schedule/occurrence-quotas.ts#budgetCountMax',
     'core/schedule/repeating.ts#occurrenceCountMax',
     'core/schedule/round.ts#deliveryEntryCountMax',
     'core/schedule/timing.ts#cachedCountMax',
     'engine/schedule/dispatcher.ts#changeCountMax',
     'engine/schedule/dispatcher.ts#incomingMax',
     'engine/schedule/schedule-manager.ts#backlogCountMax',
-    'engine/schedule/schema-ids.ts#subjectCountMax',
   ],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
