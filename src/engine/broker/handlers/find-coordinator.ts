@@ -9,7 +9,12 @@ import {
   type FindCoordinatorRequest,
   type FindCoordinatorResponse,
 } from '../../../core/api/consumer-groups.ts'
-import { reject, type ItemError, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
+import {
+  reject,
+  type ItemError,
+  type Outcome,
+  type Rejection,
+} from '../../../core/api/error-code.ts'
 import {
   offsetsTopic,
   shareStateTopic,
