@@ -28,7 +28,10 @@ export async function explainTopicDeletion(
 }
 
 /** Like `explainTopicDeletion` for topics that are deleted together. Each sentence starts with its topic. */
-export async function explainPruning(client: Client, names: readonly string[]): Promise<readonly string[]> {
+export async function explainPruning(
+  client: Client,
+  names: readonly string[],
+): Promise<readonly string[]> {
   const explained = await Promise.all(
     names.slice(0, explainedTopicsMax).map(async (name) => {
       const { dependents, effects } = await explainTopicDeletion(client, name)

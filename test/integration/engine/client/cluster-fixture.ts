@@ -129,7 +129,13 @@ function fixtureOf(cluster: SimCluster): ClusterFixture {
 
 function shapeOf(
   nodeCount: number,
-  { isSplit, settings, racks, directories, wallSkewMsMax }: Required<Omit<FixtureOptions, 'watch' | 'seed'>>,
+  {
+    isSplit,
+    settings,
+    racks,
+    directories,
+    wallSkewMsMax,
+  }: Required<Omit<FixtureOptions, 'watch' | 'seed'>>,
 ): ConstructorParameters<typeof SimCluster>[1] {
   return {
     nodes: Array.from({ length: nodeCount + (isSplit ? 3 : 0) }, (_, index) => ({

@@ -400,8 +400,12 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
         const isOwned = !(name in userTopics) || name === 'jobs.dead'
         if (name !== 'broker-dlq') expect([name, owner !== undefined]).toEqual([name, isOwned])
       }
-      expect(await explainPruning(client, ['jobs', 'jobs.resize.retry', 'mail-later'])).toContainEqual(
-        expect.stringMatching(/^jobs: .* not deleted: broker-dlq [^]* jobs\.dead\.settled \([^(]*$/),
+      expect(
+        await explainPruning(client, ['jobs', 'jobs.resize.retry', 'mail-later']),
+      ).toContainEqual(
+        expect.stringMatching(
+          /^jobs: .* not deleted: broker-dlq [^]* jobs\.dead\.settled \([^(]*$/,
+        ),
       )
       const keptBy = async (group: string) => (await explainGroupDeletion(client, group)).keptTopics
       expect(await keptBy('resize')).toEqual(['jobs.resize.retry'])
