@@ -18,7 +18,7 @@ import {
 } from '../../../../engine/backup/point-reader.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { Bucket } from '../../../../engine/tiered/bucket.ts'
-import { readConfig } from '../../../config/read-config.ts'
+import { readNodeConfig } from '../../node-config.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { readSecret } from '../../credentials.ts'
 import { type Shell } from '../../shell.ts'
@@ -45,7 +45,7 @@ export interface BackupStore {
 }
 
 export async function openBackupStore(shell: Shell, options: StoreOptions): Promise<BackupStore> {
-  const { settings } = await readConfig({ file: options.nodeConfig })
+  const { settings } = await readNodeConfig(shell, { file: options.nodeConfig })
   const ofNode = storeAddressOf(settings)
   const { store: url = ofNode.url, endpoint = ofNode.endpoint, region = ofNode.region } = options
   if (url === '')
