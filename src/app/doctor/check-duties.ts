@@ -55,7 +55,7 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         'The pattern must match whole names, and a properties file needs doubled backslashes.',
       ],
       partial: ({ topics }) => [
-        `The newest restore point lacks ${topics}, which backup.topics selects`,
+        `The newest restore point lacks ${topics}, which backup.topics selects, or the state of their groups`,
         'To see what it contains: sluice backup status',
       ],
     },

@@ -21,6 +21,8 @@ import { dutyReport, type Symptom } from './duty-report.ts'
 export interface PointContents {
   readonly topicCount: number
   readonly omittedTopics: readonly string[]
+  /** Why a partial restore point lacks the state of some coordinators. */
+  readonly missingShards: readonly string[]
   readonly lacksCredentials: boolean
 }
 
@@ -49,10 +51,12 @@ export function pointContentsOf({
   omitted,
   userNames,
   credentials,
+  partial,
 }: PointDocument): PointContents {
   return {
     topicCount: topics.filter(({ name }) => isUserTopic(name)).length,
     omittedTopics: omitted.topics,
+    missingShards: partial?.coordinators.map(({ reason }) => reason) ?? [],
     lacksCredentials: userNames.length > 0 && credentials === undefined,
   }
 }
@@ -92,7 +96,10 @@ function checkCoverage(
   if (names.length > 0 && !names.some((name) => selected.has(name) || pattern.matches(name)))
     return [{ condition: 'empty', detail: `its value is ${setting}` }]
   const lacking = contents?.omittedTopics.filter((name) => selected.has(name)) ?? []
-  return lacking.map((topic) => ({ condition: 'partial', topic }))
+  return [
+    ...lacking.map((topic) => ({ condition: 'partial', topic }) as const),
+    ...(contents?.missingShards ?? []).map((detail) => ({ condition: 'partial', detail }) as const),
+  ]
 }
 
 /** Returns undefined unless a restore is unfinished. A broker cannot tell whether its command is still running. */

@@ -110,6 +110,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/mirror/source-scan.ts#chunkSizeMax',
     'engine/partitions/hosted-partition.ts#commitPollCountMax',
     'engine/restore-points/broker-cut.ts#confirmationCountMax',
+    'engine/restore-points/sweep-series.ts#failureCountMax',
+    'engine/restore-points/take-restore-point.ts#gapCountMax',
     'engine/restore-points/take-restore-point.ts#lostPollCountMax',
     'engine/runtime/time-slicer.ts#sliceCountMax',
     'engine/runtime/time-slicer.ts#strideMax',

@@ -4,6 +4,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { describeGaps } from '../../../../src/core/backup/partial-point.ts'
 import { decodeHead, headName } from '../../../../src/core/backup/series.ts'
 import { coordinatorPartition } from '../../../../src/core/coordinator/coordinator-partition.ts'
+import { pointContentsOf } from '../../../../src/core/health/backup-health.ts'
 import { settledTopicConfigs, tasksTopicConfigs } from '../../../../src/core/ownership/names.ts'
 import { restoreCluster } from '../../../../src/engine/backup/restore-cluster.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
@@ -148,6 +149,8 @@ test('a partition without a leader leaves out only what would be inconsistent wi
           all.filter((one) => !missing.includes(one)),
         )
         expect(describeGaps(document).join('\n')).toMatch(message)
+        const isShard = name.startsWith('__') && name !== '__scheduled'
+        expect(pointContentsOf(document).missingShards).toEqual(isShard ? [`${name}-${partition} was unavailable`] : [])
         expect(document.hasRegistry).toBe(name !== '_schemas')
         // Release 0.3.3 reads only the documents with the other suffix.
         expect(headOf(fixture).at(-1)?.name).toMatch(/\.partial$/)
