@@ -45,7 +45,9 @@ export async function fetch(
     // The signal comes last, because reading it creates it.
     if (isOver || context.signal?.aborted === true) return { ok: true, value: { partitions } }
     if (partitions.some(({ preferredReadReplica }) => preferredReadReplica !== undefined)) {
-      if (followed?.size === 0) return { ok: true, value: { partitions } }
+      // A broker that is shutting down may exit before a held response is sent.
+      if (followed?.size === 0 || deps.registrationState.state() === 'stopping')
+        return { ok: true, value: { partitions } }
       deadlineAtMs = Math.min(deadlineAtMs, deps.ports.clock.nowMs() + sendBackDelayMs)
     }
     const { isolation } = request

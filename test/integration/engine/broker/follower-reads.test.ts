@@ -461,3 +461,13 @@ test('a follower enforces quotas and ACLs', async () => {
     },
   )
 })
+
+test('a follower that shuts down sends a waiting consumer back before it exits', async () => {
+  await withRacks(async (fixture) => {
+    await fixture.produce(1)
+    const waiting = fixture.fetch(2, 1, { waitMsMax: 5000 })
+    await fixture.on.sleep(10)
+    await fixture.brokers.node(2).node?.shutdown()
+    expect(await waiting).toMatchObject(sentBack)
+  })
+})
