@@ -48,6 +48,7 @@ function unavailableRecords({ log }: HostedPartition, reason: string): RemoteRec
       if (log.startOffset() > 0) throw new ObjectStoreFault(reason)
       return log
     },
+    epochAt: () => undefined,
     endOfEpoch: () => undefined,
     deleteBefore: async () => Promise.resolve(reason),
   }

@@ -4,10 +4,9 @@
  * without effect.
  */
 import { type Rejection, reject } from '../../api/error-code.ts'
-import { supportedFeatures } from '../../metadata/features.ts'
 import { type Read, type Written } from '../schema.ts'
 import { updateFeaturesApi } from '../schemas/cluster.ts'
-import { fixedFeatures, fixedLevelOf, fromKafkaLevel } from './feature-levels.ts'
+import { fixedLevelOf, fromKafkaLevel } from './feature-levels.ts'
 import { adminTimeout, errorFields, kafkaApi } from './plan.ts'
 
 type KafkaFeaturesResponse = Written<typeof updateFeaturesApi.response>
@@ -26,7 +25,7 @@ export const updateFeatures = kafkaApi(updateFeaturesApi, {
         results: featureUpdates.map(({ feature }) => ({ feature, ...errorFields(undefined) })),
       },
     })
-    const rejection = rejectUnknown(featureUpdates) ?? rejectFixedChanges(featureUpdates)
+    const rejection = rejectFixedChanges(featureUpdates)
     if (rejection !== undefined) return respond(rejection)
     const changeable = featureUpdates.filter(({ feature }) => fixedLevelOf(feature) === undefined)
     return {
@@ -40,17 +39,15 @@ export const updateFeatures = kafkaApi(updateFeaturesApi, {
         validateOnly,
       },
       ...adminTimeout(timeoutMs),
-      next: (outcome) => respond(outcome.ok ? undefined : outcome),
+      next: (outcome) => respond(outcome.ok ? undefined : toKafkaRejection(outcome)),
     }
   },
 })
 
-function rejectUnknown(updates: readonly FeatureUpdate[]): Rejection | undefined {
-  const known = [...supportedFeatures, ...fixedFeatures].map(({ name }) => name)
-  const unknown = updates.find(({ feature }) => !known.includes(feature))
-  if (unknown === undefined) return undefined
-  const message = `Unknown feature ${JSON.stringify(unknown.feature.slice(0, 100))}. Known features: ${known.join(', ')}.`
-  return reject('INVALID_UPDATE_VERSION', message)
+/** Kafka has its own error for an unknown feature or a level that is not allowed. */
+function toKafkaRejection(rejection: Rejection): Rejection {
+  const { code, message } = rejection
+  return code === 'INVALID_REQUEST' ? reject('INVALID_UPDATE_VERSION', message) : rejection
 }
 
 /** Rejects updates that would change the level of a fixed feature. */

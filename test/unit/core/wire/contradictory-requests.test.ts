@@ -109,7 +109,8 @@ test('Metadata finds a topic by ID if its name is empty instead of null', () => 
 
 test('UpdateFeatures rejects an unknown feature with INVALID_UPDATE_VERSION', () => {
   const request = { featureUpdates: [{ feature: 'no.version', maxVersionLevel: 1 }] }
-  expect(runPlan(updateFeatures, request, reject(executed, ''))).toMatchObject([
+  expect(runPlan(updateFeatures, request, reject('INVALID_REQUEST', ''))).toMatchObject([
+    { updates: [{ name: 'no.version' }] },
     { response: { errorCode: errorNumbers.INVALID_UPDATE_VERSION } },
   ])
 })
