@@ -55,7 +55,7 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         'The pattern must match whole names, and a properties file needs doubled backslashes.',
       ],
       partial: ({ topics }) => [
-        `The newest restore point lacks ${topics}, which backup.topics selects, or the state of their groups`,
+        `The newest restore point is partial, and lacks ${topics}`,
         'To see what it contains: sluice backup status',
       ],
     },
@@ -112,6 +112,8 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
     },
   }
 
+/** A restore point can also lack the state of groups, which belongs to no topic. */
+const unnamed: Readonly<Record<string, string>> = { backups: 'some topics or groups' }
 const detailCountMax = 3
 const duties = 'backups, uploads, restores, mirrors and schedules'
 
@@ -187,7 +189,7 @@ function describeProblems(duty: string, problems: readonly HealthProblem[]): rea
     if (same.length === 0 || wording === undefined) return []
     const names = [...new Set(same.flatMap(({ topics }) => topics))].toSorted()
     const [problem, remedy] = wording({
-      topics: names.length === 0 ? 'some topics' : summarizeNames(names),
+      topics: names.length === 0 ? (unnamed[duty] ?? 'some topics') : summarizeNames(names),
       duration: formatDuration(Math.max(...same.map(({ durationMs = 0 }) => durationMs))),
     })
     const details = [...new Set(same.flatMap(({ detail }) => detail?.replace(/\.$/, '') ?? []))]

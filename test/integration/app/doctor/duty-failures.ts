@@ -182,6 +182,29 @@ export const failures: {
     ],
     partial: [
       {
+        name: 'a partition has no leader',
+        alert: 'BackupPartial',
+        says: /lacks orders\./,
+        brokerCount: 3,
+        provoke: async (on) => {
+          await on.client.admin.createTopic('payments', { assignments: [[1]] })
+          await backUp(on)
+          await killLeaderOf(on, 'orders')
+        },
+      },
+      {
+        name: 'only committed offsets are unavailable',
+        alert: 'BackupPartial',
+        says: /lacks some topics or groups: .*__consumer_offsets/,
+        brokerCount: 3,
+        settings: { 'offsets.topic.replication.factor': '1', 'offsets.topic.num.partitions': '3' },
+        provoke: async (on) => {
+          await on.client.admin.groups.resetOffsets('billing', 'earliest', { topic: 'orders' })
+          await backUp(on)
+          on.brokers.cluster.stop(on.brokers.node(2), 'kill')
+        },
+      },
+      {
         name: 'the pattern was widened, and the next restore point is not due',
         alert: 'BackupPartial',
         says: /lacks payments/,
@@ -338,7 +361,11 @@ export const failures: {
         alert: 'MirrorPartial',
         says: /not selected: source\.work\.retry/,
         provoke: async (on) => {
-          on.kafka.create('source.work.retry', 1, { ...retryTopicConfigs, 'retention.ms': '1000', 'retention.bytes': '-1' })
+          on.kafka.create('source.work.retry', 1, {
+            ...retryTopicConfigs,
+            'retention.ms': '1000',
+            'retention.bytes': '-1',
+          })
           await mirror(on, { topics: 'source' })
         },
       },
