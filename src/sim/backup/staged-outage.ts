@@ -50,10 +50,14 @@ export async function stageOutage(
     return [stalled('a reassignment does not end')]
   const names = moves.map(({ topic, partition }) => `${topic}-${partition}`).join(' and ')
   const before = kinds().length
-  cluster.stop(node, 'kill')
   count('staged outages')
-  if (!(await holds(() => kinds().slice(before).filter(Boolean).length >= partialCountMin)))
-    return [stalled(`no restore point is taken while ${names} have no leader`)]
+  const hasPartialPoints = (): boolean => {
+    // The restart that ends an earlier fault may still be pending.
+    if (node.shouldRun) cluster.stop(node, 'kill')
+    return kinds().slice(before).filter(Boolean).length >= partialCountMin
+  }
+  if (!(await holds(hasPartialPoints)))
+    return [stalled(`no partial restore point is taken while ${names} have no leader`)]
   cluster.start(node)
   const isComplete = await holds(() => kinds().at(-1) === false)
   return isComplete ? [] : [stalled(`no restore point is complete after ${names} have returned`)]
