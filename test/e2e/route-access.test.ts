@@ -130,7 +130,8 @@ async function call(
     .replace('{broker}', '1')
     .replaceAll(/\{\w+\}/g, isApi ? 'hidden' : '1')
   const name = `${method} ${path.replace('/api/v1', '')}` as EndpointName
-  const response = await fetch(`http://${cluster.status.nodes[0]?.http}${filled}${query}`, {
+  const search = name === 'GET /topics/{topic}/schedules/definition' ? '?name=a' : query
+  const response = await fetch(`http://${cluster.status.nodes[0]?.http}${filled}${search}`, {
     method,
     headers,
     ...(method !== 'GET' && {
