@@ -5,12 +5,7 @@
  */
 import { textOf, utf8 } from '../../../base/bytes.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
-import {
-  originsKey,
-  parseOrigins,
-  partitionOrigins,
-  type TopicOrigin,
-} from '../../../core/config/record-origins.ts'
+import { partitionOrigins, type TopicOrigin } from '../../../core/config/record-origins.ts'
 import { settledTopic, settledTopicConfigs } from '../../../core/ownership/names.ts'
 import { type ParsedDeadLetter, readDeadLetter } from '../../../core/record/dead-letter-headers.ts'
 import { requestAnyBroker, existingTopic } from '../cluster/request-any-broker.ts'
@@ -18,6 +13,7 @@ import { type ConsumedRecord } from '../consumer/consumed-record.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
 import { isAuthorizationError, type UsedResources } from '../cluster/permissions.ts'
 import { type Producer } from '../producer/producer.ts'
+import { readOrigins } from './ownership-facts.ts'
 import { readTopic, type TopicReadDeps } from './read-topic.ts'
 
 /** A record of a dead-letter topic, with its parsed headers. */
@@ -161,7 +157,7 @@ export class DeadLetterTopic {
       const { topicId, partition, ranges } = parseHandledRanges(record)
       let end = Infinity
       if (topicId !== this.#topic.id) {
-        origins ??= await this.#readOrigins()
+        origins ??= await readOrigins(cluster, this.#topic.name, deadline())
         end =
           partitionOrigins(origins, partition).find((one) => one.topicId === topicId)?.endOffset ??
           0
@@ -172,18 +168,6 @@ export class DeadLetterTopic {
     }
     for (const ranges of byPartition.values()) ranges.sort(([left], [right]) => right - left)
     return byPartition
-  }
-
-  /** A mirrored or restored topic has a new ID, but continues the topics that these name. Needs `describe-configs`. */
-  async #readOrigins(): Promise<readonly TopicOrigin[]> {
-    const { cluster, deadline } = this.#deps
-    const request = { resources: [{ type: 'topic', name: this.#topic.name }] } as const
-    const { resources } = await requestAnyBroker(cluster, 'describe-configs', request, {
-      deadline: deadline(),
-    })
-    return (
-      parseOrigins(resources[0]?.entries.find(({ key }) => key === originsKey)?.value ?? '') ?? []
-    )
   }
 }
 

@@ -1,5 +1,6 @@
 /** Reads what `core/ownership` needs to know about a cluster's groups and configs. */
 import { type ListedGroup } from '../../../core/api/consumer-groups.ts'
+import { originsKey, parseOrigins, type TopicOrigin } from '../../../core/config/record-origins.ts'
 import { type GroupFacts } from '../../../core/ownership/evidence.ts'
 import { type TopicConfigs } from '../../../core/ownership/names.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
@@ -78,4 +79,17 @@ export async function readOverrides(
     return [[name, Object.fromEntries(own.map(({ key, value }) => [key, value]))] as const]
   })
   return new Map(found.flat())
+}
+
+/** The topics that a mirrored or restored topic continues. Empty without `describe-configs` on it. */
+export async function readOrigins(
+  cluster: ClusterView,
+  name: string,
+  deadline: Deadline,
+): Promise<readonly TopicOrigin[]> {
+  const request = { resources: [{ type: 'topic', name }] } as const
+  const { resources } = await requestAnyBroker(cluster, 'describe-configs', request, { deadline })
+  return (
+    parseOrigins(resources[0]?.entries.find(({ key }) => key === originsKey)?.value ?? '') ?? []
+  )
 }

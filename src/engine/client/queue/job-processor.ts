@@ -11,6 +11,7 @@ import {
 import { type RetryOwner } from '../../../core/record/retry-headers.ts'
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
 import { Notifier } from '../../runtime/notifier.ts'
+import { readOrigins } from '../admin/ownership-facts.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { existingTopic } from '../cluster/request-any-broker.ts'
 import { type ConsumedRecord } from '../consumer/consumed-record.ts'
@@ -172,7 +173,12 @@ export class JobProcessor<K, V> {
     try {
       // The cached ID may be the outdated one.
       const current = await existingTopic(cluster, topic.name, { atMs: Infinity, signal: ending })
-      if (current?.id === queueTopicIdOf(id, owner)) return undefined
+      const oldId = queueTopicIdOf(id, owner)
+      if (current?.id === oldId) return undefined
+      // A topic that was restored after its deletion continues the old one, so its retries are still wanted.
+      const deadline = { atMs: Infinity, signal: ending }
+      const origins = current === undefined ? [] : await readOrigins(cluster, topic.name, deadline)
+      if (origins.some(({ topicId }) => topicId === oldId)) return undefined
     } catch (cause) {
       if (ending.aborted) return returnUncounted
       throw cause

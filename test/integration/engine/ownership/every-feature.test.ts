@@ -436,9 +436,9 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
           (name) => `topics: ${name}`,
         ),
       })
-      // As the restore said, the retry of the deleted topic is dead-lettered. No completed job runs again.
-      expect(await work(fixture, { group: 'resize' })).toEqual([])
-      expect(await deadCounts(fixture, ['jobs.dead'])).toEqual([2])
+      // The retry topic has outlived the deletion. Its jobs run, and no completed job runs again.
+      await deliverNext(fixture, 'jobs.resize.retry')
+      expect(await work(fixture, { group: 'resize' })).toEqual(['due', 'later'])
     })
   })
 
