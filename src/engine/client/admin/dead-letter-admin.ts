@@ -252,10 +252,9 @@ export class DeadLetterAdmin {
       if (original === undefined) continue
       await topic.prepare()
       const target = await this.#sourceTopic(stored.topic, options)
-      const content = { ...original.raw(), headers: original.headers }
-      const headers = withRecordId(content, { id: stored.recordId, topicId: target.id })
-      const record = { ...content, headers, partition: stored.partition }
-      await this.#writer(producer, options).send(stored.topic, record)
+      const record = { ...original.raw(), headers: original.headers, partition: stored.partition }
+      const identity = { id: stored.recordId, topicId: target.id }
+      await sendWithId(this.#writer(producer, options), stored.topic, record, identity)
       await topic.markHandled(producer, 'retry', [stored])
       count += 1
     }
@@ -286,16 +285,11 @@ export class DeadLetterAdmin {
     for (const name of new Set(letters.map((deadLetter) => deadLetter.topic)))
       sources.set(name, await this.#sourceTopic(name, options))
     const writer = this.#writer(producer, options)
-    const sent = letters.map(async ({ record, topic: to, partition, headers: own, recordId }) => {
+    const sent = letters.map(async ({ record, topic: to, partition, headers, recordId: id }) => {
       const { id: topicId, partitionCount } = present(sources.get(to), 'a source topic')
       const { key, value } = record.raw()
-      const headers = withRecordId({ key, value, headers: own }, { id: recordId, topicId })
-      return writer.send(to, {
-        key,
-        value,
-        headers,
-        ...(partition < partitionCount && { partition }),
-      })
+      const retried = { key, value, headers, ...(partition < partitionCount && { partition }) }
+      return sendWithId(writer, to, retried, { id, topicId })
     })
     const outcomes = await Promise.allSettled(sent)
     const written = letters.filter((_, index) => outcomes[index]?.status === 'fulfilled')
@@ -341,6 +335,22 @@ export class DeadLetterAdmin {
 
   #deadline(options: CallOptions): Deadline {
     return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
+  }
+}
+
+/** A record whose ID header would exceed the topic's size limit is sent without it, and so gets a new `record.id`. */
+async function sendWithId(
+  writer: ReturnType<typeof compressingWriter>,
+  topic: string,
+  record: Parameters<typeof withRecordId>[0] & { readonly partition?: number },
+  identity: Parameters<typeof withRecordId>[1],
+): Promise<void> {
+  try {
+    await writer.send(topic, { ...record, headers: withRecordId(record, identity) })
+  } catch (cause) {
+    const isTooLarge = cause instanceof SluiceError && cause.code === 'MESSAGE_TOO_LARGE'
+    if (!isTooLarge || identity.id === undefined) throw cause
+    await writer.send(topic, record)
   }
 }
 
