@@ -210,6 +210,7 @@ test('the backup route reports the restore points of sluice backup status, filte
   expect(whole?.omittedTopics).toContain('mirrored')
   const visible = (await viewer.call('GET /backups')).restorePoints
   expect(visible).toMatchObject([{ clusterId: whole?.clusterId, topicCount: 1, omittedTopics: [] }])
+  expect(visible[0]?.topics).toEqual(['orders'])
   expect(visible[0]?.bytes).toBeGreaterThan(0)
   expect(visible[0]?.bytes).toBeLessThan(whole?.bytes ?? 0)
 })

@@ -14,10 +14,11 @@ import {
 import { mapBounded } from '../../engine/runtime/semaphore.ts'
 
 /** The part of a status that depends neither on the current time nor on the caller's ACLs. */
-export interface PointSummary extends Omit<RestorePointView, 'ageMs' | 'topicCount' | 'bytes'> {
+export interface PointSummary extends Omit<
+  RestorePointView,
+  'ageMs' | 'topicCount' | 'bytes' | 'topics'
+> {
   readonly topics: readonly { readonly name: string; readonly bytes: number }[]
-  /** What a partial restore point lacks. These sentences name topics and groups. */
-  readonly gaps: readonly string[]
 }
 
 export interface PointSummaries {
@@ -69,12 +70,16 @@ async function readAll({ series, points: entries }: FoundSeries): Promise<ReadPo
   return { points: points.flat(), problems }
 }
 
-/** The status names, counts and measures only the topics that `isVisible` accepts. */
+/**
+ * With `canDescribe`, the status names, counts and measures only the topics that it accepts. It then has no `gaps`,
+ * because those messages name topics and groups.
+ */
 export function pointStatusOf(
-  { id, clusterId, atMs, topics, credentials, omittedTopics, isPartial }: PointSummary,
+  { id, clusterId, atMs, topics, credentials, omittedTopics, isPartial, gaps }: PointSummary,
   nowMs: number,
-  isVisible: (topic: string) => boolean = () => true,
+  canDescribe?: (topic: string) => boolean,
 ): RestorePointView {
+  const isVisible = (topic: string): boolean => canDescribe?.(topic) ?? true
   const visible = topics.filter(({ name }) => isVisible(name))
   return {
     id,
@@ -86,6 +91,8 @@ export function pointStatusOf(
     credentials,
     omittedTopics: omittedTopics.filter((name) => isVisible(name)),
     isPartial,
+    topics: visible.map(({ name }) => name),
+    gaps: canDescribe === undefined ? gaps : [],
   }
 }
 

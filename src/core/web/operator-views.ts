@@ -103,6 +103,11 @@ const restorePointView = object({
     'Whether it lacks selected topics or groups, because partitions were unavailable.',
     flag,
   ),
+  topics: described('The topics that the restore point includes.', list(text)),
+  gaps: described(
+    'Messages that describe what a partial restore point lacks. Empty for a caller whom ACLs restrict.',
+    list(text),
+  ),
 })
 export type RestorePointView = Json<typeof restorePointView>
 

@@ -128,10 +128,13 @@ function visibleRestorePoints(
   const isVisible = ({ clusterId }: { readonly clusterId: string }): boolean =>
     access.isUnrestricted() || clusterId === node.status().clusterId
   const nowMs = ports.clock.wallMs()
+  const canDescribe = access.isUnrestricted()
+    ? undefined
+    : (name: string): boolean => access.canDescribe('topic', name)
   return {
     restorePoints: listed.points
       .filter(isVisible)
-      .map((point) => pointStatusOf(point, nowMs, (name) => access.canDescribe('topic', name))),
+      .map((point) => pointStatusOf(point, nowMs, canDescribe)),
     restorePointProblems: listed.problems.filter(isVisible).map(({ message }) => message),
   }
 }

@@ -67,11 +67,7 @@ async function printPoints(
   withNames: boolean,
 ): Promise<void> {
   const nowMs = Date.now()
-  const rows = points.map((point) => ({
-    ...pointStatusOf(point, nowMs),
-    topics: point.topics.map(({ name }) => name),
-    gaps: point.gaps,
-  }))
+  const rows = points.map((point) => pointStatusOf(point, nowMs))
   const head = ['RESTORE POINT', 'CLUSTER', 'TIME', 'AGE', 'TOPICS', 'SIZE', 'CREDENTIALS']
   await shell.printTable(rows, {
     head: withNames ? [...head, 'TOPIC NAMES'] : head,
