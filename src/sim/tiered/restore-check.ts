@@ -3,11 +3,11 @@
  * end, each topic is restored from that copy under a new name, with store faults and interruptions, and is compared
  * with the original:
  *
- * - B1: the restored topic has the original's records at their offsets, up to the end of the backup.
+ * - B1: the restored topic has the original's records at their offsets, up to the end of the backup, and none after it.
  * - B2: a read_committed consumer gets the same records from both, unless the restore reported that it aborted a
  *   transaction.
- * - B3: a group gets back its offset and commit metadata. An offset beyond the backup is moved to its end, and that is
- *   reported.
+ * - B3: a group gets back its offset and commit metadata. An offset at or beyond the end of the backup becomes the log
+ *   end offset, which follows the restore's control batches. An offset beyond the backup is reported.
  */
 import { present } from '../../base/assert.ts'
 import { textOf } from '../../base/bytes.ts'
@@ -179,7 +179,8 @@ export class RestoreCheck {
           )
         const [expected, found] = [new Set(within(original)), new Set(within(copy))]
         const mayLack = isolation === 'committed' && aborted.includes(`${name}-${partition}`)
-        const extra = [...found].find((text) => !expected.has(text))
+        const beyond = copy.find((one) => one.partition === partition && one.offset >= end)
+        const extra = beyond?.text ?? [...found].find((text) => !expected.has(text))
         const lacking = mayLack ? undefined : [...expected].find((text) => !found.has(text))
         if (extra === undefined && lacking === undefined) continue
         const message = `${name}-${partition} ${extra === undefined ? 'lacks' : 'adds'} ${extra ?? lacking ?? ''}`
@@ -201,16 +202,18 @@ export class RestoreCheck {
       ? fetched.value.partitions.find(({ topicId }) => topicId === id)?.committed
       : undefined
     const end = partitions[0]?.end ?? 0
+    const [latest] = await this.#client.admin.listOffsets(name, { type: 'latest' })
+    const logEnd = present(latest?.offset, 'an end')
     const isReported = reported.some(
       ({ kind, names }) => kind === 'group-offsets' && names.includes(group),
     )
     if (
-      found?.offset === Math.min(committed, end) &&
+      found?.offset === (committed < end ? committed : logEnd) &&
       found.metadata === metadata &&
       isReported === committed > end
     )
       return []
-    const message = `${group} had committed ${committed}, and has ${JSON.stringify(found)} in ${name}, which ends at ${end}; reported: ${String(isReported)}`
+    const message = `${group} had committed ${committed}, and has ${JSON.stringify(found)} in ${name}, whose backup ends at ${end} and log at ${logEnd}; reported: ${String(isReported)}`
     return [{ rule: 'B3', message }]
   }
 
