@@ -3,6 +3,7 @@
  * as possible.
  */
 import { present } from '../../../../src/base/assert.ts'
+import { restoreKey } from '../../../../src/core/config/settings/remote-settings.ts'
 import { type Manifest } from '../../../../src/core/tiered/manifest.ts'
 import { BackupReader, type TopicBackup } from '../../../../src/engine/backup/backup-reader.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
@@ -144,7 +145,9 @@ export class TieredFixture {
     const store = present(await openObjectStore?.(this.node(1).settings), 'a store')
     const { signal } = new AbortController()
     const backups = new BackupReader(new Bucket({ store, clock, entropy, signal, timeoutMs: 1000 }))
-    return { backups, backup: present((await backups.list()).topics[0], 'a backup') }
+    // The target of an interrupted restore is uploaded too. The restore command skips it in the same way.
+    const backup = (await backups.list()).topics.find(({ spec }) => !(restoreKey in spec.configs))
+    return { backups, backup: present(backup, 'a backup') }
   }
 
   /** Returns the keys with this suffix. */
