@@ -108,7 +108,7 @@ export const queueMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a worker rejects a record without dead-lettering it',
     file: `${worker}/job-processor.ts`,
-    find: 'await this.#failures.giveUp(read, failure, this.#deps.producer())',
+    find: 'await this.#failures.giveUp(read, { ...failure, recordId }, this.#deps.producer())',
     replacement: '',
   },
   {
@@ -131,7 +131,7 @@ export const queueMutants: readonly Mutant[] = [
     ...retries,
     name: 'retries: a job of a deleted topic is run by the topic that takes its name',
     file: `${worker}/job-processor.ts`,
-    find: 'if (current?.id === topicIdOf(id)) return undefined',
+    find: 'if (current?.id === oldId) return undefined',
     replacement: 'if (current !== undefined) return undefined',
   },
   {

@@ -122,8 +122,8 @@ export const tieredMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a restore keeps an offset beyond the end of the backup',
     file: 'src/engine/backup/restore.ts',
-    find: 'Math.min(committed, range.end)',
-    replacement: 'committed',
+    find: 'restoredPosition(isFromStart === true ? range.start : committed, range)',
+    replacement: 'offset(isFromStart === true ? range.start : committed)',
   },
   {
     ...defaults,
