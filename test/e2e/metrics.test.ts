@@ -72,6 +72,11 @@ test('the dashboard queries only metrics that exist', async () => {
     await using producer = client.producer()
     for (const value of ['a', 'b', 'c']) await producer.send('any', { value: Buffer.from(value) })
     await client.admin.groups.resetOffsets('billing', { offset: 1 }, { topic: 'any' })
+    // Health is reported only for the background duties that are in use.
+    await client.admin.schedules.upsert('any', 'yearly', {
+      cron: '0 0 1 1 *',
+      value: Buffer.from('d'),
+    })
     const dashboard = readFileSync('cluster/monitoring/grafana.json', 'utf8')
     const queried = new Set(dashboard.match(/(?:kafka|sluice|process)_[a-z_]+/g))
     const unknown = async (): Promise<readonly string[]> => {

@@ -150,7 +150,9 @@ test('a partition without a leader leaves out only what would be inconsistent wi
         )
         expect(describeGaps(document).join('\n')).toMatch(message)
         const isShard = name.startsWith('__') && name !== '__scheduled'
-        expect(pointContentsOf(document).missingShards).toEqual(isShard ? [`${name}-${partition} was unavailable`] : [])
+        expect(pointContentsOf(document).missingShards).toEqual(
+          isShard ? [`${name}-${partition} was unavailable`] : [],
+        )
         expect(document.hasRegistry).toBe(name !== '_schemas')
         // Release 0.3.3 reads only the documents with the other suffix.
         expect(headOf(fixture).at(-1)?.name).toMatch(/\.partial$/)

@@ -38,7 +38,9 @@ const inventory = {
   counts: { users: 1, acls: 2, quotas: 3, mirrors: 4 },
 }
 const offsets = [{ group: 'g', partition: 0, committed: 3, metadata: '"' }]
-const points = [{ name: `0000000001-5-ab-${'A'.repeat(22)}.point`, sequence: 1, atMs: 5 }]
+const points = [
+  { name: `0000000001-5-ab-${'A'.repeat(22)}.point`, sequence: 1, atMs: 5, isPartial: false },
+]
 const registry = {
   leaderEpoch: 3,
   records: [{ type: 'last-id', value: { id: 12, life: 'one' } }],
