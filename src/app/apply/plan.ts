@@ -3,7 +3,8 @@ import { isBackupStateKey } from '../../core/config/settings/backup-settings.ts'
 import { formatAcl } from '../../core/access/changes.ts'
 import { type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { type DescribeResourcesResponse } from '../../core/api/describe-resources.ts'
-import { topicMarkerSetting } from '../../core/config/settings/remote-settings.ts'
+import { originsKey } from '../../core/config/record-origins.ts'
+import { restoreKey, topicMarkerSetting } from '../../core/config/settings/remote-settings.ts'
 import { validateAcl } from '../../core/controller/security/validate-acl.ts'
 import { type GroupFacts } from '../../core/ownership/evidence.ts'
 import { deadLetterKey } from '../../core/ownership/names.ts'
@@ -37,11 +38,13 @@ type Action =
 /** `text` has one line per difference, which starts with `+`, `~` or `-`. */
 export type Change = Action & { readonly line: Line; readonly text: readonly string[] }
 
-/** Settings that reassignments, drains and the controller maintain. They are neither exported nor pruned. */
+/** Settings that reassignments, drains, restores and the controller maintain. They are neither exported nor pruned. */
 export function isOperationalKey(key: string): boolean {
   return (
     /\.replication\.throttled\.|^cordoned\.log\.dirs$|^remote\.log\.storage\.required$/.test(key) ||
     isBackupStateKey(key) ||
+    key === restoreKey ||
+    key === originsKey ||
     topicMarkerSetting(key) !== undefined
   )
 }
