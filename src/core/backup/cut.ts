@@ -6,15 +6,15 @@
  *   prepare    note the partitions that the broker leads and their start offsets, and pause their compaction
  *   pause      delay new commits, and wait until every earlier commit has all its markers
  *   groups     read the committed offsets and share states
- *   scheduled  read the high watermarks of __scheduled
+ *   scheduled  read the high watermarks of __scheduled and of the `.settled` topics
  *   topics     read all other high watermarks
  *   resume     let commits continue, read the high watermark of _schemas, and confirm every leadership
  *   upload     copy the records up to those offsets
  *
  * No commit marker is written between `pause` and `resume`, so a transaction has all its markers in the cut or none.
  * The other steps follow the flow of a record: a job is scheduled before it is acknowledged, a scheduled record is
- * delivered before its entry is deleted, and a schema is registered before it is used. A record that moves during the
- * cut may therefore appear twice, but is never missing.
+ * delivered before its entry is deleted, a dead-letter record is retried before it is marked as handled, and a schema is
+ * registered before it is used. A record that moves during the cut may therefore appear twice, but is never missing.
  *
  * Unavailable partitions, and what depends on them, are skipped from `pause` on (`partial-point.ts`).
  */
@@ -23,6 +23,7 @@ import { type BackupStepRequest, type BackupStepResponse } from '../api/backup.t
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { schemasTopic } from '../api/schemas.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
+import { type TopicOwnership } from '../ownership/topic-ownership.ts'
 import { partitionKey } from '../replica/fetch-session.ts'
 import { type Outage } from './partial-point.ts'
 import { type PointGaps } from './restore-point.ts'
@@ -41,8 +42,9 @@ export const cutSteps: readonly CutStep[] = [
 ]
 
 /** Returns the step in which the end offsets of a topic are read. */
-export function samplingStep(topicName: string): CutStep {
-  if (topicName === scheduledTopic) return 'scheduled'
+export function samplingStep(topicName: string, ownership: TopicOwnership): CutStep {
+  if (topicName === scheduledTopic || ownership.ownerOf(topicName)?.role === 'settled')
+    return 'scheduled'
   return topicName === schemasTopic ? 'resume' : 'topics'
 }
 

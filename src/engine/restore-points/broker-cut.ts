@@ -10,7 +10,7 @@ import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../core/api
 import { type CopySource } from '../../core/backup/copy-plan.ts'
 import { type CutStep, cutSteps, samplingStep } from '../../core/backup/cut.ts'
 import { type GroupsDocument, topicSpecOf } from '../../core/backup/restore-point.ts'
-import { cutTopics } from '../../core/backup/selection.ts'
+import { cutTopics, ownershipOf } from '../../core/backup/selection.ts'
 import { parseBackupTopics } from '../../core/config/backup-topics.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { isCompacted } from '../../core/config/settings/topic-settings.ts'
@@ -26,6 +26,8 @@ export interface LedPartition {
   readonly leader: Leader
   /** Undefined for a coordinator's partition, which is not copied. */
   readonly topic: TopicSpec | undefined
+  /** The step that reads `end`. Undefined without `topic`. */
+  readonly step: CutStep | undefined
   readonly start: Offset
   /** The last stable offset when the attempt began. */
   readonly stable: Offset
@@ -99,8 +101,7 @@ export class BrokerCut {
     if (step === 'prepare') this.#prepare()
     if (step === 'pause') await this.#pauseCommits()
     if (step === 'groups') await this.#readGroups(deadlineAtMs)
-    for (const each of this.led)
-      if (each.topic !== undefined && samplingStep(each.topic.name) === step) this.#readEnd(each)
+    for (const each of this.led) if (each.step === step) this.#readEnd(each)
     if (step === 'resume') await this.#resume(deadlineAtMs)
     this.#isRunning = false
     this.#completedCount += 1
@@ -140,6 +141,7 @@ export class BrokerCut {
     if (!pattern.ok) throw new AttemptFailure(pattern.message)
     const { copied, coordinators } = cutTopics(image, pattern.matches)
     const specs = new Map(copied.map((topic) => [topic.id, topicSpecOf(image, topic)]))
+    const ownership = ownershipOf(image)
     for (const hosted of this.#deps.hosted()) {
       const [leader, topic] = [hosted.state.leader(), specs.get(hosted.topicId)]
       const isWanted = topic !== undefined || coordinators.some(({ id }) => id === hosted.topicId)
@@ -150,6 +152,7 @@ export class BrokerCut {
         hosted,
         leader,
         topic,
+        step: topic && samplingStep(topic.name, ownership),
         start: hosted.firstOffset(),
         stable: hosted.lastStableOffset(),
       })
