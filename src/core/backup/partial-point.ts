@@ -100,9 +100,8 @@ function addDependents(
     coordinators.find((one) => one.topic === topic && isInShard(group, one))?.reason
   for (const name of names) {
     const { role, groups = [] } = ownership.ownerOf(name) ?? {}
-    const application = ownership.applicationOf(name)
     // State without its offsets would count the input twice.
-    if (application !== undefined) add(name, shardOf(offsetsTopic, application))
+    for (const id of ownership.possibleApplicationsOf(name)) add(name, shardOf(offsetsTopic, id))
     if (role !== 'retry') continue
     // A job that waits for its next attempt exists only as a scheduled record.
     add(name, reasons.get(scheduledTopic))

@@ -88,9 +88,7 @@ export function streamsOwners({ topics, groups = [] }: Evidence): Map<string, To
         applications.has(prefix) ||
         (isConfigured && groupTypes.has(prefix) && groupTypes.get(prefix) !== 'share'),
     )
-    // Kafka Streams sets this on every internal topic, which identifies it after its group has expired.
-    const isOfKafkaStreams = isConfigured && configs?.['message.timestamp.type'] === 'CreateTime'
-    if (id !== undefined || isOfKafkaStreams) own(name, role, id)
+    if (id !== undefined || (isConfigured && isOfKafkaStreams(configs))) own(name, role, id)
   }
 
   // Kafka Streams may declare a table's source topic as its changelog.
@@ -125,7 +123,14 @@ function candidateOf(topic: TopicFacts, names: ReadonlySet<string>): Candidate |
 
 function hasConfigsOfRole({ role, configs }: Candidate): boolean {
   if (configs === undefined) return true
+  // An operator may have limited its retention.
+  if (role === 'repartition' && isOfKafkaStreams(configs)) return true
   return role === 'changelog'
     ? configs['cleanup.policy']?.includes('compact') === true
     : configs['retention.ms'] === repartitionTopicConfig['retention.ms']
+}
+
+/** Kafka Streams sets this on every internal topic, which identifies it after its group has expired. */
+function isOfKafkaStreams(configs: TopicFacts['configs']): boolean {
+  return configs?.['message.timestamp.type'] === 'CreateTime'
 }

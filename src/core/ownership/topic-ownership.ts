@@ -6,7 +6,8 @@ import { unreachable } from '../../base/assert.ts'
 import { groupBy } from '../../base/group-by.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
 import { schemasTopic } from '../api/schemas.ts'
-import { type Evidence, type TopicOwner, type TopicRole } from './evidence.ts'
+import { type Evidence, prefixesOf, type TopicOwner, type TopicRole } from './evidence.ts'
+import { streamsRoles } from './names.ts'
 import { queueOwners } from './queue-topics.ts'
 import { streamsOwners } from './streams-topics.ts'
 import { type RelatedTopic } from './topic-state.ts'
@@ -71,6 +72,14 @@ export class TopicOwnership {
   applicationOf(name: string): string | undefined {
     const { role, groups = [] } = this.ownerOf(name) ?? {}
     return role === 'retry' || role === 'dead-letter' ? undefined : groups[0]
+  }
+
+  /** Like `applicationOf`, but returns every ID that the name allows if the evidence lacks the application's group. */
+  possibleApplicationsOf(name: string): readonly string[] {
+    const id = this.applicationOf(name)
+    if (id !== undefined) return [id]
+    const { role } = this.ownerOf(name) ?? {}
+    return streamsRoles.some((one) => one === role) ? prefixesOf(name, '-').slice(1) : []
   }
 
   /**

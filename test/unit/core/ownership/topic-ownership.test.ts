@@ -79,6 +79,12 @@ test.each<[string, string, Topics, GroupFacts[] | undefined]>([
     [consumers('java')],
   ],
   [
+    'java-join-left-repartition',
+    'a repartition topic of Streams application java',
+    { 'java-join-left-repartition': { ...ofJava, 'retention.ms': '86400000' } },
+    [consumers('java')],
+  ],
+  [
     'java-s-changelog',
     'a changelog topic of a Streams application',
     { 'java-s-changelog': { ...compact, ...ofJava } },
