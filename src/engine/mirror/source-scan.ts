@@ -8,6 +8,7 @@ import {
   type ScannedTopic,
   type SyncMirrorRequest,
 } from '../../core/api/mirrors.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { originsKey } from '../../core/config/record-origins.ts'
 import { overridesOf, planConfigs } from '../../core/mirror/configs.ts'
 import { type MirrorSelection, type Matches, summarizeNames } from '../../core/mirror/names.ts'
@@ -46,6 +47,8 @@ const resourceTypes = { topic: 2, broker: 4 }
 /** Kafka's `ANY` code in an ACL filter. */
 const matchAny = 1
 const permissionHint = ' The mirror needs the DescribeConfigs permission on it.'
+const scheduledNote =
+  'Scheduled records and schedules are not copied, including jobs in a long backoff. To see those of the source, run there: sluice scheduled list, and sluice schedule list'
 
 /** Rejects with `TransportFault`. */
 export async function scanSource(
@@ -60,16 +63,20 @@ export async function scanSource(
     : undefined
   const { problems: aclProblems = [], differences: aclDifferences = [] } = aclScan ?? {}
   const missingCompanions = await findMissingCompanions(sourceMetadata, names, selection.except)
+  const unchecked = [
+    ...missingCompanions,
+    ...(sourceMetadata.topics.has(scheduledTopic) ? [scheduledNote] : []),
+  ]
   return {
     missingCompanions,
     sourceId: sourceMetadata.clusterId,
     ...topicScan.request,
     ...aclScan?.request,
-    problems: [...topicScan.problems, ...missingCompanions, ...aclProblems],
+    problems: [...topicScan.problems, ...unchecked, ...aclProblems],
     leftOut: {
       differences: [
         ...topicScan.differences,
-        ...missingCompanions.map((message) => ({ kind: 'unchecked', message }) as const),
+        ...unchecked.map((message) => ({ kind: 'unchecked', message }) as const),
         ...aclDifferences,
       ],
       problems: aclProblems,

@@ -25,6 +25,16 @@ test('a promotion without differences reports that nothing was left behind, and 
   })
 })
 
+test('a mirror of a Sluice cluster says that its scheduled records and schedules stay behind', async () => {
+  await withKafkaSource(1, async (fixture) => {
+    for (const name of ['orders', '__scheduled']) fixture.kafka.create(name, 1)
+    expect((await fixture.start()).problems.join()).toMatch(/scheduled records and schedules/i)
+    const promoted = await fixture.mirrors.promote()
+    expect(promoted.differences).toMatchObject([{ kind: 'unchecked' }])
+    expect(promotionLines(promoted).lines.join()).not.toContain('Nothing was left behind')
+  })
+})
+
 test('a setting beyond this cluster’s limit gets the nearest valid value, and is reported', async () => {
   await withKafkaSource(1, async (fixture) => {
     fixture.kafka.create('orders', 1, { 'max.message.bytes': '104857600', 'segment.bytes': '1000' })
