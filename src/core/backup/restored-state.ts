@@ -18,15 +18,20 @@ import { decodeShare, encodeShare, initialShare } from '../replica/share/saved-s
 import { keyTypes } from '../schedule/records.ts'
 import { type GroupsDocument, type PointDocument, type PointTopic } from './restore-point.ts'
 
-/** The ID of each restored topic, by its ID in the restore point. */
-export type NewTopicIds = ReadonlyMap<string, TopicId>
+/** The ID and the log end offsets of each restored topic, by its ID in the backup. */
+interface NewTopicIds {
+  readonly ids: ReadonlyMap<string, TopicId>
+  readonly logEnds: ReadonlyMap<string, readonly number[]>
+}
 
 /** Changes the record's bytes in place. */
 type RewriteRecord = (record: RecordView, newIds: NewTopicIds) => void
 
 const idBytes = 16
 /** The start of a record of `TOPIC.settled`. It is the evidence, because a user's topic may have such a name too. */
-const settledPattern = /^\{"topicId":"([\w-]{22})","action":"\w+","partition":\d+,"ranges":/
+const settledPattern = /^\{"topicId":"([\w-]{22})","action":"\w+","partition":(\d+),"ranges":/
+/** The ranges ascend, so the last one has the highest offset. */
+const settledEndPattern = /(\d+)]]}$/
 const settledIdAt = '{"topicId":"'.length
 const settledHeadBytesMax = 128
 
@@ -63,7 +68,7 @@ function rewriterOf(topicName: string): RewriteRecord | undefined {
 function rewriteScheduled(record: RecordView, newIds: NewTopicIds): void {
   const [key, value] = [record.key(), record.value()]
   const replaceId = (bytes: Uint8Array): void => {
-    const id = newIds.get(uuidFromBytes(new ByteReader(bytes).bytes(idBytes)))
+    const id = newIds.ids.get(uuidFromBytes(new ByteReader(bytes).bytes(idBytes)))
     if (id !== undefined) bytes.set(uuidToBytes(id))
   }
   if (key?.[0] === keyTypes.deduplication) replaceId(key.subarray(1))
@@ -81,11 +86,22 @@ function rewriteSettled(record: RecordView, newIds: NewTopicIds): void {
   value?.set(settledWithNewId(value, newIds) ?? [])
 }
 
-/** Returns a copy of a value of `TOPIC.settled` with the new topic ID, or undefined if it names no restored topic. */
-export function settledWithNewId(value: Uint8Array, newIds: NewTopicIds): Uint8Array | undefined {
+/**
+ * Returns a copy of a value of `TOPIC.settled` with the new topic ID, or undefined if it names no restored topic. A value
+ * with offsets beyond the restored log keeps its ID, or it would hide the new records at those offsets. Readers then
+ * limit it by the topic's origins.
+ */
+export function settledWithNewId(
+  value: Uint8Array,
+  { ids, logEnds }: NewTopicIds,
+): Uint8Array | undefined {
   const head = String.fromCharCode(...value.subarray(0, settledHeadBytesMax))
-  const id = newIds.get(settledPattern.exec(head)?.[1] ?? '')
+  const [, oldId = '', partition] = settledPattern.exec(head) ?? []
+  const id = ids.get(oldId)
   if (id === undefined) return undefined
+  const tail = String.fromCharCode(...value.subarray(-settledHeadBytesMax))
+  const end = Number(settledEndPattern.exec(tail)?.[1] ?? 0)
+  if (end > (logEnds.get(oldId)?.[Number(partition)] ?? 0)) return undefined
   const copy = new Uint8Array(value)
   copy.set(utf8(id), settledIdAt)
   return copy
@@ -110,10 +126,7 @@ export function restoredPosition(
 export function restoredShares(
   shares: GroupsDocument['shares'],
   topics: ReadonlyMap<string, PointTopic>,
-  {
-    ids,
-    logEnds,
-  }: { readonly ids: NewTopicIds; readonly logEnds: ReadonlyMap<string, readonly number[]> },
+  { ids, logEnds }: NewTopicIds,
 ): readonly ShareStart[] {
   const saved = new Map(shares.map((share) => [partitionKey(share), share.state]))
   return [...new Set(shares.map(({ topicId }) => topicId))].flatMap((oldId) => {

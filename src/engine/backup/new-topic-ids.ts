@@ -54,7 +54,7 @@ export class NewTopicIds {
   }
 
   async #rewrite(topicName: string, batch: Uint8Array): Promise<Uint8Array> {
-    const plain = withNewTopicIds(topicName, await decompressed(this.#compressor, batch), this.ids)
+    const plain = withNewTopicIds(topicName, await decompressed(this.#compressor, batch), this)
     const codec = compression(batch, 0)
     if (plain === undefined || codec === 'none') return plain ?? batch
     const records = await this.#compressor.compress(codec, plain.subarray(batchHeaderBytes))

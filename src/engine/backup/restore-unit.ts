@@ -15,11 +15,17 @@ import { SluiceError } from '../client/errors.ts'
 import { type BackupReader, type TopicBackup } from './backup-reader.ts'
 import { backupRecords } from './backup-records.ts'
 import { inRestoreOrder, NewTopicIds } from './new-topic-ids.ts'
-import { type NotRestored, type RestoredBackup, topicDifferences } from './not-restored.ts'
+import {
+  type NotRestored,
+  orUnchecked,
+  type RestoredBackup,
+  topicDifferences,
+} from './not-restored.ts'
 import { type RestorePoint, topicBackupOf } from './point-reader.ts'
 import { alterConfigs, type RestoreTarget } from './restore-metadata.ts'
 import { restoreShares } from './restore-shares.ts'
 import { type RestoreOptions, restoreTopic } from './restore.ts'
+import { streamsSkew } from './streams-skew.ts'
 import { unitGaps } from './unit-gaps.ts'
 
 type Client = Pick<ClusterClient, 'admin' | 'connection' | 'producer'>
@@ -114,6 +120,9 @@ class UnitRestore {
     )
     const ownership = this.#ownership
     const gaps = await unitGaps(this.#client, { backups, point, ownership, done, existing, queues })
+    const skew = await orUnchecked('the state of Streams applications', async () =>
+      streamsSkew(admin, { point, ownership, done }),
+    )
     const outcomes: TopicOutcome[] = []
     for (const one of done) {
       const readers = point.shares.filter(({ topicId }) => topicId === one.backup.topicId)
@@ -121,7 +130,8 @@ class UnitRestore {
         .filter((group) => queues.get(group) === undefined)
         .toSorted()
       const differences = await topicDifferences({ admin, backups }, one)
-      const notRestored = outcomes.length === 0 ? [...differences, ...gaps] : [...differences]
+      const notRestored =
+        outcomes.length === 0 ? [...differences, ...gaps, ...skew] : [...differences]
       outcomes.push({ ...one, queues: restoredQueues, notRestored })
     }
     return outcomes
@@ -173,7 +183,7 @@ class UnitRestore {
     const from = { backups, backup: await topicBackupOf(point, topic) }
     await using producer = this.#client.producer({ lingerMs: 0 })
     for await (const { value } of backupRecords(this.#target.cluster.ports.compressor, from)) {
-      const rewritten = value && settledWithNewId(value, this.#newIds.ids)
+      const rewritten = value && settledWithNewId(value, this.#newIds)
       if (rewritten !== undefined) await producer.send(name, { value: rewritten })
     }
   }
