@@ -49,7 +49,12 @@ export const initProducerId = {
     incarnationId: optional(text),
   }),
   /** This identity is never given to another producer. */
-  response: producerIdentity,
+  response: shape({
+    producerId,
+    producerEpoch,
+    /** How long the transactional ID may stay unused. Only in the response to a request with `incarnationId`. */
+    expirationMs: optional(count),
+  }),
 }
 export type InitProducerIdRequest = Value<typeof initProducerId.request>
 export type InitProducerIdResponse = Value<typeof initProducerId.response>

@@ -10,7 +10,7 @@ import { reject, type Outcome, type Rejection } from '../../core/api/error-code.
 import { type ExplainResponse } from '../../core/api/explain.ts'
 import { offsetsTopic, transactionsTopic } from '../../core/api/internal-topics.ts'
 import { type HandledBy } from '../../core/api/operations.ts'
-import { producerEpochMax, type ProducerIdentity } from '../../core/api/producer-ids.ts'
+import { producerEpochMax, type InitProducerIdResponse } from '../../core/api/producer-ids.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type AddPartitionsToTransactionRequest } from '../../core/api/transactions.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -233,7 +233,7 @@ export class TransactionCoordinator {
   async init(
     request: Omit<InitTransactionsRequest, 'newProducerId'>,
     context: RequestContext,
-  ): Promise<Outcome<ProducerIdentity>> {
+  ): Promise<Outcome<InitProducerIdResponse>> {
     const { transactionalId, timeoutMs } = request
     const timeoutMsMax = this.#options.settings['transaction.max.timeout.ms']
     if (timeoutMs < 1 || timeoutMs > timeoutMsMax) {
@@ -249,7 +249,9 @@ export class TransactionCoordinator {
       machine.decideInit(requested, nowMs),
     )
     if (!outcome.ok) return outcome
-    if (outcome.value !== 'aborting') return { ok: true, value: outcome.value }
+    const expirationMs = this.#options.settings['transactional.id.expiration.ms']
+    const expiry = request.incarnationId === undefined ? {} : { expirationMs }
+    if (outcome.value !== 'aborting') return { ok: true, value: { ...outcome.value, ...expiry } }
     const client = `${context.clientId} at ${context.peer}`
     this.#recordAbort(
       transactionalId,

@@ -189,9 +189,6 @@ export interface TransactionsOptions extends IdentityOptions {
   readonly newWriter: () => InnerProducer
 }
 
-/** An idle producer renews its transactional ID this often. By default, an unused ID expires after seven days. */
-const renewalIntervalMs = 86_400_000
-
 /** The transactions of one producer. */
 export class Transactions {
   readonly #cluster: ClusterView
@@ -244,16 +241,20 @@ export class Transactions {
 
   #scheduleRenewal(): void {
     const { background } = this.#cluster.ports.clock
-    if (background === undefined) return // a simulation ends long before
-    this.#renewalTimer = longTermOf(background).after(renewalIntervalMs, () => {
+    const intervalMs = this.#identity.renewalIntervalMs()
+    // A simulation has no background clock, and ends long before an ID expires.
+    if (background === undefined || intervalMs === undefined) return
+    this.#renewalTimer = longTermOf(background).after(intervalMs, () => {
       this.#scheduleRenewal()
+      // A transaction that writes nothing sends no request, so it does not renew the ID.
+      this.#identity.requireRenewal()
       if (!this.#isRunning) this.#renewal ??= this.#renew()
     })
   }
 
   /** A failure is left to the next transaction, which repeats the request. */
   async #renew(): Promise<void> {
-    await this.#identity.renew(this.#cleanupDeadline()).catch(() => undefined)
+    await this.#identity.acquire(this.#cleanupDeadline()).catch(() => undefined)
     this.#renewal = undefined
   }
 

@@ -6,7 +6,11 @@
  * Once the ID has expired, the coordinator cannot tell whether there was a newer instance, so the producer is fenced.
  */
 import { type Outcome, type Rejection } from '../../../core/api/error-code.ts'
-import { producerEpochMax, type ProducerIdentity } from '../../../core/api/producer-ids.ts'
+import {
+  type InitProducerIdResponse,
+  producerEpochMax,
+  type ProducerIdentity,
+} from '../../../core/api/producer-ids.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
@@ -22,6 +26,10 @@ export interface IdentityOptions {
 /** An epoch this close to its maximum may have been exhausted by aborts and by requests whose responses were lost. */
 const exhaustedEpochMin = producerEpochMax - 10
 
+/** A coordinator of release 0.3.3 or earlier does not report its expiry, which is seven days by default. */
+const renewalIntervalMsMax = 86_400_000
+const renewalIntervalMsMin = 100
+
 export class TransactionalIdentity {
   readonly #cluster: ClusterView
   readonly #options: IdentityOptions
@@ -32,6 +40,7 @@ export class TransactionalIdentity {
   #isStale = false
   /** Kept here as well, because the coordinator forgets a transactional ID when it expires. */
   #fenced: (() => SluiceError) | undefined
+  #expirationMs = Infinity
 
   constructor(cluster: ClusterView, { transactionalId, transactionTimeoutMs }: IdentityOptions) {
     this.#cluster = cluster
@@ -55,17 +64,22 @@ export class TransactionalIdentity {
         this.#fenced = () => expiredError(transactionalId)
         throw this.#fenced()
       }
+      if (outcome.ok) this.#expirationMs = outcome.value.expirationMs ?? Infinity
       return { transactionalId, ...this.#adopt(outcome) }
     } catch (cause) {
       throw await withMissingPermissions(this.#cluster, cause, { transactionalId }, deadline.signal)
     }
   }
 
-  /** Takes a new epoch between two transactions, so that the transactional ID does not expire. */
-  async renew(deadline: Deadline): Promise<void> {
-    if (this.#current === undefined) return
+  /** How often to renew the transactional ID so that it outlasts two failed renewals. Undefined while there is none to keep. */
+  renewalIntervalMs(): number | undefined {
+    if (this.#current === undefined || this.#fenced !== undefined) return undefined
+    return Math.max(renewalIntervalMsMin, Math.min(renewalIntervalMsMax, this.#expirationMs / 4))
+  }
+
+  /** Makes the next `acquire` take a new epoch, which renews the transactional ID, unless a transaction ends first. */
+  requireRenewal(): void {
     this.#isStale = true
-    await this.acquire(deadline)
   }
 
   /** Commits or aborts the transaction, and takes the epoch of the next one. */
@@ -90,10 +104,10 @@ export class TransactionalIdentity {
     return new SluiceError(rejection.code, rejection.message, { isRetriable: true })
   }
 
-  async #init(deadline: Deadline): Promise<Outcome<ProducerIdentity>> {
+  async #init(deadline: Deadline): Promise<Outcome<InitProducerIdResponse>> {
     this.#incarnationId ??= this.#cluster.ports.entropy.uuid()
     const request = { ...this.#options, incarnationId: this.#incarnationId }
-    const init = async (current?: ProducerIdentity): Promise<Outcome<ProducerIdentity>> =>
+    const init = async (current?: ProducerIdentity): Promise<Outcome<InitProducerIdResponse>> =>
       this.#coordinator.request(
         'init-producer-id',
         { ...request, ...(current && { current }) },
@@ -117,9 +131,10 @@ export class TransactionalIdentity {
 
   #adopt(outcome: Outcome<ProducerIdentity>): ProducerIdentity {
     if (!outcome.ok) throw errorOfRejection(outcome)
-    this.#current = outcome.value
+    const { producerId, producerEpoch } = outcome.value
+    this.#current = { producerId, producerEpoch }
     this.#isStale = false
-    return outcome.value
+    return this.#current
   }
 }
 

@@ -123,6 +123,7 @@ describe.each(Object.entries(copiers))('%s', (name, copy) => {
     let transactionalId = ''
     let successor: ReturnType<Client['producer']> | undefined
     let loseUntilMs = 0
+    let isCutOff = false
     const writeAsSuccessor = async (): Promise<unknown> => {
       successor ??= client.producer({ transactionalId })
       return successor.transaction(async (tx) => tx.send(output, { key: 'k', value: 'successor' }))
@@ -139,10 +140,14 @@ describe.each(Object.entries(copiers))('%s', (name, copy) => {
         await client.connection().request(coordinator as never, 'add-partitions-to-transaction', add, { timeoutMs: 1000 }) // prettier-ignore
         expect(await transactions.abort(transactionalId)).toBe(true)
       },
+      // An open producer that reaches its coordinator renews its ID.
       expiry: async () => {
+        await successor?.close()
+        successor = undefined
+        isCutOff = true
         await cluster.advance(expirationMs + 2000)
         expect(await transactions.list()).toEqual([])
-        successor = undefined
+        isCutOff = false
       },
       failover: async () => cluster.kill(await cluster.leaderOf('__transaction_state', 0)),
       'lost responses': () => (loseUntilMs = cluster.nowMs() + 2.5 * transactionTimeoutMs),
@@ -157,6 +162,8 @@ describe.each(Object.entries(copiers))('%s', (name, copy) => {
       const isCoordinatorRequest = api === 'init-producer-id' || api === 'end-transaction'
       if (isCoordinatorRequest) transactionalId ||= (request as typeof options).transactionalId
       if (api === at && phase === 'armed') await interrupt()
+      if (isCoordinatorRequest && isCutOff)
+        throw new TransportFault('timeout', 'the request is lost')
       const outcome = await forward()
       if (isCoordinatorRequest && cluster.nowMs() < loseUntilMs)
         throw new TransportFault('timeout', 'the response is lost')
@@ -202,23 +209,40 @@ describe.each(Object.entries(copiers))('%s', (name, copy) => {
   })
 })
 
-test('with the default expiry, an idle producer keeps its ID for weeks, and the one that it replaced stays fenced', async () => {
-  await using cluster = await startCluster(1)
-  const client = cluster.client()
-  await client.admin.createTopic(output.name, { partitions: 1, config: { 'retention.ms': '-1' } })
-  const [old, successor] = [client.producer(options), client.producer(options)]
-  const write = async (producer: typeof old, value: string) =>
-    producer.transaction(async (tx) => tx.send(output, { key: 'k', value }))
-  await write(old, 'old')
-  await write(successor, 'new')
-  await cluster.advance(15 * 86_400_000)
-  for (const _ of [1, 2])
-    await expect(write(old, 'zombie')).rejects.toMatchObject({
-      code: 'PRODUCER_FENCED',
-      isRetriable: false,
-    })
-  await write(successor, 'newer')
-  expect(await valuesOf(client, output.name)).toEqual(['old', 'new', 'newer'])
+test.each([
+  { expiryMs: 604_800_000, idleMs: 15 * 86_400_000 },
+  { expiryMs: 3_600_000, idleMs: 86_400_000 },
+  { expiryMs: 5000, idleMs: 60_000 },
+])(
+  'with an expiry of $expiryMs ms, an idle producer keeps its ID, and the one that it replaced stays fenced',
+  async ({ expiryMs, idleMs }) => {
+    const settings = { 'transactional.id.expiration.ms': expiryMs }
+    await using cluster = await startCluster(1, { settings })
+    const client = cluster.client()
+    await client.admin.createTopic(output.name, { partitions: 1, config: { 'retention.ms': '-1' } })
+    const [old, successor] = [client.producer(options), client.producer(options)]
+    const write = async (producer: typeof old, value: string) =>
+      producer.transaction(async (tx) => tx.send(output, { key: 'k', value }))
+    await write(old, 'old')
+    await write(successor, 'new')
+    await cluster.advance(idleMs)
+    for (const _ of [1, 2])
+      await expect(write(old, 'zombie')).rejects.toMatchObject({
+        code: 'PRODUCER_FENCED',
+        isRetriable: false,
+      })
+    await write(successor, 'newer')
+    expect(await valuesOf(client, output.name)).toEqual(['old', 'new', 'newer'])
+  },
+)
+
+test('a producer keeps its ID through a series of empty transactions, which send no request', async () => {
+  await using cluster = await startWithTopics(1)
+  const producer = cluster.client().producer(options)
+  for (let count = 0; count < 20; count++)
+    await producer.transaction(async () => cluster.advance(expirationMs / 10))
+  await producer.transaction(async (tx) => tx.send(output, { key: 'k', value: 'one' }))
+  expect(await valuesOf(cluster.client(), output.name)).toEqual(['one'])
 })
 
 test('an operator’s abort does not count as a failed attempt of the record', async () => {
