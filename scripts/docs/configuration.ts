@@ -54,7 +54,7 @@ const introduction = `A node reads its settings from four sources. The first tha
 3. the properties or YAML files given with \`--config\`, of which a later one overrides an earlier one
 4. the default
 
-An invalid value stops the node, and so does an unknown key, with the nearest known key as a hint. A key that is set twice takes its last value, with a warning.
+An invalid value stops the node, and so does an unknown key, with the nearest known key as a hint. A malformed value for a feature that is off, such as \`super.users\` without an authorizer, causes only a warning. A key that is set twice takes its last value, with a warning.
 In a properties file, write each backslash twice: \`backup.topics=orders\\\\.v\\\\d+\`. A single one causes a warning, or an error before a letter in a topic or variable pattern.
 \`sluice config show --source\` prints every value with its source.
 Kafka settings that are renamed or ignored are listed under [Kafka compatibility](kafka-compatibility.md#settings).

@@ -8,7 +8,7 @@ import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { planNodes } from '../../src/app/local-cluster/plan.ts'
 import { metadataApi } from '../../src/core/wire/schemas/cluster.ts'
 import { command } from '../processes/bundled.ts'
-import { sluice, sluiceProcess } from '../processes/command.ts'
+import { sluice } from '../processes/command.ts'
 import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
 
 const tempDir = mkdtempSync(join(tmpdir(), 'sluice-kafka-file-'))
@@ -81,7 +81,7 @@ http.listener=127.0.0.1:${http}
   expect((await sluice(['topic', 'list', ...bootstrap])).stdout).toBe('made-by-use\n')
 })
 
-test('format takes any valid listener name and several files, and start needs a store for backups', async () => {
+test('format takes any valid listener name and several files, and start warns about backups without a store', async () => {
   const [listeners, paths] = [join(tempDir, 'listeners.properties'), join(tempDir, 'paths.yaml')]
   writeFileSync(
     listeners,
@@ -98,8 +98,14 @@ test('format takes any valid listener name and several files, and start needs a 
     stdout: expect.stringContaining(join(tempDir, 'named', 'data')) as unknown,
   })
   const args = ['start', '-c', listeners, '-c', paths, '--set', 'backup.topics=.*']
-  expect(await sluiceProcess(args)).toMatchObject({
-    status: 2,
-    stderr: expect.stringContaining('sluice: Setting backup.topics needs an object') as unknown,
+  const node = spawn(process.execPath, [command, ...args])
+  const exited = once(node, 'exit')
+  onTestFinished(async () => {
+    node.kill('SIGKILL')
+    await exited
   })
+  let log = ''
+  node.stderr.on('data', (chunk: Buffer) => (log += chunk.toString()))
+  expect(String(await Promise.race([once(node.stdout, 'data'), exited]))).toMatch(/^sluice ready/)
+  expect(log).toContain('Setting backup.topics needs an object store')
 })

@@ -96,8 +96,7 @@ async function parseConfig(
   const adapted = applyKafkaDefaults(parsed, layers)
   if (!adapted.ok) throw invalid(adapted.message)
   const listenerWarnings = advertisedListenerWarnings(adapted.settings)
-  // Only a starting node fails on this, because commands can take the store from an option.
-  const missingStore = [missingStoreMessage(adapted.settings) ?? []].flat()
+  const missingStore = missingStoreWarnings(adapted.settings)
   return {
     ...adapted,
     remarks: [...notes, ...parsed.warnings, ...listenerWarnings, ...missingStore],
@@ -221,12 +220,14 @@ function checkPatternEscapes(text: string, path: string): void {
   }
 }
 
-/** Returns why a broker with these settings could not take restore points. A controller needs no store. */
-export function missingStoreMessage(settings: Settings): string | undefined {
+/** Not an error, because the broker serves clients, and its health report shows the failing backups. */
+function missingStoreWarnings(settings: Settings): readonly string[] {
   const isBroker = settings['process.roles'].includes('broker')
   return isBroker && settings['backup.topics'] !== '' && settings['remote.log.storage.url'] === ''
-    ? 'Setting backup.topics needs an object store. Set remote.log.storage.url, or remove backup.topics.'
-    : undefined
+    ? [
+        'Setting backup.topics needs an object store. Set remote.log.storage.url, or remove backup.topics.',
+      ]
+    : []
 }
 
 function invalid(message: string): StartFailure {

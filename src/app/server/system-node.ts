@@ -8,7 +8,6 @@ import { Node } from '../../engine/node/node.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
-import { missingStoreMessage } from '../config/read-config.ts'
 import { writeMetaProperties } from './meta-properties.ts'
 import { type OpenedListener, systemPorts } from './system-ports.ts'
 
@@ -39,8 +38,6 @@ function portsOf(
   listeners: OpenedListener[],
   isServing: () => boolean,
 ): Ports {
-  const missingStore = missingStoreMessage(settings)
-  if (missingStore !== undefined) throw new StartFailure('INVALID_CONFIG', missingStore)
   try {
     return systemPorts(settings, telemetry, (listener) => listeners.push(listener), isServing)
   } catch (cause) {

@@ -21,7 +21,14 @@ import { type ListenerSettingKey, type SettingKey, type Settings, settings } fro
 import { encryptionKeyLengthMin } from './settings/backup-settings.ts'
 import { rackAwareSelector } from './settings/replication-settings.ts'
 import { isSettingKey } from './settings/topic-settings.ts'
-import { isSecret, parseSettingValue, type SettingValue, unquoted } from './value.ts'
+import { missingFeatureOf } from './unused-settings.ts'
+import {
+  isSecret,
+  parseSettingValue,
+  parseStoredValue,
+  type SettingValue,
+  unquoted,
+} from './value.ts'
 
 type AnyKey = SettingKey | ListenerSettingKey
 
@@ -85,12 +92,16 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   if (!nodeResult.ok) return nodeResult
   // Per-listener overrides are parsed second, because their keys depend on which listeners exist.
   const node = settingsOf(nodeResult.sourced)
+  const unused = unusedWarnings(nodeResult.malformed, node)
+  if (!unused.ok) return unused
   const own = layers.map((layer) => ({ layer, values: listenerValuesIn(layer, node) }))
   const listenerResult = parseKeys(
     [...new Set(own.flatMap(({ values }) => [...values.keys()]))],
     own,
   )
   if (!listenerResult.ok) return listenerResult
+  const [malformed] = listenerResult.malformed
+  if (malformed !== undefined) return { ok: false, message: malformed.message }
   const sourced = withListenersRespelled([...nodeResult.sourced, ...listenerResult.sourced])
   const values = settingsOf(sourced)
   const securityError =
@@ -98,6 +109,7 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
     interBrokerError(layers, values)
   if (securityError !== undefined) return { ok: false, message: securityError }
   const warnings = [
+    ...unused.warnings,
     ...layers.flatMap(ignoredKeyWarnings),
     ...given.flatMap(shadowedAliasWarnings),
     ...listenerCaseWarnings(values),
@@ -105,6 +117,28 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
     ...encryptionKeyWarnings(values),
   ]
   return { ok: true, settings: values, sourced, warnings }
+}
+
+/** A value that has its setting's type, but not its format. */
+interface Malformed {
+  readonly key: AnyKey
+  readonly message: string
+}
+
+/** Returns a warning for each malformed value, or an error if the node would use one. */
+function unusedWarnings(
+  malformed: readonly Malformed[],
+  values: Settings,
+):
+  | { readonly ok: true; readonly warnings: readonly string[] }
+  | { readonly ok: false; readonly message: string } {
+  const warnings: string[] = []
+  for (const { key, message } of malformed) {
+    const feature = missingFeatureOf(key, values)
+    if (feature === undefined) return { ok: false, message }
+    warnings.push(`${message} It is not used without ${feature}.`)
+  }
+  return { ok: true, warnings }
 }
 
 /** Parses each key from the first layer that sets it, or uses its default. */
@@ -115,9 +149,14 @@ function parseKeys(
     readonly values: ReadonlyMap<AnyKey, RawValue>
   }[],
 ):
-  | { readonly ok: true; readonly sourced: readonly SourcedSetting[] }
+  | {
+      readonly ok: true
+      readonly sourced: readonly SourcedSetting[]
+      readonly malformed: readonly Malformed[]
+    }
   | { readonly ok: false; readonly message: string } {
   const sourced: SourcedSetting[] = []
+  const malformed: Malformed[] = []
   for (const key of keys) {
     const setting = declarationOf(key)
     const found = given.find(({ values }) => values.has(key))
@@ -133,14 +172,19 @@ function parseKeys(
         message: `Setting ${one.name} in ${where} must not contain a password in an address, because its value is visible to other users.${credentialsHint(key)}`,
       }
     const parsed = parseSettingValue(setting, one.raw)
-    if (!parsed.ok) {
-      const shown = isSecret(setting) || /:\/\/.*@/.test(one.raw) ? '' : `, not '${one.raw}'`
-      const message = `Setting ${one.name} in ${where} must be ${parsed.expected}${shown}. ${parsed.reason ?? ''}`
-      return { ok: false, message: message.trim() }
+    if (parsed.ok) {
+      sourced.push({ key, value: parsed.value, source, where })
+      continue
     }
-    sourced.push({ key, value: parsed.value, source, where })
+    const shown = isSecret(setting) || /:\/\/.*@/.test(one.raw) ? '' : `, not '${one.raw}'`
+    const message =
+      `Setting ${one.name} in ${where} must be ${parsed.expected}${shown}. ${parsed.reason ?? ''}`.trim()
+    const typed = parseStoredValue(setting, one.raw)
+    if (!typed.ok) return { ok: false, message }
+    malformed.push({ key, message })
+    sourced.push({ key, value: typed.value, source, where })
   }
-  return { ok: true, sourced }
+  return { ok: true, sourced, malformed }
 }
 
 function settingsOf(sourced: readonly SourcedSetting[]): Settings {

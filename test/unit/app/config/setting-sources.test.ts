@@ -45,6 +45,28 @@ const sources: Readonly<Record<string, (values: Values) => Promise<unknown>>> = 
   apply: async (values) => parseSpec(JSON.stringify({ cluster: values })),
 }
 
+const tls = { 'listener.security.protocol.map': 'CLIENT:SSL,CONTROLLER:PLAINTEXT' }
+/** The settings that are read only if a feature is on, and what turns it on. */
+const switches: Readonly<Record<string, Values>> = {
+  'super.users': {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+  },
+  'sasl.oauthbearer.jwks.endpoint.url': { 'sasl.enabled.mechanisms': 'OAUTHBEARER' },
+  'ssl.enabled.protocols': tls,
+  'ssl.principal.mapping.rules': tls,
+  'remote.log.storage.endpoint': { 'remote.log.storage.url': 's3://bucket' },
+}
+
+test.each(settingSamples.filter(({ key }) => key in switches))(
+  'a malformed $key causes only a warning while its feature is off',
+  async ({ key, invalid }) => {
+    for (const value of invalid)
+      expect((await readConfig({ set: [`${key}=${value}`] })).remarks).toEqual([
+        expect.stringMatching(`^Setting ${key} in --set must be .* It is not used without `),
+      ])
+  },
+)
+
 test.each(Object.entries(sources))('%s accepts only valid values', async (name, read) => {
   const isDynamic = name === 'config set' || name === 'apply'
   const rows = settingSamples.filter(({ setting }) => !isDynamic || setting.scope !== 'static')
@@ -52,7 +74,7 @@ test.each(Object.entries(sources))('%s accepts only valid values', async (name, 
   const accepted: string[] = []
   for (const { key, invalid } of rows)
     for (const value of invalid) {
-      const message = await read({ [key]: value }).then(() => '', String)
+      const message = await read({ ...switches[key], [key]: value }).then(() => '', String)
       if (!message.includes(key) && !message.includes(variableOf(key)))
         accepted.push(`${key}=${value}`)
     }
