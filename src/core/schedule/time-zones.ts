@@ -52,8 +52,6 @@ export function canonicalTimeZone(timeZone: string): string | undefined {
 /** Returns an unambiguous name with the meaning that this one has in a stored schedule. */
 export function shownTimeZone(timeZone: string): string {
   const name = canonicalTimeZone(timeZone) ?? timeZone
-  const offset = offsetIn(name)
-  if (offset !== undefined) return offset.posix
   // Otherwise the user's name is kept, because `Intl` prefers old ones, such as Asia/Calcutta.
   const isCaseOnly = name.toLowerCase() === timeZone.toLowerCase()
   return isCaseOnly || isAbbreviation(timeZone) ? name : timeZone
@@ -62,10 +60,11 @@ export function shownTimeZone(timeZone: string): string {
 /** Returns why a new schedule cannot have this time zone, with the likely candidates. */
 export function timeZoneProblem(timeZone: string): string | undefined {
   const subject = `timeZone ${JSON.stringify(timeZone)}`
-  const offset = offsetIn(timeZone)
-  if (offset !== undefined)
-    return `${subject} is ambiguous, because POSIX and Etc/GMT names invert the sign: use ${offset.iso} as in ISO 8601, ${offset.posix} as in POSIX, or an IANA name, such as Europe/Berlin, to follow daylight-saving time`
   const name = canonicalTimeZone(timeZone)
+  // `Etc/GMT+5` is an IANA name, and has the same meaning in every system.
+  const offset = name === undefined ? offsetIn(timeZone) : undefined
+  if (offset !== undefined)
+    return `${subject} is ambiguous, because POSIX inverts the sign: use ${offset.iso} as in ISO 8601, ${offset.posix} as in POSIX, or an IANA name, such as Europe/Berlin, to follow daylight-saving time`
   const upper = timeZone.toUpperCase()
   const [, ...meant] = abbreviations.find(([names]) => names.split(' ').includes(upper)) ?? []
   if (meant.length > 0 || (name !== undefined && isAbbreviation(timeZone))) {
@@ -83,7 +82,7 @@ function isAbbreviation(timeZone: string): boolean {
   return /^(?!gmt|uct)[a-z]{2,3}t$/i.test(timeZone)
 }
 
-/** Returns both readings of a name such as `GMT+1` or `Etc/GMT+5`. Undefined for other names, and for an offset of 0. */
+/** Returns both readings of a name such as `GMT+1`. Undefined for other names, and for an offset of 0. */
 function offsetIn(timeZone: string): { readonly iso: string; readonly posix: string } | undefined {
   const match = /^(?:etc\/)?(?:gmt|utc?) ?([+-])(\d\d?)(?::?(\d\d))?$/i.exec(timeZone)
   const [, sign, hours = '', minutes = '00'] = match ?? []

@@ -103,11 +103,17 @@ export class RecordFieldChecker {
   }
 }
 
-function checkDeduplication({ deduplicationId, delayMs, deliverAtMs }: CheckedRecord): void {
+function checkDeduplication({
+  deduplicationId,
+  ifPending,
+  delayMs,
+  deliverAtMs,
+}: CheckedRecord): void {
   if (deduplicationId === undefined)
     throw new SluiceError('INVALID_ARGUMENT', 'ifPending needs a deduplicationId')
-  if (typeof delayMs === 'number' && delayMs <= 0) {
-    const message = `deduplicationId applies only while a record is pending, so delayMs must be above 0, not ${delayMs}: use the window in which duplicates can arrive, such as 1000`
+  // A replacement without a delay is useful: it delivers a debounced record now.
+  if (typeof delayMs === 'number' && delayMs <= 0 && ifPending !== 'replace') {
+    const message = `deduplicationId applies only while a record is pending, so delayMs must be above 0, not ${delayMs}: use the window in which duplicates can arrive, such as 1000, or deliverAtMs for a due time that may have passed`
     throw new SluiceError('INVALID_ARGUMENT', message)
   }
   if (delayMs !== undefined || deliverAtMs !== undefined) return

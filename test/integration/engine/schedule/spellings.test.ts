@@ -24,12 +24,13 @@ const zones: Readonly<Record<string, string | readonly string[]>> = {
   UTC: '09:00', utc: '09:00', GMT: '09:00', 'Etc/UTC': '09:00', 'Etc/GMT+0': '09:00', UCT: '09:00',
   'Europe/London': '08:00', 'europe/london': '08:00', GB: '08:00', 'Asia/Kolkata': '03:30', 'Asia/Calcutta': '03:30',
   'US/Eastern': '13:00', EST5EDT: '13:00', Egypt: '06:00', '+02:00': '07:00', '-0530': '14:30',
+  'Etc/GMT+5': '14:00', 'etc/gmt-3': '06:00',
   BST: ['Europe/London', 'Asia/Dhaka'], bst: ['Europe/London'], IST: ['Asia/Kolkata', 'Europe/Dublin'],
   CST: ['America/Chicago', 'Asia/Shanghai'], AST: ['America/Halifax'], PST: ['America/Los_Angeles'],
   EST: ['America/New_York', 'America/Panama'], MST: ['America/Denver', 'America/Phoenix'], HST: ['Pacific/Honolulu'],
   CET: ['Europe/Berlin'], EET: ['Europe/Athens'], WET: ['Europe/Lisbon'], JST: ['Asia/Tokyo'],
   EDT: ['America/New_York'], CEST: ['Europe/Berlin'], PT: ['America/Los_Angeles'],
-  'Etc/GMT+5': ['+05:00', '-05:00'], 'etc/gmt-14': ['+14:00', '-14:00'], 'GMT+1': ['+01:00', '-01:00'],
+  'Etc/UTC+5': ['+05:00', '-05:00'], 'GMT+1': ['+01:00', '-01:00'],
   'UTC+5:30': ['+05:30', '-05:30'], 'GMT-0800': ['-08:00', '+08:00'],
   'New York': ['America/New_York'], 'Europe/London ': ['Europe/London'], 'SystemV/EST5EDT': [], local: [],
 }
@@ -108,7 +109,7 @@ test('each spelling has one meaning, or is rejected with candidates that are acc
 test.each([
   ['0 9 * * *', 'BST', 'Asia/Dhaka', '2027-07-01T03:00Z'],
   ['0 9 * * *', 'EST', 'America/Panama', '2027-07-01T14:00Z'],
-  ['0 9 * * *', 'Etc/GMT+5', '-05:00', '2027-07-01T14:00Z'],
+  ['0 9 * * *', 'Etc/GMT+5', 'Etc/GMT+5', '2027-07-01T14:00Z'],
   ['0 9 * * *', 'europe/london', 'Europe/London', '2027-07-01T08:00Z'],
   ['0 12 * * ? *', 'UTC', 'UTC', '2027-07-01T00:12Z'],
   ['0 0 */2 * MON', 'UTC', 'UTC', '2027-07-03T00:00Z'],
@@ -163,5 +164,16 @@ test.each([0, -1])('a deduplication ID with delayMs %i is rejected', async (dela
     await expect(
       producer.send('jobs', { value: 'x', deduplicationId: 'a', delayMs }),
     ).rejects.toThrow('delayMs must be above 0')
+  })
+})
+
+test('a replacement with delayMs 0 delivers a debounced record at once', async () => {
+  await onSchedule(1, async ({ client, producer, sleep, values }) => {
+    const record = { deduplicationId: 'a', ifPending: 'replace' } as const
+    await producer.send('jobs', { ...record, value: 'later', delayMs: 3_600_000 })
+    await producer.send('jobs', { ...record, value: 'now', delayMs: 0 })
+    await sleep(2000)
+    expect(await client.admin.scheduled.list('jobs')).toEqual([])
+    expect(values()).toEqual(['now'])
   })
 })
