@@ -104,12 +104,16 @@ function findInvalidItem(list: readonly unknown[], depth: number): InvalidValue 
   return undefined
 }
 
+const opaqueKinds = [Set, Map, RegExp, WeakMap, WeakSet, Promise]
+
 /** Names the kind of an object whose content is not in its fields. Returns undefined for other objects. */
 function kindOf(value: object): string | undefined {
   const name = builtinNameOf(value)
-  if (ArrayBuffer.isView(value) || name.endsWith('ArrayBuffer')) return 'bytes'
+  if (ArrayBuffer.isView(value) || /ArrayBuffer$|^Blob$|^File$/.test(name)) return 'bytes'
   if (isError(value)) return 'an Error'
-  if (['Set', 'Map', 'RegExp', 'WeakMap', 'WeakSet', 'Promise'].includes(name)) return `a ${name}`
+  // The name finds an object of another realm, and `instanceof` a subclass with its own `Symbol.toStringTag`.
+  const kind = opaqueKinds.find((each) => each.name === name || value instanceof each)
+  if (kind !== undefined) return `a ${kind.name}`
   // An iterable class that keeps its items in a field is serialized by its fields, like any other class.
   return isIterable(value) && Object.keys(value).length === 0 ? 'a non-array iterable' : undefined
 }

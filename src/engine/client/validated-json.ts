@@ -130,7 +130,7 @@ function lostInstance({ sent, json, read, direct }: Forms, isInCopy = false): Pa
   if (!isObject(sent) || read === undefined) return undefined
   const hasOwnJson = typeof sent['toJSON'] === 'function'
   if (isInstance(sent)) {
-    if (!isObject(read) || builtinNameOf(sent) !== builtinNameOf(read)) return []
+    if (!isObject(read) || (hasOwnJson && builtinNameOf(sent) !== builtinNameOf(read))) return []
     if (isInCopy && read === json) return []
     if (isInstance(read) && hasOwnJson && JSON.stringify(sent) !== JSON.stringify(read)) return []
   }

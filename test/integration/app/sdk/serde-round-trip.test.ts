@@ -35,6 +35,11 @@ class Account {
   }
 }
 
+class TaggedRow {
+  readonly id = 'ann'
+  readonly [Symbol.toStringTag] = 'Row'
+}
+
 /** A validator of one field, a value for it, and what is read back. Without `read`, the write must fail. */
 interface Field {
   readonly name: string
@@ -97,6 +102,7 @@ const fields: readonly Field[] = [
     z.object({ x: z.number() }).transform(({ x }) => new Point(x)),
     new Point(1),
   ),
+  kept('class with a string tag', user, new TaggedRow(), { id: 'ann' }),
   rejected('wrong type', z.string(), 5),
   rejected('strict', z.strictObject({ id: z.string() }), row),
   rejected('date', z.date(), date),
@@ -206,6 +212,18 @@ test('any combination of fields, at any depth, is read back or rejected by name'
   fc.assert(fc.property(fc.array(field, { maxLength: 4 }), nesting, fc.boolean(), check), {
     numRuns: 150,
   })
+})
+
+test.each([
+  [
+    'a Set',
+    Object.defineProperty(Object.assign(new Set([1]), { id: 1 }), Symbol.toStringTag, {
+      value: 'Tags',
+    }),
+  ],
+  ['bytes', new Blob(['a'])],
+])('without a validator, a field that holds %s is rejected by name', (kind, field) => {
+  expect(() => serde.json().serialize({ field })).toThrow(`field is ${kind}`)
 })
 
 test('a default that differs each time is stored, so that all readers agree', () => {
