@@ -25,7 +25,7 @@ import type { ListenOptions } from '../../engine/ports/transport.ts'
 /** The result of a SASL request. */
 export type SaslReply =
   | { readonly response: object; readonly isRejected: boolean }
-  /** The node cannot verify credentials yet. The connection is closed, and the client reconnects. */
+  /** The node cannot verify credentials now. The connection is closed, and the client reconnects. */
   | 'later'
 
 export interface KafkaAuthenticatorOptions extends Required<
@@ -123,7 +123,7 @@ export class KafkaAuthenticator {
     authBytes,
   }: Read<typeof saslAuthenticateApi.request>): Promise<SaslReply> {
     const outcome = await this.#step(authBytes)
-    if (!outcome.ok && outcome.code === 'NOT_READY') return 'later'
+    if (!outcome.ok && ['NOT_READY', 'THROTTLED'].includes(outcome.code)) return 'later'
     const isDone = outcome.ok && outcome.value.principal !== undefined
     const response: Written<typeof saslAuthenticateApi.response> = {
       ...errorFields(outcome.ok ? undefined : outcome),

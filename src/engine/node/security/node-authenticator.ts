@@ -7,6 +7,7 @@ import { toBase64 } from '../../../base/base64.ts'
 import { equalBytes, utf8 } from '../../../base/bytes.ts'
 import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { type UserCredentials } from '../../../core/metadata/image/image.ts'
+import { hasShare } from '../../../core/schedule/fair-share.ts'
 import { type PasswordCredentials } from '../../../core/security/jaas-config.ts'
 import { readBearer } from '../../../core/security/bearer.ts'
 import { readPlain } from '../../../core/security/plain.ts'
@@ -70,15 +71,22 @@ const tokenBytesMax = 65_536
 const nonceBytes = 24
 const noBytes = new Uint8Array(0)
 
-/** Password hashing shares its threads with disk I/O, so one hash runs at a time and the queue is limited. */
-const hashQueueMax = 1000
+/** Password hashing shares its threads with disk I/O, so one hash runs at a time and the queue is limited. One user name gets at most half of it. */
+const hashQueueMax = 2000
 
 export class NodeAuthenticator implements Authenticator {
   readonly mechanisms: readonly string[]
   readonly #options: AuthenticatorOptions
   /** False if the settings allow only access tokens. The inter-node password is then the only one accepted. */
   readonly #acceptsPasswords: boolean
-  readonly #hashing = new Semaphore({ concurrencyMax: 1, queueCountMax: hashQueueMax })
+  /** The inter-node password is hashed once per mechanism, outside the users' limit. */
+  readonly #hashing = new Semaphore({
+    concurrencyMax: 1,
+    queueCountMax: hashQueueMax + scramMechanisms.length,
+  })
+  /** The number of passwords in `#hashing`, by user name and in total. */
+  readonly #hashCounts = new Map<string, number>()
+  #hashCount = 0
   /** Used for the inter-node user while the metadata has no user with that name. */
   readonly #nodeSalting: SaltParameters
   /**
@@ -218,24 +226,42 @@ export class NodeAuthenticator implements Authenticator {
     const credentials = user(username) ?? {}
     for (const mechanism of scramMechanisms) {
       const stored = credentials[mechanism]
-      if (stored !== undefined && (await this.#verifyPassword(mechanism, password, stored)))
-        return authenticated(username, noBytes)
+      if (stored === undefined) continue
+      const verified = await this.#verifyPassword(mechanism, login, stored)
+      if (!verified.ok) return verified
+      if (verified.value) return authenticated(username, noBytes)
     }
     return this.#rejectCredentials(username)
   }
 
   async #verifyPassword(
     mechanism: ScramMechanism,
-    password: string,
+    { username, password }: { readonly username: string; readonly password: string },
     stored: ScramCredential,
-  ): Promise<boolean> {
+  ): Promise<Outcome<boolean>> {
     const fingerprint = this.#fingerprint(password)
     const verified = this.#verified.get(stored)
-    if (verified !== undefined && equalBytes(verified, fingerprint)) return true
-    const { storedKey } = await this.#hash(mechanism, password, stored)
-    if (!equalBytes(storedKey, stored.storedKey)) return false
-    this.#verified.set(stored, fingerprint)
-    return true
+    if (verified !== undefined && equalBytes(verified, fingerprint))
+      return { ok: true, value: true }
+    if (!hasShare(this.#hashCounts.get(username) ?? 0, this.#hashCount, hashQueueMax))
+      return reject(
+        'THROTTLED',
+        'Too many passwords are waiting to be verified: try again shortly.',
+      )
+    this.#countHash(username, 1)
+    const { storedKey } = await this.#hash(mechanism, password, stored).finally(() => {
+      this.#countHash(username, -1)
+    })
+    const isValid = equalBytes(storedKey, stored.storedKey)
+    if (isValid) this.#verified.set(stored, fingerprint)
+    return { ok: true, value: isValid }
+  }
+
+  #countHash(username: string, change: 1 | -1): void {
+    const count = (this.#hashCounts.get(username) ?? 0) + change
+    if (count === 0) this.#hashCounts.delete(username)
+    else this.#hashCounts.set(username, count)
+    this.#hashCount += change
   }
 
   /**

@@ -113,6 +113,24 @@ test('the inter-node password is hashed once, however many clients authenticate 
   expect(hashedCount).toBe(2) // one for each mechanism
 })
 
+test('logins under one name cannot fill the hashing queue for other users, and the excess is throttled', async () => {
+  const passwords: typeof systemPasswords = {
+    ...systemPasswords,
+    salted: async (mechanism, password, salting) =>
+      password === 'stale'
+        ? new Uint8Array(64)
+        : systemPasswords.salted(mechanism, password, salting),
+  }
+  const authenticator = await authenticatorWith(true, passwords)
+  for (let round = 0; round < 2; round++) {
+    const stale = Array.from({ length: 2100 }, async () => plain(authenticator, '\0node\0stale'))
+    expect(await plain(authenticator, '\0ann\0ann’s')).toBe('User:ann')
+    const codes = await Promise.all(stale)
+    expect(new Set(codes)).toEqual(new Set(['SASL_AUTHENTICATION_FAILED', 'THROTTLED']))
+    expect(codes.filter((code) => code !== 'THROTTLED')).toHaveLength(1000)
+  }
+})
+
 test('if only access tokens are enabled, only the inter-node password is accepted', async () => {
   const authenticator = await authenticatorWith(true, systemPasswords, ['OAUTHBEARER'])
   expect(await scram(authenticator, 'ann', 'ann’s')).toBe('SASL_AUTHENTICATION_FAILED')
