@@ -18,6 +18,8 @@ import {
 import { type RecordHeader } from './batch-writer.ts'
 
 const varintBytesMax = 10
+/** Kafka's Java client reads every varint of a record but its timestamp as 32 bits, and throws if one is longer. */
+export const int32VarintBytesMax = 5
 
 /** The most headers that a broker decodes for one record. A hostile batch could declare one for every two bytes. */
 export const headerCountMax = 100_000
@@ -43,6 +45,12 @@ export class RecordCursor {
   #baseOffset = 0
   #baseTimestampMs = 0
   #appendTimeMs = -1
+  readonly #intBytesMax: number
+
+  /** `intBytesMax` limits the varints other than timestamps. Stored records may exceed Java's limit. */
+  constructor(intBytesMax = varintBytesMax) {
+    this.#intBytesMax = intBytesMax
+  }
 
   /** Positions the cursor before the first record of the verified, uncompressed batch at `at`. */
   open(bytes: Uint8Array, at: number): this {
@@ -82,18 +90,19 @@ export class RecordCursor {
     }
     this.#remainingCount -= 1
     const { bytes } = this
+    const intBytesMax = this.#intBytesMax
     // Local positions and stateless decoders are twice as fast as a stateful reader.
-    const attributesAt = afterVarint(bytes, this.#at)
+    const attributesAt = afterVarint(bytes, this.#at, intBytesMax)
     const recordEnd = attributesAt + varintAt(bytes, this.#at)
     const timestampAt = attributesAt + 1 // The attributes byte is unused.
     const offsetAt = afterVarint(bytes, timestampAt)
     const offsetDelta = varintAt(bytes, offsetAt)
-    const keyBytesAt = afterVarint(bytes, offsetAt)
+    const keyBytesAt = afterVarint(bytes, offsetAt, intBytesMax)
     const keyBytes = varintAt(bytes, keyBytesAt)
-    const keyAt = afterVarint(bytes, keyBytesAt)
+    const keyAt = afterVarint(bytes, keyBytesAt, intBytesMax)
     const valueBytesAt = keyBytes > 0 ? keyAt + keyBytes : keyAt
     const valueBytes = varintAt(bytes, valueBytesAt)
-    const valueAt = afterVarint(bytes, valueBytesAt)
+    const valueAt = afterVarint(bytes, valueBytesAt, intBytesMax)
     const headersAt = valueBytes > 0 ? valueAt + valueBytes : valueAt
     if (recordEnd > this.#end)
       throw new MalformedBytesError('a record extends past the end of its batch')
@@ -123,7 +132,7 @@ export class RecordCursor {
 }
 
 /** Decodes a zigzag varint, with a fast path for one and two bytes. Bytes past the end of the buffer read as 0. */
-function varintAt(bytes: Uint8Array, at: number): number {
+export function varintAt(bytes: Uint8Array, at: number): number {
   const first = bytes[at] ?? 0
   if (first < 128) return (first >>> 1) ^ -(first & 1)
   const second = bytes[at + 1] ?? 0
@@ -134,7 +143,6 @@ function varintAt(bytes: Uint8Array, at: number): number {
 
 function longVarintAt(bytes: Uint8Array, at: number): number {
   const length = afterVarint(bytes, at) - at
-  if (length > varintBytesMax) throw new MalformedBytesError('a varint of more than 10 bytes')
   let value = 0
   for (let index = length - 1; index >= 0; index--)
     value = value * 128 + ((bytes[at + index] ?? 0) & 127)
@@ -143,14 +151,14 @@ function longVarintAt(bytes: Uint8Array, at: number): number {
 }
 
 /** The position after the varint at `at`. */
-export function afterVarint(bytes: Uint8Array, at: number): number {
-  return (bytes[at] ?? 0) < 128 ? at + 1 : afterLongVarint(bytes, at)
+export function afterVarint(bytes: Uint8Array, at: number, bytesMax = varintBytesMax): number {
+  return (bytes[at] ?? 0) < 128 ? at + 1 : afterLongVarint(bytes, at, bytesMax)
 }
 
-function afterLongVarint(bytes: Uint8Array, at: number): number {
-  let next = at + 2
-  while ((bytes[next - 1] ?? 0) > 127) next += 1
-  return next
+function afterLongVarint(bytes: Uint8Array, at: number, bytesMax: number): number {
+  for (let last = at + 1; last < at + bytesMax; last++)
+    if ((bytes[last] ?? 0) < 128) return last + 1
+  throw new MalformedBytesError(`a varint of more than ${bytesMax} bytes`)
 }
 
 /** One record, whose key, value and headers are sliced out of the batch on access. */
@@ -230,22 +238,24 @@ export function readHeaders(
 }
 
 /**
- * Checks the framing of the headers between a cursor's `headersAt` and `recordEnd`, and returns their number. It
- * allocates nothing without `visit`, which returns false to stop. Throws `MalformedBytesError` if they are malformed.
+ * Walks the headers between a cursor's `headersAt` and `recordEnd`, until `visit` returns false. Without `visit` it
+ * validates produced headers: it allocates nothing, and accepts only varints that Java can read. Throws
+ * `MalformedBytesError` if they are malformed.
  */
 export function walkHeaders(
   bytes: Uint8Array,
   from: number,
   to: number,
   visit?: (name: Uint8Array, value: Uint8Array | undefined) => boolean,
-): number {
+): void {
+  const intBytesMax = visit === undefined ? int32VarintBytesMax : varintBytesMax
   const count = varintAt(bytes, from)
   if (count < 0) throw new MalformedBytesError('a negative number of headers')
-  let at = afterVarint(bytes, from)
+  let at = afterVarint(bytes, from, intBytesMax)
   for (let index = 0; index < count; index++) {
-    const nameAt = afterVarint(bytes, at)
+    const nameAt = afterVarint(bytes, at, intBytesMax)
     const nameEnd = nameAt + varintAt(bytes, at)
-    const valueAt = afterVarint(bytes, nameEnd)
+    const valueAt = afterVarint(bytes, nameEnd, intBytesMax)
     const valueBytes = varintAt(bytes, nameEnd)
     if (nameEnd < nameAt || valueBytes < -1)
       throw new MalformedBytesError('a header of negative length')
@@ -253,8 +263,7 @@ export function walkHeaders(
     if (at > to) throw new MalformedBytesError('a header extends past the end of its record')
     if (visit === undefined) continue
     const value = valueBytes < 0 ? undefined : bytes.subarray(valueAt, at)
-    if (!visit(bytes.subarray(nameAt, nameEnd), value) && index + 1 < count) return count
+    if (!visit(bytes.subarray(nameAt, nameEnd), value) && index + 1 < count) return
   }
   if (at !== to) throw new MalformedBytesError('bytes after the last header')
-  return count
 }

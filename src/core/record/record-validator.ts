@@ -12,7 +12,13 @@ import {
   maxTimestampMs,
   setMaxTimestamp,
 } from './batch-header.ts'
-import { headerCountMax, RecordCursor, walkHeaders } from './batch-reader.ts'
+import {
+  headerCountMax,
+  int32VarintBytesMax,
+  RecordCursor,
+  varintAt,
+  walkHeaders,
+} from './batch-reader.ts'
 import { batchName, rejectBatch, type BatchRejection } from './batch-validator.ts'
 
 /** The topic's rules for individual records. */
@@ -61,7 +67,7 @@ export function validateUncompressed(
 export class RecordValidator {
   readonly #bytes: Uint8Array
   readonly #at: number
-  readonly #cursor = new RecordCursor()
+  readonly #cursor = new RecordCursor(int32VarintBytesMax)
   readonly #baseOffset: number
   readonly #rules: RecordRules
   /** The indexes of the first records without a key, if the topic requires keys. */
@@ -94,8 +100,10 @@ export class RecordValidator {
         const isInRange = timestampMs >= timestampMinMs && timestampMs <= timestampMaxMs
         if (!isInRange && timestampMs !== -1) return this.#wrongTimestamp()
         const hasHeaders = bytes[headersAt] !== 0 || headersAt + 1 !== recordEnd
-        const headerCount = hasHeaders ? walkHeaders(bytes, headersAt, recordEnd) : 0
+        const headerCount = hasHeaders ? varintAt(bytes, headersAt) : 0
+        // The count comes first, because one record is validated in one step however many headers it has.
         if (headerCount > headerCountMax) return this.#tooManyHeaders()
+        if (hasHeaders) walkHeaders(bytes, headersAt, recordEnd)
         workCount += Math.floor(headerCount / headersPerRecord)
         if (needsKeys && cursor.keyBytes < 0 && this.#keylessIndexes.length < reportedCountMax)
           this.#keylessIndexes.push(this.#recordIndex)

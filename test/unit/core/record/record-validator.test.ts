@@ -113,3 +113,58 @@ test('a record with too many headers is rejected', () => {
     expect.stringContaining(`more than ${headerCountMax} headers`),
   )
 })
+
+/** A batch of one record with these fields after its length, which has `lengthBytes` bytes. */
+function batchWith(fields: readonly number[], lengthBytes = 1): Uint8Array {
+  const one = encodeBatch({
+    records: [{ timestampMs: 1 }],
+    baseOffset: offset(0),
+    leaderEpoch: epoch(0),
+  })
+  const records = Uint8Array.of(...padded(2 * fields.length, lengthBytes), ...fields)
+  return header.withCompressedRecords(one, 0, { codec: 'none', records })
+}
+
+/** A varint of one byte, extended with zeros to `length` bytes. */
+function padded(byte: number, length: number): readonly number[] {
+  return Array.from({ length }, (_, at) => (at === 0 ? byte : 0) | (at < length - 1 ? 128 : 0))
+}
+
+test('too many headers are rejected by their count, without walking them', () => {
+  const count = [0x80, 0x80, 0x80, 0x20] // 2^25
+  expect(validateUncompressed(batchWith([0, 0, 0, 1, 1, ...count]), rules)?.message).toContain(
+    `more than ${headerCountMax} headers`,
+  )
+})
+
+test('an endless varint is not followed to the end of the batch', () => {
+  let readCount = 0
+  const endless = new Proxy(new Uint8Array(10_000).fill(255), {
+    get: (bytes, key): unknown => {
+      readCount += 1
+      return Reflect.get(bytes, key)
+    },
+  })
+  expect(verdictOn(endless)).toMatchObject({ code: 'INVALID_RECORD' })
+  expect(readCount).toBeLessThan(100)
+})
+
+test.each([
+  ['record length', -1],
+  ['offset delta', 2],
+  ['key length', 3],
+  ['value length', 4],
+  ['header count', 5],
+  ['header name length', 6],
+  ['header value length', 7],
+])('the %s may have five bytes at most, because Java reads no more', (_, index) => {
+  const withLength = (length: number): Uint8Array =>
+    batchWith(
+      [0, 0, 0, 1, 1, 2, 0, 1].flatMap((byte, at) => padded(byte, at === index ? length : 1)),
+      index === -1 ? length : 1,
+    )
+  expect(validateUncompressed(withLength(5), rules)).toBeUndefined()
+  expect(validateUncompressed(withLength(6), rules)).toMatchObject({ code: 'INVALID_RECORD' })
+  // Earlier releases stored such records.
+  expect(readRecords(withLength(6), 0)[0]?.headers()).toHaveLength(1)
+})
