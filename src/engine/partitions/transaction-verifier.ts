@@ -7,11 +7,11 @@
  * records therefore join an open transaction only after the coordinator has confirmed that their producer ID belongs to
  * that transactional ID.
  *
- * Invariant: a producer's records are appended in call order.
+ * Invariants: a producer's records are appended in call order, and never after the marker of their transaction.
  */
 import { partitionIndex } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import { type Outcome, type Rejection } from '../../core/api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { transactionalProducerIdMin } from '../../core/api/producer-ids.ts'
 import { type TopicWithPartitions, type TransactionIdentity } from '../../core/api/transactions.ts'
 import {
@@ -39,6 +39,14 @@ interface PendingAdd {
 /** Evicting a producer only costs one more request to its coordinator. */
 const ownerCountMax = 100_000
 
+/** A marker matters only while a write that preceded it is waiting. */
+const recentMarkerCountMax = 10_000
+
+const transactionEnded = reject(
+  'INVALID_TXN_STATE',
+  'the transaction ended before these records could be appended',
+)
+
 export class TransactionVerifier {
   readonly #addPartitions: AddPartitionsToTransaction
   readonly #queues = new Map<string, Promise<unknown>>()
@@ -47,6 +55,10 @@ export class TransactionVerifier {
 
   /** Coordinator requests that collect more partitions until the end of this turn. */
   readonly #pendingAdds = new Map<string, PendingAdd>()
+
+  /** Counts the markers that kept their producer's epoch, and holds the number of each producer's latest one. */
+  #markerCount = 0
+  readonly #recentMarkers = new RecentMap<string, number>(recentMarkerCountMax)
 
   /** The confirmed transactional ID of each producer ID. Undefined if authorization is disabled. */
   readonly #owners: RecentMap<number, string> | undefined
@@ -68,7 +80,7 @@ export class TransactionVerifier {
     records: Uint8Array,
     transactionalId: string | undefined,
   ): boolean {
-    if (completeBatchBytes(records, 0) === undefined || !isTransactional(records, 0)) return false
+    if (!startsTransactional(records)) return false
     if (transactionalId === undefined) return true
     const [id, epoch] = [producerId(records, 0), producerEpoch(records, 0)]
     if (this.#queues.has(queueKey(hosted, id))) return true
@@ -89,6 +101,25 @@ export class TransactionVerifier {
   hasPendingWrite(hosted: HostedPartition, id: number): boolean {
     const key = queueKey(hosted, id)
     return [...this.#inFlight].some((token) => token.key === key)
+  }
+
+  /** Records a marker that keeps the producer's epoch. Any other marker fences the late writes of its transaction. */
+  markerAppended(hosted: HostedPartition, id: number): void {
+    this.#markerCount += 1
+    this.#recentMarkers.set(queueKey(hosted, id), this.#markerCount)
+  }
+
+  /**
+   * For records that are about to wait, like Kafka's VerificationGuard. The result rejects them if their transaction has
+   * ended since this call. They would otherwise begin a transaction that its coordinator does not know.
+   */
+  guard(hosted: HostedPartition, records: Uint8Array): () => Rejection | undefined {
+    const seenCount = this.#markerCount
+    return () => {
+      if (this.#markerCount === seenCount || !startsTransactional(records)) return undefined
+      const latest = this.#recentMarkers.get(queueKey(hosted, producerId(records, 0))) ?? 0
+      return latest > seenCount ? transactionEnded : undefined
+    }
   }
 
   /**
@@ -171,6 +202,10 @@ export class TransactionVerifier {
     this.#pendingAdds.set(key, { topics, outcome })
     return outcome
   }
+}
+
+function startsTransactional(records: Uint8Array): boolean {
+  return completeBatchBytes(records, 0) !== undefined && isTransactional(records, 0)
 }
 
 function queueKey(hosted: HostedPartition, id: number): string {

@@ -104,7 +104,10 @@ class ProduceCall {
     } else {
       const { deadlineAtMs } = this.#caller
       const write = { transactionalId, addsPartitions, deadlineAtMs, records }
-      const onVerified = async (rejected: ItemError | undefined): Promise<void> => {
+      // If the broker adds the partition, the marker of the previous transaction may still be on its way.
+      const guard = addsPartitions ? verifier.guard(hosted, records) : undefined
+      const onVerified = async (unverified: ItemError | undefined): Promise<void> => {
+        const rejected = unverified ?? guard?.()
         if (rejected !== undefined) {
           this.#reject(entry, partitionError(hosted, rejected))
           return
@@ -137,13 +140,14 @@ class ProduceCall {
   }
 
   async #validateQueued(entry: Entry, hosted: HostedPartition): Promise<void> {
-    const { logValidator, writePolicies, announcer } = this.#deps
+    const { logValidator, writePolicies, verifier, announcer } = this.#deps
     const { deadlineAtMs } = this.#caller
     const { records } = entry
     const produced = { key: hosted.key, records, deadlineAtMs }
     const policy = writePolicies.of.bind(writePolicies, hosted)
+    const guard = verifier.guard(hosted, records)
     const isInTime = await logValidator.enqueue({ ...produced, policy }, (validated) => {
-      this.#append(entry, hosted, validated)
+      this.#append(entry, hosted, guard() ?? validated)
       announcer.flush()
       return true
     })

@@ -91,6 +91,7 @@ async function writeOne(
   if (!isWritten) {
     const bytes = encodeMarker(marker, ports.clock.wallMs())
     endOffset = appender.append(hosted, leader, bytes).endOffset
+    if (hasNewEpoch !== true) verifier.markerAppended(hosted, producerId)
     announcer.partitionChanged(hosted)
   }
   const done =

@@ -1,0 +1,111 @@
+/**
+ * Tests a transactional write that is still waiting in the broker when its transaction is aborted. Kafka's clients before
+ * 4.0 keep their epoch, so only the broker can stop the write from beginning a transaction that nothing ends (KIP-890).
+ */
+import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
+import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { sleep } from '../../../../src/engine/runtime/sleep.ts'
+import { type PortsHook } from '../../../../src/sim/sim-cluster.ts'
+import { withBrokers, type BrokerFixture } from './broker-fixture.ts'
+
+const transactionalId = 'transfers'
+const partition = partitionIndex(0)
+const delayMs = 500
+
+const slowCompression: PortsHook = (_, __, ports) => ({
+  ...ports,
+  compressor: {
+    boundOf: ports.compressor.boundOf.bind(ports.compressor),
+    decompress: ports.compressor.decompress.bind(ports.compressor),
+    compress: async (...input) => {
+      await sleep(ports.clock, delayMs)
+      return ports.compressor.compress(...input)
+    },
+  },
+})
+
+const slowVerification: PortsHook = (_, __, ports) => ({
+  ...ports,
+  transport: {
+    probe: ports.transport.probe.bind(ports.transport),
+    connect: (options) => {
+      const channel = ports.transport.connect(options)
+      const request = channel.request.bind(channel)
+      const delayed: typeof request = async (api, ...rest) => {
+        const outcome = await request(api, ...rest)
+        if (api === 'add-partitions-to-transaction') await sleep(ports.clock, delayMs)
+        return outcome
+      }
+      return Object.assign(channel, { request: delayed })
+    },
+  },
+})
+
+/** A producer of the old protocol, and a topic whose leader is not its coordinator. */
+async function oldProducer(fixture: BrokerFixture) {
+  const query = { type: 'transaction', keys: [transactionalId] } as const
+  await fixture.request(1, 'find-coordinator', query)
+  await fixture.sleep(1000)
+  const found = await fixture.request(1, 'find-coordinator', query)
+  const coordinator = present(found.ok ? found.value.coordinators[0]?.nodeId : undefined, 'a node')
+  const leader = coordinator === 1 ? 2 : 1
+  const topicId = await fixture.topic('t', [leader], { 'compression.type': 'gzip' })
+  const requested = { transactionalId, transactionTimeoutMs: 60_000 }
+  const begun = await fixture.request(coordinator, 'init-producer-id', requested)
+  const { producerId, producerEpoch } = present(begun.ok ? begun.value : undefined, 'a producer')
+  const identity = { transactionalId, producerId, producerEpoch }
+  const topics = [{ topic: 't', partitions: [partition] }]
+  return {
+    hosted: present(fixture.replica(leader, 't'), 'the partition'),
+    begin: async () =>
+      fixture.request(coordinator, 'add-partitions-to-transaction', { ...identity, topics }),
+    abort: async () =>
+      fixture.request(coordinator, 'end-transaction', {
+        ...identity,
+        isCommit: false,
+        raisesEpoch: false,
+      }),
+    write: async (baseSequence: number) => {
+      const records = encodeBatch({
+        records: [{ timestampMs: 1 }],
+        baseOffset: offset(0),
+        leaderEpoch: epoch(0),
+        isTransactional: true,
+        producer: { id: producerId, epoch: producerEpoch, baseSequence },
+      })
+      const outcome = await fixture.request(leader, 'produce', {
+        acks: 'all',
+        transactionalId,
+        addsPartitions: true,
+        partitions: [{ topicId, partition, records }],
+      })
+      return outcome.ok ? outcome.value.partitions[0]?.error?.code : outcome.code
+    },
+  }
+}
+
+test.each([
+  ['the first write waits for verification', 0, slowVerification],
+  ['the first write waits for compression', 0, slowCompression],
+  ['a later write waits for compression', 1, slowCompression],
+])('an abort while %s rejects that write', async (_, sequence, portsOf) => {
+  await withBrokers(
+    2,
+    async (fixture) => {
+      const { hosted, begin, abort, write } = await oldProducer(fixture)
+      expect(await begin()).toHaveProperty('ok', true)
+      if (sequence > 0) expect(await write(0)).toBeUndefined()
+      const late = write(sequence)
+      await fixture.sleep(delayMs / 5)
+      expect(await abort()).toHaveProperty('ok', true)
+      expect(await late).toBe('INVALID_TXN_STATE')
+      expect(hosted.lastStableOffset()).toBe(hosted.log.endOffset())
+      expect(await begin()).toHaveProperty('ok', true)
+      expect(await write(sequence)).toBeUndefined()
+    },
+    {},
+    portsOf,
+  )
+})
