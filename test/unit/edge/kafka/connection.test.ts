@@ -59,6 +59,27 @@ test('responses are sent in request order, whichever is ready first', async () =
   await listener.close({ graceMs: 0 })
 })
 
+test.each([
+  [5000, 5000],
+  [0, 30_000],
+  [-1, 30_000],
+])('a produce with a timeout of %d may wait for %d ms', async (timeoutMs, expectedMs) => {
+  let leftMs = 0
+  const clock = systemClock()
+  const produce: Handlers['produce'] = async (_, { deadlineAtMs }) => {
+    leftMs = deadlineAtMs - clock.nowMs()
+    return Promise.resolve(producedAt(0))
+  }
+  const listener = await serve({ produce }, { topics, clock })
+  const peer = await TestKafkaClient.connect(listener.endpoint.port)
+  peer.send(produceApi, 9, 1, { ...requestOf(1), timeoutMs })
+  await peer.read(produceApi, 9)
+  expect(leftMs).toBeGreaterThan(expectedMs / 2)
+  expect(leftMs).toBeLessThanOrEqual(expectedMs)
+  await peer[Symbol.asyncDispose]()
+  await listener.close({ graceMs: 0 })
+})
+
 test('a produce with acks=0 gets no response, and closes the connection if it fails', async () => {
   const { listener, peer } = await open({
     produce: async () => Promise.resolve(producedAt(0)),

@@ -1,34 +1,7 @@
 /** Tests the accuracy and cancellation of `TimerWheel` deadlines. */
 import { expect, test } from 'vitest'
 import { TimerWheel } from '../../../../src/engine/runtime/timer-wheel.ts'
-import { type Clock } from '../../../../src/engine/ports/clock.ts'
-
-/** A clock that advances only through `moveTo`, which fires the due timers in order. */
-function manualClock(): { readonly clock: Clock; readonly moveTo: (nowMs: number) => void } {
-  let now = 0
-  let timers: { readonly atMs: number; readonly work: () => void }[] = []
-  return {
-    clock: {
-      nowMs: () => now,
-      wallMs: () => now,
-      after: (delayMs, work) => {
-        const timer = { atMs: now + delayMs, work }
-        timers.push(timer)
-        return { cancel: () => void (timers = timers.filter((other) => other !== timer)) }
-      },
-    },
-    moveTo: (nowMs) => {
-      for (;;) {
-        const [next] = timers.filter(({ atMs }) => atMs <= nowMs).sort((a, b) => a.atMs - b.atMs)
-        if (next === undefined) break
-        timers = timers.filter((other) => other !== next)
-        now = Math.max(now, next.atMs)
-        next.work()
-      }
-      now = nowMs
-    },
-  }
-}
+import { manualClock } from './manual-clock.ts'
 
 test('a deadline fires at most one slot late, and never early', () => {
   const { clock, moveTo } = manualClock()
