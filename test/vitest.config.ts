@@ -102,7 +102,7 @@ export default defineConfig({
       project('browser', 4, { globalSetup: bundled, include: [withBrowser] }),
       project('crash', 4, { include: ['test/crash/**/*.test.ts'] }),
       project('quick', 4, {
-        include: ['test/{unit,integration,contract}/**/*.test.ts'],
+        include: ['test/{unit,integration,contract,capacity}/**/*.test.ts'],
         exclude: computing,
         testTimeout: 30_000,
       }),

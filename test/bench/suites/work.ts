@@ -1,7 +1,7 @@
-/** Counts the work of the most frequent operations (`../work/`). With `listsFunctions`, each function goes to stderr. */
+/** Counts the work of the most frequent operations (`../counts/`). With `listsFunctions`, each function goes to stderr. */
 import { type Row, type Suite } from '../row.ts'
-import { operations } from '../work/operations.ts'
-import { type Work, WorkCounter } from '../work/work-counter.ts'
+import { operations } from '../counts/operations.ts'
+import { type Work, WorkCounter } from '../counts/work-counter.ts'
 
 /** The design goal for one replicated produce request. */
 const produceGoal = { callCount: 2500, functionCount: 400, promiseCount: 15, heapKiB: 50 }

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const src = fileURLToPath(new URL('../../../src/', import.meta.url))
+const src = fileURLToPath(new URL('../../src/', import.meta.url))
 
 /** Code that serves no other user: the simulator, the browser and one-shot commands. */
 const singleUser =

@@ -3,12 +3,12 @@ import { setMaxListeners } from 'node:events'
 import { createServer } from 'node:http'
 import { type Duplex, duplexPair } from 'node:stream'
 import { setTimeout as pause } from 'node:timers/promises'
-import { reject } from '../../../src/core/api/error-code.ts'
-import { readPlain } from '../../../src/core/security/plain.ts'
-import { type WebResponse } from '../../../src/edge/http/routes.ts'
-import { WebAuthenticator } from '../../../src/edge/http/web-authenticator.ts'
-import { WebServer } from '../../../src/edge/http/web-server.ts'
-import { ItemBudget } from '../../../src/edge/listener/item-budget.ts'
+import { reject } from '../../src/core/api/error-code.ts'
+import { readPlain } from '../../src/core/security/plain.ts'
+import { type WebResponse } from '../../src/edge/http/routes.ts'
+import { WebAuthenticator } from '../../src/edge/http/web-authenticator.ts'
+import { WebServer } from '../../src/edge/http/web-server.ts'
+import { ItemBudget } from '../../src/edge/listener/item-budget.ts'
 import {
   connect,
   faultCodeOf,
@@ -16,7 +16,7 @@ import {
   producedAt,
   produceOf,
   serve,
-} from '../edge/grpc/fixture.ts'
+} from '../unit/edge/grpc/fixture.ts'
 import { capacity, type Deferred, deferred, settle, times } from './capacity.ts'
 
 /** Work that waits until the test ends it. */

@@ -1,10 +1,10 @@
 /** An application that uses every feature that creates a topic or keeps state about one. */
-import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
-import { RetryAfterError } from '../../../../src/engine/client/handler/retry-after.ts'
-import { serde } from '../../../../src/engine/client/serde.ts'
-import { topic } from '../../../../src/engine/client/topic-handle.ts'
-import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
-import { type TieredFixture } from '../tiered/tiered-fixture.ts'
+import { StreamsBuilder } from '../../../../../src/core/topology/builder/streams-builder.ts'
+import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
+import { serde } from '../../../../../src/engine/client/serde.ts'
+import { topic } from '../../../../../src/engine/client/topic-handle.ts'
+import { StreamsApp } from '../../../../../src/engine/streams/streams-app.ts'
+import { type TieredFixture } from '../../tiered/tiered-fixture.ts'
 
 export const applicationSettings = {
   'audit.log.topic': 'audit',

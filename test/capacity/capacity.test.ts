@@ -3,7 +3,7 @@
  * of them fills it. Every count limit in the source needs a row here, or an entry in `other-limits.ts`.
  */
 import { describe, expect, test } from 'vitest'
-import { present } from '../../../src/base/assert.ts'
+import { present } from '../../src/base/assert.ts'
 import { countLimits } from './count-limits.ts'
 import { groupCapacities } from './groups.ts'
 import { otherLimits } from './other-limits.ts'
@@ -22,11 +22,11 @@ test('every count limit has a row, or a reason to have none', () => {
   ])
   expect(
     [...found].filter((id) => !listed.has(id)),
-    'add these to test/unit/capacity',
+    'add these to test/capacity',
   ).toEqual([])
   expect(
     [...listed].filter((id) => !found.has(id)),
-    'remove these from test/unit/capacity',
+    'remove these from test/capacity',
   ).toEqual([])
 })
 

@@ -1,8 +1,8 @@
 /** The capacities of groups. Members join a simulated broker, which also expires their sessions. */
-import { type Outcome } from '../../../src/core/api/error-code.ts'
-import { ClassicGroup } from '../../../src/core/coordinator/group/classic/classic-group.ts'
-import { type BrokerFixture, withBrokers } from '../../integration/engine/broker/broker-fixture.ts'
-import { groupSettings } from '../core/coordinator/coordinator-fixture.ts'
+import { type Outcome } from '../../src/core/api/error-code.ts'
+import { ClassicGroup } from '../../src/core/coordinator/group/classic/classic-group.ts'
+import { type BrokerFixture, withBrokers } from '../integration/engine/broker/broker-fixture.ts'
+import { groupSettings } from '../unit/core/coordinator/coordinator-fixture.ts'
 import { capacity, countOf, times } from './capacity.ts'
 
 const groupId = 'g'
