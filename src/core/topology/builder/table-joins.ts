@@ -136,12 +136,10 @@ function foreignKeyJoin(
   const config = { plan: left.rows, value, isLeft: kind === 'leftJoin' }
   const functions = [joiner, foreignKey]
 
-  const subscriptionTopic = {
-    name: internalName(store, 'subscriptions'),
-    key: rightKey,
-    value: subscriptionSerde<unknown>(key),
-  }
-  const subscriptionSpec = subscriptionStore(internalName(store, 'subscriptions'), key, rightKey)
+  const subscriptions = internalName(store, 'subscriptions')
+  const subscriptionValue = subscriptionSerde<unknown>(key)
+  const subscriptionTopic = { name: subscriptions, key: rightKey, value: subscriptionValue }
+  const subscriptionSpec = subscriptionStore(subscriptions, key, rightKey)
   const subscribeNode = graph.add(subscribe({ ...config, foreignKey, foreignKeySerde: rightKey }), {
     name: `${name}-subscribe`,
     parents: [left.node],
