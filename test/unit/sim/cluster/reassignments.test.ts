@@ -45,7 +45,7 @@ test('stopping the job lets a throttled reassignment finish, even if the first a
 
       cluster.network.links.healAll()
       await stopped
-      await sleep(2000)
+      await sleep(3500) // The fetch in flight may still wait for the 2.5 s that one throttled record costs.
       expect(await inSyncCount()).toBe(2)
     },
     { settings },

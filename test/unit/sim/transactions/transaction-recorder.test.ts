@@ -1,6 +1,8 @@
 /** Tests the transaction recorder and checker together, on a scripted history of a real simulated cluster. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
+import { type Outcome } from '../../../../src/core/api/error-code.ts'
+import { type ProduceResponse } from '../../../../src/core/api/produce.ts'
 import {
   TransactionChecker,
   type TransactionEvent,
@@ -12,6 +14,16 @@ import { onCluster } from '../../../integration/engine/client/cluster-fixture.ts
 
 // Seed 179828510852236 of the scenario `transactions`.
 test("a deposed leader may answer a fenced producer's retry with the original offset", async () => {
+  // Depending on where the pause falls between two heartbeats, the leader fences itself before it sees the retry.
+  let result: unknown
+  for (let round = 0; round < 16 && result !== 0; round++)
+    result = await retryAtDeposedLeader(round)
+  expect(result).toBe(0)
+})
+
+/** Returns the offset or the error code that the retry gets. The checker must accept either. */
+async function retryAtDeposedLeader(round: number): Promise<unknown> {
+  let result: unknown
   const checker = new TransactionChecker()
   const monitor = new ClusterMonitor(({ message }) => expect.fail(message))
   const record = (event: TransactionEvent): void => {
@@ -36,6 +48,7 @@ test("a deposed leader may answer a fenced producer's retry with the original of
       const stale = present((await leaderOf(zombie, 'ledger', 0)).machine.process(), 'a process')
       const fenced = zombie.producer({ transactionalId: 'writer' }).transaction(async (tx) => {
         await tx.send('ledger', { value: 'old' })
+        await sleep(round * 70)
         stale.pause()
         await sleep(5000) // Another broker becomes the leader.
         await successor
@@ -44,14 +57,15 @@ test("a deposed leader may answer a fenced producer's retry with the original of
         const response = present(retry, 'a write')()
         await sleep(10)
         stale.resume()
-        const outcome = await response
-        expect(outcome).toHaveProperty('value.partitions.0.baseOffset', 0)
-        expect(outcome).not.toHaveProperty('value.partitions.0.error')
+        const outcome = (await response) as Outcome<ProduceResponse>
+        const [produced] = outcome.ok ? outcome.value.partitions : []
+        result = produced.error?.code ?? produced.baseOffset
       })
       await expect(fenced).rejects.toMatchObject({ code: 'PRODUCER_FENCED' })
       await Promise.all([zombie.close(), successor.close()])
     },
-    { watch: monitor },
+    { watch: monitor, seed: `deposed/${round}` },
   )
   expect(checker.finish()).toEqual([])
-})
+  return result
+}

@@ -33,7 +33,9 @@ async function store(
     baseOffset: replica.log.endOffset(),
     leaderEpoch: present(replica.state.leader(), 'a leader').registration().leaderEpoch,
   })
-  await replica.appendAsLeader(batch, fixture.on.nowMs())
+  await new Promise((resolve) => {
+    replica.appendAsLeader(batch, fixture.on.nowMs(), resolve)
+  })
 }
 
 test('a stored group and transactional ID of 40,000 bytes load, hide no others, and can be removed', async () => {
