@@ -229,7 +229,7 @@ export class ClassicGroup {
       this.#remove(id)
       return identity
     })
-    this.#membersChanged(nowMs)
+    if (members.some((member) => !('error' in member))) this.#membersChanged(nowMs)
     return { members }
   }
 
