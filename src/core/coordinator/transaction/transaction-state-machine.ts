@@ -304,7 +304,8 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
 
   #find(from: TransactionIdentity): { readonly ok: true; readonly value: Transaction } | Rejection {
     const { transactionalId } = from
-    const known = this.#transactions.get(transactionalId)
+    // -1 would match the previous or next producer ID of a transaction that has none.
+    const known = from.producerId < 0 ? undefined : this.#transactions.get(transactionalId)
     if (known?.nextProducerId === from.producerId) return concurrentTransactions(transactionalId)
     if (
       known === undefined ||
