@@ -132,9 +132,13 @@ export const leaveGroup = kafkaApi(leaveGroupApi, {
       operation: 'leave-group',
       request: { groupId, members },
       next: (outcome) => {
-        if (!outcome.ok)
+        // A group that does not exist knows none of the members.
+        if (!outcome.ok && outcome.code !== 'UNKNOWN_MEMBER_ID')
           return { response: { errorCode: coordinatorErrorOf(outcome), members: [] } }
-        const left = outcome.value.members.map(({ memberId: id, instanceId = null, error }) => ({
+        const results = outcome.ok
+          ? outcome.value.members
+          : members.map((member) => ({ ...member, error: outcome }))
+        const left = results.map(({ memberId: id, instanceId = null, error }) => ({
           memberId: id,
           groupInstanceId: instanceId,
           errorCode: coordinatorErrorNumber(error?.code),

@@ -294,6 +294,9 @@ function itemsOf(list: string): readonly string[] {
 export const listConfigResources = kafkaApi(listConfigResourcesApi, {
   needs: ['metadata'],
   plan: ({ resourceTypes }, { version, topics: names }) => {
+    const knownTypes = [topicType, brokerType, groupType, ...withoutSettings.keys()]
+    if (resourceTypes.some((type) => !knownTypes.includes(type)))
+      return { response: { errorCode: errorNumber('UNSUPPORTED_VERSION'), configResources: [] } }
     // Version 0 lists only client metrics resources, which Sluice does not have.
     const isRequested = (type: number): boolean =>
       version > 0 && (resourceTypes.length === 0 || resourceTypes.includes(type))

@@ -39,8 +39,22 @@ export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
         const assignmentField = assignment !== undefined && {
           assignment: { topicPartitions: assignment },
         }
-        return { response: { errorCode: 0, ...fields, ...assignmentField } }
+        return {
+          response: {
+            errorCode: 0,
+            ...fields,
+            ...intervalAfterLeaving(fields),
+            ...assignmentField,
+          },
+        }
       },
     }
   },
 })
+
+/** A member that has left gets no heartbeat interval, in groups of any type. */
+export function intervalAfterLeaving({ memberEpoch }: { readonly memberEpoch: number }): {
+  readonly heartbeatIntervalMs?: number
+} {
+  return memberEpoch < 0 ? { heartbeatIntervalMs: 0 } : {}
+}

@@ -21,6 +21,8 @@ export function groupsOfType(
   const rejection = topLevelErrorOf(outcome)
   return groupIds.map((groupId, index): GroupResult => {
     const group = outcome.ok ? outcome.value.groups[index] : undefined
+    if (groupId === '' && type !== 'classic')
+      return { groupId, error: { code: 'INVALID_GROUP_ID', message: 'The group ID is empty.' } }
     const error = rejection ?? group?.error
     if (error !== undefined) return { groupId, error }
     if (group?.type === type) return { groupId, group }

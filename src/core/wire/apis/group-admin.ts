@@ -76,7 +76,9 @@ export const describeGroups = kafkaApi(describeGroupsApi, {
             groupState: group?.state ?? (error?.code === 'GROUP_ID_NOT_FOUND' ? 'Dead' : ''),
             protocolType: group?.protocolType ?? '',
             protocolData: group?.assignor ?? '',
-            ...(includeAuthorizedOperations && operationsOn(topics, groupId)),
+            ...(includeAuthorizedOperations &&
+              (isNotFound || group) &&
+              operationsOn(topics, groupId)),
             members: (group?.members ?? []).map((member) => ({
               memberId: member.memberId,
               groupInstanceId: member.instanceId ?? null,
@@ -107,7 +109,7 @@ export const consumerGroupDescribe = kafkaApi(consumerGroupDescribeApi, {
           groupEpoch: group?.epoch ?? 0,
           assignmentEpoch: group?.assignmentEpoch ?? 0,
           assignorName: group?.assignor ?? '',
-          ...(includeAuthorizedOperations && operationsOn(topics, groupId)),
+          ...(includeAuthorizedOperations && group && operationsOn(topics, groupId)),
           members: (group?.members ?? []).map((member) => memberFields(topics, member)),
         })),
       },
@@ -144,7 +146,7 @@ export function memberFields(topics: TopicNames, member: DescribedMember): Membe
     clientId: member.clientId,
     clientHost: clientHostOf(member),
     subscribedTopicNames: member.topicNames,
-    subscribedTopicRegex: member.topicPattern ?? null,
+    subscribedTopicRegex: member.topicPattern ?? '',
     assignment: assignmentOf(member.assignment),
     targetAssignment: assignmentOf(member.target),
     memberType: member.isClassic ? 0 : 1,
@@ -153,14 +155,14 @@ export function memberFields(topics: TopicNames, member: DescribedMember): Membe
 
 export const deleteGroups = kafkaApi(deleteGroupsApi, {
   needs: ['delete-groups'],
-  plan: ({ groupsNames: groupIds }) => ({
+  plan: ({ groupsNames }) => ({
     operation: 'delete-groups',
-    request: { groupIds },
+    request: { groupIds: [...new Set(groupsNames)] },
     next: (outcome) => {
       const rejection = topLevelErrorOf(outcome)
       return {
         response: {
-          results: groupIds.map((groupId, index) => {
+          results: [...new Set(groupsNames)].map((groupId, index) => {
             const error = rejection ?? (outcome.ok ? outcome.value.groups[index]?.error : undefined)
             return { groupId, errorCode: coordinatorErrorNumber(error?.code) }
           }),

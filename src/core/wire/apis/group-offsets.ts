@@ -90,6 +90,9 @@ type GroupResponse = OffsetFetchResponse['groups'][number]
 /** The first version that fetches several groups in one request. */
 const fetchByGroupFrom = 8
 
+/** Before this version, an error of the whole group is repeated for each partition. */
+const groupErrorFrom = 2
+
 export const offsetFetch = kafkaApi(offsetFetchApi, {
   needs: ['fetch-offsets'],
   plan: ({ groupId, topics: named, groups, requireStable }, { version, topics }) => {
@@ -100,16 +103,26 @@ export const offsetFetch = kafkaApi(offsetFetchApi, {
         return { response: { topics: [], groups: rejected } }
       }
       return fetchEach(groups, { isStableRequired: requireStable, topics }, (results) => ({
-        response: { topics: [], groups: results },
+        response: { topics: [], groups: results.map(withoutTopicsOnError) },
       }))
     }
     const listed = named?.map((topic) => ({ ...topic, topicId: noTopicId })) ?? null
     const group = { groupId, memberId: null, memberEpoch: -1, topics: listed }
     return fetchEach([group], { isStableRequired: requireStable, topics }, ([result]) => ({
-      response: { errorCode: result?.errorCode ?? 0, topics: result?.topics ?? [], groups: [] },
+      response: {
+        errorCode: result?.errorCode ?? 0,
+        topics:
+          (result && version >= groupErrorFrom ? withoutTopicsOnError(result) : result)?.topics ??
+          [],
+        groups: [],
+      },
     }))
   },
 })
+
+function withoutTopicsOnError(group: GroupResponse): GroupResponse {
+  return group.errorCode === 0 ? group : { ...group, topics: [] }
+}
 
 interface FetchOptions {
   readonly isStableRequired: boolean

@@ -57,8 +57,10 @@ export function mapPartitions<T extends NamedTopic, E extends object>(
     partition: PartitionOf<T>,
   ): PartitionSlot<PartitionOf<T>> => {
     const index = toPartitionIndex(indexOf(partition))
-    if (id === undefined || index === undefined)
-      return { partition, indexOrError: unknownTopic(names, topic) }
+    if (id === undefined || index === undefined) {
+      const name = id === undefined ? topic.name : (names.nameOf(id) ?? null)
+      return { partition, indexOrError: unknownTopic(names, { name, topicId: topic.topicId }) }
+    }
     const entry = entryOf(id, index, partition)
     if (isEntry(entry)) return { partition, indexOrError: entries.push(entry) - 1 }
     return { partition, indexOrError: entry as unknown as ItemError }

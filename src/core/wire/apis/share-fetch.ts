@@ -209,10 +209,15 @@ function entryOf(
   { topics }: PlanContext,
 ): SharePartitionFetch | ItemError {
   const partition = toPartitionIndex(requestPartition.partitionIndex)
-  if (partition === undefined || topics.nameOf(requestPartition.topicId) === undefined)
+  if (topics.nameOf(requestPartition.topicId) === undefined)
     return {
       code: 'UNKNOWN_TOPIC_ID',
       message: `there is no topic with the ID ${requestPartition.topicId}`,
+    }
+  if (partition === undefined)
+    return {
+      code: 'UNKNOWN_TOPIC_OR_PARTITION',
+      message: `there is no partition ${requestPartition.partitionIndex}`,
     }
   const acknowledgements: Acknowledgement[] = []
   if (!requestPartition.batches.every((batch) => addAcknowledgements(acknowledgements, batch))) {

@@ -13,6 +13,7 @@ import {
   shareGroupHeartbeatApi,
 } from '../schemas/share-groups.ts'
 import { mapPartitions, unknownTopic } from './partition-mapping.ts'
+import { intervalAfterLeaving } from './consumer-groups.ts'
 import { coordinatorErrorNumber } from './coordinator-error.ts'
 import { groupsOfType } from './described-groups.ts'
 import { memberFields, operationsOn } from './group-admin.ts'
@@ -39,7 +40,7 @@ export const shareGroupHeartbeat = kafkaApi(shareGroupHeartbeatApi, {
         }
       const { assignment: topicPartitions, ...fields } = outcome.value
       const assignment = topicPartitions === undefined ? null : { topicPartitions }
-      return { response: { errorCode: 0, ...fields, assignment } }
+      return { response: { errorCode: 0, ...fields, ...intervalAfterLeaving(fields), assignment } }
     },
   }),
 })
@@ -54,7 +55,7 @@ export const shareGroupDescribe = kafkaApi(shareGroupDescribeApi, {
         const { state = '', epoch = 0, assignor = '', members = [] } = group ?? {}
         return {
           ...groupErrorFields(error),
-          ...(includeAuthorizedOperations && operationsOn(topics, groupId)),
+          ...(includeAuthorizedOperations && group && operationsOn(topics, groupId)),
           groupId,
           groupState: state,
           groupEpoch: epoch,
@@ -120,7 +121,7 @@ function offsetsOf(
       partitions: partitions.map((partitionIndex) => {
         const found: Partial<ShareProgress> =
           progressByPartition.get(`${partitionIndex}/${topic}`) ?? {}
-        const { startOffset = -1, leaderEpoch = -1, lag = -1 } = found
+        const { startOffset = -1, leaderEpoch = 0, lag = -1 } = found
         return { partitionIndex, startOffset, leaderEpoch, lag, ...errorFields(error) }
       }),
     }

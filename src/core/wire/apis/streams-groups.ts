@@ -13,8 +13,10 @@ import {
   type TaskSets,
   type TopologySpec,
 } from '../../api/streams-groups.ts'
+import { operationsOn } from './group-admin.ts'
 import { type Read, type Written } from '../schema.ts'
 import { streamsGroupDescribeApi, streamsGroupHeartbeatApi } from '../schemas/streams-groups.ts'
+import { intervalAfterLeaving } from './consumer-groups.ts'
 import { coordinatorErrorNumber, heartbeatErrorNumber } from './coordinator-error.ts'
 import { clientHostOf, groupsOfType } from './described-groups.ts'
 import { kafkaApi, toPartitionIndex } from './plan.ts'
@@ -53,9 +55,9 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
           errorCode: heartbeatErrorNumber(outcome.code),
           errorMessage: outcome.message,
         }
-        const defaults = { acceptableRecoveryLag: 0, taskOffsetIntervalMs, status: null }
-        const member = { memberId: request.memberId, memberEpoch: 0, heartbeatIntervalMs: 0 }
-        return { response: { ...error, ...member, ...defaults, endpointInformationEpoch } }
+        const defaults = { acceptableRecoveryLag: 0, taskOffsetIntervalMs: 0, status: [] }
+        const member = { memberId: '', memberEpoch: 0, heartbeatIntervalMs: 0 }
+        return { response: { ...error, ...member, ...defaults, endpointInformationEpoch: 0 } }
       }
       const { assignment, statuses, recoveryLagMax, ...fields } = outcome.value
       const status = statuses.map(({ type, detail }) => {
@@ -64,6 +66,7 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
       const response = {
         errorCode: 0,
         ...fields,
+        ...intervalAfterLeaving(fields),
         acceptableRecoveryLag: recoveryLagMax,
         taskOffsetIntervalMs,
         status,
@@ -90,7 +93,7 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
 
 export const streamsGroupDescribe = kafkaApi(streamsGroupDescribeApi, {
   needs: ['describe-groups'],
-  plan: ({ groupIds }) => ({
+  plan: ({ groupIds, includeAuthorizedOperations }, { topics }) => ({
     operation: 'describe-groups',
     request: { groupIds },
     next: (outcome) => ({
@@ -103,6 +106,7 @@ export const streamsGroupDescribe = kafkaApi(streamsGroupDescribeApi, {
           groupEpoch: group?.epoch ?? 0,
           assignmentEpoch: group?.assignmentEpoch ?? 0,
           topology: group?.topology === undefined ? null : topologyFields(group.topology),
+          ...(includeAuthorizedOperations && group && operationsOn(topics, groupId)),
           members: (group?.members ?? []).flatMap(memberFields),
         })),
       },

@@ -212,7 +212,15 @@ export const electLeaders = kafkaApi(electLeadersApi, {
   plan: ({ electionType, topicPartitions, timeoutMs }) => {
     if (electionType !== preferredElection && electionType !== uncleanElection) {
       const errorCode = errorNumber('INVALID_REQUEST')
-      return { response: { errorCode, replicaElectionResults: [] } }
+      const replicaElectionResults = (topicPartitions ?? []).map(({ topic, partitions }) => ({
+        topic,
+        partitionResult: partitions.map((partitionId) => ({
+          partitionId,
+          errorCode,
+          errorMessage: null,
+        })),
+      }))
+      return { response: { errorCode, replicaElectionResults } }
     }
     const partitions = topicPartitions?.flatMap(({ topic, partitions: indexes }) =>
       indexes.flatMap((index) => {

@@ -66,9 +66,9 @@ export const describeTransactions = kafkaApi(describeTransactionsApi, {
             transactionalId,
             transactionState: transaction === undefined ? '' : nameOf(transaction.state),
             transactionTimeoutMs: transaction?.timeoutMs ?? 0,
-            transactionStartTimeMs: transaction?.startedAtMs ?? -1,
-            producerId: transaction?.producerId ?? -1,
-            producerEpoch: transaction?.producerEpoch ?? -1,
+            transactionStartTimeMs: transaction === undefined ? 0 : (transaction.startedAtMs ?? -1),
+            producerId: transaction?.producerId ?? 0,
+            producerEpoch: transaction?.producerEpoch ?? 0,
             topics: transaction?.topics ?? [],
           }
         }),
@@ -142,7 +142,8 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
       )
       const errorOf = (marker: RequestedMarker, topic: string, partition: number): number => {
         if (!outcome.ok) return errorNumber(outcome.code)
-        if (!isValidMarker(marker) || partition < 0) return errorNumber('INVALID_REQUEST')
+        if (!isValidMarker(marker)) return errorNumber('INVALID_REQUEST')
+        if (partition < 0) return errorNumber('UNKNOWN_TOPIC_OR_PARTITION')
         return errorNumber(failed.get(`${marker.producerId} ${partition} ${topic}`))
       }
       const results = markers.map((marker) => ({
