@@ -1,6 +1,7 @@
 /**
  * `npm run interop`: runs the interoperability tests, and passes any arguments on to Vitest.
  * `npm run interop -- apps [NAME...]` instead runs whole applications through broker kills: all, or the named ones.
+ * `npm run interop -- differential` compares Sluice's responses with Kafka's: see `test/interop/differential`.
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -10,6 +11,9 @@ const args = process.argv.slice(2)
 if (args[0] === 'apps') {
   const { runApplications } = await import('../test/interop/apps/run-applications.ts')
   process.exitCode = await runApplications(args.slice(1))
+} else if (args[0] === 'differential') {
+  const { runDifferential } = await import('../test/interop/differential/command.ts')
+  process.exitCode = await runDifferential(args.slice(1))
 } else {
   const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test/vitest.config.ts']
   const { status } = spawnSync(

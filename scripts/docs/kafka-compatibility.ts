@@ -34,6 +34,7 @@ import {
   topicRules,
   tuningRules,
 } from './kafka-ignored-settings.ts'
+import { knownDifferences } from './kafka-known-differences.ts'
 import { code, type Page, referencePage, root, table, undescribed } from './page.ts'
 
 type Row = readonly string[]
@@ -58,6 +59,7 @@ export function compatibilityPage(): Page {
     '## What is missing or different',
     'Besides the features above that are not supported:',
     otherDifferences,
+    ...responseDifferences(),
     '## APIs',
     table(['Key', 'API', 'Sluice versions', 'Kafka 4.3 versions', 'Note'], served),
     '### APIs that are not served',
@@ -77,6 +79,26 @@ export function compatibilityPage(): Page {
     ...defaults.map((row) => [`the default of ${row[0] ?? ''}`, row.at(-1) ?? ''] as const),
   ])
   return referencePage('kafka-compatibility', blocks, problems)
+}
+
+function responseDifferences(): readonly string[] {
+  const accepted = knownDifferences.filter(({ status }) => status === 'accepted')
+  const unresolved = knownDifferences.filter(({ status }) => status === 'unresolved')
+  return [
+    '## Differences in responses',
+    '`npm run interop -- differential` sends the same requests to Kafka 4.3 and to Sluice, in every served version of every API, and fails on any difference that is not listed here. `test/interop/differential/README.md` in the repository says what it does not cover.',
+    '### Intended',
+    table(
+      ['Difference', 'Reason', 'Consequence'],
+      accepted.map(({ difference, reason = '', consequence }) => [difference, reason, consequence]),
+    ),
+    '### Unresolved',
+    'These differences are not intended. Do not rely on Sluice’s response, which may change to match Kafka’s.',
+    table(
+      ['Difference', 'Consequence'],
+      unresolved.map(({ difference, consequence }) => [difference, consequence]),
+    ),
+  ]
 }
 
 /** Reads a golden file and splits each line into words. */

@@ -155,6 +155,7 @@ export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - FindCoordinator does not look up share coordinators, which only Kafka’s brokers need.
 - ApiVersions accepts any client software name and version.
 - CreateAcls rejects a \`Group:\` principal, a host name instead of an address, and user and delegation token resources.
+- A classic group that is deleted and joined again can continue its generations. Kafka restarts at 1.
 - An automatically created topic is in the first Metadata response.
 - Metadata responses name the responding broker as the controller, since every broker forwards administrative requests.
 - DescribeConfigs returns Sluice’s own descriptions of settings.`

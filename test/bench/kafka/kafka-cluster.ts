@@ -57,8 +57,11 @@ export class KafkaCluster {
     this.#running = running
   }
 
-  /** Downloads, formats and starts the cluster, and waits until every node is ready. */
-  static async start(nodeCount: number): Promise<KafkaCluster> {
+  /**
+   * Downloads, formats and starts the cluster, and waits until every node is ready. `settings` are further lines of
+   * `server.properties`.
+   */
+  static async start(nodeCount: number, settings: readonly string[] = []): Promise<KafkaCluster> {
     const jars = await fetchKafka()
     const dir = await mkdtemp(join(tmpdir(), 'sluice-bench-kafka-'))
     const children: ChildProcess[] = []
@@ -68,7 +71,7 @@ export class KafkaCluster {
     })
     try {
       const nodes = await planNodes(dir, nodeCount)
-      await Promise.all(nodes.map(async (self) => format(jars, self, nodes)))
+      await Promise.all(nodes.map(async (self) => format(jars, self, nodes, settings)))
       for (const node of nodes) children.push(launch(jars, node))
       await Promise.all(nodes.map(async (node, index) => untilReady(node, children[index])))
       return new KafkaCluster(nodes, { jars, children, close })
@@ -164,9 +167,15 @@ function configFile({ dir }: Node): string {
   return join(dir, 'server.properties')
 }
 
-async function format(jars: Jars, self: Node, nodes: readonly Node[]): Promise<void> {
+async function format(
+  jars: Jars,
+  self: Node,
+  nodes: readonly Node[],
+  settings: readonly string[],
+): Promise<void> {
   await mkdir(self.dir, { recursive: true })
-  await writeFile(configFile(self), properties(self, nodes, nodes.length).join('\n') + '\n')
+  const lines = [...properties(self, nodes, nodes.length), ...settings]
+  await writeFile(configFile(self), lines.join('\n') + '\n')
   await run(
     'java',
     [`-Dlog4j2.configurationFile=${jars.clientLogging}`, '-cp', jars.classPath].concat(

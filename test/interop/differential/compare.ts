@@ -1,0 +1,173 @@
+/** Compares the exchanges of one sequence on Kafka and on Sluice, field by field. */
+import { errorCodesOf, isErrorCode, type Message, readOnlyApis } from './message.ts'
+import { type Exchange } from './session.ts'
+
+export interface Difference {
+  /** `API input field: Kafka's value -> Sluice's value`, which the list of known differences matches. */
+  readonly signature: string
+  readonly kafka: Exchange
+  readonly sluice: Exchange
+}
+
+export interface Comparison {
+  readonly compared: readonly Exchange[]
+  /** Requests after the point at which the clusters' states diverged. */
+  readonly skippedCount: number
+  readonly hasDiverged: boolean
+  readonly differences: readonly Difference[]
+}
+
+/** The first of these fields that a list's entries have identifies them. */
+const identifiers = [
+  ['apiKey', 'partitionIndex', 'partition', 'partitionId', 'index', 'baseOffset', 'firstOffset'],
+  ['name', 'topic', 'topicName', 'topicId', 'groupId', 'transactionalId', 'memberId', 'key'],
+  ['resourceName', 'user', 'feature', 'nodeId', 'brokerId', 'statusCode'],
+].flat()
+/** A member sends the epoch that it was given, so this only repeats a difference in an earlier response. */
+const shiftedEpoch = /[mM]emberEpoch: N -> /
+/** Lists whose identifiers are part of a signature. */
+const namedLists = /(configs|synonyms|apiKeys|Features|status)$/
+
+/**
+ * The comparison ends at a write that only one cluster accepted, because later differences would be its consequences.
+ * It also ends when the requests differ, which is itself a difference unless an earlier response explains it.
+ */
+export function compareSequence(
+  kafka: readonly Exchange[],
+  sluice: readonly Exchange[],
+): Comparison {
+  const differences: Difference[] = []
+  let count = 0
+  let hasDiverged = false
+  while (!hasDiverged && count < Math.max(kafka.length, sluice.length)) {
+    const pair = { kafka: kafka.at(count) ?? ended, sluice: sluice.at(count) ?? ended }
+    const { api, input, response } = pair.kafka
+    const report = (found: readonly string[]): void => {
+      for (const text of new Set(found))
+        differences.push({ signature: `${api} ${input} ${text}`, ...pair })
+    }
+    const requests = differingFields(sentPart(pair.kafka), sentPart(pair.sluice), 'sent').filter(
+      (text) => !shiftedEpoch.test(text),
+    )
+    if (requests.length > 0 || api === 'wait') {
+      const isExplained = differences.some(
+        (earlier) =>
+          !readOnlyApis.test(earlier.kafka.api) &&
+          /rrorCode|memberId|generationId|roducerEpoch|Offset:/.test(earlier.signature),
+      )
+      if (api === 'wait' || pair.sluice.api === 'wait')
+        report([`wait: ${show(response['outcome'])} -> ${show(pair.sluice.response['outcome'])}`])
+      else if (!isExplained) report(requests.slice(0, 1))
+      hasDiverged = true
+      break
+    }
+    count++
+    const fields = differingFields(response, pair.sluice.response, '')
+    report(fields)
+    hasDiverged = !readOnlyApis.test(api) && haveDiverged(pair.kafka, pair.sluice, fields)
+  }
+  return {
+    compared: kafka.slice(0, count),
+    skippedCount: kafka.length - count,
+    hasDiverged,
+    differences,
+  }
+}
+
+/** A difference in these fields of a write's response is a difference in state. */
+const stateFields =
+  /acquiredRecords|producerEpoch|baseOffset|generationId|memberId|^members|^assignment/
+
+function haveDiverged(kafka: Exchange, sluice: Exchange, fields: readonly string[]): boolean {
+  const { api, input, response } = kafka
+  if (isAccepted(response) !== isAccepted(sluice.response)) return true
+  if (fields.some((text) => stateFields.test(text))) return true
+  if (input.endsWith('=duplicate') && fields.some((text) => text.includes('absent'))) return true
+  // The responses agree but the effects do not, as the compatibility page says: Sluice aborts the whole transaction,
+  // and resolves a pattern at once.
+  const hasOtherEffect = api === 'WriteTxnMarkers' || input === 'subscribedTopicRegex=unknown'
+  return hasOtherEffect && isAccepted(response) !== 'none'
+}
+
+const ended: Exchange = {
+  action: -1,
+  api: 'end',
+  version: 0,
+  input: 'valid',
+  request: {},
+  response: {},
+}
+
+function sentPart({ api, version, input, request }: Exchange): Message {
+  return { api, version, input, request }
+}
+
+/** Whether none, some or all of a request's entries succeeded. */
+function isAccepted(response: Message): 'none' | 'some' | 'all' {
+  if ('outcome' in response || (response['errorCode'] ?? 0) !== 0) return 'none'
+  const { errorCode, ...entries } = response
+  const codes = errorCodesOf(entries)
+  if (codes.every((code) => code === 0)) return errorCode === 0 || codes.length > 0 ? 'all' : 'none'
+  return codes.includes(0) ? 'some' : 'none'
+}
+
+function differingFields(kafka: unknown, sluice: unknown, path: string): string[] {
+  if (kafka === sluice) return []
+  if (Array.isArray(kafka) && Array.isArray(sluice) && isStruct(kafka[0] ?? sluice[0]))
+    return differingEntries(kafka as Message[], sluice as Message[], path)
+  if (path.endsWith('Epoch') && isPositive(kafka) && isPositive(sluice))
+    return [`${path}: N -> N${sluice > kafka ? '+' : ''}${sluice - kafka}`]
+  if (!isStruct(kafka) || !isStruct(sluice))
+    return JSON.stringify(kafka) === JSON.stringify(sluice)
+      ? []
+      : [`${path}: ${show(kafka)} -> ${show(sluice)}`]
+  if (kafka['outcome'] !== sluice['outcome'])
+    return [`outcome: ${outcomeOf(kafka)} -> ${outcomeOf(sluice)}`]
+  const names = [...new Set([...Object.keys(kafka), ...Object.keys(sluice)])]
+  // The other fields follow from the error code.
+  const codes = names.filter((name) => isErrorCode(name) && kafka[name] !== sluice[name])
+  return (codes.length > 0 ? codes : names).flatMap((name) =>
+    differingFields(kafka[name], sluice[name], path === '' ? name : `${path}.${name}`),
+  )
+}
+
+function differingEntries(kafka: Message[], sluice: Message[], path: string): string[] {
+  const [left, right] = [kafka, sluice].map(byIdentifier)
+  return [...new Set([...left.keys(), ...right.keys()])].flatMap((key) => {
+    const named = namedLists.test(path) ? `${path}[${key.replace(/#0$/, '')}]` : path
+    return differingFields(left.get(key), right.get(key), named)
+  })
+}
+
+function byIdentifier(entries: readonly Message[]): Map<string, Message> {
+  const found = new Map<string, Message>()
+  for (const entry of entries) {
+    const identifier = String(entry[identifiers.find((name) => name in entry) ?? ''])
+    let repeat = 0
+    while (found.has(`${identifier}#${repeat}`)) repeat++
+    found.set(`${identifier}#${repeat}`, entry)
+  }
+  return found
+}
+
+function outcomeOf(response: Message): string {
+  return (response['outcome'] as string | undefined) ?? `error ${firstError(response)}`
+}
+
+function firstError(value: unknown): number {
+  return errorCodesOf(value).find((code) => code !== 0) ?? 0
+}
+
+function show(value: unknown): string {
+  if (value === undefined) return 'absent'
+  if (isStruct(value)) return firstError(value) === 0 ? 'present' : `error ${firstError(value)}`
+  return Array.isArray(value) && isStruct(value[0]) ? 'entries' : JSON.stringify(value)
+}
+
+function isPositive(value: unknown): value is number {
+  return typeof value === 'number' && value > 0
+}
+
+function isStruct(value: unknown): value is Message {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}

@@ -1,0 +1,69 @@
+/** A sequence is a family's setup followed by actions that a seed selects. */
+import { compareSequence } from './compare.ts'
+import { range } from './message.ts'
+import { type Exchange, Session, type Target } from './session.ts'
+
+export type Action = () => Promise<unknown>
+
+/** The actions of one sequence, which share the state that they learn from responses. */
+export interface Script {
+  readonly setup: Action
+  /** An action that is listed several times is chosen more often. */
+  readonly actions: readonly Action[]
+}
+
+/** A kind of sequence. */
+export interface Family {
+  readonly name: string
+  readonly nodeCount: 1 | 3
+  readonly actionCount: number
+  /** The number of its sequences for each seed of a campaign. */
+  readonly weight: number
+  /** Only reads get awkward values, so that a long sequence does not end at a write that differs. */
+  readonly hasValidWrites: boolean
+  readonly script: (session: Session) => Script
+}
+
+export interface Sequence {
+  readonly family: Family
+  readonly seed: number
+  /** The indexes of the actions to perform. Default: all. */
+  readonly actions?: readonly number[]
+  /** Kafka's exchanges. The run ends when it has diverged from them. */
+  readonly expected?: readonly Exchange[]
+}
+
+export function nameOf({ family, seed }: Sequence): string {
+  return `${family.name}-${seed}`
+}
+
+/** Runs a sequence. A wait that times out ends it, with an exchange that says so. */
+export async function runSequence(target: Target, sequence: Sequence): Promise<Exchange[]> {
+  using session = new Session(target, sequence.family)
+  const { setup, actions } = sequence.family.script(session)
+  const seed = nameOf(sequence)
+  try {
+    await session.perform(-1, seed, setup)
+    for (const index of sequence.actions ?? range(sequence.family.actionCount)) {
+      const from = session.exchanges.length
+      await session.perform(index, seed, async () => session.pick(actions)())
+      const expected = sequence.expected?.slice(from, session.exchanges.length)
+      if (expected && compareSequence(expected, session.exchanges.slice(from)).hasDiverged) break
+    }
+  } catch (cause) {
+    if (!(cause instanceof Error) || !cause.message.startsWith('Timed out')) throw cause
+    const response = { outcome: cause.message.replace(session.name(''), '~') }
+    process.stderr.write(`${seed}: ${cause.message}\n`)
+    const action = session.exchanges.at(-1)?.action ?? -1
+    session.exchanges.push({
+      action,
+      api: 'wait',
+      version: 0,
+      input: 'valid',
+      request: {},
+      response,
+    })
+  }
+  await session.deleteTopics()
+  return session.exchanges
+}
