@@ -59,6 +59,13 @@ export const unresolvedDifferences: readonly DifferenceEntry[] = [
     ],
   },
   {
+    difference: 'ConsumerGroupDescribe omits partitions that a member has yet to revoke.',
+    consequence: 'They appear unassigned until the next heartbeat.',
+    signatures: [
+      /^ConsumerGroupDescribe \S+ groups\.members\.assignment\.topicPartitions: present -> absent$/,
+    ],
+  },
+  {
     difference: 'The empty group ID is invalid. Kafka stores offsets for it.',
     consequence: 'A program that commits without a group ID fails.',
     signatures: [
