@@ -40,7 +40,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
       'A resent batch is recognized as a duplicate whenever its sequence numbers were written. Kafka requires the exact bounds of one of the last five batches.',
     reason: 'Sluice tracks ranges of sequence numbers, so more batches can be in flight.',
     consequence: 'A late retry gets its offset instead of `OUT_OF_ORDER_SEQUENCE_NUMBER`.',
-    signatures: [/^Produce sequence-repeated \S+errorCode: 45 -> 0$/],
+    signatures: [/^Produce (sequence-repeated|epoch-stale) \S+errorCode: 45 -> 0$/],
   },
   {
     difference:

@@ -156,6 +156,7 @@ export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - ApiVersions accepts any client software name and version.
 - CreateAcls rejects a \`Group:\` principal, a host name instead of an address, and user and delegation token resources.
 - A classic group that is deleted and joined again can continue its generations. Kafka restarts at 1.
+- ListOffsets for the max timestamp can return another record than Kafka does after DeleteRecords. ListTransactions with a duration filter of 0 can omit a transaction that Kafka lists. The differential test still reports both as unlisted.
 - An automatically created topic is in the first Metadata response.
 - Metadata responses name the responding broker as the controller, since every broker forwards administrative requests.
 - DescribeConfigs returns Sluice’s own descriptions of settings.`

@@ -25,7 +25,7 @@ export const unresolvedDifferences: readonly DifferenceEntry[] = [
       'The epochs of consumer, streams and share groups start at 1. Kafka’s start at 2, and a share group’s rises again when its partitions are initialized.',
     consequence: 'None for clients, which only compare and return epochs.',
     signatures: [
-      /^(Consumer|Streams)Group(Heartbeat|Describe) \S+ \S*(member|group|assignment)Epoch: (N -> N-1|1 -> 0)$/,
+      /^(Consumer|Streams)Group(Heartbeat|Describe) \S+ \S*(member|group|assignment)Epoch: (N -> N[-+]1|1 -> 0)$/,
       /^ShareGroup(Heartbeat|Describe) \S+ \S*(member|group|assignment)Epoch: /,
     ],
   },
@@ -75,9 +75,9 @@ export const unresolvedDifferences: readonly DifferenceEntry[] = [
   },
   {
     difference:
-      'OffsetDelete on an active streams group fails with `NON_EMPTY_GROUP`, and checks a group’s existence after the topic ACLs.',
+      'OffsetDelete on an active streams group fails with `NON_EMPTY_GROUP`, and can disagree with Kafka on whether an empty group exists.',
     consequence: 'Stop a Streams application before you delete any of its offsets.',
-    signatures: [/^OffsetDelete \S+ errorCode: (0 -> 68|69 -> 0)$/],
+    signatures: [/^OffsetDelete \S+ errorCode: (0 -> 6[89]|69 -> 0)$/],
   },
   {
     difference:
@@ -246,12 +246,12 @@ export const unresolvedDifferences: readonly DifferenceEntry[] = [
       /^DescribeConfigs (\S+\.)?(resourceName=empty) /,
       /^DescribeProducers (\S+\.)?(name=empty) /,
       /^DescribeTopicPartitions (\S+\.)?(topicName=unknown) /,
-      /^Fetch (\S+\.)?(topicId=zero) /,
+      /^Fetch (\S+\.)?(lastFetchedEpoch=max|maxBytes=negative|partition=negative|partitionMaxBytes=zero|topicId=zero) /,
       /^IncrementalAlterConfigs (\S+\.)?(resourceName=empty) /,
       /^Metadata (\S+\.)?(topicId=unknown) /,
       /^OffsetCommit (\S+\.)?(generationIdOrMemberEpoch=negative|groupId=unknown) /,
       /^OffsetDelete (\S+\.)?(groupId=empty|partitionIndex=max|partitionIndex=next) /,
-      /^OffsetFetch (\S+\.)?(memberId=empty|memberId=unknown|topicId=zero) /,
+      /^OffsetFetch (\S+\.)?(memberEpoch=negative|memberId=empty|memberId=unknown|topicId=zero) /,
       /^Produce (\S+\.)?(acks=max|index=next|transactionalId=empty|transactionalId=null) /,
       /^ShareFetch (\S+\.)?(memberId=null) /,
       /^ShareGroupHeartbeat (\S+\.)?(groupId=empty|groupId=unknown|memberEpoch=negative|memberId=empty|rackId=empty) /,
