@@ -20,7 +20,7 @@ const logger = {
 
 /** The clusters of one test, and every ID that a handler has seen in any of them. */
 class Journey implements AsyncDisposable {
-  readonly idsByValue = new Map<string, Set<string>>()
+  readonly idsByRecord = new Map<string, Set<string>>()
   readonly #stack = new AsyncDisposableStack()
   readonly #options: TestClusterOptions
   readonly url: string
@@ -92,9 +92,11 @@ class Journey implements AsyncDisposable {
       .client({ logger })
       .queue(jobs, { group, from: 'earliest' })
       .run(
-        ({ id, value, headers }) => {
+        ({ id, value, offset, headers }) => {
           expect(headers).toEqual([])
-          this.idsByValue.set(value, (this.idsByValue.get(value) ?? new Set()).add(id))
+          // A dead-letter retry writes a new record with the same value.
+          const record = `${value} at ${offset}`
+          this.idsByRecord.set(record, (this.idsByRecord.get(record) ?? new Set()).add(id))
           if (left.delete(value) && failure !== undefined) throw new Error('failed')
         },
         { signal: stop.signal, retry, deadLetter: 'jobs.dead' },
@@ -239,7 +241,7 @@ test.each(paths.map((path) => [path.join(', then '), path] as const))(
     await journey.work(values)
     // These are the IDs of release 0.3.3.
     const { id } = await journey.admin.describeTopic('jobs')
-    expect([...journey.idsByValue.values()].flatMap((ids) => [...ids]).toSorted()).toEqual([
+    expect([...journey.idsByRecord.values()].flatMap((ids) => [...ids]).toSorted()).toEqual([
       `${id}:0:0`,
       `${id}:1:0`,
     ])
@@ -248,32 +250,22 @@ test.each(paths.map((path) => [path.join(', then '), path] as const))(
       values.push(...(await journey.send()))
       await journey.work(values)
       expect(
-        [...journey.idsByValue].filter(([, ids]) => ids.size > 1),
+        [...journey.idsByRecord].filter(([, ids]) => ids.size > 1),
         step,
       ).toEqual([])
-      const ids = [...journey.idsByValue.values()].flatMap((one) => [...one])
+      const ids = [...journey.idsByRecord.values()].flatMap((one) => [...one])
       expect(new Set(ids).size, step).toBe(ids.length)
     }
   },
 )
 
-test('a record that copies the headers of a retried dead-letter record has its own ID', async () => {
+test('a retried dead-letter record is a new record with a new ID', async () => {
   await using journey = await Journey.start({})
   const values = await journey.send()
-  await journey.work(values, { failure: 'dead' })
+  await journey.work(values, { group: 'workers', failure: 'dead' })
   await journey.admin.deadLetters.retry('jobs.dead')
-  const client = journey.cluster.client()
-  const copies: string[] = []
-  for await (const { value, headers } of client
-    .consumer()
-    .subscribe(jobs, { from: 'earliest', until: 'end' })) {
-    if (headers.length === 0) continue
-    copies.push(`copy of ${value}`)
-    await client.producer().send(jobs, { value: `copy of ${value}`, headers })
-  }
-  await journey.work(copies)
-  expect(copies).toHaveLength(2)
-  expect(new Set([...journey.idsByValue.values()].flatMap((ids) => [...ids])).size).toBe(4)
+  await journey.work(values, { group: 'workers' })
+  expect(new Set([...journey.idsByRecord.values()].flatMap((ids) => [...ids])).size).toBe(4)
 })
 
 test('the origins of a restored topic can be neither copied nor removed, and keep metadata.version at 6', async () => {

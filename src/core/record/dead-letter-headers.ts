@@ -28,8 +28,6 @@ export interface ParsedDeadLetter {
   readonly offset: number
   /** The `contentChecksum` of the original record, if it was stored in place of the content. */
   readonly checksum: string | undefined
-  /** The `record.id` that the record had in a queue. */
-  readonly recordId: string | undefined
   readonly group: string | undefined
   readonly code: string | undefined
   readonly stack: string | undefined
@@ -95,7 +93,6 @@ export function readDeadLetter(record: {
     partition: Number(fields.get('partition')),
     offset: Number(fields.get('offset')),
     checksum: fields.get('checksum'),
-    recordId: fields.get('id'),
     group: fields.get('group'),
     code: fields.get('code'),
     stack: fields.get('stack'),

@@ -3,10 +3,8 @@
  * topic can have. These are scheduled records that could not be delivered to it, which the cluster keeps, and its own
  * records if it is the dead-letter topic of a group or Streams application (`dead-letter-topic.ts`).
  */
-import { present } from '../../../base/assert.ts'
 import { type ScheduledEntry, scheduleIdOf } from '../../../core/api/scheduled.ts'
 import { producerDefaults } from '../../../core/config/client-defaults.ts'
-import { withRecordId } from '../../../core/record/record-id.ts'
 import { existingTopic } from '../cluster/request-any-broker.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type DeadLetterChoice, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
@@ -85,11 +83,6 @@ type FoundRecord =
       readonly stored: StoredDeadLetter
       readonly topic: DeadLetterTopic
     }
-
-interface SourceTopic {
-  readonly id: string
-  readonly partitionCount: number
-}
 
 type Selector = ReturnType<typeof selectorOf>
 
@@ -251,21 +244,12 @@ export class DeadLetterAdmin {
       const original = await readOriginal(deps, stored)
       if (original === undefined) continue
       await topic.prepare()
-      const target = await this.#sourceTopic(stored.topic, options)
       const record = { ...original.raw(), headers: original.headers, partition: stored.partition }
-      const identity = { id: stored.recordId, topicId: target.id }
-      await sendWithId(this.#writer(producer, options), stored.topic, record, identity)
+      await this.#writer(producer, options).send(stored.topic, record)
       await topic.markHandled(producer, 'retry', [stored])
       count += 1
     }
     return count
-  }
-
-  async #sourceTopic(name: string, options: CallOptions): Promise<SourceTopic> {
-    const found = await existingTopic(this.#cluster, name, this.#deadline(options))
-    if (found?.id !== undefined) return { id: found.id, partitionCount: found.partitions.length }
-    const message = `the source topic ${name} no longer exists: create it, or delete its dead-letter records`
-    throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
   }
 
   #writer(producer: Producer, options: CallOptions): ReturnType<typeof compressingWriter> {
@@ -281,15 +265,18 @@ export class DeadLetterAdmin {
     }: { readonly topic: DeadLetterTopic; readonly letters: readonly StoredDeadLetter[] },
     options: CallOptions,
   ): Promise<void> {
-    const sources = new Map<string, SourceTopic>()
-    for (const name of new Set(letters.map((deadLetter) => deadLetter.topic)))
-      sources.set(name, await this.#sourceTopic(name, options))
+    const partitionCounts = new Map<string, number>()
+    for (const name of new Set(letters.map((deadLetter) => deadLetter.topic))) {
+      const origin = await existingTopic(this.#cluster, name, this.#deadline(options))
+      const message = `the source topic ${name} no longer exists: create it, or delete its dead-letter records`
+      if (origin === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
+      partitionCounts.set(name, origin.partitions.length)
+    }
     const writer = this.#writer(producer, options)
-    const sent = letters.map(async ({ record, topic: to, partition, headers, recordId: id }) => {
-      const { id: topicId, partitionCount } = present(sources.get(to), 'a source topic')
+    const sent = letters.map(async ({ record, topic: to, partition, headers }) => {
+      const partitionExists = partition < (partitionCounts.get(to) ?? 0)
       const { key, value } = record.raw()
-      const retried = { key, value, headers, ...(partition < partitionCount && { partition }) }
-      return sendWithId(writer, to, retried, { id, topicId })
+      return writer.send(to, { key, value, headers, ...(partitionExists && { partition }) })
     })
     const outcomes = await Promise.allSettled(sent)
     const written = letters.filter((_, index) => outcomes[index]?.status === 'fulfilled')
@@ -335,22 +322,6 @@ export class DeadLetterAdmin {
 
   #deadline(options: CallOptions): Deadline {
     return deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
-  }
-}
-
-/** A record whose ID header would exceed the topic's size limit is sent without it, and so gets a new `record.id`. */
-async function sendWithId(
-  writer: ReturnType<typeof compressingWriter>,
-  topic: string,
-  record: Parameters<typeof withRecordId>[0] & { readonly partition?: number },
-  identity: Parameters<typeof withRecordId>[1],
-): Promise<void> {
-  try {
-    await writer.send(topic, { ...record, headers: withRecordId(record, identity) })
-  } catch (cause) {
-    const isTooLarge = cause instanceof SluiceError && cause.code === 'MESSAGE_TOO_LARGE'
-    if (!isTooLarge || identity.id === undefined) throw cause
-    await writer.send(topic, record)
   }
 }
 

@@ -29,8 +29,6 @@ export interface FinalFailure extends Failure {
    * and then without its key, value and headers too.
    */
   readonly omits?: 'stack' | 'content'
-  /** The `record.id` of a job, which it keeps if its dead-letter record is retried. */
-  readonly recordId?: string
 }
 
 /** The dead-letter topic rejected a record as too large. The caller tries again with `omits`. */
@@ -187,7 +185,7 @@ export class FailureHandler<K, V> {
   async #writeDeadLetter(
     record: ConsumedRecord<K, V>,
     content: RawRecord & Pick<HandledRecord<K, V>, 'headers'>,
-    { error, attemptCount, omits, recordId: id }: FinalFailure,
+    { error, attemptCount, omits }: FinalFailure,
     writer: RecordWriter,
   ): Promise<void> {
     const { options, group } = this.#deps
@@ -198,13 +196,7 @@ export class FailureHandler<K, V> {
     const to = nameOf(options.deadLetter)
     const isLocationOnly = omits === 'content'
     const stack = omits === undefined ? stackOf(error) : undefined
-    const details = {
-      error,
-      attempts: attemptCount,
-      group,
-      ...(id !== undefined && { id }),
-      ...(stack !== undefined && { stack }),
-    }
+    const details = { error, attempts: attemptCount, group, ...(stack !== undefined && { stack }) }
     const deadLetter = isLocationOnly
       ? {
           value: undefined,

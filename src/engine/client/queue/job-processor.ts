@@ -2,12 +2,7 @@
  * Runs one attempt of a queue record and decides how to acknowledge it. The broker counts deliveries, so any worker may
  * make the next attempt. `handler/` decides what follows a failure.
  */
-import {
-  carriedRecordId,
-  recordIdOf,
-  topicIdOf,
-  withoutRecordId,
-} from '../../../core/record/record-id.ts'
+import { recordIdOf, topicIdOf } from '../../../core/record/record-id.ts'
 import { type RetryOwner } from '../../../core/record/retry-headers.ts'
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
 import { Notifier } from '../../runtime/notifier.ts'
@@ -124,8 +119,7 @@ export class JobProcessor<K, V> {
         attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
       if ('error' in decoded)
         return job.isAborted() ? returnUncounted : this.#rejectUnhandled(job, original, decoded)
-      const { topic, partition, offset, timestampMs, key, value } = decoded
-      const headers = withoutRecordId(decoded.headers)
+      const { topic, partition, offset, timestampMs, key, value, headers } = decoded
       const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
       const context = new JobContext(job, attempt)
       const span = startSpan(queued, attempt, rules)
@@ -240,9 +234,8 @@ export class JobProcessor<K, V> {
 
   async #reject(job: Job<K, V>, failure: Failure): Promise<AckDecision> {
     const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.restore()).record
-    const { id: recordId } = this.#originalOf(job, job.restore())
     try {
-      await this.#failures.giveUp(read, { ...failure, recordId }, this.#deps.producer())
+      await this.#failures.giveUp(read, failure, this.#deps.producer())
     } catch (cause) {
       throw withRecoveryHint(cause, failure)
     } finally {
@@ -258,9 +251,7 @@ export class JobProcessor<K, V> {
   #originalOf(job: Job<K, V>, record: ConsumedRecord<K, V>): OriginalRecord<K, V> {
     const original = this.#isRetry(job) ? originalOf(record, this.#deps.topic) : undefined
     if (original !== undefined) return original
-    const { originId, source } = job
-    const id =
-      carriedRecordId(record, originId) ?? recordIdOf(originId, source.partition, record.offset)
+    const id = recordIdOf(job.originId, job.source.partition, record.offset)
     return { id, record, priorAttempts: 0 }
   }
 }

@@ -126,10 +126,7 @@ test.each([
       incompleteCount: 0,
     })
     const [original, retried] = await contentsOf(topic)
-    // A job keeps its ID, unless the header does not fit.
-    const added = runner === 'queue' && isWhole ? ['sluice-record-id'] : []
-    expect(retried?.headers.slice(1).map(({ name }) => name)).toEqual(added)
-    expect({ ...retried, headers: retried?.headers.slice(0, 1) }).toEqual(original)
+    expect(retried).toEqual(original)
   },
 )
 
