@@ -37,6 +37,9 @@ const withBrowser = 'test/e2e/{access,console*}.test.ts'
 /** This test saturates the host, so it runs alone. */
 const alone = 'test/e2e/failover-demo.test.ts'
 
+/** Periodic work adds to these counts when requests are slow, so this test runs alone too, and last. */
+const workCounts = 'test/e2e/work-counts.test.ts'
+
 const upgrade = 'test/e2e/upgrade.test.ts'
 
 const computingOptions = {
@@ -96,7 +99,7 @@ export default defineConfig({
       project('processes', 3, {
         globalSetup: bundled,
         include: ['test/{e2e,interop}/**/*.test.ts'],
-        exclude: [alone, upgrade, withBrowser],
+        exclude: [alone, workCounts, upgrade, withBrowser],
         maxWorkers: 2,
       }),
       project('browser', 4, { globalSetup: bundled, include: [withBrowser] }),
@@ -107,6 +110,7 @@ export default defineConfig({
         testTimeout: 30_000,
       }),
       project('alone', 5, { globalSetup: bundled, include: [alone] }),
+      project('work', 6, { globalSetup: bundled, include: [workCounts] }),
     ],
   },
 })
