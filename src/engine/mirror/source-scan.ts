@@ -48,7 +48,7 @@ const resourceTypes = { topic: 2, broker: 4 }
 const matchAny = 1
 const permissionHint = ' The mirror needs the DescribeConfigs permission on it.'
 const scheduledNote =
-  'Scheduled records and schedules are not copied, including jobs in a long backoff. To see those of the source, run there: sluice scheduled list, and sluice schedule list'
+  'Scheduled records and schedules are not copied, including jobs in a long backoff. To see the scheduled records, run on the source: sluice scheduled list'
 
 /** Rejects with `TransportFault`. */
 export async function scanSource(

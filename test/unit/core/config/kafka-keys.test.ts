@@ -43,10 +43,9 @@ test('without security, only the policy classes and invalid SASL values prevent 
   expect(outcomes.filter(([, one]) => one !== 'applied' && one !== 'ignored')).toEqual([
     ['alter.config.policy.class.name', 'fails startup'],
     ['create.topic.policy.class.name', 'fails startup'],
-    // The list has Kafka's default, GSSAPI, and placeholders for the other two.
+    // The list has Kafka's default, GSSAPI, and a placeholder for the JAAS configuration.
     ['sasl.enabled.mechanisms', 'fails startup'],
     ['sasl.jaas.config', 'fails startup'],
-    ['sasl.oauthbearer.jwks.endpoint.url', 'fails startup'],
   ])
 })
 

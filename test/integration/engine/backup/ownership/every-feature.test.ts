@@ -85,7 +85,7 @@ async function restoreOne(
 }
 
 test('every file that creates a topic is one whose topics the application has', () => {
-  const root = new URL('../../../../src/', import.meta.url)
+  const root = new URL('../../../../../src/', import.meta.url)
   const creates = /^(?! *\/?\*).*(admin\.createTopic\(|'create-topics', |[cC]reateTopics\()/m
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
     .filter((file) => /^(core|engine|edge|app)\/.*\.ts$/.test(file))
