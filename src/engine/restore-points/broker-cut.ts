@@ -69,12 +69,14 @@ export class BrokerCut {
     this.led = this.led.filter(({ hosted }) => !this.#isSkipped(hosted))
   }
 
-  /** The partitions whose end offset is unknown, or that cannot take the marker of an open transaction. */
+  /** The partitions whose end offset is unknown, or that cannot commit the marker of a transaction. */
   unready(): readonly HostedPartition[] {
     return [...this.#deps.hosted()].filter((hosted) => {
       const leader = hosted.state.leader()
       if (leader === undefined) return false
-      const isStuck = !leader.hasEnoughInSync() && hosted.producers.openTransactions().length > 0
+      // A marker above the high watermark has closed its transaction, but its coordinator still waits for it.
+      const isStuck =
+        !leader.hasEnoughInSync() && hosted.producers.hasTransactionFrom(leader.highWatermark())
       return isStuck || !this.#deps.isHighWatermarkCurrent(hosted)
     })
   }

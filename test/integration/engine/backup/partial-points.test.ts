@@ -163,12 +163,18 @@ test('a partition without a leader leaves out only what would be inconsistent wi
   await withTieredCluster(3, check, settings)
 })
 
-test.each(['.*', 'a|b'])(
-  'with backup.topics=%s, a commit that waits for a partition without a leader stops no restore point',
-  async (pattern) => {
+test.each([
+  ['.*', 'a leader', [3]],
+  ['a|b', 'a leader', [3]],
+  ['.*', 'enough in-sync replicas', [2, 3]],
+  ['a|b', 'enough in-sync replicas', [2, 3]],
+])(
+  'with backup.topics=%s, a commit that waits for a partition without %s stops no restore point',
+  async (pattern, _, replicas) => {
     const check = async (fixture: TieredFixture): Promise<void> => {
       for (const name of ['a', 'b']) await fixture.admin.createTopic(name, { partitions: 1 })
-      await fixture.admin.createTopic('t', { assignments: [[3]] })
+      const config = { 'min.insync.replicas': String(replicas.length) }
+      await fixture.admin.createTopic('t', { assignments: [replicas], config })
       const committing = fixture.client
         .producer({ transactionalId: 'x' })
         .transaction(async (transaction) => {
