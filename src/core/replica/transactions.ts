@@ -43,7 +43,7 @@ export class Transactions {
   readonly #open = new Map<number, OpenTransaction>()
   #ended: EndedTransaction[] = []
   #aborted: AbortedRange[] = []
-  /** The offset of the last marker that ended a transaction. Snapshots omit it. */
+  /** The offset of the last marker. Snapshots omit it. */
   lastMarker: Offset | undefined
 
   /** Rebuilds the state from a snapshot. */
@@ -90,15 +90,15 @@ export class Transactions {
   }
 
   /**
-   * Applies the marker at `last`. It has no effect without an open transaction, which happens if it is a retry or
-   * compaction removed all of its records.
+   * Applies the marker at `last`. It ends nothing without an open transaction, which happens if it is a retry, or the
+   * transaction has no records here.
    */
   applyMarker({ producerId, last, isCommit }: AppendedMarker): void {
+    this.lastMarker = last
     const first = this.#open.get(producerId)?.first
     if (first === undefined) return
     this.#open.delete(producerId)
     this.#ended.push({ first, last })
-    this.lastMarker = last
     if (!isCommit) this.#aborted.push({ producerId, first, last })
   }
 

@@ -22,6 +22,9 @@ export interface MarkerDeps extends BrokerDeps {
   readonly transactionTimeoutMsMax: number
 }
 
+/** The part of a request's time in which its markers may be committed. */
+const waitShare = 0.9
+
 type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
 
 /**
@@ -31,10 +34,13 @@ type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
 export async function writeTransactionMarkers(
   deps: MarkerDeps,
   { markers }: WriteTransactionMarkersRequest,
-  { deadlineAtMs, broker }: RequestContext,
+  { deadlineAtMs: requestDeadlineAtMs, broker }: RequestContext,
 ): Promise<Outcome<WriteTransactionMarkersResponse>> {
   if (broker === undefined && markers.some(({ isCommit }) => isCommit))
     return reject('CLUSTER_AUTHORIZATION_FAILED', 'only brokers commit transactions in partitions')
+  // The response must arrive in time, or one stuck partition would look like a failure of all.
+  const nowMs = deps.ports.clock.nowMs()
+  const deadlineAtMs = nowMs + (requestDeadlineAtMs - nowMs) * waitShare
   const written = markers.flatMap((marker) =>
     marker.topics.flatMap(({ topic, partitions }) =>
       partitions.map(async (partition) => {

@@ -196,6 +196,27 @@ test.each([
   },
 )
 
+test.each([1, 2])(
+  'a stuck marker on broker %i does not hold up the marker of a healthy partition there',
+  async (leader) => {
+    const check = async (fixture: TieredFixture): Promise<void> => {
+      const { admin, client, on } = fixture
+      await admin.createTopic('a', { assignments: [[leader]] })
+      const config = { 'min.insync.replicas': '2' }
+      await admin.createTopic('t', { assignments: [[leader, 3]], config })
+      const committing = client.producer({ transactionalId: 'x' }).transaction(async (open) => {
+        for (const name of ['a', 't']) await open.send(name, { value: 'both' })
+        on.cluster.stop(fixture.node(3), 'kill')
+      })
+      committing.catch(() => undefined)
+      await on.sleep(15_000)
+      await enableBackups(fixture)
+      expect(missingOf(await nextPoint(fixture))).toEqual(['t'])
+    }
+    await withTieredCluster(3, check, settings)
+  },
+)
+
 test('expiry keeps the last restore point of each missing topic, whose copy is extended when it returns', async () => {
   let objects = new Map<string, Uint8Array>()
   const check = async (fixture: TieredFixture): Promise<void> => {
