@@ -3,8 +3,8 @@
  * and fails if a page is stale.
  * Either way it fails if an entry has no description or a Markdown link is broken. Arguments select generators by name.
  */
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { brokenLinks } from './docs/links.ts'
 import { type Page, root } from './docs/page.ts'
@@ -12,11 +12,17 @@ import { type Page, root } from './docs/page.ts'
 const generators: Readonly<Record<string, () => Promise<readonly Page[]>>> = {
   configuration: async () => [(await import('./docs/configuration.ts')).configurationPage()],
   chart: async () => [(await import('./docs/chart-settings.ts')).chartSettingsPage()],
-  cli: async () => [await (await import('./docs/cli.ts')).cliPage()],
+  cli: async () => (await import('./docs/cli.ts')).cliPages(),
   metrics: async () => [(await import('./docs/metrics.ts')).metricsPage()],
   errors: async () => [(await import('./docs/errors.ts')).errorsPage()],
   kafka: async () => [(await import('./docs/kafka-compatibility.ts')).compatibilityPage()],
   sdk: async () => (await import('./docs/sdk.ts')).sdkPages(),
+}
+
+/** The files of the generators whose set of pages varies. A file that is no longer generated is deleted. */
+const generatedFiles: Readonly<Record<string, string>> = {
+  cli: 'docs/reference/cli/*.md',
+  sdk: 'docs/reference/sdk-*/**/*.md',
 }
 
 const { values, positionals } = parseArgs({
@@ -25,17 +31,28 @@ const { values, positionals } = parseArgs({
 })
 const names = [...Object.keys(generators), 'links']
 const isSelected = (name: string): boolean => positionals.length === 0 || positionals.includes(name)
+const stale = (path: string): string => `${path} is stale. Regenerate it: npm run docs`
 const problems = positionals
   .filter((name) => !names.includes(name))
   .map((name) => `Unknown page '${name}'. Choose from: ${names.join(', ')}`)
 
 for (const [name, generate] of Object.entries(generators)) {
-  for (const page of isSelected(name) ? await generate() : []) {
+  if (!isSelected(name)) continue
+  const pages = await generate()
+  for (const page of pages) {
     const path = join(root, page.path)
     problems.push(...page.problems.map((problem) => `${page.path}: ${problem}`))
-    if (!values.check) writeFileSync(path, page.text)
-    else if (!existsSync(path) || readFileSync(path, 'utf8') !== page.text)
-      problems.push(`${page.path} is stale. Regenerate it: npm run docs`)
+    if (existsSync(path) && readFileSync(path, 'utf8') === page.text) continue
+    if (values.check) problems.push(stale(page.path))
+    else {
+      mkdirSync(dirname(path), { recursive: true })
+      writeFileSync(path, page.text)
+    }
+  }
+  for (const path of globSync(generatedFiles[name] ?? [], { cwd: root })) {
+    if (pages.some((page) => page.path === path)) continue
+    if (values.check) problems.push(stale(path))
+    else rmSync(join(root, path))
   }
 }
 if (isSelected('links')) problems.push(...brokenLinks(root))

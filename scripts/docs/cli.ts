@@ -4,24 +4,34 @@ import { addCommand as addCompletion } from '../../src/app/cli/commands/completi
 import { fullNameOf, loadProgram, trailingHelp } from '../../src/app/cli/program.ts'
 import { code, escaped, type Page, referencePage, table, undescribed } from './page.ts'
 
-export async function cliPage(): Promise<Page> {
+/** Returns the index, and a page for each command with its subcommands. */
+export async function cliPages(): Promise<readonly Page[]> {
   const program = await loadProgram()
   addCompletion(program)
-  const all = program.commands.flatMap(withDescendants)
   const index = program.commands.map((command) => [
-    `[${code(command.name())}](#sluice-${command.name()})`,
+    `<a id="sluice-${command.name()}"></a>[${code(command.name())}](cli/${command.name()}.md)`,
     escaped(command.description()),
   ])
   const blocks = [
     '# CLI reference',
-    'The `sluice` command runs nodes and administers clusters. `sluice COMMAND --help` prints the same text as this page.',
+    'The `sluice` command runs nodes and administers clusters. `sluice COMMAND --help` prints the same text as these pages.',
+    '## Commands',
     table(['Command', 'Description'], index),
     '## Global options',
     optionsTable(program),
     textBlock(trailingHelp(program)),
-    ...all.flatMap(section),
   ]
-  return referencePage('cli', blocks, [program, ...all].flatMap(problemsOf))
+  return [referencePage('cli', blocks, problemsOf(program)), ...program.commands.map(commandPage)]
+}
+
+function commandPage(command: Command): Page {
+  const all = withDescendants(command)
+  const footer = 'The [global options](../cli.md#global-options) apply to every command.'
+  return referencePage(
+    `cli/${command.name()}`,
+    [...all.flatMap(section), footer],
+    all.flatMap(problemsOf),
+  )
 }
 
 function withDescendants(command: Command): readonly Command[] {
@@ -29,7 +39,7 @@ function withDescendants(command: Command): readonly Command[] {
 }
 
 function section(command: Command): readonly string[] {
-  const level = command.parent?.parent === null ? '##' : '###'
+  const level = command.parent?.parent === null ? '#' : '##'
   return [
     `${level} ${fullNameOf(command)}`,
     escaped(command.description()),

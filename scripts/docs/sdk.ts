@@ -1,5 +1,5 @@
-/** Builds the SDK reference with TypeDoc: one page for each entry point of the package. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+/** Builds the SDK reference with TypeDoc: an index for each entry point of the package, and a page for each of its exports. */
+import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import {
@@ -8,10 +8,12 @@ import {
   DeclarationReflection,
   LogLevel,
   type ProjectReflection,
+  type Reflection,
   ReflectionKind,
   type TypeDocOptions,
 } from 'typedoc'
 import { type PluginOptions } from 'typedoc-plugin-markdown'
+import { present } from '../../src/base/assert.ts'
 import { code, type Page, referencePage, root, table } from './page.ts'
 
 const entryPoints = [
@@ -46,7 +48,7 @@ const options: TypeDocOptions & PluginOptions = {
   tsconfig: join(root, 'scripts/docs/tsconfig.typedoc.json'),
   plugin: ['typedoc-plugin-markdown'],
   logLevel: 'Warn',
-  router: 'module',
+  router: 'member',
   readme: 'none',
   skipErrorChecking: true,
   disableSources: true,
@@ -101,6 +103,7 @@ const options: TypeDocOptions & PluginOptions = {
   ],
   hidePageHeader: true,
   hideBreadcrumbs: true,
+  pageTitleTemplates: { member: '{rawName}' },
   useCodeBlocks: true,
   expandParameters: true,
   expandObjects: true,
@@ -138,12 +141,20 @@ export async function sdkPages(): Promise<readonly Page[]> {
   app.validate(project)
   const directory = mkdtempSync(join(tmpdir(), 'sluice-typedoc-'))
   try {
-    await app.outputs.writeOutput({ name: 'markdown', path: directory }, project)
-    const pages = entryPoints.map((entry) => {
-      const text = readFileSync(join(directory, `${entry.directory}.md`), 'utf8')
-      return referencePage(entry.page, [`# ${code(entry.name)}`, withPageLinks(text)])
+    const modules = entryPoints.map((entry) => {
+      const module = present(project.getChildByName(entry.directory), `the module ${entry.name}`)
+      // TypeDoc names the directory of a module's pages after the module.
+      module.name = entry.page
+      return { entry, module }
     })
-    return [indexPage(warnings), ...pages]
+    await app.outputs.writeOutput({ name: 'markdown', path: directory }, project)
+    const exports = globSync('*/*/*.md', { cwd: directory }).map((path) =>
+      referencePage(path.replace(/\.md$/, ''), [
+        readFileSync(join(directory, path), 'utf8').trimEnd(),
+      ]),
+    )
+    const indexes = modules.map(({ entry, module }) => entryPointPage(entry, module))
+    return [indexPage(warnings), ...indexes, ...exports]
   } finally {
     rmSync(directory, { recursive: true })
   }
@@ -173,12 +184,44 @@ function removeShapeDefaults(project: ProjectReflection): void {
       delete property.defaultValue
 }
 
-/** Removes the title of a TypeDoc page, and rewrites its links to use the names of the generated pages. */
-function withPageLinks(text: string): string {
-  return entryPoints.reduce(
-    (result, { directory, page }) => result.replaceAll(`](${directory}.md`, `](${page}.md`),
-    text.replace(/^# .*\n+/, '').trimEnd(),
-  )
+/** The kinds of exports, with the directory that TypeDoc writes their pages to. */
+const kinds = [
+  { kind: ReflectionKind.Class, title: 'Classes', directory: 'classes' },
+  { kind: ReflectionKind.Function, title: 'Functions', directory: 'functions' },
+  { kind: ReflectionKind.Variable, title: 'Variables', directory: 'variables' },
+  { kind: ReflectionKind.Interface, title: 'Interfaces', directory: 'interfaces' },
+  { kind: ReflectionKind.TypeAlias, title: 'Type aliases', directory: 'type-aliases' },
+]
+
+/** Lists the exports of an entry point. One that another entry point also exports links to its page there. */
+function entryPointPage(entry: (typeof entryPoints)[number], module: Reflection): Page {
+  const children = module instanceof DeclarationReflection ? (module.children ?? []) : []
+  const targets = children
+    .map((child) => (child.isReference() ? child.getTargetReflectionDeep() : child))
+    .toSorted((a, b) => a.name.localeCompare(b.name, 'en'))
+  const sections = kinds.flatMap(({ kind, title, directory }) => {
+    const rows = targets
+      .filter((target) => target.kindOf(kind))
+      .map((target) => [
+        `[${code(target.name)}](${target.parent?.name ?? ''}/${directory}/${target.name}.md)`,
+        summaryOf(target),
+      ])
+    return rows.length === 0 ? [] : [`## ${title}`, table(['Name', 'Description'], rows)]
+  })
+  return referencePage(entry.page, [`# ${code(entry.name)}`, `${entry.summary}.`, ...sections])
+}
+
+/** Returns the first sentence of an export's comment. */
+function summaryOf(target: Reflection): string {
+  const signature = target instanceof DeclarationReflection ? target.signatures?.[0] : undefined
+  const comment = target.comment ?? signature?.comment
+  const deprecation = comment?.getTag('@deprecated')?.content
+  const text = (deprecation ?? comment?.summary ?? [])
+    .map((part) => (part.kind === 'text' ? part.text.replaceAll('<', '\\<') : part.text))
+    .join('')
+    .replaceAll(/\s+/g, ' ')
+  const sentence = /^(?:`[^`]*`|[^`])*?\.(?= |$)/.exec(text)?.[0] ?? text
+  return deprecation === undefined ? sentence : `Deprecated. ${sentence}`
 }
 
 function indexPage(problems: readonly string[]): Page {
@@ -188,7 +231,7 @@ function indexPage(problems: readonly string[]): Page {
   ])
   const blocks = [
     '# SDK reference',
-    'Each entry point of the package is available through `import` and `require`. Every call rejects with `SluiceError`: see [error codes](errors.md).',
+    'Each entry point of the package is available through `import` and `require`. A failed call rejects with `SluiceError`: see [error codes](errors.md). Stream processing also throws [`TopologyError`](sdk-streams/classes/TopologyError.md) and [`OperatorError`](sdk-streams/classes/OperatorError.md).',
     table(['Entry point', 'Contents'], rows),
   ]
   return referencePage('sdk', blocks, problems)
