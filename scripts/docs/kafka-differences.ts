@@ -103,6 +103,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
   ['890', 'Transaction verification and an epoch per transaction', 'Supported'],
   ['932, 1191, 1226', 'Share groups, their dead-letter topics and lag', 'Supported'],
   ['939', 'Two-phase commit', 'Not supported'],
+  ['951', 'Leader hints in Produce, Fetch and share responses', 'Supported'],
   ['966', 'Eligible leader replicas', 'Supported'],
   ['1071', 'Streams group protocol', 'Supported, with standby replicas'],
 ]

@@ -166,11 +166,6 @@ export const unresolvedDifferences: readonly DifferenceEntry[] = [
     signatures: [/^DescribeQuorum topics\S*=\w+ /],
   },
   {
-    difference: 'A Produce to another broker than the leader does not name the leader (KIP-951).',
-    consequence: 'The producer refreshes its metadata before it retries.',
-    signatures: [/^Produce wrong-node (nodeEndpoints|\S+currentLeader\S+): /],
-  },
-  {
     difference:
       'A commit of a negative offset deletes the committed offset. Kafka stores it, with its metadata and epoch.',
     consequence: 'The metadata of such a commit is lost.',

@@ -4,6 +4,7 @@ import { type ItemError } from '../../api/error-code.ts'
 import { type PartitionFetch, type PartitionFetched } from '../../api/fetch.ts'
 import { type Written } from '../schema.ts'
 import { fetchApi } from '../schemas/log.ts'
+import { LeaderHints } from './leader-hints.ts'
 import { errorForClient, unknownTopic } from './partition-mapping.ts'
 import { type FetchContext, type SessionPartition } from './fetch-sessions.ts'
 import {
@@ -18,6 +19,9 @@ import {
 
 type KafkaFetchResponse = Written<typeof fetchApi.response>
 type PartitionResponse = KafkaFetchResponse['responses'][number]['partitions'][number]
+
+/** Earlier versions have a field for the leader, but none for its address. */
+const leaderHintsFrom = 16
 
 export const fetch = kafkaApi(fetchApi, {
   needs: ['fetch', 'list-offsets'],
@@ -58,8 +62,8 @@ export const fetch = kafkaApi(fetchApi, {
           if (update.records.length > 0) context.sessions.markSent(requested)
           return { requested, response: responseOf(requested, update) }
         })
-        if (fetchContext.isIncremental) return respond(fetchContext, results)
-        return respondWithWatermarks(fetchContext, results)
+        if (fetchContext.isIncremental) return respond(context, fetchContext, results)
+        return respondWithWatermarks(context, fetchContext, results)
       },
     }
   },
@@ -77,11 +81,12 @@ interface PartitionResult {
  * the watermarks to detect that they have read everything.
  */
 function respondWithWatermarks(
+  context: PlanContext,
   fetchContext: FetchContext,
   results: readonly PartitionResult[],
 ): Step<KafkaFetchResponse> {
   const idle = results.flatMap(({ entry }) => entry ?? [])
-  if (idle.length === 0) return respond(fetchContext, results)
+  if (idle.length === 0) return respond(context, fetchContext, results)
   return {
     operation: 'list-offsets',
     request: {
@@ -105,12 +110,13 @@ function respondWithWatermarks(
         const watermarks = { highWatermark, lastStableOffset, logStartOffset: start.offset ?? -1 }
         return { requested, response: { ...failed(requested, undefined), ...watermarks } }
       })
-      return respond(fetchContext, all)
+      return respond(context, fetchContext, all)
     },
   }
 }
 
 function respond(
+  context: PlanContext,
   fetchContext: FetchContext,
   results: readonly PartitionResult[],
 ): Step<KafkaFetchResponse> {
@@ -118,16 +124,27 @@ function respond(
     string,
     { topic: string; topicId: string; partitions: PartitionResponse[] }
   >()
-  for (const { requested, response } of results) {
+  let hints: LeaderHints | undefined
+  for (const result of results) {
+    let { response } = result
     if (response === undefined) continue
-    const { topic, topicId } = requested
+    const { topic, topicId } = result.requested
+    if (response.errorCode !== 0 && context.version >= leaderHintsFrom) {
+      hints ??= new LeaderHints(context)
+      const { partitionIndex, errorCode } = response
+      response = {
+        ...response,
+        ...hints.hintFor({ name: topic, topicId }, partitionIndex, errorCode),
+      }
+    }
     const key = topic + topicId
     const group = topics.get(key)
     if (group === undefined) topics.set(key, { topic, topicId, partitions: [response] })
     else group.partitions.push(response)
   }
   const { sessionId } = fetchContext
-  return { response: { errorCode: 0, sessionId, responses: [...topics.values()] } }
+  const nodeEndpoints = hints?.nodeEndpoints() ?? []
+  return { response: { errorCode: 0, sessionId, responses: [...topics.values()], nodeEndpoints } }
 }
 
 function entryOf(

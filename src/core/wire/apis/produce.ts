@@ -2,6 +2,7 @@
 import { type ItemError } from '../../api/error-code.ts'
 import { type Acks, type PartitionProduce } from '../../api/produce.ts'
 import { produceApi } from '../schemas/log.ts'
+import { LeaderHints } from './leader-hints.ts'
 import { mapPartitions } from './partition-mapping.ts'
 import { errorFields, kafkaApi } from './plan.ts'
 
@@ -19,7 +20,8 @@ export const produce = kafkaApi(produceApi, {
   versions: '3-13',
   // Old librdkafka versions disable compression unless the broker advertises version 0 (KAFKA-18659).
   advertisedMinVersion: 0,
-  plan(request, { topics, version }) {
+  plan(request, context) {
+    const { topics, version } = context
     const acks = acksByNumber.get(request.acks)
     const mapping = mapPartitions(
       topics,
@@ -47,7 +49,9 @@ export const produce = kafkaApi(produceApi, {
       // In Kafka the timeout limits only the wait for followers, so a client that sets none still gets its offsets.
       ...(request.timeoutMs > 0 && { timeoutMs: request.timeoutMs }),
       next: (outcome) => {
+        let errorCount = 0
         const responses = mapping.mapResults(outcome, ({ index }, error, result) => {
+          if (error !== undefined) errorCount += 1
           return {
             index,
             ...errorFields(
@@ -61,19 +65,22 @@ export const produce = kafkaApi(produceApi, {
             recordErrors: (result?.wrongRecords ?? []).map((batchIndex) => ({ batchIndex })),
           }
         })
-        if (acks === 0) {
-          const isSuccess = responses.every(({ results }) =>
-            results.every(({ errorCode }) => errorCode === 0),
-          )
-          return { end: isSuccess ? 'silent' : 'close' }
-        }
+        if (acks === 0) return { end: errorCount === 0 ? 'silent' : 'close' }
+        const hints = errorCount === 0 ? undefined : new LeaderHints(context)
         return {
           response: {
             responses: responses.map(({ topic, results }) => ({
               name: topic.name,
               topicId: topic.topicId,
-              partitionResponses: results,
+              partitionResponses:
+                hints === undefined
+                  ? results
+                  : results.map((result) => ({
+                      ...result,
+                      ...hints.hintFor(topic, result.index, result.errorCode),
+                    })),
             })),
+            nodeEndpoints: hints?.nodeEndpoints() ?? [],
           },
         }
       },

@@ -13,6 +13,7 @@ import {
 import { type Read } from '../schema.ts'
 import { shareAcknowledgeApi, shareFetchApi } from '../schemas/share-groups.ts'
 import { groupByTopic } from './group-by-topic.ts'
+import { LeaderHints, type NodeEndpoint } from './leader-hints.ts'
 import {
   closingEpoch,
   openingEpoch,
@@ -48,8 +49,7 @@ type FetchLimits = Pick<
 
 const acknowledgeOnly: FetchLimits = { waitMsMax: 0, bytesMax: 0, recordCountMax: 0 }
 const recordLimitMode = 1
-/** No leader hint is returned. Clients find the leader through a metadata refresh. */
-const currentLeader = { leaderId: -1, leaderEpoch: -1 }
+const unknownLeader = { leaderId: -1, leaderEpoch: -1 }
 
 export const shareFetch = kafkaApi(shareFetchApi, {
   needs: ['share-fetch'],
@@ -69,7 +69,7 @@ export const shareFetch = kafkaApi(shareFetchApi, {
       ...result.fetched,
       acknowledgeErrorCode: result.acknowledged.errorCode,
       acknowledgeErrorMessage: result.acknowledged.errorMessage,
-      currentLeader,
+      currentLeader: unknownLeader,
       records: result.records,
       acquiredRecords: result.acquired.map(({ first, last, deliveryCount }) => {
         return {
@@ -86,14 +86,14 @@ export const shareAcknowledge = kafkaApi(shareAcknowledgeApi, {
   needs: ['share-fetch'],
   plan: (request, context) =>
     planShareRequest(request, { surroundings: context }, ({ partitionIndex, acknowledged }) => {
-      return { partitionIndex, ...acknowledged, currentLeader }
+      return { partitionIndex, ...acknowledged, currentLeader: unknownLeader }
     }),
 })
 
 interface ShareResponse<P> extends ErrorFields {
   readonly acquisitionLockTimeoutMs: number
   readonly responses: readonly { readonly topicId: string; readonly partitions: readonly P[] }[]
-  readonly nodeEndpoints: readonly never[]
+  readonly nodeEndpoints: readonly NodeEndpoint[]
 }
 
 /**
@@ -110,12 +110,22 @@ function planShareRequest<P>(
   fieldsOf: (result: PartitionResult) => P,
 ): Step<ShareResponse<P>> {
   const respond = (error: ErrorFields, lockMs = 0, results: readonly PartitionResult[] = []) => {
-    const responses = groupByTopic(results, fieldsOf).map(({ topic, partitions }) => {
+    let hints: LeaderHints | undefined
+    const withHint = (result: PartitionResult): P => {
+      const { topic: topicId, partitionIndex, fetched, acknowledged } = result
+      const { errorCode } = fetched.errorCode === 0 ? acknowledged : fetched
+      if (errorCode === 0) return fieldsOf(result)
+      hints ??= new LeaderHints(options.surroundings)
+      return {
+        ...fieldsOf(result),
+        ...hints.hintFor({ name: null, topicId }, partitionIndex, errorCode),
+      }
+    }
+    const responses = groupByTopic(results, withHint).map(({ topic, partitions }) => {
       return { topicId: topic, partitions }
     })
-    return {
-      response: { ...error, acquisitionLockTimeoutMs: lockMs, responses, nodeEndpoints: [] },
-    }
+    const nodeEndpoints = hints?.nodeEndpoints() ?? []
+    return { response: { ...error, acquisitionLockTimeoutMs: lockMs, responses, nodeEndpoints } }
   }
   const requestPartitions = partitionsOf(request, options)
   if ('errorCode' in requestPartitions) return respond(requestPartitions)

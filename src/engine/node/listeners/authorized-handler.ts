@@ -3,6 +3,7 @@
  * of a request, and the caller gets errors for the rest.
  */
 import { type TopicId } from '../../../base/id.ts'
+import { findListener } from '../../../base/listener-name.ts'
 import { type Apis, type ApiName } from '../../../core/api/apis.ts'
 import { reject, type ItemError, type Outcome } from '../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
@@ -56,8 +57,8 @@ export function authorized(
   }
 }
 
-/** Maps between topic IDs and names in the latest metadata image. */
-export function topicNamesOf(images: MetadataPublisher): TopicNames {
+/** Looks up topics in the latest metadata image, for the clients of a listener. */
+export function topicNamesOf(images: MetadataPublisher, listener: string): TopicNames {
   return {
     idOf: (name) => images.current().topicIds.get(name),
     nameOf: (id) => images.current().topics.get(id as TopicId)?.name,
@@ -65,6 +66,18 @@ export function topicNamesOf(images: MetadataPublisher): TopicNames {
       const { topicIds, topics } = images.current()
       const id = topicIds.get(name)
       return id === undefined ? 0 : (topics.get(id)?.partitions.length ?? 0)
+    },
+    leaderOf: (id, partition) => {
+      const { topics, brokers } = images.current()
+      const registration = topics.get(id)?.partitions[partition]
+      if (registration?.leader === undefined) return undefined
+      const { leader: nodeId, leaderEpoch } = registration
+      const broker = brokers.get(nodeId)
+      if (broker === undefined || broker.isFenced) return undefined
+      const found = findListener(broker.endpoints, listener)
+      if (found === undefined) return undefined
+      const endpoint = { nodeId, host: found.host, port: found.port, rack: broker.rack ?? null }
+      return { leaderEpoch, endpoint }
     },
     configuredGroups: () =>
       [...images.current().configs.keys()]

@@ -92,7 +92,7 @@ export class NodeListeners {
           maxReauthMsOf(settings, endpoint.listener, mechanism),
       }),
     }
-    const topics = topicNamesOf(images)
+    const topics = topicNamesOf(images, endpoint.listener)
     const brokerOptions = {
       connectionThrottleMs: (address: string): number => this.#quotas.connectionDelayMs(address),
       topics,
