@@ -147,7 +147,11 @@ test('the lag of a partition without a leader is unknown, not zero, in every int
     return (await web.call('GET /history', { input })).lag
   }
   await expect.poll(figures, polling).toMatchObject(shows(true))
-  await expect.poll(async () => figures().then(async () => chart('billing')), polling).toContain(7)
+  // A point can still change until the next one has a sample, so wait for two.
+  for (const group of ['billing', undefined])
+    await expect
+      .poll(async () => figures().then(async () => (await chart(group)).join()), polling)
+      .toMatch(/,7,7(,|$)/)
 
   await three.cluster.stop(3)
   await expect.poll(figures, polling).toMatchObject(shows(false))

@@ -10,13 +10,16 @@ import { until } from '../until.ts'
 test('after a kill, a later janitor finishes before the janitor that was started first', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'sluice-janitor-'))
   const [marker, result] = [join(directory, 'made'), join(directory, 'said')]
+  const started = join(directory, 'started')
   const program = (name: string, begin: string, end: string): string => {
     const path = join(directory, name)
     const script = `trap '${end}; exit' TERM\n${begin}\nwhile :; do sleep 0.1; done\n`
     writeFileSync(path, `#!/bin/sh\n${script}`, { mode: 0o755 })
     return JSON.stringify({ type: 'program', path })
   }
-  const engine = program('engine', ':', `test -e ${marker}; echo $? > ${result}`)
+  // The result is renamed into place, so that the test never reads an empty file.
+  const report = `test -e ${marker}; echo $? > ${result}.new; mv ${result}.new ${result}`
+  const engine = program('engine', `touch ${started}`, report)
   const nodes = program('nodes', `mkdir ${marker}`, `sleep 0.5; rmdir ${marker}`)
   const module = fileURLToPath(new URL('janitor.ts', import.meta.url))
   const run = `
@@ -27,7 +30,7 @@ test('after a kill, a later janitor finishes before the janitor that was started
     setInterval(() => {}, 1000)`
   const killed = spawn(process.execPath, ['--input-type=module', '--eval', run])
   await until('both programs run', 30_000, async () =>
-    Promise.resolve(existsSync(marker) || undefined),
+    Promise.resolve((existsSync(marker) && existsSync(started)) || undefined),
   )
   killed.kill('SIGKILL')
   await until('the engine has stopped', 30_000, async () =>
