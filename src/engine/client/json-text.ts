@@ -86,6 +86,8 @@ function findInvalidValue(value: unknown, depth: number): InvalidValue | undefin
   if (Array.isArray(value)) return findInvalidItem(value, depth)
   const kind = kindOf(value)
   if (kind !== undefined) return { path: '', what: kind }
+  const hidden = findPrivateState(value)
+  if (hidden !== undefined) return hidden
   for (const name in value) {
     if (!Object.hasOwn(value, name)) continue
     const field = (value as Readonly<Record<string, unknown>>)[name]
@@ -116,6 +118,51 @@ function kindOf(value: object): string | undefined {
   if (kind !== undefined) return `a ${kind.name}`
   // An iterable class that keeps its items in a field is serialized by its fields, like any other class.
   return isIterable(value) && Object.keys(value).length === 0 ? 'a non-array iterable' : undefined
+}
+
+/** What the source of a class shows of its `#private` fields, which no reflection can read. */
+interface PrivateFields {
+  readonly exist: boolean
+  /** A getter that only returns such a field. */
+  readonly getter: string | undefined
+}
+
+const privateFieldsByPrototype = new WeakMap<object, PrivateFields>()
+
+/**
+ * Finds data that `JSON.stringify` would omit because it is in `#private` fields: a field that a getter exposes, or all
+ * of an object's content. Any other private field, such as a cache, is not part of the value.
+ */
+function findPrivateState(value: object): InvalidValue | undefined {
+  const { exist, getter } = privateFieldsOf(Reflect.getPrototypeOf(value))
+  if (getter !== undefined && !Object.hasOwn(value, getter))
+    return { path: `.${getter}`, what: 'a #private field of a class without toJSON' }
+  if (exist && Object.keys(value).length === 0)
+    return { path: '', what: 'an object with only #private fields and no toJSON' }
+  return undefined
+}
+
+function privateFieldsOf(prototype: object | null): PrivateFields {
+  if (prototype === null) return { exist: false, getter: undefined }
+  const known = privateFieldsByPrototype.get(prototype)
+  if (known !== undefined) return known
+  const sourceOf = (name: string, part: 'value' | 'get'): string => {
+    const member: unknown = Reflect.get(
+      Object.getOwnPropertyDescriptor(prototype, name) ?? {},
+      part,
+    )
+    return typeof member === 'function' ? Function.prototype.toString.call(member) : ''
+  }
+  const inherited = privateFieldsOf(Reflect.getPrototypeOf(prototype))
+  const getter = Object.getOwnPropertyNames(prototype).find((name) =>
+    /\{\s*return this\.#[\w$]+;?\s*\}$/.test(sourceOf(name, 'get')),
+  )
+  const found = {
+    exist: inherited.exist || /\bthis\.#[\w$]+(?![\w$(])/.test(sourceOf('constructor', 'value')),
+    getter: getter ?? inherited.getter,
+  }
+  privateFieldsByPrototype.set(prototype, found)
+  return found
 }
 
 function isIterable(value: object): boolean {

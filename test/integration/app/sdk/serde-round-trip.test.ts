@@ -226,6 +226,43 @@ test.each([
   expect(() => serde.json().serialize({ field })).toThrow(`field is ${kind}`)
 })
 
+test('without a validator, data in #private fields is rejected by name, and other private state is left out', () => {
+  class Price {
+    readonly currency = 'EUR'
+    readonly #cents = 1999
+    get cents(): number {
+      return this.#cents
+    }
+  }
+  class Discount extends Price {}
+  class Token {
+    readonly #text = 'a'
+    read(): string {
+      return this.#text
+    }
+  }
+  class Cached {
+    readonly id = 'a'
+    readonly #cache = new Map()
+    get isCold(): boolean {
+      return this.#cache.size === 0
+    }
+  }
+  class Encoded extends Price {
+    toJSON(): number {
+      return this.cents
+    }
+  }
+  const json = serde.json()
+  for (const price of [new Price(), new Discount()])
+    expect(() => json.serialize({ price })).toThrow('price.cents is a #private field')
+  expect(() => json.serialize([new Token()])).toThrow('[0] is an object with only #private fields')
+  expect(json.deserialize(json.serialize([new Cached(), new Encoded()]))).toEqual([
+    { id: 'a' },
+    1999,
+  ])
+})
+
 test('a default that differs each time is stored, so that all readers agree', () => {
   let count = 0
   const json = serde.json<unknown>(z.object({ id: z.number().default(() => ++count) }))
