@@ -69,10 +69,15 @@ async function openLevel(at: string, isNew: boolean, sizes: LevelSizes): Promise
   await withStorageFault(`open ${at}`, async () => {
     await level.open()
     // LevelDB renames CURRENT without syncing the directory, although every later write depends on that rename.
-    const directory = await open(at)
-    await directory.sync().finally(async () => directory.close())
+    await syncDirectory(at)
   })
   return new LevelStore(at, level)
+}
+
+/** On macOS, Node.js uses `F_FULLFSYNC`, which flushes the whole cache of the drive. */
+async function syncDirectory(at: string): Promise<void> {
+  const directory = await open(at)
+  await directory.sync().finally(async () => directory.close())
 }
 
 class LevelStore implements KeyValueStore {
@@ -100,18 +105,25 @@ class LevelStore implements KeyValueStore {
     operations: readonly KeyValueOperation[],
     options: { readonly sync: boolean },
   ): Promise<void> {
-    if (operations.length > chunkOperationCount) {
-      await withStorageFault(`write to ${this.#path}`, async () =>
-        this.#batchInChunks(operations, options),
-      )
-      return
-    }
+    await withStorageFault(`write to ${this.#path}`, async () => {
+      await (operations.length > chunkOperationCount
+        ? this.#batchInChunks(operations, options)
+        : this.#batchAtOnce(operations, options))
+      // LevelDB calls plain `fsync`, which on macOS stops at the drive's cache.
+      if (options.sync && process.platform === 'darwin') await syncDirectory(this.#path)
+    })
+  }
+
+  async #batchAtOnce(
+    operations: readonly KeyValueOperation[],
+    options: { readonly sync: boolean },
+  ): Promise<void> {
     const batch = operations.map((operation) =>
       operation.type === 'put'
         ? { type: 'put' as const, key: operation.key, value: operation.value }
         : { type: 'del' as const, key: operation.key },
     )
-    await withStorageFault(`write to ${this.#path}`, async () => this.#level.batch(batch, options))
+    await this.#level.batch(batch, options)
   }
 
   /** Builds one atomic batch in chunks, yielding to the event loop between them. */
