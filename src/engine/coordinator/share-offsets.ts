@@ -180,6 +180,7 @@ export class ShareOffsets {
   /**
    * The token is read before the group is checked to be empty, so a delayed request cannot undo later changes. A
    * client's token takes precedence: it is older, and also covers a delay between the client and this coordinator.
+   * Kafka's requests have none, but a Kafka client closes its connection when a request times out.
    */
   async #reset(
     request: ResetShareStateRequest,
@@ -195,6 +196,8 @@ export class ShareOffsets {
         decideShareGroupIsEmpty(view, groupId, options),
       )
       if (!empty.ok) return empty
+      if (context.signal?.aborted === true)
+        return reject('REQUEST_TIMED_OUT', 'The client has disconnected; nothing was changed.')
       const token = request.token ?? read.value.token // An older broker returns no token.
       const outcome = await storage.reset(
         { ...request, ...(token !== undefined && { token }) },

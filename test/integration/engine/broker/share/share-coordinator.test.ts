@@ -1,7 +1,8 @@
 /** Tests the share coordinator when the first attempt of a request arrives long after its retry. */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { offsetsTopic, shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
+import { ShareCoordinator } from '../../../../../src/engine/broker/share/share-coordinator.ts'
 import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
 import { type Interceptor, interceptedTransport } from '../../client/start-cluster.ts'
 import { type BrokerFixture, withBrokers } from '../broker-fixture.ts'
@@ -60,6 +61,39 @@ test.each(['its retry', 'a timeout'])(
     }))
   },
 )
+
+test('a reset without a token has no effect if its client has disconnected', async () => {
+  await withBrokers(1, async (fixture) => {
+    const topicId = await fixture.topic('jobs', [1])
+    await fixture.produce(1, topicId, { values: ['0', '1', '2'] })
+    const resetTo = (start: number) => ({
+      groupId,
+      partitions: [{ topicId, partition, startOffset: offset(start) }],
+    })
+    await fixture.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+    while (!(await fixture.request(1, 'alter-share-offsets', resetTo(1))).ok)
+      await fixture.sleep(50)
+    const hello = { protocolMin: 1, protocolMax: 1, clientId: 'late', features: [] }
+    const address = { host: fixture.node(1).host, port: 7092, hello, role: 'client' } as const
+    const channel = fixture.cluster.clientPorts().transport.connect(address)
+    await channel.request('metadata', { topics: 'all' }, { timeoutMs: 1000 })
+    // The connection closes while the broker works on the first step of the request.
+    const prepare = vi.spyOn(ShareCoordinator.prototype, 'reset')
+    prepare.mockImplementationOnce(async function (this: ShareCoordinator, ...call) {
+      prepare.mockRestore()
+      await channel.close()
+      await fixture.sleep(100)
+      return this.reset(...call)
+    })
+    await expect(
+      channel.request('alter-share-offsets', resetTo(3), { timeoutMs: 1000 }),
+    ).rejects.toThrow()
+    await fixture.sleep(500)
+    expect(await fixture.request(1, 'describe-share-offsets', { groupId })).toMatchObject({
+      value: { partitions: [{ startOffset: 1 }] },
+    })
+  })
+})
 
 // A broker of an older release sends no token, so only the change ID identifies a repeated reset.
 test('a repeated reset without a token does not undo a later reset', async () => {
