@@ -10,6 +10,13 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/schedule/dispatcher.ts#changeCountMax',
     'engine/schedule/dispatcher.ts#incomingMax',
     'engine/schedule/schedule-manager.ts#backlogCountMax',
+    'scheduled.pending.max.records',
+  ],
+  // Shares that `shares.test.ts` exercises on a broker.
+  shares: [
+    'engine/broker/broker-deps.ts#diskReadCountMax',
+    'engine/schemas/schema-registry.ts#passedOnCountMax',
+    'engine/schemas/schema-registry.ts#queuedCountMax',
   ],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [

@@ -1,4 +1,5 @@
 /** The capacities of wait queues, caches and other tables inside a node. */
+import { FairShare } from '../../src/base/fair-share.ts'
 import { epoch, offset } from '../../src/base/id.ts'
 import { RecentMap } from '../../src/base/recent-map.ts'
 import { reject } from '../../src/core/api/error-code.ts'
@@ -6,6 +7,11 @@ import { initialShare } from '../../src/core/replica/share/saved-share.ts'
 import { SharePartition, sizeOf } from '../../src/core/replica/share/share-partition.ts'
 import { decided } from '../../src/core/state-machine/state-machine.ts'
 import { DayHistory } from '../../src/core/web/day-history.ts'
+import { forward } from '../../src/engine/broker/handlers/forward.ts'
+import {
+  fetchWithReserve,
+  withReserve,
+} from '../../src/engine/broker/handlers/purgatory-reserve.ts'
 import { type HostedPartition } from '../../src/engine/partitions/hosted-partition.ts'
 import { Purgatory } from '../../src/engine/partitions/purgatory.ts'
 import { IncomingRequests } from '../../src/engine/quorum/incoming-requests.ts'
@@ -96,6 +102,8 @@ const mailbox = capacity({
 const coordinatorRequests = capacity({
   limits: ['engine/state-machine/leader-term.ts#waitingCountMax'],
   title: 'requests that wait for a coordinator’s commit',
+  count: 16_384,
+  isFair: true,
   ends: ['commit', 'timeout'],
   run: async (_, use) => {
     const clock = manualClock()
@@ -123,7 +131,8 @@ const coordinatorRequests = capacity({
     })
     const decide = () => decided([1], undefined)
     await use({
-      add: async (count) => pendingOf(count, async () => term.execute(decide, clock.nowMs() + 100)),
+      add: async (count, user) =>
+        pendingOf(count, async () => term.execute(decide, clock.nowMs() + 100, false, user)),
       end: {
         commit: commit.completion,
         timeout: async () => {
@@ -235,6 +244,63 @@ const purgatory = (kind: 'append' | 'look') =>
     },
   })
 
+/** One user gets half of the reserve. */
+const purgatoryReserve = (kind: 'append' | 'look') =>
+  capacity({
+    limits: [],
+    title: `the reserve for ${kind === 'append' ? 'produces' : 'fetches'} of a full purgatory`,
+    count: 50,
+    isFair: true,
+    ends: ['completion', 'failure'],
+    run: async (count, use) => {
+      const clock = manualClock()
+      const deps = {
+        purgatory: new Purgatory({
+          clock,
+          wheel: new TimerWheel({ clock, slotMs: 10 }),
+          countMax: 0,
+        }),
+        purgatoryReserve: { append: new FairShare(2 * count), look: new FairShare(2 * count) },
+      }
+      const work = gate()
+      const wait = async (_: unknown, { waitMsMax }: { readonly waitMsMax: number }) => {
+        if (waitMsMax > 0) await work.wait()
+        return { ok: true, value: undefined } as const
+      }
+      const handle = kind === 'append' ? withReserve(kind, wait, () => 1) : fetchWithReserve(wait)
+      await use({
+        add: async (added, principal) =>
+          pendingOf(added, async () =>
+            handle(deps, { waitMsMax: 1 } as never, { principal } as never),
+          ),
+        end: work,
+      })
+    },
+  })
+
+const forwarded = capacity({
+  limits: ['engine/broker/broker-deps.ts#forwardedCountMax'],
+  title: 'requests that wait for the controller',
+  count: 50,
+  isFair: true,
+  ends: ['completion', 'failure'],
+  run: async (count, use) => {
+    const controller = gate()
+    const deps = {
+      ports: { clock: manualClock() },
+      forwarded: new FairShare(2 * count),
+      adminConnection: { request: async () => controller.wait().then(() => ({ ok: true })) },
+    }
+    await use({
+      add: async (added, principal) =>
+        pendingOf(added, async () =>
+          forward(deps as never, 'describe-quorum', {}, { deadlineAtMs: 1000, principal }),
+        ),
+      end: controller,
+    })
+  },
+})
+
 const recordLocks = capacity({
   limits: ['group.share.partition.max.record.locks', 'share.partition.max.record.locks'],
   title: 'record locks of a share group',
@@ -304,6 +370,9 @@ export const queueCapacities = [
   segmentReads,
   purgatory('append'),
   purgatory('look'),
+  purgatoryReserve('append'),
+  purgatoryReserve('look'),
+  forwarded,
   recordLocks,
   historySeries,
 ]

@@ -81,6 +81,7 @@ export interface EntryHeader {
   readonly lane: Uint8Array
   readonly dueMs: number
   readonly topic: string
+  readonly principal: string
   readonly entryBytes: number
 }
 
@@ -200,9 +201,17 @@ export function entryHeaderOf(bytes: Uint8Array): EntryHeader {
   const reader = new ByteReader(bytes)
   const lane = new Uint8Array(reader.bytes(laneBytes))
   const [kind, dueMs, entryBytes] = [kinds[lane[laneBytes - 1] ?? 0], reader.int64(), bytes.length]
-  if (!hasSharedLane(kind)) return { lane, dueMs, topic: reader.text(), entryBytes }
+  const topic = reader.text()
+  const principal = reader.text()
+  if (!hasSharedLane(kind)) return { lane, dueMs, topic, principal, entryBytes }
   // Incoming entries are all due at once, so their lane is in send order.
-  return { lane: sharedLane(kind), dueMs: kind === 'incoming' ? 0 : dueMs, topic: '', entryBytes }
+  return {
+    lane: sharedLane(kind),
+    dueMs: kind === 'incoming' ? 0 : dueMs,
+    topic: '',
+    principal,
+    entryBytes,
+  }
 }
 
 /** Reads the target and kind at the start of an entry. */

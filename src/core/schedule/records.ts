@@ -44,6 +44,7 @@ export const keyTypes = {
   lane: 6,
   deduplication: 7,
   schedule: 8,
+  sender: 16,
 } as const
 
 /** A deduplication ID belongs to a topic ID, so the records of a deleted topic do not affect its successor's. */

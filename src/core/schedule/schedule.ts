@@ -31,6 +31,7 @@ import {
   type DeliveryBatch,
 } from './records.ts'
 import { summaryOf, type ScheduleSummary } from './schedule-summary.ts'
+import { SenderCounts } from './sender-counts.ts'
 
 export interface Row {
   readonly key: Uint8Array
@@ -92,11 +93,13 @@ export class Schedule {
   readonly deliveries = new Map<string, DeliveryBatch>()
   /** The schedules, by their entry IDs. */
   readonly summaries = new Map<Offset, ScheduleSummary>()
+  readonly senders = new SenderCounts()
   readonly #held = new Map<number, HeldBatch[]>()
 
-  /** Loads the row of a delivery batch, a held batch or a lane into memory. */
+  /** Loads the row of a delivery batch, a held batch, a lane or a sender into memory. */
   restore({ key, value }: Row): void {
-    if (key[0] === keyTypes.lane) {
+    if (key[0] === keyTypes.sender) this.senders.restore(key, value)
+    else if (key[0] === keyTypes.lane) {
       const reader = new ByteReader(value)
       this.#laneOf({ lane: key.subarray(1), topic: reader.text() }, start).count = reader.varint()
     } else if (key[0] === keyTypes.held) {
@@ -162,8 +165,9 @@ export class Schedule {
     }
   }
 
-  /** Finishes a draft by writing the counts of the lanes that it changed. */
+  /** Finishes a draft by writing the counts of the lanes and senders that it changed. */
   finish(draft: RowDraft): void {
+    this.senders.save(draft)
     for (const lane of draft.lanes) {
       if (lane.count === 0) this.lanes.delete(nameOf(lane.key.subarray(1)))
       const value = new ByteWriter(64).text(lane.topic).varint(lane.count).finish()
@@ -176,6 +180,7 @@ export class Schedule {
     const lane = this.#laneOf(header, position)
     if (lane.count === 0 || comparePositions(position, lane.first) < 0) lane.first = position
     lane.count += 1
+    this.senders.add(header.principal, 1)
     draft.lanes.add(lane)
     const value = allocateFromSlab(4)
     setInt32(value, 0, header.entryBytes)
@@ -185,6 +190,7 @@ export class Schedule {
   #removeFromLane(id: Offset, header: EntryHeader, draft: RowDraft): void {
     const lane = this.#laneOf(header, start)
     lane.count -= 1
+    this.senders.add(header.principal, -1)
     draft.lanes.add(lane)
     draft.put(laneRowKey(lane, { dueMs: header.dueMs, id }), undefined)
   }

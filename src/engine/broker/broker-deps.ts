@@ -1,6 +1,7 @@
 /**
  * Constructs the components of a broker in dependency order. `broker.ts` runs them, and the request handlers use them.
  */
+import { FairShare } from '../../base/fair-share.ts'
 import { type Offset } from '../../base/id.ts'
 import { dynamicSetting, type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
@@ -34,6 +35,7 @@ import { type StoreCheck } from '../tiered/store-check.ts'
 import { MissingStore } from '../tiered/missing-store.ts'
 import { type RemoteLogManager } from '../tiered/remote-log-manager.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
+import { type PurgatoryReserve } from './handlers/purgatory-reserve.ts'
 import { NewLeaders } from './new-leaders.ts'
 import { NodeConnection } from './node-connection.ts'
 import { ReplicationQuotaManager } from './replication/replication-quota-manager.ts'
@@ -77,6 +79,11 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly timestampLookup: TimestampLookup
   readonly producerIds: ProducerIdManager
   readonly schedules: ScheduleManager
+  readonly purgatoryReserve: PurgatoryReserve
+  /** The reads of consumer fetches that wait for a disk or the object store. */
+  readonly diskReads: FairShare
+  /** The client requests that wait for the controller. */
+  readonly forwarded: FairShare
   /** The leader of the metadata quorum, as known to this node. */
   readonly leadership: () => Leadership
   /** Notified when `leadership` changes. */
@@ -132,7 +139,12 @@ interface ReplicationDeps {
   readonly tiers: RemoteLogManager | undefined
 }
 
+/** The capacity of the purgatory, and of its reserve. */
 const purgatoryCountMax = 100_000
+/** As many as a log directory queues, so that one principal leaves half of that queue to replication and other users. */
+const diskReadCountMax = 10_000
+/** As many as the controller connection holds. */
+const forwardedCountMax = 4096
 const wheelSlotMs = 10
 
 /** Constructs the components without starting them. */
@@ -158,6 +170,12 @@ export function createBrokerDeps(options: BrokerOptions): BrokerDeps {
     logValidator: new LogValidator({ ...ports, time: base.time }),
     newLeaders: new NewLeaders({ ...base, ...leaderDeps, ...replicationDeps }),
     timestampLookup: new TimestampLookup(ports),
+    purgatoryReserve: {
+      append: new FairShare(purgatoryCountMax),
+      look: new FairShare(purgatoryCountMax),
+    },
+    diskReads: new FairShare(diskReadCountMax),
+    forwarded: new FairShare(forwardedCountMax),
     producerIds: new ProducerIdManager({
       clock: ports.clock,
       telemetry: ports.telemetry,

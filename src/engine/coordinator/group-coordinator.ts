@@ -401,10 +401,12 @@ export class GroupCoordinator {
 
   async #decide<T>(
     request: { readonly groupId: string },
-    { deadlineAtMs }: RequestContext,
+    { deadlineAtMs, principal }: RequestContext,
     decide: (view: GroupsView) => GroupDecision<T>,
   ): Promise<Outcome<T>> {
-    return this.#withService(request, async (service) => service.execute(decide, deadlineAtMs))
+    return this.#withService(request, async (service) =>
+      service.execute(decide, deadlineAtMs, principal),
+    )
   }
 
   /**
@@ -412,7 +414,7 @@ export class GroupCoordinator {
    */
   async #decideEach<G extends { readonly groupId: string; readonly error?: ItemError }>(
     groupIds: readonly string[],
-    { deadlineAtMs }: RequestContext,
+    { deadlineAtMs, principal }: RequestContext,
     decide: (
       view: GroupsView,
       query: { readonly groupIds: readonly string[] },
@@ -428,7 +430,7 @@ export class GroupCoordinator {
         const query = { groupIds: ids }
         if (service.ok) service.value.expireDueSessions(ids)
         const outcome = service.ok
-          ? await service.value.execute((view) => decide(view, query), deadlineAtMs)
+          ? await service.value.execute((view) => decide(view, query), deadlineAtMs, principal)
           : service
         if (outcome.ok) for (const group of outcome.value.groups) found.set(group.groupId, group)
         else {
@@ -455,7 +457,7 @@ export class GroupCoordinator {
   /** Lists the groups of all partitions that this broker leads. */
   async #list(
     request: Apis['list-groups']['request'],
-    { deadlineAtMs }: RequestContext,
+    { deadlineAtMs, principal }: RequestContext,
   ): Promise<Outcome<Apis['list-groups']['response']>> {
     const rejection = await this.#options.coordinator.loaded(loadMsMax)
     if (rejection !== undefined) return rejection
@@ -466,6 +468,7 @@ export class GroupCoordinator {
       const listed = await service.value.executeUnconfirmed(
         (view) => decideListGroups(view, request),
         deadlineAtMs,
+        principal,
       )
       if (!listed.ok) return listed
       groups.push(...listed.value.groups)

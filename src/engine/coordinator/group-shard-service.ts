@@ -116,7 +116,8 @@ export class GroupShardService {
       sessions: this.#members.sessions,
       epoch: shard.epoch,
       signal: shard.signal,
-      change: async (groupId, decide, deadlineAtMs) => this.#change(groupId, decide, deadlineAtMs),
+      change: async (groupId, decide, { deadlineAtMs, principal }) =>
+        this.#change(groupId, decide, deadlineAtMs, principal),
       afterMemberChange: (groupId, memberId) => {
         this.#members.afterMemberChange(groupId, memberId)
       },
@@ -153,8 +154,9 @@ export class GroupShardService {
   async execute<T>(
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
+    principal?: string,
   ): Promise<Outcome<T>> {
-    return this.#shard.execute(() => this.#decide(decide), { deadlineAtMs })
+    return this.#shard.execute(() => this.#decide(decide), { deadlineAtMs, principal })
   }
 
   /**
@@ -164,26 +166,35 @@ export class GroupShardService {
   async executeUnconfirmed<T>(
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
+    principal?: string,
   ): Promise<Outcome<T>> {
-    return this.#shard.execute(() => this.#decide(decide), { deadlineAtMs, allowsStale: true })
+    return this.#shard.execute(() => this.#decide(decide), {
+      deadlineAtMs,
+      principal,
+      allowsStale: true,
+    })
   }
 
   /** Commits offsets. Transactional offsets stay pending until the transaction ends. */
   async commitOffsets(
     request: CommitOffsetsRequest,
-    { deadlineAtMs }: RequestContext,
+    { deadlineAtMs, principal }: RequestContext,
     coordinatorEpoch: number | undefined,
   ): Promise<Outcome<CommitOffsetsResponse>> {
     const { transaction, mirror } = request
-    return this.execute((view) => {
-      if (mirror !== undefined && mirror.fence !== this.#mirrorFences.get(mirror.sourceId))
-        return decided([], fencedMirrorCommit(request))
-      if (transaction === undefined) return decideCommitOffsets(view, request)
-      const { producerId, producerEpoch, transactionalId } = transaction
-      if (!this.#endedTransactions.hasEnded(producerId, producerEpoch))
-        return decideCommitOffsets(view, request, coordinatorEpoch)
-      return reject('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
-    }, deadlineAtMs)
+    return this.execute(
+      (view) => {
+        if (mirror !== undefined && mirror.fence !== this.#mirrorFences.get(mirror.sourceId))
+          return decided([], fencedMirrorCommit(request))
+        if (transaction === undefined) return decideCommitOffsets(view, request)
+        const { producerId, producerEpoch, transactionalId } = transaction
+        if (!this.#endedTransactions.hasEnded(producerId, producerEpoch))
+          return decideCommitOffsets(view, request, coordinatorEpoch)
+        return reject('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
+      },
+      deadlineAtMs,
+      principal,
+    )
   }
 
   /** Reads the offsets on a mirror's topics, and fences the mirror's commits that are still in flight. */
@@ -370,7 +381,7 @@ export class GroupShardService {
 
   async #changeConsumerGroup<T>(
     groupId: string,
-    { deadlineAtMs }: RequestContext,
+    { deadlineAtMs, principal }: RequestContext,
     decide: (view: GroupsView, group: ConsumerGroup) => GroupDecision<T>,
   ): Promise<Outcome<T>> {
     return this.#change(
@@ -381,6 +392,7 @@ export class GroupShardService {
         return reject('UNKNOWN_MEMBER_ID', `Group ${groupId} has no such member: join again.`)
       },
       deadlineAtMs,
+      principal,
     )
   }
 
@@ -392,12 +404,17 @@ export class GroupShardService {
     groupId: string,
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
+    principal?: string,
   ): Promise<Outcome<T>> {
     let before: Group | undefined
-    const outcome = await this.executeUnconfirmed((view) => {
-      before = view.groups.group(groupId)
-      return decide(view)
-    }, deadlineAtMs)
+    const outcome = await this.executeUnconfirmed(
+      (view) => {
+        before = view.groups.group(groupId)
+        return decide(view)
+      },
+      deadlineAtMs,
+      principal,
+    )
     const after = this.#groups.group(groupId)
     this.#deps.history.recordChange(groupId, before, after)
     if (!outcome.ok && outcome.code === 'REQUEST_TIMED_OUT' && after?.type !== 'classic')

@@ -79,7 +79,7 @@ interface HeartbeatDeps extends GroupServiceDeps {
   readonly change: <T>(
     groupId: string,
     decide: (view: GroupsView) => GroupDecision<T>,
-    deadlineAtMs: number,
+    context: RequestContext,
   ) => Promise<Outcome<T>>
   /** Called after each decision about a member. */
   readonly afterMemberChange: (groupId: string, memberId: string) => void
@@ -213,7 +213,7 @@ export class HeartbeatHandler {
         sessions.extend(groupId, memberId)
         return decide(view, followUp)
       }
-      const outcome = await this.#deps.change(groupId, decideInOrder, context.deadlineAtMs)
+      const outcome = await this.#deps.change(groupId, decideInOrder, context)
       if (outcome.ok) this.#deps.afterMemberChange(groupId, outcome.value.memberId)
       sessions.finishHeartbeat(groupId, followUp?.memberId ?? heartbeat.memberId)
       return outcome

@@ -468,7 +468,7 @@ export class TransactionCoordinator {
   /** Runs a decision on the ID's shard. If it ends a transaction, marker writing starts before the response is sent. */
   async #execute<T>(
     transactionalId: string,
-    { deadlineAtMs }: RequestContext,
+    { deadlineAtMs, principal }: RequestContext,
     decide: (machine: TransactionStateMachine, nowMs: number) => Decision<TransactionRecord, T>,
   ): Promise<Outcome<T>> {
     if (transactionalId === '')
@@ -492,7 +492,7 @@ export class TransactionCoordinator {
       }
       return { ...decision, reply }
     }
-    return shard.value.execute(decideAndEnd, { deadlineAtMs })
+    return shard.value.execute(decideAndEnd, { deadlineAtMs, principal })
   }
 
   #shardOf(transactionalId: string): Outcome<TransactionShard> {

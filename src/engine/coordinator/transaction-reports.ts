@@ -24,7 +24,7 @@ interface ListingDeps {
 export async function listTransactions(
   { coordinator, ports }: ListingDeps,
   { states, producerIds, runsLongerThanMs, idPattern }: Apis['list-transactions']['request'],
-  { deadlineAtMs }: RequestContext,
+  { deadlineAtMs, principal }: RequestContext,
   flushCompletions: () => void,
 ): Promise<Outcome<ListTransactionsResponse>> {
   const pattern = parseTopicPattern(idPattern ?? '.*')
@@ -37,6 +37,7 @@ export async function listTransactions(
   for (const shard of coordinator.loadedShards()) {
     const all = await shard.execute((machine) => decided([], machine.all()), {
       deadlineAtMs,
+      principal,
       allowsStale: true,
     })
     if (!all.ok) return all

@@ -232,11 +232,6 @@ export class Appender {
       const name = `${hosted.topicName}-${hosted.partition}`
       return reject('COORDINATOR_NOT_AVAILABLE', `${name} has ${isrCount} in-sync replicas`)
     }
-    if (!this.#deps.purgatory.hasCapacity('append'))
-      return reject(
-        'THROTTLED',
-        'too many requests are pending on this broker; nothing was appended',
-      )
     return this.checkAppend(hosted)
   }
 

@@ -13,7 +13,7 @@ import { assert } from '../../base/assert.ts'
 import { offset, type Epoch } from '../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { resolveIncoming, ResolvedTime } from '../../core/schedule/deduplication.ts'
-import { hasShare } from '../../core/schedule/fair-share.ts'
+import { hasShare } from '../../base/fair-share.ts'
 import { scheduleCodec, type DeliveryBatch, type ClockStamp } from '../../core/schedule/records.ts'
 import {
   occurrenceCountMax,

@@ -314,6 +314,7 @@ export class ScheduleIndex {
       this.schedule.restore(lane)
       range = { ...range, from: laneEnd(lane.key) }
     }
+    await this.#loadSenders()
     const names = await store.scan(rangeOf(keyTypes.schedule), Infinity)
     await this.#visit(
       names.map(({ value }) => namedEntryId(value)),
@@ -326,6 +327,26 @@ export class ScheduleIndex {
     const [stamp] = await store.scan(rangeOf(keyTypes.stamp), 1)
     const record = stamp && scheduleCodec.decode(stamp)
     if (record?.type === 'stamp') this.#options.onStamp(record.stamp)
+  }
+
+  /** Counts the senders' entries again if an older release wrote the index. The next write saves the result. */
+  async #loadSenders(): Promise<void> {
+    const { senders, lanes } = this.schedule
+    for (const row of await this.#store.scan(rangeOf(keyTypes.sender), Infinity))
+      this.schedule.restore(row)
+    if (senders.total() === [...lanes.values()].reduce((sum, { count }) => sum + count, 0)) return
+    senders.clear()
+    for (const lane of lanes.values())
+      for (let from = lane.first; ;) {
+        const rows = await this.rows(lane, from, writeCountMin)
+        const last = rows.at(-1)
+        if (last === undefined) break
+        const ids = rows.map(({ id }) => id)
+        await this.#visit(ids, (_, bytes) => {
+          senders.add(entryHeaderOf(bytes).principal, 1)
+        })
+        from = { dueMs: last.dueMs, id: offset(last.id + 1) }
+      }
   }
 }
 

@@ -22,6 +22,7 @@ import {
   type ListSchedulesRequest,
   type ListSchedulesResponse,
 } from '../../core/api/schedules.ts'
+import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type SchedulesState } from '../../core/health/schedule-health.ts'
 import { admit } from '../../core/schedule/admit.ts'
 import { decodeEntry, type Sender } from '../../core/schedule/entry.ts'
@@ -117,6 +118,10 @@ export class ScheduleManager {
     if (replica === undefined) return notLeader(partition)
     const dispatcher = replica.dispatcher()
     if (!dispatcher.ok) return dispatcher
+    const { metadata, viewer } = this.#deps
+    const countMax = dynamicSetting(metadata.current(), viewer, 'scheduled.pending.max.records')
+    const full = dispatcher.value.index.schedule.senders.rejectSender(sender.principal, countMax)
+    if (full !== undefined) return full
     const logState = { now: replica.now(), endOffset: replica.log.endOffset() }
     return admit(batches, { validator: newEntryValidator(this.#deps), sender, ...logState })
   }

@@ -3,6 +3,7 @@
  * leader handles requests. Other brokers forward them to the leader, and retry across leader changes until the caller's
  * deadline.
  */
+import { FairShare } from '../../base/fair-share.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import {
@@ -13,7 +14,7 @@ import {
   type Rejection,
 } from '../../core/api/error-code.ts'
 import { operationOf } from '../../core/api/operations.ts'
-import { type RequestContext } from '../../core/api/request-context.ts'
+import { localNodePrincipal, type RequestContext } from '../../core/api/request-context.ts'
 import { type RegistryApi, schemasTopic } from '../../core/api/schemas.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { schemasTopicOf, takeoverOf } from '../../core/metadata/schemas-topic.ts'
@@ -32,7 +33,9 @@ import { SchemaValidation } from './schema-validation.ts'
 import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 
 type RegistryOutcome<A extends RegistryApi> = Outcome<Apis[A]['response']>
-type RequestLimits = Pick<RequestContext, 'deadlineAtMs' | 'signal'>
+type RequestLimits = Pick<RequestContext, 'deadlineAtMs' | 'signal'> & {
+  readonly principal?: string
+}
 
 export interface SchemaRegistryDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'schemaChecker'>
@@ -53,6 +56,19 @@ const takeoverWaitMs = 300
 /** Time reserved before the deadline to send the caller an error. */
 const responseMarginMs = 100
 
+/** The APIs that may wait in the leader's queues of checks and changes. */
+const queuedApis: ReadonlySet<RegistryApi> = new Set([
+  'register-schema',
+  'look-up-schema',
+  'check-schema',
+  'delete-schemas',
+  'configure-schemas',
+])
+/** Such requests of one broker's clients. A further one is retried until its deadline. */
+const queuedCountMax = 128
+/** Such requests that other brokers passed on, as many as the leader’s queues hold. */
+const passedOnCountMax = 1024
+
 const registryOff = reject(
   'SCHEMA_REGISTRY_OFF',
   `The schema registry of this cluster is off. Stop any other registry that writes ${schemasTopic}, then run: sluice schema takeover`,
@@ -68,6 +84,8 @@ export class SchemaRegistry {
   readonly validation: SchemaValidation
   readonly #deps: SchemaRegistryDeps
   readonly #services = new WeakMap<RegistryShard, RegistryShardService>()
+  readonly #queued = new FairShare(queuedCountMax)
+  readonly #passedOn = new FairShare(passedOnCountMax)
   #coordinator: CoordinatorRuntime<Registry, RegistryRecord> | undefined
 
   constructor(deps: SchemaRegistryDeps) {
@@ -115,7 +133,7 @@ export class SchemaRegistry {
     })
     let unknown: Rejection | undefined
     for (;;) {
-      const outcome = await this.#tryOnce(api, request, caller)
+      const outcome = await this.#tryWithinShare(api, request, caller)
       if (outcome.ok || !isRetriable(outcome.code) || request.isPassedOn === true) return outcome
       if (outcomeOf(outcome.code) === 'unknown' && !isRead) unknown = outcome
       if (unknown !== undefined && !isIdempotent) return unknown
@@ -145,6 +163,28 @@ export class SchemaRegistry {
       deadlineAtMs,
     })
     return outcome.ok ? outcome.value : undefined
+  }
+
+  /** Counts a request on the broker that received it from the client, because the leader sees only that broker. */
+  async #tryWithinShare<A extends RegistryApi>(
+    api: A,
+    request: Apis[A]['request'],
+    caller: RequestLimits,
+  ): Promise<RegistryOutcome<A>> {
+    if (!queuedApis.has(api)) return this.#tryOnce(api, request, caller)
+    const { principal = localNodePrincipal } = caller
+    const shares = request.isPassedOn === true ? this.#passedOn : this.#queued
+    if (!shares.admits(principal))
+      return reject(
+        'THROTTLED',
+        `Too many schema requests of ${principal} are pending: try again shortly.`,
+      )
+    shares.take(principal)
+    try {
+      return await this.#tryOnce(api, request, caller)
+    } finally {
+      shares.release(principal)
+    }
   }
 
   async #tryOnce<A extends RegistryApi>(

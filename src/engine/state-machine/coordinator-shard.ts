@@ -38,6 +38,11 @@ export interface CoordinatorShard<M extends StateMachine<R>, R> {
    */
   readonly execute: <T>(
     decide: (machine: M) => Decision<R, T>,
-    context: { readonly deadlineAtMs: number; readonly allowsStale?: boolean },
+    context: {
+      readonly deadlineAtMs: number
+      readonly allowsStale?: boolean
+      /** Whose share of the pending decisions this one uses. Absent for the node's own work. */
+      readonly principal?: string | undefined
+    },
   ) => Promise<Outcome<T>>
 }

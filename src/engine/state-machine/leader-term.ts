@@ -8,15 +8,17 @@
  * - If a batch's outcome is unknown, its requests fail with UNKNOWN_OUTCOME and the term ends.
  */
 import { assert } from '../../base/assert.ts'
+import { FairShare } from '../../base/fair-share.ts'
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
+import { localNodePrincipal } from '../../core/api/request-context.ts'
 import { type Decision, type KeyedRecord } from '../../core/state-machine/state-machine.ts'
 import { type Clock, type Timer } from '../ports/clock.ts'
 import { TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 import { type LeaderLog } from './leader-log.ts'
 
-/** The limit on pending requests. Further ones are rejected with THROTTLED. */
-const waitingCountMax = 16_384
+/** The limit on pending requests, of which one principal gets half. Further ones are rejected with THROTTLED. */
+const waitingCountMax = 32_768
 /** A batch is closed once it reaches this size. */
 const batchBytesMin = 256 * 1024
 const wheelSlotMs = 10
@@ -79,7 +81,7 @@ export class LeaderTerm<R> {
   #endOffset: Offset
   // The last appended batch. Batches commit in order, so once it is committed, all are.
   #newest: Batch | undefined
-  #waitingCount = 0
+  readonly #waiting = new FairShare(waitingCountMax)
 
   constructor(options: LeaderTermOptions<R>) {
     this.epoch = options.log.epoch
@@ -115,11 +117,12 @@ export class LeaderTerm<R> {
     decide: () => Decision<R, T>,
     deadlineAtMs = Infinity,
     allowsStale = false,
+    principal = localNodePrincipal,
   ): Promise<Outcome<T>> {
     if (!this.isActive()) return this.#options.endedError()
-    if (this.#waitingCount >= waitingCountMax)
+    if (!this.#waiting.admits(principal))
       return reject('THROTTLED', 'Too many changes are waiting to be committed: try again shortly.')
-    this.#waitingCount += 1
+    this.#waiting.take(principal)
     const { confirmLeadership } = this.#options.log
     const observed = { isRead: false }
     try {
@@ -154,7 +157,7 @@ export class LeaderTerm<R> {
       if (!observed.isRead || allowsStale || confirmLeadership === undefined) return outcome
       return (await confirmLeadership(deadlineAtMs)) ?? outcome
     } finally {
-      this.#waitingCount -= 1
+      this.#waiting.release(principal)
     }
   }
 

@@ -152,8 +152,8 @@ export class StateMachineReplica<M extends StateMachine<R>, R> {
       partition: log.partition,
       epoch: term.epoch,
       signal: term.signal,
-      execute: async (decide, { deadlineAtMs, allowsStale }) =>
-        term.execute(() => decide(this.#machine), deadlineAtMs, allowsStale),
+      execute: async (decide, { deadlineAtMs, allowsStale, principal }) =>
+        term.execute(() => decide(this.#machine), deadlineAtMs, allowsStale, principal),
     }
     this.#active = { term, shard }
     this.#reportChange('coordinator-active', term)

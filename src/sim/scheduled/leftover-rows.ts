@@ -7,7 +7,7 @@ import { keyTypes } from '../../core/schedule/records.ts'
 import { indexDirectoryName } from '../../engine/schedule/schedule-replica.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 
-const waitingKinds = ['entry', 'held', 'lane', 'deduplication', 'schedule'] as const
+const waitingKinds = ['entry', 'held', 'lane', 'deduplication', 'schedule', 'sender'] as const
 
 /** Describes an index that still has rows for pending records. Returns undefined if there is none. */
 export function findLeftoverRows(cluster: SimCluster): string | undefined {

@@ -314,6 +314,7 @@ rules:
   sasl.server.callback.handler.class: {}
   sasl.server.max.receive.size: {}
   scheduled.delay.max.ms: {"expected":"an integer from 0 to 3162240000000","pattern":"^-?\\d{1,16}$","min":0,"max":3162240000000}
+  scheduled.pending.max.records: {"expected":"an integer from 1 to 2000000000","pattern":"^-?\\d{1,16}$","min":1,"max":2000000000}
   scheduled.topic.num.partitions: {"expected":"an integer from 1 to 64","pattern":"^-?\\d{1,16}$","min":1,"max":64}
   scheduled.topic.replication.factor: {"expected":"an integer from 1 to 32767","pattern":"^-?\\d{1,16}$","min":1,"max":32767}
   security.inter.broker.protocol: {}

@@ -13,6 +13,12 @@ export const scheduleSettings = {
     'Maximum delay of a scheduled record, in ms.',
     { min: 0, max: 36_600 * dayMs },
   ),
+  'scheduled.pending.max.records': int(
+    'dynamic',
+    200_000_000,
+    'Maximum number of pending records in one partition of __scheduled. A principal may add records while it has fewer than are free, so one principal gets half.',
+    { min: 1, max: 2_000_000_000 },
+  ),
   'scheduled.topic.num.partitions': int(
     'static',
     4,

@@ -10,7 +10,7 @@ import { type SchemaChecker } from '../../../engine/ports/schema-checker.ts'
 import { Semaphore, SemaphoreFullError } from '../../../engine/runtime/semaphore.ts'
 
 const idleMs = 60_000
-const waitingCountMax = 256
+const waitingCountMax = 1024
 const heapMegabytesMax = 512
 
 /** The thread sends `ready` once, and then one message per request. */

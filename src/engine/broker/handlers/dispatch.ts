@@ -27,6 +27,7 @@ import { alterReplicaLogDirs, describeLogDirs } from './admin/log-dirs.ts'
 import { metadata } from './metadata.ts'
 import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
 import { produce } from './produce.ts'
+import { fetchWithReserve, withReserve } from './purgatory-reserve.ts'
 import { replicaFetch } from './replica-fetch.ts'
 import { restoreRecords } from './admin/restore-records.ts'
 import { writeTransactionMarkers } from './write-transaction-markers.ts'
@@ -41,12 +42,12 @@ type Handler<A extends ApiName> = (
 ) => HandlerOutcome<A> | Promise<HandlerOutcome<A>>
 
 const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
-  produce,
-  fetch,
+  produce: withReserve('append', produce, ({ partitions }) => partitions.length),
+  fetch: fetchWithReserve(fetch),
   'list-offsets': listOffsets,
   'offset-for-leader-epoch': offsetForLeaderEpoch,
-  'delete-records': deleteRecords,
-  'restore-records': restoreRecords,
+  'delete-records': withReserve('look', deleteRecords, ({ partitions }) => partitions.length),
+  'restore-records': withReserve('append', restoreRecords, () => 1),
   'describe-producers': describeProducers,
   'init-producer-id': async (deps, request, context) =>
     request.transactionalId === undefined

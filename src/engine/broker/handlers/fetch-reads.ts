@@ -76,7 +76,8 @@ function readRest(
   while (pass.index < pass.request.partitions.length) {
     const plans = planNext(deps, pass)
     const { bytesLeft, bytesMax } = pass.budget
-    const hasBudget = bytesLeft >= bytesMax * freeFractionMin
+    const { principal } = pass.context
+    const hasBudget = bytesLeft >= bytesMax * freeFractionMin && deps.diskReads.admits(principal)
     const reads = plans.map(({ entry, hosted, upTo }): PartitionRead | Promise<PartitionRead> =>
       hosted === undefined || upTo === undefined || !hasBudget
         ? undefined
@@ -84,12 +85,26 @@ function readRest(
     )
     if (reads.every(isRead)) addReads(deps, pass, plans, reads)
     else
-      return Promise.all(reads.map(async (read) => read)).then(async (settled) => {
+      return awaitReads(deps, principal, reads).then(async (settled) => {
         addReads(deps, pass, plans, settled)
         return readRest(deps, pass)
       })
   }
   return pass.fetched
+}
+
+async function awaitReads(
+  { diskReads }: BrokerDeps,
+  principal: string,
+  reads: readonly (PartitionRead | Promise<PartitionRead>)[],
+): Promise<readonly PartitionRead[]> {
+  const count = reads.filter((read) => !isRead(read)).length
+  diskReads.take(principal, count)
+  try {
+    return await Promise.all(reads.map(async (read) => read))
+  } finally {
+    diskReads.release(principal, count)
+  }
 }
 
 function isRead(read: PartitionRead | Promise<PartitionRead>): read is PartitionRead {

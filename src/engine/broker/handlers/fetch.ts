@@ -33,15 +33,13 @@ export async function fetch(
   context: RequestContext,
 ): Promise<Outcome<FetchResponse>> {
   let deadlineAtMs = Math.min(context.deadlineAtMs, deps.ports.clock.nowMs() + request.waitMsMax)
-  const mayWait = deps.purgatory.hasCapacity('look')
   for (;;) {
     const seen = readableEnds(deps, request)
     const arrivals = deps.tiers && remoteArrivalCounts(deps, request)
     const followed = request.rack === undefined ? undefined : followedStates(deps, request)
     const read = readAll(deps, request, context)
     const partitions = read instanceof Promise ? await read : read
-    const isOver =
-      !mayWait || isEnough(partitions, request) || deps.ports.clock.nowMs() >= deadlineAtMs
+    const isOver = isEnough(partitions, request) || deps.ports.clock.nowMs() >= deadlineAtMs
     // The signal comes last, because reading it creates it.
     if (isOver || context.signal?.aborted === true) return { ok: true, value: { partitions } }
     if (partitions.some(({ preferredReadReplica }) => preferredReadReplica !== undefined)) {

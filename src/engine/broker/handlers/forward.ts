@@ -6,7 +6,7 @@
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import { operationOf } from '../../../core/api/operations.ts'
-import { type RequestContext } from '../../../core/api/request-context.ts'
+import { localNodePrincipal, type RequestContext } from '../../../core/api/request-context.ts'
 import { faultOutcome, TransportFault } from '../../ports/fault.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 
@@ -18,7 +18,27 @@ const noController = reject(
   'no active controller is known to the brokers: check that a majority of the controllers is running, then retry',
 )
 
+/** A request without a principal is the broker's own. */
 export async function forward<A extends ApiName>(
+  deps: BrokerDeps,
+  api: A,
+  request: Apis[A]['request'],
+  context: Pick<RequestContext, 'deadlineAtMs' | 'signal'> & { readonly principal?: string },
+): Promise<Outcome<Apis[A]['response']>> {
+  const { principal = localNodePrincipal } = context
+  if (!deps.forwarded.admits(principal)) {
+    const message = `too many requests of ${principal} are waiting for the controller: try again shortly`
+    return reject('THROTTLED', message)
+  }
+  deps.forwarded.take(principal)
+  try {
+    return await forwardWithRetries(deps, api, request, context)
+  } finally {
+    deps.forwarded.release(principal)
+  }
+}
+
+async function forwardWithRetries<A extends ApiName>(
   deps: BrokerDeps,
   api: A,
   request: Apis[A]['request'],

@@ -5,7 +5,7 @@
  * entries, so appends keep request order. Features take part only through the partition's write policy.
  */
 import { offset } from '../../../base/id.ts'
-import { reject, type ItemError, type Outcome } from '../../../core/api/error-code.ts'
+import { type ItemError, type Outcome } from '../../../core/api/error-code.ts'
 import {
   type PartitionProduce,
   type PartitionProduced,
@@ -27,9 +27,7 @@ export function produce(
   deps: BrokerDeps,
   request: ProduceRequest,
   context: RequestContext,
-): Outcome<ProduceResponse> | Promise<Outcome<ProduceResponse>> {
-  if (!deps.purgatory.hasCapacity('append'))
-    return reject('THROTTLED', 'too many requests are pending on this broker; nothing was appended')
+): Promise<Outcome<ProduceResponse>> {
   return new Promise((resolve, fail) => {
     new ProduceCall(deps, request, context, { resolve, fail }).start()
   })

@@ -7,7 +7,7 @@ import { toBase64 } from '../../../base/base64.ts'
 import { equalBytes, utf8 } from '../../../base/bytes.ts'
 import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { type UserCredentials } from '../../../core/metadata/image/image.ts'
-import { hasShare } from '../../../core/schedule/fair-share.ts'
+import { FairShare } from '../../../base/fair-share.ts'
 import { type PasswordCredentials } from '../../../core/security/jaas-config.ts'
 import { readBearer } from '../../../core/security/bearer.ts'
 import { readPlain } from '../../../core/security/plain.ts'
@@ -85,8 +85,7 @@ export class NodeAuthenticator implements Authenticator {
     queueCountMax: hashQueueMax + scramMechanisms.length,
   })
   /** The number of passwords in `#hashing`, by user name and in total. */
-  readonly #hashCounts = new Map<string, number>()
-  #hashCount = 0
+  readonly #hashShares = new FairShare(hashQueueMax)
   /** Used for the inter-node user while the metadata has no user with that name. */
   readonly #nodeSalting: SaltParameters
   /**
@@ -243,25 +242,18 @@ export class NodeAuthenticator implements Authenticator {
     const verified = this.#verified.get(stored)
     if (verified !== undefined && equalBytes(verified, fingerprint))
       return { ok: true, value: true }
-    if (!hasShare(this.#hashCounts.get(username) ?? 0, this.#hashCount, hashQueueMax))
+    if (!this.#hashShares.admits(username))
       return reject(
         'THROTTLED',
         'Too many passwords are waiting to be verified: try again shortly.',
       )
-    this.#countHash(username, 1)
+    this.#hashShares.take(username)
     const { storedKey } = await this.#hash(mechanism, password, stored).finally(() => {
-      this.#countHash(username, -1)
+      this.#hashShares.release(username)
     })
     const isValid = equalBytes(storedKey, stored.storedKey)
     if (isValid) this.#verified.set(stored, fingerprint)
     return { ok: true, value: isValid }
-  }
-
-  #countHash(username: string, change: 1 | -1): void {
-    const count = (this.#hashCounts.get(username) ?? 0) + change
-    if (count === 0) this.#hashCounts.delete(username)
-    else this.#hashCounts.set(username, count)
-    this.#hashCount += change
   }
 
   /**

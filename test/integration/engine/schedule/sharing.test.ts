@@ -1,5 +1,6 @@
 /** Tests that one principal can neither use up what schedules share nor bypass its produce quota with them. */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { SenderCounts } from '../../../../src/core/schedule/sender-counts.ts'
 import { acl, onSchedule, secured } from './schedule-fixture.ts'
 
 const daily = { everyMs: 86_400_000, value: 'x' }
@@ -92,3 +93,44 @@ test('a schedule that catches up on a long outage does not starve the others', a
     expect(values().indexOf('other')).toBeLessThan(500)
   })
 })
+
+test.each(['this release', 'a release that does not count senders'])(
+  'one principal gets half of the pending records, also with an index of %s',
+  async (writer) => {
+    await onSchedule(
+      1,
+      async ({ cluster, client, newClient, sleep }) => {
+        await client.admin.acls.add(writers)
+        await using ann = newClient({ clientId: 'User:ann' })
+        await using bob = newClient({ clientId: 'User:bob' })
+        const accepted = async (sender: typeof ann): Promise<number> => {
+          const producer = sender.producer()
+          for (let count = 0; ; count++) {
+            await sleep(50)
+            const error = await producer.send('jobs', { value: 'x', delayMs: 60_000 }).then(
+              () => undefined,
+              (cause: unknown) => cause,
+            )
+            if (error === undefined) continue
+            expect(error).toMatchObject({ code: 'POLICY_VIOLATION' })
+            return count
+          }
+        }
+        const saving = vi.spyOn(SenderCounts.prototype, 'save')
+        if (writer !== 'this release') saving.mockReturnValue()
+        expect(await accepted(ann)).toBe(4)
+        saving.mockRestore()
+        for (const node of cluster.nodes) {
+          cluster.stop(node, 'kill')
+          cluster.start(node)
+        }
+        expect([await accepted(ann), await accepted(bob)]).toEqual([0, 2])
+        for (let round = 0; round < 3; round++) {
+          await sleep(70_000)
+          expect(await accepted(ann)).toBe(4)
+        }
+      },
+      { ...secured, 'scheduled.pending.max.records': '8' },
+    )
+  },
+)

@@ -8,7 +8,7 @@ import {
   type DeleteRecordsRequest,
   type DeleteRecordsResponse,
 } from '../../../../core/api/delete-records.ts'
-import { reject, type ErrorCode, type Outcome } from '../../../../core/api/error-code.ts'
+import { type ErrorCode, type Outcome } from '../../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../../core/api/request-context.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
@@ -26,8 +26,6 @@ export async function deleteRecords(
 ): Promise<Outcome<DeleteRecordsResponse>> {
   const { clock } = deps.ports
   const deadlineAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
-  if (!deps.purgatory.hasCapacity('look'))
-    return reject('THROTTLED', 'too many requests are pending on this broker')
   const partitions = await Promise.all(
     request.partitions.map(async (entry) => {
       const { topicId, partition } = entry

@@ -20,7 +20,7 @@ export async function restoreRecords(
   request: RestoreRecordsRequest,
   context: RequestContext,
 ): Promise<Outcome<RestoreRecordsResponse>> {
-  const { appender, announcer, purgatory } = deps
+  const { appender, announcer } = deps
   const hosted = deps.partitions.find(request)
   if (hosted === undefined) return { ok: false, ...notHosted(deps, request) }
   const name = `${hosted.topicName}-${hosted.partition}`
@@ -29,8 +29,6 @@ export async function restoreRecords(
   const leader = hosted.state.leader()
   if (rejection !== undefined || leader === undefined)
     return rejection ?? reject('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
-  if (!purgatory.hasCapacity('append'))
-    return reject('THROTTLED', 'too many requests are pending on this broker')
   if (!leader.hasEnoughInSync())
     return reject('NOT_ENOUGH_REPLICAS', `${name} has too few in-sync replicas`)
   const { log } = hosted
