@@ -24,6 +24,7 @@ export const vitestPages = ['docs/guides/testing.md', 'docs/guides/stream-proces
 export const typeCheckedPages = [
   'docs/guides/queues.md',
   'docs/guides/scheduled-records.md',
+  'docs/guides/deduplication.md',
   'docs/guides/schema-registry.md',
   'docs/migration/from-job-queues.md',
   'docs/migration/from-kafkajs.md',

@@ -78,6 +78,12 @@ test('the CLI replaces and cancels a record by its deduplication ID', async () =
   })
 })
 
+test('the CLI reports the duplicates within a window', async () => {
+  const flags = ['--deduplication-id', 'b', '--deduplication-window', '1h']
+  expect(await json('produce', 'jobs', ...flags)).toMatchObject({ acknowledged: 2, duplicates: 1 })
+  expect((await cli('produce', 'jobs', ...flags)).stderr).toContain('2 discarded as duplicates')
+})
+
 test.runIf(hasBrowser)('the console creates, pauses, resumes and removes a schedule', async () => {
   await using browser = await launchBrowser()
   const page = await browser.newPage()

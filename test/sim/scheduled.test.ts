@@ -11,4 +11,5 @@ test('under faults, scheduled records are delivered once and not early, unless t
   expect(verdict.counts['cancelled']).toBeGreaterThan(3)
   expect(verdict.counts['occurrences']).toBeGreaterThan(20)
   expect(verdict.counts['deduplicated']).toBeGreaterThan(10)
+  expect(verdict.counts['duplicates reported']).toBeGreaterThan(10)
 })

@@ -57,7 +57,7 @@ import { describeResources } from './describe-resources.ts'
 import { alterReassignments, listReassignments } from './reassignments.ts'
 import { registerBroker, unregisterBroker } from './register-broker.ts'
 import { replicaFetch } from './replica-fetch.ts'
-import { changeScheduled, listScheduled } from './scheduled.ts'
+import { changeScheduled, describeScheduled, listScheduled } from './scheduled.ts'
 import { changeSchedule, listSchedules } from './schedules.ts'
 import {
   alterUsers,
@@ -125,6 +125,7 @@ export const apis = {
   'abort-transaction': abortTransaction,
   'write-transaction-markers': writeTransactionMarkers,
   'list-scheduled': listScheduled,
+  'describe-scheduled': describeScheduled,
   'change-scheduled': changeScheduled,
   'list-schedules': listSchedules,
   'change-schedule': changeSchedule,

@@ -105,6 +105,7 @@ const operations = {
   'write-transaction-markers': { service: 'Transactions', handledBy: 'partition-leader' },
 
   'list-scheduled': { service: 'Scheduled', handledBy: 'partition-leader', isRead: true },
+  'describe-scheduled': { service: 'Scheduled', handledBy: 'partition-leader', isRead: true },
   'change-scheduled': { service: 'Scheduled', handledBy: 'partition-leader' },
   'list-schedules': { service: 'Scheduled', handledBy: 'partition-leader', isRead: true },
   'change-schedule': { service: 'Scheduled', handledBy: 'partition-leader' },

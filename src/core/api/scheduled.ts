@@ -34,6 +34,10 @@ export interface Due {
 export interface Deduplication {
   readonly id: string
   readonly ifPending: 'keep' | 'replace'
+  /** With `keep`: the ID stays taken for this long after the send, even once the record is delivered. */
+  readonly windowMs?: number | undefined
+  /** With `replace`: the record is due at most this long after the first of those that it replaces. */
+  readonly debounceMsMax?: number | undefined
 }
 
 /** The destination and due time of a scheduled record. */
@@ -50,6 +54,8 @@ export interface ScheduleSpec extends Due {
 const scheduleHeaderName = 'later'
 /** A record with a deduplication ID has another header name, so that an older broker rejects it instead of ignoring the ID. */
 const deduplicationHeaderName = 'later-id'
+/** Likewise for a record with a deduplication window or a maximum wait. */
+const timedHeaderName = 'later-id-timed'
 
 /** Encodes the header that must come first in a scheduled record. */
 export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
@@ -61,7 +67,10 @@ export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
   const writer = new ByteWriter(64).uint8(flags).int64(spec.ms).text(spec.topic)
   writer.varint(spec.partition).varint(spec.metadataOffset)
   if (deduplication === undefined) return { name: scheduleHeaderName, value: writer.finish() }
-  return { name: deduplicationHeaderName, value: writer.text(deduplication.id).finish() }
+  writer.text(deduplication.id)
+  const durationMs = deduplication.windowMs ?? deduplication.debounceMsMax
+  if (durationMs === undefined) return { name: deduplicationHeaderName, value: writer.finish() }
+  return { name: timedHeaderName, value: writer.int64(durationMs).finish() }
 }
 
 /**
@@ -70,10 +79,17 @@ export function encodeScheduleHeader(spec: ScheduleSpec): RecordHeader {
  */
 export function decodeScheduleHeader(header: RecordHeader | undefined): ScheduleSpec | undefined {
   if (header?.value === undefined) return undefined
-  const hasId = header.name === deduplicationHeaderName
+  const isTimed = header.name === timedHeaderName
+  const hasId = isTimed || header.name === deduplicationHeaderName
   if (!hasId && header.name !== scheduleHeaderName) return undefined
   const reader = new ByteReader(header.value)
   const flags = reader.uint8()
+  const readDeduplication = (): Deduplication => {
+    const [id, durationMs] = [reader.text(), isTimed ? reader.int64() : undefined]
+    return (flags & 4) === 0
+      ? { id, ifPending: 'keep', windowMs: durationMs }
+      : { id, ifPending: 'replace', debounceMsMax: durationMs }
+  }
   return {
     kind: (flags & 1) === 0 ? 'at' : 'delay',
     keepsTimestamp: (flags & 2) !== 0,
@@ -81,9 +97,7 @@ export function decodeScheduleHeader(header: RecordHeader | undefined): Schedule
     topic: reader.text(),
     partition: reader.varint(),
     metadataOffset: reader.varint(),
-    ...(hasId && {
-      deduplication: { id: reader.text(), ifPending: (flags & 4) === 0 ? 'keep' : 'replace' },
-    }),
+    ...(hasId && { deduplication: readDeduplication() }),
   }
 }
 
@@ -98,6 +112,37 @@ export function nameProblem(what: string, name: unknown): string | undefined {
   return /[\p{Cc}\p{Surrogate}]/u.test(name)
     ? `${what} must not contain a control character or a lone surrogate`
     : undefined
+}
+
+const yearMs = 366 * 86_400_000
+
+/** Returns why an optional duration is not from `min` ms to a year. `name` names the option. */
+export function durationProblem(name: string, ms: unknown, min: number): string | undefined {
+  if (ms === undefined) return undefined
+  if (typeof ms === 'number' && Number.isInteger(ms) && ms >= min && ms <= yearMs) return undefined
+  return `${name} must be an integer from ${min} to ${yearMs} (366 days), not ${shownNumber(ms)}`
+}
+
+/** Describes what was given in place of a valid number. */
+export function shownNumber(given: unknown): string {
+  return typeof given === 'number' ? String(given) : `a value of type ${typeof given}`
+}
+
+/** Returns why the deduplication options of a record are invalid. */
+export function deduplicationProblem(deduplication: Deduplication): string | undefined {
+  const { id, ifPending, windowMs, debounceMsMax } = deduplication
+  const given: unknown = ifPending // untyped callers may pass anything
+  if (given !== 'keep' && given !== 'replace')
+    return `ifPending must be 'keep' or 'replace', not ${String(given)}`
+  if (windowMs !== undefined && ifPending === 'replace')
+    return "deduplicationWindowMs keeps the first record, so it cannot be combined with ifPending: 'replace'"
+  if (debounceMsMax !== undefined && ifPending === 'keep')
+    return "debounceMsMax needs ifPending: 'replace'"
+  return (
+    nameProblem('deduplicationId', id) ??
+    durationProblem('deduplicationWindowMs', windowMs, 1) ??
+    durationProblem('debounceMsMax', debounceMsMax, 1)
+  )
 }
 
 /** Returns the user-facing ID of a scheduled record: its `__scheduled` partition and offset, such as `2-1517`. */
@@ -149,6 +194,40 @@ export const listScheduled = {
 }
 export type ListScheduledRequest = Value<typeof listScheduled.request>
 export type ListScheduledResponse = Value<typeof listScheduled.response>
+
+const scheduledOutcome = shape({
+  /**
+   * `due` is a pending record whose time has come. Only a record that leaves a receipt is ever `delivered` or
+   * `cancelled`. Any other is then `unknown`.
+   */
+  state: enumOf(['pending', 'due', 'dead', 'delivered', 'cancelled', 'unknown']),
+  /** Set if the record was discarded as a duplicate. The other fields then describe the record with this ID. */
+  originalId: optional(offset),
+  /** The destination partition. */
+  partition: optional(partition),
+  /** Where the record was delivered. */
+  offset: optional(offset),
+  /** Why the record was dead-lettered. */
+  reason: optional(text),
+  /** The pending or dead-letter record, if one ID was requested and the caller may read the topic. */
+  record: optional(scheduledEntry),
+})
+export type ScheduledOutcome = Value<typeof scheduledOutcome>
+
+export const describeScheduled = {
+  request: shape({
+    partition,
+    /** Records for other topics are `unknown`. */
+    topic: text,
+    ids: list(offset),
+    /** How long the leader may wait while the first record is `due`. */
+    waitMsMax: count,
+  }),
+  /** Results for the first `scheduledCountMax` of `ids`. */
+  response: shape({ outcomes: list(scheduledOutcome) }),
+}
+export type DescribeScheduledRequest = Value<typeof describeScheduled.request>
+export type DescribeScheduledResponse = Value<typeof describeScheduled.response>
 
 const scheduledChange = shape({
   /** False if the record no longer exists or is already being delivered. */

@@ -2,6 +2,7 @@
  * The operations on schedules (repeating jobs), and the rules for their definitions that need no cluster state. A
  * schedule is identified by its topic and name, and is stored in the partition of `__scheduled` that they hash to.
  */
+import { durationProblem } from './scheduled.ts'
 import {
   copiedBytes,
   count,
@@ -28,7 +29,6 @@ export const scheduleRecordBytesMax = 65_536
 export const catchUpMsDefault = 600_000
 
 const everyMsMin = 1000
-const yearMs = 366 * 86_400_000
 const expressionLengthMax = 255
 
 const timingFields = {
@@ -61,13 +61,6 @@ export function timingProblem(
   return (
     durationProblem('everyMs', everyMs, everyMsMin) ?? durationProblem('catchUpMs', catchUpMs, 0)
   )
-}
-
-function durationProblem(name: string, ms: unknown, min: number): string | undefined {
-  if (ms === undefined) return undefined
-  if (typeof ms === 'number' && Number.isInteger(ms) && ms >= min && ms <= yearMs) return undefined
-  const shown = typeof ms === 'number' ? String(ms) : `a value of type ${typeof ms}`
-  return `${name} must be an integer from ${min} to ${yearMs} (366 days), not ${shown}`
 }
 
 const scheduleDescription = shape({

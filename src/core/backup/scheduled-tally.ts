@@ -18,7 +18,8 @@ export class ScheduledTally {
     if (record?.type !== 'entry') return
     const key = `${partition}-${record.id}`
     const entry = record.bytes && decodeEntry(record.bytes)
-    if (entry === undefined || !this.#topics.has(entry.topic)) this.#entries.delete(key)
+    if (entry === undefined || entry.kind === 'receipt' || !this.#topics.has(entry.topic))
+      this.#entries.delete(key)
     else
       this.#entries.set(key, {
         topic: entry.topic,

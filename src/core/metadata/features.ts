@@ -40,6 +40,12 @@ export const schedulesLevel = 5
  */
 export const continuityLevel = 6
 
+/**
+ * Enables deduplication windows, maximum waits, and the limits and manual runs of schedules. Older builds cannot read
+ * their entries in `__scheduled`.
+ */
+export const jobOptionsLevel = 6
+
 /** Builds that support this level serve consumers as followers (KIP-392), whichever level is finalized. */
 const followerReadsLevel = 5
 

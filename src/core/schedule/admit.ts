@@ -8,8 +8,8 @@ import { ByteWriter, concatBytes, MalformedBytesError } from '../../base/bytes.t
 import { epoch, offset, partitionIndex, type Offset } from '../../base/id.ts'
 import { reject, type Outcome } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
-import { decodeScheduleHeader, nameProblem, type ScheduleSpec } from '../api/scheduled.ts'
-import { requireLevel, schedulesLevel } from '../metadata/features.ts'
+import { decodeScheduleHeader, deduplicationProblem, type ScheduleSpec } from '../api/scheduled.ts'
+import { jobOptionsLevel, requireLevel, schedulesLevel } from '../metadata/features.ts'
 import {
   baseSequence,
   batchBytes,
@@ -118,20 +118,31 @@ function entryOf(record: RecordView, { validator, sender, now }: Admission): Out
   }
   return (
     validator.validateRecord(entry, now.timeOfDayMs + waitMs) ??
-    withDeduplication(entry, spec, validator)
+    withDeduplication(entry, spec, validator, now)
   )
 }
 
 /** The index may lag the log here, so a later round compares the deduplication ID with those of the pending entries. */
 function withDeduplication(
   entry: Entry,
-  { kind, deduplication }: ScheduleSpec,
-  { image }: EntryValidator,
+  { kind, ms, deduplication }: ScheduleSpec,
+  validator: EntryValidator,
+  { elapsedMs }: ClockStamp,
 ): Outcome<Entry> {
   if (deduplication === undefined) return { ok: true, value: entry }
-  const { id: name, ifPending } = deduplication
-  const problem = nameProblem('deduplicationId', name)
+  const { image } = validator
+  const { id: name, ifPending, windowMs = 0, debounceMsMax = 0 } = deduplication
+  const problem = deduplicationProblem(deduplication)
   if (problem !== undefined) return reject('INVALID_RECORD', problem)
   const value: Entry = { ...entry, kind: 'incoming', name, incoming: { kind, ifPending } }
-  return requireLevel(image, schedulesLevel, 'A deduplicationId') ?? { ok: true, value }
+  if (windowMs + debounceMsMax === 0)
+    return requireLevel(image, schedulesLevel, 'A deduplicationId') ?? { ok: true, value }
+  const option = windowMs > 0 ? 'deduplicationWindowMs' : 'debounceMsMax'
+  if (windowMs > validator.delayMsMax()) {
+    const message = `${option} is ${windowMs}, but scheduled.delay.max.ms is ${validator.delayMsMax()}: use a shorter window or raise the limit`
+    return reject('INVALID_RECORD', message)
+  }
+  const dueMs = kind === 'delay' && ms === 0 ? elapsedMs : entry.dueMs
+  const timed = { ...value, dueMs, deduplication: { sentAtMs: elapsedMs, windowMs, debounceMsMax } }
+  return requireLevel(image, jobOptionsLevel, option) ?? { ok: true, value: timed }
 }

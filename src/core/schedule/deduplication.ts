@@ -8,32 +8,63 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
+import { type Entry } from './entry.ts'
+import { windowEndOf } from './receipts.ts'
 import { deduplicationKey, type ClockStamp } from './records.ts'
 import { type Round, type StoredEntry } from './round.ts'
 import { timeFor } from './schedule-clock.ts'
 
-/** Makes an incoming entry pending, or deletes it in favor of the pending entry with the same ID. */
+/** Makes an incoming entry pending, or discards it as a duplicate of the entry that has its ID. */
 export function resolveIncoming(round: Round, stored: StoredEntry): void {
   const { id, entry } = stored
   const name = present(entry.name, 'the deduplication ID of an incoming entry')
   const { kind, ifPending } = present(entry.incoming, 'the options of an incoming entry')
   const key = deduplicationKey(entry.topicId, name)
-  const pending = round.named(key, name)
-  if (pending !== undefined) {
-    if (ifPending === 'keep') {
-      round.write(id, undefined)
+  const holder = round.named(key, name)
+  const isPending =
+    holder !== undefined && holder.entry.kind !== 'receipt' && !round.isBeingDelivered(holder)
+  // A record is judged by the time of its send, however long it has waited to be resolved.
+  const sentAtMs = entry.deduplication?.sentAtMs ?? round.now.elapsedMs
+  if (holder !== undefined && ifPending === 'keep') {
+    if (isPending || sentAtMs < windowEndOf(holder.entry)) {
+      round.remove(stored, { outcome: 'duplicate', originalId: holder.id })
       return
     }
+  }
+  // With a maximum wait, a record that is due is left to be delivered. A steady stream would otherwise always replace it.
+  const replaces =
+    isPending && !(hasMaximumWait(entry) && elapsedDueOf(holder.entry, round.now) <= sentAtMs)
+  if (replaces) {
     // Replacing a record cancels it, and needs the same permission.
-    const denial = round.validator.authorizeChange(entry, pending.entry)
+    const denial = round.validator.authorizeChange(entry, holder.entry)
     if (denial !== undefined) {
       round.deadLetter(stored, `it may not replace another sender's record: ${denial.message}`)
       return
     }
-    round.write(pending.id, undefined)
+    round.remove(holder, { outcome: 'cancelled' })
   }
-  round.write(id, { ...entry, kind, incoming: undefined })
+  const pending = { ...entry, kind, incoming: undefined }
+  round.write(id, withMaximumWait(pending, replaces ? holder.entry : undefined, round.now))
   round.assign(key, id)
+}
+
+function hasMaximumWait({ deduplication }: Entry): boolean {
+  return (deduplication?.debounceMsMax ?? 0) > 0
+}
+
+/** Limits the due time to the maximum wait, which counts from the first of the records that replaced each other. */
+function withMaximumWait(entry: Entry, replaced: Entry | undefined, now: ClockStamp): Entry {
+  if (entry.deduplication === undefined || !hasMaximumWait(entry)) return entry
+  const { sentAtMs } = replaced?.deduplication ?? entry.deduplication
+  const limitMs = sentAtMs + entry.deduplication.debounceMsMax
+  const continued = { ...entry, deduplication: { ...entry.deduplication, sentAtMs } }
+  return elapsedDueOf(entry, now) <= limitMs
+    ? continued
+    : { ...continued, kind: 'delay', dueMs: limitMs }
+}
+
+function elapsedDueOf({ kind, dueMs }: Entry, now: ClockStamp): number {
+  return dueMs - timeFor(kind, now) + now.elapsedMs
 }
 
 /**
@@ -52,6 +83,11 @@ export class ResolvedTime {
     }
     if (end <= resolvedEnd) this.#resolved = now
     else this.#awaited ??= { now, end }
+  }
+
+  /** Receipts expire by this time, so that none is deleted before the duplicates in its window are resolved. */
+  get elapsedMs(): number | undefined {
+    return this.#resolved?.elapsedMs
   }
 
   /** Returns the due entries of a lane up to the first one that an unresolved record could still replace. */

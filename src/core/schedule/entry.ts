@@ -6,18 +6,28 @@
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { setInt32, uint32At } from '../../base/big-endian.ts'
-import { partitionIndex, topicId, type PartitionIndex, type TopicId } from '../../base/id.ts'
+import {
+  offset,
+  partitionIndex,
+  topicId,
+  type Offset,
+  type PartitionIndex,
+  type TopicId,
+} from '../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
 import { type RecordHeader } from '../record/batch-writer.ts'
 
-const kinds = ['at', 'delay', 'dead', 'incoming', 'repeat'] as const
+const kinds = ['at', 'delay', 'dead', 'incoming', 'repeat', 'receipt'] as const
+const receiptOutcomes = ['delivered', 'duplicate', 'cancelled'] as const
 
 /**
  * `at` is due at a wall-clock time, `delay` is due at an elapsed time (see `schedule-clock.ts`), and `dead` is a dead
  * letter. An `incoming` entry has a deduplication ID that the leader has not yet compared with those of the pending
- * entries (`deduplication.ts`). A `repeat` entry is a schedule (`repeating.ts`).
+ * entries (`deduplication.ts`). A `repeat` entry is a schedule (`repeating.ts`). A `receipt` is what remains of
+ * a finished entry (`receipts.ts`), and is due when it expires, at an elapsed time.
  */
 export type EntryKind = (typeof kinds)[number]
+export type SharedKind = 'incoming' | 'repeat' | 'receipt'
 
 /** The partition to which a scheduled record is delivered. */
 export interface Target {
@@ -52,7 +62,24 @@ export interface Entry extends Target, Sender {
   readonly incoming?: Incoming | undefined
   /** Set if and only if the kind is `repeat`. */
   readonly repeat?: Repeat | undefined
+  /** Only with a deduplication ID, and only if the sender set a window or a maximum wait. */
+  readonly deduplication?: DeduplicationTimes | undefined
+  /** Set if and only if the kind is `receipt`. */
+  readonly receipt?: Receipt | undefined
 }
+
+/** A duration of 0 is not set. */
+interface DeduplicationTimes {
+  /** The elapsed time at which the record was admitted or, once it has replaced others, the first of them. */
+  readonly sentAtMs: number
+  readonly windowMs: number
+  readonly debounceMsMax: number
+}
+
+export type Receipt =
+  | { readonly outcome: 'delivered'; readonly offset: Offset | undefined }
+  | { readonly outcome: 'duplicate'; readonly originalId: Offset }
+  | { readonly outcome: 'cancelled' }
 
 /** What becomes of an incoming entry. */
 interface Incoming {
@@ -89,12 +116,12 @@ export interface EntryHeader {
 export const laneBytes = 21
 
 /** Whether all entries of this kind are in one lane, whatever their target. Such entries are not delivered. */
-export function hasSharedLane(kind: EntryKind | undefined): kind is 'incoming' | 'repeat' {
-  return kind === 'incoming' || kind === 'repeat'
+export function hasSharedLane(kind: EntryKind | undefined): kind is SharedKind {
+  return kind === 'incoming' || kind === 'repeat' || kind === 'receipt'
 }
 
 /** Returns the encoded lane of a kind with a shared lane. Its target is all zeros. */
-export function sharedLane(kind: 'incoming' | 'repeat'): Uint8Array {
+export function sharedLane(kind: SharedKind): Uint8Array {
   const lane = new Uint8Array(laneBytes)
   lane[laneBytes - 1] = kinds.indexOf(kind)
   return lane
@@ -133,7 +160,8 @@ export function encodeEntry(entry: Entry, writer = new ByteWriter()): Uint8Array
   writeField(writer, key)
   writeField(writer, value).varint(headers.length)
   for (const header of headers) writeField(writer.text(header.name), header.value)
-  if (entry.name !== undefined) writeExtension(writer.text(entry.name), entry)
+  if (entry.name !== undefined || entry.receipt !== undefined)
+    writeExtension(writer.text(entry.name ?? ''), entry)
   const bytes = writer.int32(0).finish().subarray(from)
   setInt32(bytes, bytes.length - 4, crc32c(bytes.subarray(0, -4)))
   return bytes
@@ -163,21 +191,54 @@ export function decodeEntry(bytes: Uint8Array): Entry {
     })),
   }
   if (reader.remaining <= 4) return entry
-  return { ...entry, name: reader.text(), ...readExtension(reader, entry.kind) }
+  const name = reader.text()
+  const named = { ...entry, ...(name !== '' && { name }), ...readExtension(reader, entry.kind) }
+  if (reader.remaining <= 4) return named
+  const [sentAtMs, windowMs, debounceMsMax] = [reader.int64(), reader.varint(), reader.varint()]
+  return { ...named, deduplication: { sentAtMs, windowMs, debounceMsMax } }
 }
 
-function writeExtension(writer: ByteWriter, { incoming, repeat }: Entry): void {
+function writeExtension(
+  writer: ByteWriter,
+  { incoming, repeat, receipt, deduplication }: Entry,
+): void {
   if (incoming !== undefined)
     writer.uint8((incoming.kind === 'delay' ? 1 : 0) | (incoming.ifPending === 'replace' ? 2 : 0))
-  if (repeat === undefined) return
+  if (receipt !== undefined) writeReceipt(writer, receipt)
+  if (repeat !== undefined) writeRepeat(writer, repeat)
+  if (deduplication === undefined) return
+  writer.int64(deduplication.sentAtMs).varint(deduplication.windowMs)
+  writer.varint(deduplication.debounceMsMax)
+}
+
+function writeReceipt(writer: ByteWriter, receipt: Receipt): void {
+  writer.uint8(receiptOutcomes.indexOf(receipt.outcome))
+  if (receipt.outcome === 'delivered') writer.varint(receipt.offset ?? -1)
+  if (receipt.outcome === 'duplicate') writer.varint(receipt.originalId)
+}
+
+function readReceipt(reader: ByteReader): Receipt {
+  const outcome = receiptOutcomes[reader.uint8()]
+  if (outcome === undefined) throw new MalformedBytesError('a receipt with an unknown outcome')
+  if (outcome === 'cancelled') return { outcome }
+  const at = reader.varint()
+  if (outcome === 'duplicate') return { outcome, originalId: offset(at) }
+  return { outcome, offset: at < 0 ? undefined : offset(at) }
+}
+
+function writeRepeat(writer: ByteWriter, repeat: Repeat): void {
   const { timing, catchUpMs, nextAtMs = -1, lastAtMs = -1 } = repeat
   if (timing.type === 'cron') writer.uint8(0).text(timing.cron).text(timing.timeZone)
   else writer.uint8(1).int64(timing.everyMs).int64(timing.anchorMs)
   writer.int64(catchUpMs).int64(nextAtMs).int64(lastAtMs)
 }
 
-function readExtension(reader: ByteReader, kind: EntryKind): Pick<Entry, 'incoming' | 'repeat'> {
+function readExtension(
+  reader: ByteReader,
+  kind: EntryKind,
+): Pick<Entry, 'incoming' | 'repeat' | 'receipt'> {
   if (!hasSharedLane(kind)) return {}
+  if (kind === 'receipt') return { receipt: readReceipt(reader) }
   const flags = reader.uint8()
   if (kind === 'incoming') {
     const ifPending = (flags & 2) === 0 ? 'keep' : 'replace'

@@ -8,6 +8,7 @@
  * - An entry that may be in its topic stays marked as in doubt until it is deleted, even if it is retried or
  *   dead-lettered again.
  * - A deduplication ID is assigned to at most one entry, and is released when that entry joins a delivery batch.
+ *   An entry with a deduplication window keeps it until its receipt expires, unless it is cancelled or dead-lettered.
  * - A target has at most one delivery batch in flight, so the producer epochs that it sees only increase.
  */
 import { assert } from '../../base/assert.ts'
@@ -23,10 +24,12 @@ import {
   targetKey,
   markInDoubt,
   type Entry,
+  type Receipt,
   type Sender,
 } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './occurrence-headers.ts'
+import { hasWindow, receiptOf } from './receipts.ts'
 import {
   deduplicationKey,
   scheduleKey,
@@ -176,13 +179,30 @@ export class Round {
   finishDelivery(
     delivery: DeliveryBatch,
     entries: readonly StoredEntry[],
-    reason: string | undefined,
+    { reason, baseOffset }: { readonly reason?: string; readonly baseOffset?: Offset },
   ): void {
     this.records.push({ type: 'delivery-ended', target: delivery })
-    for (const stored of entries) {
-      if (reason === undefined) this.write(stored.id, undefined)
+    for (const [index, stored] of entries.entries()) {
+      const at = baseOffset === undefined ? undefined : offset(baseOffset + index)
+      if (reason === undefined) this.remove(stored, { outcome: 'delivered', offset: at })
       else this.deadLetter(stored, reason)
     }
+  }
+
+  /** Deletes a finished entry, or replaces it with its receipt. */
+  remove({ id, entry }: StoredEntry, receipt: Receipt): void {
+    this.write(id, receiptOf(entry, receipt, this.#now, this.#validator.receiptMs(entry.topic)))
+  }
+
+  /** Deletes a receipt, and releases its deduplication ID. */
+  expire(receipt: StoredEntry): void {
+    this.#release(receipt)
+    this.write(receipt.id, undefined)
+  }
+
+  /** Whether an entry is in a delivery batch, and may therefore be in its topic. */
+  isBeingDelivered({ id, entry }: StoredEntry): boolean {
+    return this.#schedule.deliveries.get(targetKey(entry))?.ids.includes(id) === true
   }
 
   /** Cancels or retries an entry. `bytes` is what the index holds for `id`. */
@@ -209,17 +229,16 @@ export class Round {
     stored: StoredEntry,
   ): ScheduledChange {
     const { id, entry } = stored
-    if (entry.kind === 'repeat') return { isDone: false }
+    if (entry.kind === 'repeat' || entry.kind === 'receipt') return { isDone: false }
     if (topic !== undefined && topic !== entry.topic) return { isDone: false }
     const rejection = this.#validator.authorizeChange(caller, entry)
     if (rejection !== undefined) return { isDone: false, error: itemErrorOf(rejection) }
-    if (this.#schedule.deliveries.get(targetKey(entry))?.ids.includes(id) === true)
-      return { isDone: false }
+    if (this.isBeingDelivered(stored)) return { isDone: false }
     if (sparesDoubtful === true && isInDoubt(entry))
       return { isDone: false, ...(action === 'cancel' && { error: inDoubtError(entry) }) }
     if (action === 'cancel') {
       this.#release(stored)
-      this.write(id, undefined)
+      this.remove(stored, { outcome: 'cancelled' })
       this.#markSchedule(entry, undefined)
       return { isDone: true }
     }
@@ -286,7 +305,7 @@ export class Round {
   ): void {
     const ids: Offset[] = []
     for (const stored of entries) {
-      this.#release(stored)
+      if (!hasWindow(stored.entry)) this.#release(stored)
       const reason = this.#validator.deadLetterReason(stored.entry, this.#now.timeOfDayMs)
       if (reason === undefined) ids.push(stored.id)
       else this.deadLetter(stored, reason)
@@ -306,8 +325,10 @@ export class Round {
     return lane.first.dueMs - timeFor(lane.kind, this.#now)
   }
 
-  /** Rewrites an entry that holds no name as a dead letter. */
-  deadLetter({ id, entry: before }: StoredEntry, cause: string): void {
+  /** Rewrites an entry as a dead letter, which holds no deduplication ID. */
+  deadLetter(stored: StoredEntry, cause: string): void {
+    const { id, entry: before } = stored
+    this.#release(stored)
     const entry = { ...before, name: undefined, incoming: undefined }
     const reason = markInDoubt(cause, isInDoubt(entry))
     this.write(id, { ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason })

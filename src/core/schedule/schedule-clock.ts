@@ -105,5 +105,9 @@ export class ScheduleClock {
 
 /** Returns the time on the clock that applies to entries of this kind. */
 export function timeFor(kind: EntryKind, now: ClockStamp): number {
-  return kind === 'delay' ? now.elapsedMs : now.timeOfDayMs
+  return usesElapsedTime(kind) ? now.elapsedMs : now.timeOfDayMs
+}
+
+export function usesElapsedTime(kind: EntryKind): boolean {
+  return kind === 'delay' || kind === 'receipt'
 }

@@ -20,6 +20,7 @@ import {
   targetKey,
   type EntryKind,
   type EntryHeader,
+  type SharedKind,
   type Target,
 } from './entry.ts'
 import {
@@ -85,6 +86,7 @@ const start: LanePosition = { dueMs: 0, id: offset(0) }
 const sharedLaneNames = {
   incoming: nameOf(sharedLane('incoming')),
   repeat: nameOf(sharedLane('repeat')),
+  receipt: nameOf(sharedLane('receipt')),
 }
 
 export class Schedule {
@@ -117,8 +119,8 @@ export class Schedule {
     return new Set(Array.from(this.summaries.values(), ({ entry }) => entry.topic))
   }
 
-  /** Returns the lane of the incoming entries or of the schedules, unless it is empty. */
-  sharedLane(kind: 'incoming' | 'repeat'): Lane | undefined {
+  /** Returns the lane of the incoming entries, the schedules or the receipts, unless it is empty. */
+  sharedLane(kind: SharedKind): Lane | undefined {
     return this.lanes.get(sharedLaneNames[kind])
   }
 

@@ -36,15 +36,25 @@ export interface ProducerRecord<K, V> {
   /** Schedules delivery this many ms after the cluster accepts the record, regardless of clock changes. */
   readonly delayMs?: number | undefined
   /**
-   * An ID for a scheduled record, of 1 to 255 bytes. A topic has at most one pending record with each ID, and
-   * `admin.scheduled.cancel` accepts it. Requires `deliverAtMs` or `delayMs`.
+   * An ID of 1 to 255 bytes. A topic has at most one pending record with each ID, and `admin.scheduled.cancel` accepts
+   * it. Requires `deduplicationWindowMs`, `deliverAtMs` or `delayMs`.
    */
   readonly deduplicationId?: string | undefined
+  /**
+   * Discards the records with this `deduplicationId` that are sent within this many ms after this one, even once it is
+   * delivered. The result of `send` then has `isDuplicate`. From 1 to 366 days. Default: none.
+   */
+  readonly deduplicationWindowMs?: number | undefined
   /**
    * What happens if a record with this `deduplicationId` is pending: `keep` discards the new record (deduplication), and
    * `replace` discards the pending one (debouncing). Default `keep`.
    */
   readonly ifPending?: 'keep' | 'replace' | undefined
+  /**
+   * With `ifPending: 'replace'`: the record is due at most this many ms after the first of the records that replaced each
+   * other. Default: no limit.
+   */
+  readonly debounceMsMax?: number | undefined
 }
 
 /** A scheduled record: one with `deliverAtMs` or `delayMs`. */
@@ -61,6 +71,11 @@ export interface SendResult {
   readonly logAppendTimeMs?: number
   /** ID of a scheduled record, for `admin.scheduled.cancel`. */
   readonly scheduleId?: string
+  /**
+   * Whether the record was discarded as a duplicate. The other fields then describe the original. Only with
+   * `deduplicationWindowMs`, and not in a transaction.
+   */
+  readonly isDuplicate?: boolean
 }
 
 /** The result of sending a scheduled record. */

@@ -26,6 +26,15 @@ export interface Change<T> {
   readonly decide: (round: Round, index: ScheduleIndex) => Promise<Outcome<T>>
 }
 
+/** Changes nothing. Its commit proves that this broker was still the leader. */
+export function noChange({ principal }: Sender): Change<undefined> {
+  return {
+    principal,
+    isBlocked: () => false,
+    decide: async () => Promise.resolve({ ok: true, value: undefined }),
+  }
+}
+
 /** Cancels or retries entries. */
 export function entryChange(
   request: ChangeScheduledRequest,

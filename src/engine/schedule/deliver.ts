@@ -3,13 +3,14 @@
  * rejected. Every attempt, by this broker or an earlier leader, uses the same producer ID, epoch and sequence, so the
  * target appends the batch at most once.
  */
-import { epoch, offset } from '../../base/id.ts'
+import { epoch, offset, type Offset } from '../../base/id.ts'
 import {
   isRetriable,
   outcomeOf,
   type ErrorCode,
   type ItemError,
 } from '../../core/api/error-code.ts'
+import { type PartitionProduced } from '../../core/api/produce.ts'
 import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { markInDoubt } from '../../core/schedule/entry.ts'
@@ -30,6 +31,8 @@ export interface DeliveryJob {
 /** The outcome of a delivery. Without a `reason`, the records are in their topic. */
 export interface DeliveryResult {
   readonly reason?: string
+  /** The offset of the first record in its topic. */
+  readonly baseOffset?: Offset
   /** The target has none of the records, and might accept some of them in a smaller batch. */
   readonly canSplit?: boolean
 }
@@ -65,9 +68,10 @@ export async function deliver(
     const image = deps.metadata.current()
     if (!image.topics.has(topicId))
       return { reason: markInDoubt(topicDeletedReason(image, topic), mayHaveArrived) }
-    const error = await sendOnce(deps, job, leader, signal)
+    const { error, baseOffset } = await sendOnce(deps, job, leader, signal)
+    if (error === undefined) return baseOffset === undefined ? {} : { baseOffset }
     // A newer epoch at the target belongs to a later batch, which is created only after this one has finished.
-    if (error === undefined || error.code === 'INVALID_PRODUCER_EPOCH') return {}
+    if (error.code === 'INVALID_PRODUCER_EPOCH') return {}
     // Apart from a mirror, only a leader that has not yet seen the end of a restore rejects writes by policy.
     const isLocked = error.code === 'POLICY_VIOLATION' && !rejectMirrorWrite(image, topicId)
     if (!isLocked && isFinal(error, job)) {
@@ -100,24 +104,24 @@ function isFinal({ code }: ItemError, { entries }: DeliveryJob): boolean {
   return !isRetriable(code) && outcomeOf(code) === 'refused' && !isInterBrokerAuthError
 }
 
-/** Returns undefined if the target accepted the records. */
+/** Without an error, the target accepted the records. */
 async function sendOnce(
   { leaderCalls }: ScheduleDeps,
   job: DeliveryJob,
   leader: LeaderLookup,
   signal: AbortSignal,
-): Promise<ItemError | undefined> {
+): Promise<Partial<Pick<PartitionProduced, 'error' | 'baseOffset'>>> {
   const { topicId, partition } = job.delivery
   const to = leader()
   if (to === undefined)
-    return { code: 'LEADER_NOT_AVAILABLE', message: 'the partition has no leader' }
+    return { error: { code: 'LEADER_NOT_AVAILABLE', message: 'the partition has no leader' } }
   const partitions = [{ topicId, partition, records: batchOf(job) }]
   const call = { api: 'produce', request: { acks: 'all', partitions } } as const
   const outcome = await leaderCalls.attempt(leader, call, { timeoutMs: requestTimeoutMs, signal })
-  if (outcome?.ok === false) return outcome
+  if (outcome?.ok === false) return { error: outcome }
   const produced = outcome?.value.partitions[0]
-  if (produced !== undefined) return produced.error
-  return { code: 'REQUEST_TIMED_OUT', message: `broker ${to} does not respond` }
+  if (produced !== undefined) return produced
+  return { error: { code: 'REQUEST_TIMED_OUT', message: `broker ${to} does not respond` } }
 }
 
 /** Encodes the batch again for each attempt, because a leader takes ownership of the bytes that it appends. */

@@ -21,7 +21,12 @@ import {
   type ChargeOccurrence,
 } from '../../core/schedule/repeating.ts'
 import { Round, deliveryEntryCountMax, type StoredEntry } from '../../core/schedule/round.ts'
-import { type ClockReading, stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
+import {
+  type ClockReading,
+  stepMsMax,
+  timeFor,
+  usesElapsedTime,
+} from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type LeaderLog } from '../state-machine/leader-log.ts'
 import { type Change } from './changes.ts'
@@ -76,7 +81,7 @@ const stampMsMax = 60_000
 const retryDelayMs = 100
 /** One principal gets half of the queue. */
 const changeCountMax = 20_000
-/** The share of a round that incoming entries may take, so that they do not crowd out deliveries. */
+/** The share of a round that incoming entries may take, and likewise expired receipts, so that they do not crowd out deliveries. */
 const incomingMax = { count: 1000, bytes: 1024 * 1024 }
 const producerEpochMax = 32_000
 
@@ -174,9 +179,10 @@ export class Dispatcher {
     for (const { delivery, entries, end } of this.#inFlight.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
-      round.finishDelivery(delivery, end.canSplit === true ? [] : entries, end.reason)
+      round.finishDelivery(delivery, end.canSplit === true ? [] : entries, end)
     }
     await this.#resolveIncoming(round)
+    await this.#expireReceipts(round)
     await this.#produceOccurrences(round)
     await this.#decideChanges(round)
     const hasProducer = await this.#startDeliveries(round, now)
@@ -243,6 +249,14 @@ export class Dispatcher {
       this.#options.log.highWatermark(),
       this.index.resolvedEnd(),
     )
+  }
+
+  async #expireReceipts(round: Round): Promise<void> {
+    const lane = this.index.schedule.sharedLane('receipt')
+    const nowMs = this.#resolvedTime.elapsedMs
+    if (lane === undefined || nowMs === undefined || lane.first.dueMs > nowMs) return
+    for (const { id } of await this.index.dueRows(lane, nowMs, incomingMax.count))
+      round.expire(await this.index.laneEntry(id))
   }
 
   async #produceOccurrences(round: Round): Promise<void> {
@@ -316,7 +330,7 @@ export class Dispatcher {
     if (Math.abs(now.timeOfDayMs - last.timeOfDayMs - sinceMs) > stepMsMax) return true
     const steadyMs = last.elapsedMs - this.#replicas.sinceMs
     if (sinceMs < Math.min(Math.max(steadyMs, stampMsMin), stampMsMax)) return false
-    return [...this.index.schedule.lanes.values()].some(({ kind }) => kind === 'delay')
+    return [...this.index.schedule.lanes.values()].some(({ kind }) => usesElapsedTime(kind))
   }
 
   /** Returns false if the log rejects the round, in which case none of it takes effect. */

@@ -1,24 +1,30 @@
 /** Lists the entries in the index of one `__scheduled` partition for operators. It runs concurrently with replay. */
-import { offset } from '../../base/id.ts'
+import { offset, type Offset } from '../../base/id.ts'
 import {
   scheduledCountMax,
+  type DescribeScheduledRequest,
   type ListScheduledRequest,
   type ScheduledEntry,
+  type ScheduledOutcome,
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
 import { type ListSchedulesRequest, type ScheduleDescription } from '../../core/api/schedules.ts'
 import { retryQueueOf } from '../../core/record/retry-headers.ts'
 import { decodeEntry, hasSharedLane, type Entry } from '../../core/schedule/entry.ts'
 import { type EntryValidator } from '../../core/schedule/entry-validator.ts'
+import { outcomeOfEntry, type OutcomeQuery } from '../../core/schedule/receipts.ts'
 import { type ClockStamp } from '../../core/schedule/records.ts'
 import { definitionOf, describeSchedule } from '../../core/schedule/schedule-state.ts'
 import { summaryOf } from '../../core/schedule/schedule-summary.ts'
 import { timeFor } from '../../core/schedule/schedule-clock.ts'
 import { comparePositions, type Lane, type LanePosition } from '../../core/schedule/schedule.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
+import { type ScheduleReplica } from './schedule-replica.ts'
 
 /** Listed keys and values are truncated to this size. */
 const shownBytesMax = 1024
+/** The longest wait of a request for a delivery. */
+const deliveryWaitMsMax = 1000
 
 /** Returns the number of waiting and dead entries of each topic in these lanes. */
 export function countsOf(lanes: Iterable<Lane>): readonly ScheduledTopicCounts[] {
@@ -59,22 +65,60 @@ export async function listEntries(
   for (const { id, dueMs } of earliest) {
     const bytes = await index.entryBytes(id)
     const entry = bytes && decodeEntry(bytes)
-    if (entry === undefined || (entry.kind === 'dead') !== isDead) continue
-    const { partition, principal, reason, name, value } = entry
-    const retryQueue = retryQueueOf(entry.headers)
-    entries.push({
-      id,
-      partition,
-      atMs: dueMs,
-      principal,
-      ...(isDead && { reason }),
-      ...previewOf(entry),
-      ...(name !== undefined && { deduplicationId: name }),
-      ...(retryQueue !== undefined && { retryQueue }),
-      valueBytes: value?.length ?? 0,
-    })
+    if (entry === undefined || entry.kind === 'receipt' || (entry.kind === 'dead') !== isDead)
+      continue
+    entries.push(listedEntry(id, entry, dueMs))
   }
   return entries
+}
+
+function listedEntry(id: Offset, entry: Entry, atMs: number): ScheduledEntry {
+  const { kind, partition, principal, reason, name, value } = entry
+  const retryQueue = retryQueueOf(entry.headers)
+  return {
+    id,
+    partition,
+    atMs,
+    principal,
+    ...(kind === 'dead' && { reason }),
+    ...previewOf(entry),
+    ...(name !== undefined && { deduplicationId: name }),
+    ...(retryQueue !== undefined && { retryQueue }),
+    valueBytes: value?.length ?? 0,
+  }
+}
+
+/** Returns what has become of some entries. It first waits briefly if the first one is due. */
+export async function describeEntries(
+  replica: ScheduleReplica,
+  index: ScheduleIndex,
+  request: DescribeScheduledRequest & Pick<OutcomeQuery, 'caller' | 'validator'>,
+): Promise<readonly ScheduledOutcome[]> {
+  const read = (id: Offset): Entry | undefined => {
+    const bytes = index.read(id)
+    return bytes && decodeEntry(bytes)
+  }
+  const outcomeOf = (id: Offset): ScheduledOutcome =>
+    outcomeOfEntry(id, { ...request, now: replica.now(), read })
+  const [first] = request.ids
+  const waitMs = Math.min(request.waitMsMax, deliveryWaitMsMax)
+  if (first !== undefined) await replica.until(() => outcomeOf(first).state !== 'due', waitMs)
+  const outcomes: ScheduledOutcome[] = []
+  for (const id of request.ids) {
+    await index.yieldIfBusy()
+    outcomes.push(outcomeOf(id))
+  }
+  const [only, another] = outcomes
+  if (first === undefined || only === undefined || another !== undefined) return outcomes
+  const id = only.originalId ?? first
+  const isShown =
+    only.state !== 'unknown' &&
+    request.validator.authorize(request.caller, 'read', request.topic) === undefined
+  const entry = isShown ? read(id) : undefined
+  if (entry === undefined || entry.kind === 'receipt') return outcomes
+  const now = replica.now()
+  const atMs = entry.dueMs + now.timeOfDayMs - timeFor(entry.incoming?.kind ?? entry.kind, now)
+  return [{ ...only, record: listedEntry(id, entry, Math.max(0, atMs)) }]
 }
 
 /** Returns all schedules, those of one topic with the start of their keys and values, or one with its definition. */

@@ -13,6 +13,8 @@ import {
   scheduledCountMax,
   type ChangeScheduledRequest,
   type ChangeScheduledResponse,
+  type DescribeScheduledRequest,
+  type DescribeScheduledResponse,
   type ListScheduledRequest,
   type ListScheduledResponse,
 } from '../../core/api/scheduled.ts'
@@ -33,10 +35,10 @@ import { problemOf } from '../../core/schedule/schedule-state.ts'
 import { type Lane } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
-import { entryChange, scheduleChange } from './changes.ts'
+import { entryChange, noChange, scheduleChange } from './changes.ts'
 import { notLeader, type Dispatcher, type OccurrenceHooks } from './dispatcher.ts'
 import { decideDryRun } from './dry-run.ts'
-import { countsOf, listEntries, listSchedules } from './listing.ts'
+import { countsOf, describeEntries, listEntries, listSchedules } from './listing.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { ignoreFault, indexDirectoryName, ScheduleReplica } from './schedule-replica.ts'
 import { SchemaIds } from './schema-ids.ts'
@@ -136,6 +138,26 @@ export class ScheduleManager {
     const topics = countsOf(index.schedule.lanes.values())
     const now = found.value.replica.now()
     return readIndex(async () => ({ topics, entries: await listEntries(index, request, now) }))
+  }
+
+  async describe(
+    request: DescribeScheduledRequest,
+    context: RequestContext,
+  ): Promise<Outcome<DescribeScheduledResponse>> {
+    const ids = request.ids.slice(0, scheduledCountMax)
+    const found = await this.#upToDate(request.partition, context)
+    if (!found.ok) return found
+    const { replica, dispatcher } = found.value
+    // A deposed leader may lack an acknowledged record, and must not report it as unknown.
+    if (ids.some((id) => id >= dispatcher.index.resolvedEnd())) {
+      const confirmed = await dispatcher.change(noChange(context), context.deadlineAtMs)
+      if (!confirmed.ok) return confirmed
+    }
+    const validator = newEntryValidator(this.#deps)
+    const query = { ...request, ids, caller: context, validator }
+    return readIndex(async () => ({
+      outcomes: await describeEntries(replica, dispatcher.index, query),
+    }))
   }
 
   async listSchedules(
@@ -285,7 +307,7 @@ export class ScheduleManager {
       if (!found.ok) return []
       const now = replica.now()
       return [...found.value.index.schedule.lanes.values()].map((lane) => {
-        const hasDueTime = lane.kind !== 'dead' && lane.kind !== 'incoming'
+        const hasDueTime = ['at', 'delay', 'repeat'].includes(lane.kind)
         const lateMs = hasDueTime ? timeFor(lane.kind, now) - lane.first.dueMs : 0
         return { ...lane, lateMs }
       })

@@ -99,6 +99,12 @@ export class ScheduleReplica {
     return reject('NOT_READY', `__scheduled-${this.log.partition} is being loaded`)
   }
 
+  /** Waits until `isDone` holds after an iteration of the loop, for at most `ms`. */
+  async until(isDone: () => boolean, ms: number): Promise<void> {
+    const timeout = { clock: this.#deps.ports.clock, ms }
+    await this.#progressed.until(isDone, { timeout, signal: this.#deps.background.signal })
+  }
+
   /** Follows the log until `signal` aborts or the replica is removed from this broker. */
   async run(signal: AbortSignal): Promise<void> {
     const { entropy, telemetry } = this.#deps.ports

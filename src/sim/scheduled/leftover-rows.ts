@@ -2,8 +2,11 @@
  * Inspects the on-disk indexes of `__scheduled` for leftover rows. Clients cannot detect a wrong index on a follower
  * unless that follower happens to become leader.
  */
+import { ByteReader, equalBytes } from '../../base/bytes.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
-import { keyTypes } from '../../core/schedule/records.ts'
+import { decodeEntry, laneBytes, sharedLane } from '../../core/schedule/entry.ts'
+import { entryKey, keyTypes, namedEntryId } from '../../core/schedule/records.ts'
+import { nameOf, type Row } from '../../core/schedule/schedule.ts'
 import { indexDirectoryName } from '../../engine/schedule/schedule-replica.ts'
 import { type SimCluster } from '../sim-cluster.ts'
 
@@ -16,11 +19,31 @@ export function findLeftoverRows(cluster: SimCluster): string | undefined {
       if (topicName !== scheduledTopic) continue
       const path = `${log.directory().path}/${indexDirectoryName}/${partition}`
       const found = node.machine.disk.find(path)
-      const rows = found?.type === 'database' ? found.database.rows : []
-      const kind = waitingKinds.find((each) =>
-        rows.some(({ entry }) => entry.key[0] === keyTypes[each]),
-      )
+      const stored = found?.type === 'database' ? found.database.rows : []
+      const rows = withoutReceipts(stored.map(({ entry }) => entry))
+      const kind = waitingKinds.find((each) => rows.some(({ key }) => key[0] === keyTypes[each]))
       if (kind !== undefined) return `${path} on ${node.host} still has a row of kind ${kind}`
     }
   return undefined
+}
+
+/** Receipts outlast a run, with their lane, their senders' counts and the deduplication IDs that they hold. */
+function withoutReceipts(rows: readonly Row[]): readonly Row[] {
+  const receipts = new Set(
+    rows
+      .filter(
+        ({ key, value }) => key[0] === keyTypes.entry && decodeEntry(value).kind === 'receipt',
+      )
+      .map(({ key }) => nameOf(key)),
+  )
+  const senderTotal = rows
+    .filter(({ key }) => key[0] === keyTypes.sender)
+    .reduce((sum, { value }) => sum + new ByteReader(value).varint(), 0)
+  return rows.filter(({ key, value }) => {
+    if (key[0] === keyTypes.sender) return senderTotal !== receipts.size
+    if (key[0] === keyTypes.lane)
+      return !equalBytes(key.subarray(1, 1 + laneBytes), sharedLane('receipt'))
+    const isName = key[0] === keyTypes.deduplication
+    return !receipts.has(nameOf(isName ? entryKey(namedEntryId(value)) : key))
+  })
 }

@@ -27,6 +27,7 @@ import { assertSdkError } from '../transactions/writer.ts'
 import { DeduplicationWorkload } from './deduplication-workload.ts'
 import { findLeftoverRows } from './leftover-rows.ts'
 import { SchedulesWorkload } from './schedules-workload.ts'
+import { WindowWorkload } from './window-workload.ts'
 
 /** The configuration of a seed's scheduled records. */
 export interface ScheduledPlan {
@@ -56,6 +57,7 @@ export class ScheduledWorkload implements ScenarioWorkload {
   readonly #client: ClusterClient
   readonly #schedules: SchedulesWorkload
   readonly #deduplication: DeduplicationWorkload
+  readonly #windows: WindowWorkload
   readonly #wallMs: () => number
   readonly #jobs: JobRunner[] = []
   readonly #pending = new Set<Promise<unknown>>()
@@ -86,6 +88,11 @@ export class ScheduledWorkload implements ScenarioWorkload {
       checker: this.#checker,
       areClocksReliable: plan.timing.early.includes('delay'),
     })
+    this.#windows = new WindowWorkload(context, {
+      topic,
+      producers: [this.#client.producer(producerOptions), this.#client.producer(producerOptions)],
+      checker: this.#checker,
+    })
     this.#wallMs = ports.clock.wallMs
   }
 
@@ -99,6 +106,7 @@ export class ScheduledWorkload implements ScenarioWorkload {
     this.#repeat('deduplicate', 2 * pauseMsMax, async (random) =>
       this.#deduplication.sendSeries(random),
     )
+    this.#repeat('window', 3 * pauseMsMax, async (random) => this.#windows.sendSeries(random))
     this.#repeat('upsert', 1000, async (random) => this.#schedules.upsert(random))
     this.#repeat('pause', 3000, async (random) => this.#schedules.pauseAndResume(random))
     if (hasTransactions)
@@ -141,6 +149,7 @@ export class ScheduledWorkload implements ScenarioWorkload {
     return [
       ...(await checkFinalState(context, () => undefined)),
       ...this.#checker.finish(),
+      ...this.#windows.finish(),
       ...this.#schedules.finish(),
     ]
   }

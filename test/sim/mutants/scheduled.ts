@@ -160,6 +160,28 @@ export const scheduledMutants: readonly Mutant[] = [
     replacement: 'if (this.#idOf(key) === -id) this.assign(key, undefined)',
   },
   {
+    ...defaults,
+    name: 'delivery ends a deduplication window',
+    file: 'src/core/schedule/round.ts',
+    find: 'if (!hasWindow(stored.entry)) this.#release(stored)',
+    replacement: 'this.#release(stored)',
+  },
+  {
+    ...defaults,
+    name: 'a send learns its outcome before its record is deduplicated',
+    file: 'src/engine/schedule/schedule-replica.ts',
+    find: 'found.value.index.resolvedEnd() >= end',
+    replacement: 'found.value.index.resolvedEnd() >= -end',
+  },
+  {
+    ...defaults,
+    name: 'a duplicate is judged by the time of its resolution',
+    stagedIn: 'test/integration/engine/schedule/deduplication-window.test.ts',
+    file: 'src/core/schedule/deduplication.ts',
+    find: 'entry.deduplication?.sentAtMs ?? round.now.elapsedMs',
+    replacement: 'round.now.elapsedMs',
+  },
+  {
     name: 'a record whose topic is deleted after an attempt with unknown outcome is treated as undelivered',
     file: 'src/engine/schedule/deliver.ts',
     find: 'markInDoubt(topicDeletedReason(image, topic), mayHaveArrived)',

@@ -46,6 +46,8 @@ export class ProduceReport {
   #sentCount = 0
   #acknowledgedCount = 0
   #failedCount = 0
+  /** Undefined unless the records have a deduplication window. */
+  #duplicateCount: number | undefined
 
   /**
    * `timeoutMs` is the user's timeout per record. `isMixed` means that records may specify their own partitions and
@@ -78,7 +80,9 @@ export class ProduceReport {
     this.#sentCount += 1
   }
 
-  acknowledged(latencyMs: number): void {
+  acknowledged(latencyMs: number, isDuplicate?: boolean): void {
+    if (isDuplicate !== undefined)
+      this.#duplicateCount = (this.#duplicateCount ?? 0) + Number(isDuplicate)
     this.#acknowledgedCount += 1
     const bucket = Math.round(Math.log2(Math.max(latencyMs, 0.01)) * bucketsPerDoubling)
     this.#latencies.set(bucket, (this.#latencies.get(bucket) ?? 0) + 1)
@@ -115,7 +119,9 @@ export class ProduceReport {
   line(): string {
     const { acknowledged, failed, seconds, recordsPerSecond, latencyMs } = this.json()
     const rate = `${recordsPerSecond} records/s over ${seconds} s`
-    return `${acknowledged} acknowledged, ${failed} failed, ${rate}, latency p50 ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms`
+    const duplicates =
+      this.#duplicateCount === undefined ? '' : ` (${this.#duplicateCount} discarded as duplicates)`
+    return `${acknowledged} acknowledged${duplicates}, ${failed} failed, ${rate}, latency p50 ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms`
   }
 
   /** The error for the failed records, if any. It is a timeout only if all failures were timeouts. */
@@ -140,6 +146,7 @@ export class ProduceReport {
   /** The report for `--json`. */
   json(): {
     readonly acknowledged: number
+    readonly duplicates?: number
     readonly failed: number
     readonly failures: readonly object[]
     readonly seconds: number
@@ -149,6 +156,7 @@ export class ProduceReport {
     const seconds = (performance.now() - this.#startedAtMs) / 1000
     return {
       acknowledged: this.#acknowledgedCount,
+      ...(this.#duplicateCount !== undefined && { duplicates: this.#duplicateCount }),
       failed: this.#failedCount,
       failures: Array.from(this.#reasons, ([code, { count, message, firstLine }]) => ({
         code,

@@ -22,6 +22,10 @@ export const list: Guard<'list-scheduled'> = (access, request) => {
   )
 }
 
+/** The leader also checks that the caller sent each record, or may read the topic. */
+export const describe: Guard<'describe-scheduled'> = (access, { topic: name }) =>
+  access.denial('describe', { type: 'topic', name })
+
 export const change: Guard<'change-scheduled'> = describesScheduled
 
 export const listSchedules: Guard<'list-schedules'> = (access, request) => {

@@ -57,6 +57,7 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'write-transaction-markers': transactions.writeMarkers,
 
   'list-scheduled': scheduled.list,
+  'describe-scheduled': scheduled.describe,
   'change-scheduled': scheduled.change,
   'list-schedules': scheduled.listSchedules,
   'change-schedule': scheduled.changeSchedule,

@@ -6,7 +6,15 @@ import { int } from '../define.ts'
 
 const dayMs = 86_400_000
 
+export const receiptKey = 'sluice.scheduled.receipt.ms'
+
 export const scheduleSettings = {
+  [receiptKey]: int(
+    'topic',
+    0,
+    'How long the cluster remembers where it delivered a scheduled record, in ms, so that its ID still finds the job. 0 forgets it at delivery. Needs metadata.version 6.',
+    { min: 0, max: 366 * dayMs },
+  ),
   'scheduled.delay.max.ms': int(
     'dynamic',
     366 * dayMs,

@@ -29,6 +29,7 @@ export const topicSettings = {
   'sluice.record.validation': 'sluice.record.validation',
   'sluice.schema.validation': 'sluice.schema.validation',
   'sluice.schema.key.validation': 'sluice.schema.key.validation',
+  'sluice.scheduled.receipt.ms': 'sluice.scheduled.receipt.ms',
   'leader.replication.throttled.replicas': 'leader.replication.throttled.replicas',
   'follower.replication.throttled.replicas': 'follower.replication.throttled.replicas',
 } as const satisfies Readonly<Record<string, SettingKey>>

@@ -29,6 +29,7 @@ import { decided } from '../../state-machine/state-machine.ts'
 import { checkConfig, validateScheduledTopic, validateCompactionLags, settingOf } from './check.ts'
 import { rejectGroup, rejectGroupChanges } from './group.ts'
 import { tieringToggleRecords, rejectRemoteDefault, rejectRemote } from './tiered-storage.ts'
+import { rejectReceipts } from './receipts.ts'
 import { rejectSchemaConfigs } from '../topics/schema-rules.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
@@ -101,6 +102,8 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
     after,
   )
   if (schemaRejection !== undefined) return schemaRejection
+  const receiptRejection = rejectReceipts(image, after)
+  if (receiptRejection !== undefined) return receiptRejection
   if (resource.type === 'topic')
     records.push(...tieringToggleRecords(draft.view(), { name: resource.name, after }))
   draft.add(records)

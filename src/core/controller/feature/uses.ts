@@ -7,6 +7,7 @@ import { groupResourcePrefix } from '../../config/settings/group-settings.ts'
 import {
   continuityLevel,
   extensionsLevel,
+  jobOptionsLevel,
   reassignmentLevel,
   schedulesLevel,
   securityLevel,
@@ -99,6 +100,11 @@ const uses: readonly FeatureUse[] = [
     level: schedulesLevel,
     isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
     message: `The level cannot be lowered: ${scheduledTopic} may hold schedules or records with a deduplication ID, which older nodes cannot read.`,
+  },
+  {
+    level: jobOptionsLevel,
+    isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
+    message: `The level cannot be lowered: ${scheduledTopic} may hold deduplication windows or schedules with limits, which older nodes cannot read.`,
   },
   {
     level: backupLevel,

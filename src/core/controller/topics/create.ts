@@ -17,6 +17,7 @@ import { type SoftState } from '../soft-state.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
 import { validateTopicName, validatePartitionCount, validateRequestSize } from './limits.ts'
+import { rejectReceipts } from '../config/receipts.ts'
 import { rejectSchemaConfigs } from './schema-rules.ts'
 
 type TopicResult = CreateTopicsResponse['topics'][number]
@@ -54,6 +55,7 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
     rejectAssignmentWithCounts(topic) ??
     validateScheduledTopic(topic.name, topic.configs) ??
     rejectSchemaConfigs(view.image, topic.name, topic.configs) ??
+    rejectReceipts(view.image, topic.configs) ??
     validatePartitionCount(partitionCount) ??
     validateRequestSize(context.addedCount + partitionCount)
   if (rejection !== undefined) return rejection

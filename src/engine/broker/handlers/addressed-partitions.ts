@@ -46,6 +46,7 @@ const addressed: { readonly [A in HeldApi]: Addressed<A> | undefined } = {
       topics.flatMap(({ topic, partitions }) => partitionsOf(image, topic, partitions)),
     ),
   'list-scheduled': scheduled,
+  'describe-scheduled': scheduled,
   'change-scheduled': scheduled,
   'list-schedules': scheduled,
   'change-schedule': scheduled,

@@ -105,6 +105,8 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'configure-schemas': schemaHandler('configure-schemas'),
   'write-transaction-markers': writeTransactionMarkers,
   'list-scheduled': async ({ schedules }, request, context) => schedules.list(request, context),
+  'describe-scheduled': async ({ schedules }, request, context) =>
+    schedules.describe(request, context),
   'change-scheduled': async ({ schedules }, request, context) => schedules.change(request, context),
   'list-schedules': async ({ schedules }, request, context) =>
     schedules.listSchedules(request, context),

@@ -15,6 +15,7 @@ import {
   type ChangeScheduledRequest,
   type ListScheduledRequest,
   type ScheduledEntry,
+  type ScheduledOutcome,
   type ScheduledTopicCounts,
 } from '../../../core/api/scheduled.ts'
 import { partitionOfName } from '../../../core/client/scheduled-partition.ts'
@@ -74,7 +75,12 @@ export interface DeduplicatedRecord {
   readonly deduplicationId: string
 }
 
-type ScheduledApi = 'list-scheduled' | 'change-scheduled' | 'list-schedules' | 'change-schedule'
+type ScheduledApi =
+  | 'list-scheduled'
+  | 'describe-scheduled'
+  | 'change-scheduled'
+  | 'list-schedules'
+  | 'change-schedule'
 
 /** Records by their `scheduleId`, or one record by its deduplication ID. */
 type ScheduledSelection =
@@ -217,6 +223,20 @@ export class ScheduledClient {
         this.request('list-scheduled', { scheduledPartition, request, deadline }),
     )
     return (await Promise.all(lists)).map(({ response }) => response)
+  }
+
+  /** Returns what has become of one record of a topic. */
+  async describe(
+    topic: string,
+    scheduleId: string,
+    options: CallOptions,
+  ): Promise<ScheduledOutcome> {
+    const { scheduledPartition, id } = parseScheduleId(scheduleId)
+    if (scheduledPartition >= (await this.partitionCount(options))) return { state: 'unknown' }
+    const request = { topic, ids: [id], waitMsMax: 0 }
+    const call = { scheduledPartition, request, deadline: this.deadline(options) }
+    const { response } = await this.request('describe-scheduled', call)
+    return present(response.outcomes[0], 'the outcome of a scheduled record')
   }
 
   /** The partition count of `__scheduled`. The lookup does not create the topic. */

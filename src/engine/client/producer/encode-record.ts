@@ -55,7 +55,11 @@ export function encodeRecord<K, V>(
     timestampMs: timestampMs ?? wallMs,
     bytesMax: checkedSize(recordBytesMax(keyBytes, valueBytes, list), topic.name),
     due:
-      record.delayMs === undefined && record.deliverAtMs === undefined ? undefined : dueOf(record),
+      record.delayMs === undefined &&
+      record.deliverAtMs === undefined &&
+      record.deduplicationId === undefined
+        ? undefined
+        : dueOf(record),
   }
 }
 

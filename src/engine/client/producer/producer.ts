@@ -31,6 +31,7 @@ import {
   type SendResult,
 } from '../records.ts'
 import { type SendManyHost, SendManyCall } from './send-many.ts'
+import { SendOutcomes } from './send-outcomes.ts'
 import { sendManyTraceOf, type SendTrace, sendTraceOf } from './send-trace.ts'
 import { handleOf, type TopicHandle } from '../topic-handle.ts'
 import { ProducerTopics, type ProducerTopic } from './producer-topics.ts'
@@ -82,6 +83,7 @@ export class Producer {
   readonly #retentionWarner: RetentionWarner
   readonly #fields: RecordFieldChecker
   readonly #scheduledRouter: ScheduledRouter
+  readonly #outcomes: SendOutcomes
   readonly #sendManyHost: SendManyHost = {
     wallMs: () => this.#cluster.ports.clock.wallMs(),
     encode: (topic, record, wallMs) => this.#encode(topic, record, wallMs),
@@ -126,7 +128,8 @@ export class Producer {
       timeoutMs: options.deliveryTimeoutMs,
       onKnown: this.#admit.bind(this),
     })
-    this.#scheduledRouter = new ScheduledRouter(cluster, this.#topics, options)
+    this.#outcomes = new SendOutcomes(cluster, lifecycle, this.#sender.progressed)
+    this.#scheduledRouter = new ScheduledRouter(cluster, this.#topics, options, this.#outcomes)
     this.#lifecycle.spawn('admit', async (signal) => this.#admitLoop(signal))
   }
 
@@ -314,16 +317,20 @@ export class Producer {
       waiting: [...producerTopic.waiting],
     }))
     let acceptedAtMs: number | undefined
+    let hasOutcomes: (() => boolean) | undefined
     const isFlushed = (): boolean => {
       const isWaiting = producerTopics.some(({ line: producerTopic, waiting }) =>
         waiting.some((call) => producerTopic.waiting.has(call)),
       )
       if (isWaiting) return false
       acceptedAtMs ??= clock.nowMs()
-      return !this.#sender.accumulator.hasIncompleteUntil(acceptedAtMs)
+      if (this.#sender.accumulator.hasIncompleteUntil(acceptedAtMs)) return false
+      hasOutcomes ??= this.#outcomes.snapshot()
+      return hasOutcomes()
     }
     const ending = { clock, what: 'the flush', outcome: 'unknown', why: this.#waitReason } as const
-    const countLeft = (): number => this.#waiting.count + this.#sender.accumulator.unsettledCount
+    const countLeft = (): number =>
+      this.#waiting.count + this.#sender.accumulator.unsettledCount + this.#outcomes.count
     let left = { count: countLeft(), atMs: clock.nowMs() }
     // With no time left, nothing more is sent, since no response could arrive.
     const hasTime = deadline.atMs > clock.nowMs()

@@ -15,8 +15,12 @@ const known = [
   'deliverAtMs',
   'delayMs',
   'deduplicationId',
+  'deduplicationWindowMs',
   'ifPending',
+  'debounceMsMax',
 ]
+
+const deduplicationFields = known.slice(known.indexOf('deduplicationId'))
 
 const repeatHint = 'use client.admin.schedules.upsert for a repeating job'
 
@@ -24,8 +28,8 @@ const repeatHint = 'use client.admin.schedules.upsert for a repeating job'
 const hints: ReadonlyMap<string, string> = new Map([
   ['timestamp', 'use timestampMs, a number'],
   ['delay', 'use delayMs'],
-  ['jobId', 'use deduplicationId'],
-  ['deduplication', 'use deduplicationId and ifPending'],
+  ['jobId', 'use deduplicationId and deduplicationWindowMs'],
+  ['deduplication', 'use deduplicationId, with deduplicationWindowMs or ifPending'],
   ['repeat', repeatHint],
   ['topic', 'the topic is the first argument of send'],
 ])
@@ -51,7 +55,6 @@ interface CheckedRecord {
   readonly delayMs?: unknown
   readonly deliverAtMs?: unknown
   readonly deduplicationId?: unknown
-  readonly ifPending?: unknown
 }
 
 /** Checks the records of one producer. */
@@ -69,10 +72,11 @@ export class RecordFieldChecker {
     // `false` is accepted as "no headers", because `isTraced && { trace }` evaluates to it.
     if (typeof headers !== 'object' && headers !== undefined && headers !== false)
       this.#ignored.warn('headers of a record are ignored: they must be { name: value }')
-    if (record.deduplicationId !== undefined || record.ifPending !== undefined)
-      checkDeduplication(record)
-    for (const name in record)
-      if (name !== 'value' && name !== 'key' && !known.includes(name)) this.#unknown(record, name)
+    for (const name in record) {
+      if (name === 'value' || name === 'key') continue
+      if (!known.includes(name)) this.#unknown(record, name)
+      else if (record.deduplicationId === undefined) rejectWithoutId(record, name)
+    }
   }
 
   /** Checks the last argument of the method `owner`. */
@@ -80,7 +84,7 @@ export class RecordFieldChecker {
     for (const name in options) {
       if (callOptionNames.includes(name)) continue
       rejectDelay(`${owner} has no option ${name}`, name, Reflect.get(options, name))
-      if (name === 'deduplicationId' || name === 'ifPending')
+      if (deduplicationFields.includes(name))
         throw new SluiceError(
           'INVALID_ARGUMENT',
           `${owner} has no option ${name}: it is a field of the record`,
@@ -103,23 +107,9 @@ export class RecordFieldChecker {
   }
 }
 
-function checkDeduplication({
-  deduplicationId,
-  ifPending,
-  delayMs,
-  deliverAtMs,
-}: CheckedRecord): void {
-  if (deduplicationId === undefined)
-    throw new SluiceError('INVALID_ARGUMENT', 'ifPending needs a deduplicationId')
-  // A replacement without a delay is useful: it delivers a debounced record now.
-  if (typeof delayMs === 'number' && delayMs <= 0 && ifPending !== 'replace') {
-    const message = `deduplicationId applies only while a record is pending, so delayMs must be above 0, not ${delayMs}: use the window in which duplicates can arrive, such as 1000, or deliverAtMs for a due time that may have passed`
-    throw new SluiceError('INVALID_ARGUMENT', message)
-  }
-  if (delayMs !== undefined || deliverAtMs !== undefined) return
-  const message =
-    'deduplicationId applies only while a record is pending: add delayMs or deliverAtMs'
-  throw new SluiceError('INVALID_ARGUMENT', message)
+function rejectWithoutId(record: CheckedRecord, name: string): void {
+  if (deduplicationFields.includes(name) && Reflect.get(record, name) !== undefined)
+    throw new SluiceError('INVALID_ARGUMENT', `${name} needs a deduplicationId`)
 }
 
 function rejectDelay(problem: string, name: string, value: unknown): void {

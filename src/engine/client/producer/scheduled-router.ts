@@ -3,12 +3,13 @@
  * partition like any other. It is then appended to `__scheduled` instead, with a header that holds its destination and
  * due time. Batching, retries, `flush` and transactions therefore need no special cases.
  */
-import { partitionIndex } from '../../../base/id.ts'
+import { offset as offsetOf, partitionIndex } from '../../../base/id.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import {
   scheduleIdOf,
   encodeScheduleHeader,
-  nameProblem,
+  deduplicationProblem,
+  shownNumber,
   type Due,
 } from '../../../core/api/scheduled.ts'
 import { utf8 } from '../../../base/bytes.ts'
@@ -22,6 +23,7 @@ import { type Delivery } from './deliveries.ts'
 import { SluiceError } from '../errors.ts'
 import { type FullProducerOptions, type ProducerRecord } from '../records.ts'
 import { type ProducerTopic, type ProducerTopics } from './producer-topics.ts'
+import { type SendOutcomes } from './send-outcomes.ts'
 
 /** A record and the queue to which it is appended. */
 export interface RoutedRecord {
@@ -36,18 +38,31 @@ const failureMs = 1000
 /** A `deliverAtMs` below this (September 2001) was most likely given in seconds, or as a delay. */
 const epochMsMin = 1e12
 
-/** The due time of a record that has `deliverAtMs` or `delayMs`. Throws `INVALID_ARGUMENT`. */
+/** The due time of a record that has `deliverAtMs`, `delayMs` or a `deduplicationId`. Throws `INVALID_ARGUMENT`. */
 export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
+  const { deduplicationId: id, deduplicationWindowMs: windowMs, debounceMsMax } = record
+  const { ifPending = 'keep' } = record
   const due = dueTimeOf(record)
-  const { deduplicationId: id, ifPending = 'keep' } = record
   if (id === undefined) return due
-  const given: unknown = ifPending // untyped callers may pass anything
-  const isKnown = given === 'keep' || given === 'replace'
-  const problem = isKnown
-    ? nameProblem('deduplicationId', id)
-    : `ifPending must be 'keep' or 'replace', not ${String(given)}`
+  const deduplication = { id, ifPending, windowMs, debounceMsMax }
+  const problem = deduplicationProblem(deduplication) ?? missingWindowProblem(record)
   if (problem !== undefined) throw new SluiceError('INVALID_ARGUMENT', problem)
-  return { ...due, deduplication: { id, ifPending } }
+  return { ...due, deduplication }
+}
+
+/** Without a window, an ID applies only while its record is pending. */
+function missingWindowProblem(record: ProducerRecord<unknown, unknown>): string | undefined {
+  const { deduplicationWindowMs, ifPending, delayMs, deliverAtMs } = record
+  if (deduplicationWindowMs !== undefined || deliverAtMs !== undefined) return undefined
+  // A replacement with a delay of 0 is useful: it delivers a debounced record now.
+  if (ifPending === 'replace')
+    return delayMs === undefined ? "ifPending: 'replace' needs delayMs or deliverAtMs" : undefined
+  const advice = 'add deduplicationWindowMs, the time in which duplicates can arrive'
+  if (delayMs === undefined)
+    return `deduplicationId needs a window or a delay: ${advice}, or add delayMs or deliverAtMs`
+  return delayMs > 0
+    ? undefined
+    : `without a window, deduplicationId applies only while a record is pending, so delayMs must be above 0, not ${delayMs}: ${advice}`
 }
 
 function dueTimeOf(record: ProducerRecord<unknown, unknown>): Due {
@@ -55,9 +70,10 @@ function dueTimeOf(record: ProducerRecord<unknown, unknown>): Due {
   if (deliverAtMs !== undefined && delayMs !== undefined)
     throw new SluiceError('INVALID_ARGUMENT', 'a record can have deliverAtMs or delayMs, not both')
   const keepsTimestamp = record.timestampMs !== undefined
-  const given: unknown = deliverAtMs ?? delayMs // untyped callers may pass anything
+  const given: unknown =
+    deliverAtMs === undefined && delayMs === undefined ? 0 : (deliverAtMs ?? delayMs) // untyped callers may pass anything
   const ms = typeof given === 'number' ? Math.ceil(given) : NaN
-  const shown = typeof given === 'number' ? String(given) : `a value of type ${typeof given}`
+  const shown = shownNumber(given)
   if (deliverAtMs === undefined) {
     // A computed delay, such as `end - Date.now()`, may be slightly negative.
     if (Number.isSafeInteger(ms)) return { kind: 'delay', ms: Math.max(0, ms), keepsTimestamp }
@@ -74,7 +90,8 @@ function dueTimeOf(record: ProducerRecord<unknown, unknown>): Due {
 export class ScheduledRouter {
   readonly #cluster: ClusterView
   readonly #topics: ProducerTopics
-  readonly #options: Pick<FullProducerOptions, 'acks'>
+  readonly #options: FullProducerOptions
+  readonly #outcomes: SendOutcomes
   #scheduledTopic: ProducerTopic | undefined
   /** Round-robin counter that spreads keyless records over the partitions of their target topic. */
   #roundRobin: number | undefined
@@ -82,8 +99,10 @@ export class ScheduledRouter {
   constructor(
     cluster: ClusterView,
     producerTopics: ProducerTopics,
-    options: Pick<FullProducerOptions, 'acks'>,
+    options: FullProducerOptions,
+    outcomes: SendOutcomes,
   ) {
+    this.#outcomes = outcomes
     this.#cluster = cluster
     this.#topics = producerTopics
     this.#options = options
@@ -116,7 +135,7 @@ export class ScheduledRouter {
             scheduledPartitionCount
           : partitionOfName(topic, due.deduplication.id, scheduledPartitionCount),
       input: { key, value, headers, timestampMs, bytesMax: recordBytesMax(key, value, headers) },
-      delivery: record.delivery && this.#withScheduleId(record.delivery, partition),
+      delivery: record.delivery && this.#withScheduleId(record.delivery, { topic, partition }, due),
     }
   }
 
@@ -140,11 +159,27 @@ export class ScheduledRouter {
     return this.#roundRobin
   }
 
-  #withScheduleId({ resolve, reject }: Delivery, target: number): Delivery {
+  #withScheduleId(
+    delivery: Delivery,
+    target: { readonly topic: string; readonly partition: number },
+    { deduplication }: Due,
+  ): Delivery {
+    const { resolve, reject } = delivery
+    const { transactionalId, deliveryTimeoutMs } = this.#options
+    const partition = partitionIndex(target.partition)
+    // The record of a transaction is deduplicated only after the commit.
+    const deadlineAtMs =
+      deduplication?.windowMs === undefined || transactionalId !== undefined
+        ? undefined
+        : this.#cluster.ports.clock.nowMs() + deliveryTimeoutMs
     return {
-      resolve: ({ partition, offset }) => {
-        const scheduleId = scheduleIdOf(partition, offset)
-        resolve({ partition: partitionIndex(target), offset: -1, scheduleId })
+      resolve: ({ partition: scheduledPartition, offset }) => {
+        if (deadlineAtMs === undefined) {
+          resolve({ partition, offset: -1, scheduleId: scheduleIdOf(scheduledPartition, offset) })
+          return
+        }
+        const stored = { scheduledPartition, id: offsetOf(offset), deadlineAtMs, delivery }
+        this.#outcomes.add({ topic: target.topic, partition, ...stored })
       },
       reject: (error) => {
         // The target topic may have been recreated with a different partition count.

@@ -10,6 +10,7 @@ import { wrapRequests } from '../../../../src/sim/network/wrap-requests.ts'
 import { numbers, type TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
 import { cluster, enableBackups, nextPoint } from './point-fixture.ts'
 
+const welcome = { value: 'hello', deduplicationId: 'ann', deduplicationWindowMs: 3_600_000 }
 const jobs = topic('jobs', { value: serde.string })
 const reminders = topic('reminders', { value: serde.string })
 const small = {
@@ -88,6 +89,7 @@ beforeAll(async () => {
     await admin.schedules.upsert(reminders, 'hourly', { everyMs: 3_600_000, value: 'tick' })
     await using producer = client.producer()
     await producer.send(reminders, { value: 'kept', delayMs: 3_600_000, deduplicationId: 'cart' })
+    await producer.send(reminders, welcome)
     await producer.send(reminders, { value: 'soon', delayMs: 40_000 })
     for (const value of ['bad', 'bad']) await producer.send(jobs, { value })
     const failBad = (value: string): void => {
@@ -134,13 +136,14 @@ async function expectRestored(fixture: TieredFixture): Promise<void> {
     (all) => all.includes('new/1'),
   )
   expect(seen.map((job) => job.split('/')[0])).toEqual(['slow', 'new'])
+  expect(await producer.send(reminders, welcome)).toMatchObject({ isDuplicate: true, offset: 0 })
   await producer.send(reminders, { value: 'duplicate', delayMs: 1, deduplicationId: 'cart' })
   await on.sleep(500)
   // The delay has kept running since the restore point.
-  expect(await fixture.values('committed', 'reminders')).toEqual(['soon'])
+  expect(await fixture.values('committed', 'reminders')).toEqual(['hello', 'soon'])
   await admin.scheduled.deliverNow({ topic: reminders, deduplicationId: 'cart' })
   await on.sleep(500)
-  expect(await fixture.values('committed', 'reminders')).toEqual(['soon', 'kept'])
+  expect(await fixture.values('committed', 'reminders')).toEqual(['hello', 'soon', 'kept'])
 }
 
 test('a restore brings back records, configs, offsets, queue state, scheduled records, schedules and schemas', async () => {

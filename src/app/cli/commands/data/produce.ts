@@ -37,7 +37,9 @@ interface ProduceOptions extends RecordOptions {
   readonly delay?: string
   readonly at?: string
   readonly deduplicationId?: string
+  readonly deduplicationWindow?: string
   readonly ifPending?: 'keep' | 'replace'
+  readonly debounceMax?: string
 }
 
 /** The state of one `sluice produce` run. */
@@ -58,7 +60,12 @@ interface ProduceRun {
 
 type DeliveryTime = Pick<
   ProducerRecord<unknown, unknown>,
-  'delayMs' | 'deliverAtMs' | 'deduplicationId' | 'ifPending'
+  | 'delayMs'
+  | 'deliverAtMs'
+  | 'deduplicationId'
+  | 'deduplicationWindowMs'
+  | 'ifPending'
+  | 'debounceMsMax'
 >
 
 /** A run whose input has ended. */
@@ -128,13 +135,21 @@ export function addCommand(program: Command): void {
     )
     .option(
       '--deduplication-id <id>',
-      'with --delay or --at: keep at most one pending record with this ID',
+      'keep at most one record with this ID while it is pending, or within --deduplication-window',
+    )
+    .option(
+      '--deduplication-window <duration>',
+      'discard the records with that ID that follow within this time',
     )
     .addOption(
       new Option(
         '--if-pending <action>',
         'keep the pending record with that ID (default), or replace it',
       ).choices(['keep', 'replace']),
+    )
+    .option(
+      '--debounce-max <duration>',
+      'with --if-pending replace: the longest wait after the first record',
     )
     .option('--rate <records-per-second>', 'maximum send rate')
     .option('--acked-log <file>', 'append a line for every acknowledged record')
@@ -334,7 +349,7 @@ function send(run: ProduceRun, number: number, record: RecordToSend): void {
   run.report.sent()
   run.producer.send(run.topic, isScheduled(run) ? { ...record, ...run.due } : record).then(
     (metadata) => {
-      run.report.acknowledged(performance.now() - sentAtMs)
+      run.report.acknowledged(performance.now() - sentAtMs, metadata.isDuplicate)
       run.ackedLog?.write(
         `${metadata.partition} ${metadata.scheduleId ?? metadata.offset} ${number}`,
       )
@@ -376,16 +391,35 @@ function deliveryTimeOf({ delay, at, acks }: ProduceOptions): DeliveryTime {
   )
 }
 
-function deduplicationOf({ deduplicationId, ifPending, delay, at }: ProduceOptions): DeliveryTime {
-  if (deduplicationId === undefined && ifPending !== undefined)
-    throw new CommandError('USAGE', '--if-pending needs --deduplication-id.')
-  if (deduplicationId !== undefined && delay === undefined && at === undefined)
-    throw new CommandError('USAGE', '--deduplication-id needs --delay or --at.')
-  return { deduplicationId, ifPending }
+function deduplicationOf(options: ProduceOptions): DeliveryTime {
+  const { deduplicationId, deduplicationWindow: window, ifPending, debounceMax } = options
+  const usage = (message: string): CommandError => new CommandError('USAGE', message)
+  if (debounceMax !== undefined && ifPending !== 'replace')
+    throw usage('--debounce-max needs --if-pending replace.')
+  if (deduplicationId === undefined) {
+    if (ifPending !== undefined) throw usage('--if-pending needs --deduplication-id.')
+    if (window !== undefined) throw usage('--deduplication-window needs --deduplication-id.')
+    return {}
+  }
+  if (window !== undefined && ifPending === 'replace')
+    throw usage('Specify either --deduplication-window or --if-pending replace, not both.')
+  if ((window ?? options.delay ?? options.at) === undefined)
+    throw usage('--deduplication-id needs --delay or --at, or --deduplication-window.')
+  if (options.acks !== 'all') throw usage('--deduplication-id needs --acks all.')
+  return {
+    deduplicationId,
+    ifPending,
+    ...(window !== undefined && {
+      deduplicationWindowMs: durationMs(window, '--deduplication-window'),
+    }),
+    ...(debounceMax !== undefined && { debounceMsMax: durationMs(debounceMax, '--debounce-max') }),
+  }
 }
 
 function isScheduled({ due }: Pick<ProduceRun, 'due'>): boolean {
-  return due.delayMs !== undefined || due.deliverAtMs !== undefined
+  return (
+    due.delayMs !== undefined || due.deliverAtMs !== undefined || due.deduplicationId !== undefined
+  )
 }
 
 function acksOf(text: string): Acks {

@@ -1,0 +1,95 @@
+/**
+ * A receipt is what remains of an entry once it is delivered, cancelled or discarded as a duplicate. It keeps the entry's
+ * ID, drops its record, and holds its deduplication ID for the rest of the window. An entry leaves one if it has a
+ * deduplication window, or its topic sets `sluice.scheduled.receipt.ms`.
+ *
+ * Invariant: a receipt outlives its window, so the sender of a duplicate can still look up the original.
+ */
+import { type Offset } from '../../base/id.ts'
+import { type ScheduledOutcome } from '../api/scheduled.ts'
+import { type Entry, type Receipt, type Sender } from './entry.ts'
+import { type EntryValidator } from './entry-validator.ts'
+import { type ClockStamp } from './records.ts'
+import { timeFor } from './schedule-clock.ts'
+
+/** How long a receipt remains after its window. It exceeds the default `deliveryTimeoutMs` of a producer. */
+const retentionMs = 300_000
+/** Receipts expire together, so that few rounds are needed for it. */
+const expiryStepMs = 10_000
+
+export function hasWindow({ deduplication }: Entry): boolean {
+  return (deduplication?.windowMs ?? 0) > 0
+}
+
+/** Returns the elapsed time at which the entry's deduplication window ends. */
+export function windowEndOf({ deduplication }: Entry): number {
+  return deduplication === undefined || deduplication.windowMs === 0
+    ? -Infinity
+    : deduplication.sentAtMs + deduplication.windowMs
+}
+
+/** Returns the receipt that replaces an entry, or undefined if it leaves none. */
+export function receiptOf(
+  entry: Entry,
+  receipt: Receipt,
+  now: ClockStamp,
+  topicRetentionMs: number,
+): Entry | undefined {
+  if (!hasWindow(entry) && topicRetentionMs === 0) return undefined
+  const usedUntilMs = receipt.outcome === 'delivered' ? windowEndOf(entry) : 0
+  const expiresAtMs = Math.max(
+    now.elapsedMs + topicRetentionMs,
+    hasWindow(entry) ? Math.max(usedUntilMs, now.elapsedMs) + retentionMs : 0,
+  )
+  return {
+    ...entry,
+    kind: 'receipt',
+    dueMs: Math.ceil(expiresAtMs / expiryStepMs) * expiryStepMs,
+    reason: '',
+    key: undefined,
+    value: undefined,
+    headers: [],
+    incoming: undefined,
+    receipt,
+  }
+}
+
+export interface OutcomeQuery {
+  readonly topic: string
+  readonly caller: Sender
+  readonly validator: EntryValidator
+  readonly now: ClockStamp
+  readonly read: (id: Offset) => Entry | undefined
+}
+
+/**
+ * Returns what has become of an entry. For a duplicate, that is what has become of the original. The caller must be the
+ * sender, or have read permission on the topic.
+ */
+export function outcomeOfEntry(id: Offset, query: OutcomeQuery): ScheduledOutcome {
+  const { topic, caller, validator, now, read } = query
+  const entry = read(id)
+  if (entry?.topic !== topic) return { state: 'unknown' }
+  if (entry.principal !== caller.principal && validator.authorize(caller, 'read', topic))
+    return { state: 'unknown' }
+  if (entry.receipt?.outcome !== 'duplicate') return stateOf(entry, now)
+  const { originalId } = entry.receipt
+  return { ...stateOf(read(originalId), now), originalId }
+}
+
+function stateOf(entry: Entry | undefined, now: ClockStamp): ScheduledOutcome {
+  if (entry === undefined || entry.kind === 'repeat') return { state: 'unknown' }
+  const { kind, dueMs, partition, receipt, reason } = entry
+  if (kind === 'dead') return { state: 'dead', partition, reason }
+  if (receipt?.outcome === 'delivered')
+    return {
+      state: 'delivered',
+      partition,
+      ...(receipt.offset !== undefined && { offset: receipt.offset }),
+    }
+  if (receipt !== undefined) return { state: 'cancelled', partition }
+  // A new leader's elapsed time can be slightly behind that of the leader that admitted the record.
+  const wasDueAtOnce = kind === 'delay' && dueMs <= (entry.deduplication?.sentAtMs ?? -1)
+  const isDue = kind !== 'incoming' && (wasDueAtOnce || dueMs <= timeFor(kind, now))
+  return { state: isDue ? 'due' : 'pending', partition }
+}
