@@ -113,6 +113,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/client/group/transactional-run.ts#firstRecordCountMax',
     'engine/client/handler/dead-letter.ts#errorCountMax',
     'engine/client/handler/error-classification.ts#causeCountMax',
+    'engine/client/queue/priorities.ts#levelCountMax',
+    'engine/client/queue/priorities.ts#weightMax',
     'engine/mirror/mirror-coordinator.ts#promotionBatchMax',
     'engine/mirror/source-scan.ts#chunkSizeMax',
     'engine/partitions/hosted-partition.ts#commitPollCountMax',

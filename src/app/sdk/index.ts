@@ -92,6 +92,7 @@ export {
   type UserAdmin,
 } from '../../engine/client/admin/security-admin.ts'
 export { type Producer } from '../../engine/client/producer/producer.ts'
+export { withPriority } from '../../engine/client/queue/priorities.ts'
 export { type Queue } from '../../engine/client/queue/queue.ts'
 export {
   type QueueContext,

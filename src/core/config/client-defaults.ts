@@ -53,6 +53,7 @@ export const queueDefaults = {
   lockMs: 15_000,
   stopTimeoutMs: 30_000,
   stuckAfterMs: 600_000,
+  priorities: { normal: 1 },
 } as const
 
 export const streamsDefaults = {

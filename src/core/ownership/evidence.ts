@@ -37,6 +37,7 @@ export const topicRoles = [
   'retry',
   'dead-letter',
   'settled',
+  'priority',
   'tasks',
   ...streamsRoles,
 ] as const

@@ -23,6 +23,25 @@ export const retryTopicConfigs = {
   'max.message.bytes': '67108864',
 } as const
 
+/** The priority level of the jobs in a queue's own topic. */
+export const normalPriority = 'normal'
+
+/** The topic that holds the jobs of one priority level of a queue. Users create it. */
+export function priorityTopic(topic: string, level: string): string {
+  return level === normalPriority ? topic : `${topic}.priority.${level}`
+}
+
+/** Whether a level may have this name. Some names would make its topic look like another kind of topic. */
+export function isPriorityName(level: string): boolean {
+  return /^[a-z][a-z\d-]{0,31}$/.test(level) && !['dead', 'retry', 'settled'].includes(level)
+}
+
+/** The inverse of `priorityTopic`, for every level but the normal one. */
+export function priorityParentOf(name: string): string | undefined {
+  const [, topic, level = ''] = /^(.+)\.priority\.([^.]+)$/.exec(name) ?? []
+  return isPriorityName(level) && level !== normalPriority ? topic : undefined
+}
+
 /** The topic that lists the retried and deleted records of a dead-letter topic. */
 export function settledTopic(deadLetterTopic: string): string {
   return `${deadLetterTopic}.settled`

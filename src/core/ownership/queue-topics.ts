@@ -1,4 +1,4 @@
-/** Recognizes retry topics, dead-letter topics, and the topics that list which dead-letter records were handled. */
+/** Recognizes retry, dead-letter and priority topics, and the topics that list which dead-letter records were handled. */
 import {
   type Evidence,
   type GroupFacts,
@@ -8,6 +8,7 @@ import {
 } from './evidence.ts'
 import {
   defaultRetryTopic,
+  priorityParentOf,
   retryTopicConfigs,
   settledParentOf,
   settledTopicConfigs,
@@ -29,7 +30,10 @@ export function queueOwners({ topics, groups }: Evidence): Map<string, TopicOwne
   const cluster = { names, queues: shareGroups && new Map(shareGroups.map((one) => [one.id, one])) }
   const owners = new Map<string, TopicOwner>()
   for (const topic of topics) {
-    const owner = retryOwner(topic, cluster) ?? deadLetterOwner(topic.name, names)
+    const owner =
+      retryOwner(topic, cluster) ??
+      deadLetterOwner(topic.name, names) ??
+      priorityOwner(topic.name, names)
     if (owner !== undefined) owners.set(topic.name, owner)
   }
   const isRetry = (name: string): boolean => owners.get(name)?.role === 'retry'
@@ -101,6 +105,12 @@ function deadLetterOwner(name: string, names: ReadonlySet<string>): TopicOwner |
   if (!name.endsWith(deadLetterSuffix)) return undefined
   const parent = prefixesOf(name, '.').find((prefix) => names.has(prefix))
   return parent === undefined ? undefined : { role: 'dead-letter', parents: [parent], groups: [] }
+}
+
+function priorityOwner(name: string, names: ReadonlySet<string>): TopicOwner | undefined {
+  const parent = priorityParentOf(name)
+  if (parent === undefined || !names.has(parent)) return undefined
+  return { role: 'priority', parents: [parent], groups: [] }
 }
 
 /** Any `retention.ms` counts, because a restore can replace it on every topic. */

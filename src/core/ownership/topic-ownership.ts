@@ -12,6 +12,8 @@ import { queueOwners } from './queue-topics.ts'
 import { streamsOwners } from './streams-topics.ts'
 import { type RelatedTopic } from './topic-state.ts'
 
+const userRoles: readonly TopicRole[] = ['dead-letter', 'priority', 'audit']
+
 export class TopicOwnership {
   readonly #owners: ReadonlyMap<string, TopicOwner>
   readonly #mirrors: ReadonlySet<string>
@@ -46,12 +48,10 @@ export class TopicOwnership {
     return this.#owners.get(name)
   }
 
-  /** Whether only a feature creates and configures the topic. Users do so for dead-letter topics and the audit topic. */
+  /** Whether only a feature creates and configures the topic. Users do so for dead-letter, priority and audit topics. */
   isManaged(name: string): boolean {
     const role = this.ownerOf(name)?.role
-    return (
-      this.#mirrors.has(name) || (role !== undefined && role !== 'dead-letter' && role !== 'audit')
-    )
+    return this.#mirrors.has(name) || (role !== undefined && !userRoles.includes(role))
   }
 
   /** The internal topics of a Streams application, in the order of the evidence. */
@@ -83,7 +83,7 @@ export class TopicOwnership {
   }
 
   /**
-   * Adds the topics without which `names` are incomplete: a queue's retry and dead-letter topics, a dead-letter topic's
+   * Adds the topics without which `names` are incomplete: a queue's retry, dead-letter and priority topics, a dead-letter topic's
    * `.settled` topic, and the other internal topics of a Streams application.
    */
   withCompanions(names: Iterable<string>): ReadonlySet<string> {
@@ -163,6 +163,7 @@ function describeOwner({ role, parents, groups: [id] }: TopicOwner): string {
       return 'the audit log'
     case 'retry':
     case 'dead-letter':
+    case 'priority':
       return `a ${role} topic of ${ofQueue}`
     case 'settled':
       return `the list of retried and deleted records of ${parents[0] ?? 'a dead-letter topic'}`

@@ -170,7 +170,7 @@ class UnitRestore {
     const { config = {} } = this.#options
     if (topic === this.#from.topic || this.#from.named?.includes(topic) === true) return config
     const role = this.#ownership.ownerOf(topic.name)?.role
-    if (role !== 'retry' && role !== 'dead-letter') return {}
+    if (role !== 'retry' && role !== 'dead-letter' && role !== 'priority') return {}
     return Object.fromEntries(Object.entries(config).filter(([key]) => key === 'retention.ms'))
   }
 

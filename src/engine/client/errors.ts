@@ -69,6 +69,8 @@ export const clientCodes = {
   HANDLER_FAILED: false,
   /** A handler ran for longer than `handlerTimeoutMs`. It is retriable if the client was waiting for the cluster. */
   HANDLER_TIMED_OUT: false,
+  /** A job's `ttlMs` elapsed before an attempt could start. */
+  JOB_EXPIRED: false,
 } satisfies Readonly<Record<string, boolean>>
 
 function isClientCode(code: SluiceErrorCode): code is ClientErrorCode {

@@ -29,6 +29,11 @@ export interface ProducerRecord<K, V> {
   /** Explicit partition. Overrides partitioning by key. */
   readonly partition?: number
   /**
+   * Time to live in a queue, in ms from the record's timestamp. A worker starts no attempt after that, and dead-letters
+   * or skips the job. It is sent as the header `sluice-ttl-ms`, which consumers ignore. Default: the worker's `ttlMs`.
+   */
+  readonly ttlMs?: number | undefined
+  /**
    * Schedules delivery at this time, in ms since the Unix epoch on the brokers' clocks. A past time delivers
    * immediately. Without `timestampMs`, the record's timestamp is its delivery time.
    */
@@ -63,6 +68,11 @@ export type LaterRecord<K, V> = ProducerRecord<K, V> &
 
 /** The result of a send. */
 export interface SendResult {
+  /**
+   * The job ID, which a queue handler receives as `record.id`. For a record that is still scheduled it is the
+   * `scheduleId`, and with `acks: 0` it is empty. It is a getter, so `{ ...result }` and `JSON.stringify` omit it.
+   */
+  readonly id: string
   /** The partition to which the record was written or, if it is scheduled, will be delivered. */
   readonly partition: PartitionIndex
   /** Offset of the record, or -1 with `acks: 0` and for a scheduled record. */

@@ -4,6 +4,7 @@ import { type PartitionProduced } from '../../../core/api/produce.ts'
 import { type Run } from '../../../core/client/partition-queue.ts'
 import { type SluiceError } from '../errors.ts'
 import { type SendResult } from '../records.ts'
+import { SentRecord } from './send-result.ts'
 
 /** The resolve and reject functions of a `send` promise. */
 export interface Delivery {
@@ -17,26 +18,26 @@ export interface Delivery {
  */
 export function resolveRun(run: Run<Delivery>, response: PartitionProduced | undefined): void {
   const { partition } = run.queue
-  const common = { partition, logAppendTimeMs: response?.logAppendTimeMs }
   let offset: number | undefined = response?.baseOffset
   for (const batch of run.batches) {
-    if (batch.tokens !== undefined) resolveBatch(batch.tokens, common, offset)
+    if (batch.tokens !== undefined) resolveBatch(batch.tokens, partition, response, offset)
     if (offset !== undefined) offset += batch.writer.recordCount
   }
 }
 
 function resolveBatch(
   tokens: readonly (Delivery | undefined)[],
-  common: { readonly partition: PartitionIndex; readonly logAppendTimeMs: number | undefined },
+  partition: PartitionIndex,
+  response: PartitionProduced | undefined,
   baseOffset: number | undefined,
 ): void {
-  const { partition, logAppendTimeMs } = common
+  const { topicId = '', logAppendTimeMs } = response ?? {}
   for (let index = 0; index < tokens.length; index++) {
     // The base offset was validated when the response was decoded, and the sum stays below the next batch's base
     // offset.
     const offset = (baseOffset === undefined ? -1 : baseOffset + index) as SendResult['offset']
-    const result =
-      logAppendTimeMs === undefined ? { partition, offset } : { partition, offset, logAppendTimeMs }
+    const result = new SentRecord(topicId, partition, offset)
+    if (logAppendTimeMs !== undefined) result.logAppendTimeMs = logAppendTimeMs
     tokens[index]?.resolve(result)
   }
 }

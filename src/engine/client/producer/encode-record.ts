@@ -5,7 +5,9 @@ import { partitionOfKey } from '../../../core/client/murmur2.ts'
 import { type RecordInput } from '../../../core/client/partition-queue.ts'
 import { recordBytesMax, type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { inflatedBytesMax } from '../../../core/record/compression.ts'
+import { withTtl } from '../../../core/record/ttl-header.ts'
 import { SluiceError } from '../errors.ts'
+import { checkCount } from '../handler/options.ts'
 import { dueOf } from './scheduled-router.ts'
 import { type HeadersInput, type ProducerRecord } from '../records.ts'
 import { checkedUtf8 } from '../serde.ts'
@@ -28,7 +30,7 @@ export function encodeRecord<K, V>(
   const given: unknown = record // untyped callers may pass anything
   if (typeof given !== 'object' || given === null)
     throw new SluiceError('INVALID_ARGUMENT', 'a record must be an object: { key, value, … }')
-  const { key, value, headers, timestampMs } = record
+  const { key, value, headers, timestampMs, ttlMs } = record
   // A misspelled `value` field would otherwise send a tombstone, which deletes the key in a compacted topic.
   if (value === undefined && !('value' in given))
     throw new SluiceError(
@@ -45,7 +47,11 @@ export function encodeRecord<K, V>(
   const hasKey = key !== undefined && (key as unknown) !== null
   const keyBytes = hasKey ? serialized(topic.key.serialize, key, topic.name) : undefined
   const valueBytes = serialized(topic.value.serialize, value, topic.name)
-  const recordHeaders = headers === undefined ? noHeaders : headerList(headers, topic.name)
+  let recordHeaders = headers === undefined ? noHeaders : headerList(headers, topic.name)
+  if (ttlMs !== undefined) {
+    checkCount('ttlMs', ttlMs)
+    recordHeaders = withTtl(recordHeaders, ttlMs)
+  }
   const list =
     added === undefined ? recordHeaders : mergeHeaders(recordHeaders, headerList(added, topic.name))
   return {

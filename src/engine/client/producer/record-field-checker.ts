@@ -12,6 +12,7 @@ const known = [
   'headers',
   'timestampMs',
   'partition',
+  'ttlMs',
   'deliverAtMs',
   'delayMs',
   'deduplicationId',
@@ -31,6 +32,9 @@ const hints: ReadonlyMap<string, string> = new Map([
   ['jobId', 'use deduplicationId and deduplicationWindowMs'],
   ['deduplication', 'use deduplicationId, with deduplicationWindowMs or ifPending'],
   ['repeat', repeatHint],
+  ['priority', "use send(withPriority(topic, 'high'), record)"],
+  ['ttl', 'use ttlMs'],
+  ['expiration', 'use ttlMs'],
   ['topic', 'the topic is the first argument of send'],
 ])
 

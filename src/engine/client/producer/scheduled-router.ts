@@ -24,6 +24,7 @@ import { SluiceError } from '../errors.ts'
 import { type FullProducerOptions, type ProducerRecord } from '../records.ts'
 import { type ProducerTopic, type ProducerTopics } from './producer-topics.ts'
 import { type SendOutcomes } from './send-outcomes.ts'
+import { SentRecord } from './send-result.ts'
 
 /** A record and the queue to which it is appended. */
 export interface RoutedRecord {
@@ -175,7 +176,8 @@ export class ScheduledRouter {
     return {
       resolve: ({ partition: scheduledPartition, offset }) => {
         if (deadlineAtMs === undefined) {
-          resolve({ partition, offset: -1, scheduleId: scheduleIdOf(scheduledPartition, offset) })
+          const scheduleId = scheduleIdOf(scheduledPartition, offset)
+          resolve(Object.assign(new SentRecord('', partition, -1), { scheduleId }))
           return
         }
         const stored = { scheduledPartition, id: offsetOf(offset), deadlineAtMs, delivery }

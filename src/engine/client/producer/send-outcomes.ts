@@ -15,6 +15,7 @@ import { ScheduledClient } from '../admin/scheduled-admin.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type Delivery } from './deliveries.ts'
+import { SentRecord } from './send-result.ts'
 
 /** A record that `__scheduled` has acknowledged. */
 export interface StoredSend {
@@ -111,13 +112,11 @@ export class SendOutcomes {
     if (state === 'dead') {
       const message = `the record ${scheduleId} for ${send.topic} became a dead-letter record: ${outcome.reason}`
       send.delivery.reject(new SluiceError('INVALID_RECORD', message, { outcome: 'unknown' }))
-    } else
-      send.delivery.resolve({
-        partition,
-        offset,
-        scheduleId,
-        isDuplicate: originalId !== undefined,
-      })
+      return
+    }
+    const sent = new SentRecord(this.#cluster.cache.topic(send.topic)?.id ?? '', partition, offset)
+    const isDuplicate = originalId !== undefined
+    send.delivery.resolve(Object.assign(sent, { scheduleId, isDuplicate }))
   }
 
   #fail(send: StoredSend, code: SluiceError['code'], why: string): void {

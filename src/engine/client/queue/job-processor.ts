@@ -4,6 +4,7 @@
  */
 import { recordIdOf, topicIdOf } from '../../../core/record/record-id.ts'
 import { type RetryOwner } from '../../../core/record/retry-headers.ts'
+import { ttlMsOf } from '../../../core/record/ttl-header.ts'
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { readOrigins } from '../admin/ownership-facts.ts'
@@ -14,7 +15,7 @@ import { SluiceError } from '../errors.ts'
 import { decode, runAttempt, startSpan } from '../handler/attempt.ts'
 import { reasonOf } from '../handler/dead-letter.ts'
 import { FailureHandler, positionOf, type RecordWriter } from '../handler/failure-handler.ts'
-import { type FailureOptions } from '../handler/options.ts'
+import { type FailureOptions, type HandledRecord } from '../handler/options.ts'
 import {
   delayMsOf,
   type Failure,
@@ -113,10 +114,14 @@ export class JobProcessor<K, V> {
         if (decision !== undefined) return decision
         if (ending.aborted || job.isAborted()) return returnUncounted
       }
-      if (!admission.tryStart()) return returnUncounted
       const attempt = priorAttempts + job.deliveryCount
       const decoded =
         attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
+      const expiry = 'error' in decoded ? undefined : this.#expiryOf(decoded, attempt)
+      // An expired job does not count toward the rate limit, or a backlog of them would hold up the live ones.
+      if (expiry !== undefined && !job.isAborted())
+        return this.#rejectUnhandled(job, original, expiry)
+      if (!admission.tryStart()) return returnUncounted
       if ('error' in decoded)
         return job.isAborted() ? returnUncounted : this.#rejectUnhandled(job, original, decoded)
       const { topic, partition, offset, timestampMs, key, value, headers } = decoded
@@ -140,6 +145,15 @@ export class JobProcessor<K, V> {
       await this.#ended.until(() => ending.aborted, { timeout })
       if (ending.aborted || job.isAborted()) return returnUncounted
     }
+  }
+
+  #expiryOf({ headers, timestampMs }: HandledRecord<K, V>, attempt: number): Failure | undefined {
+    const ttlMs = (headers.length > 0 ? ttlMsOf(headers) : undefined) ?? this.#deps.options.ttlMs
+    // A Kafka producer may omit the timestamp, which is then -1.
+    if (ttlMs === undefined || timestampMs < 0) return undefined
+    if (this.#deps.cluster.ports.clock.wallMs() - timestampMs <= ttlMs) return undefined
+    const error = new SluiceError('JOB_EXPIRED', `the job outlived its ttlMs (${ttlMs})`)
+    return { error, attemptCount: attempt - 1, errorClass: 'record' }
   }
 
   #isOfCurrentTopic(id: string, owner: RetryOwner): boolean {

@@ -31,6 +31,8 @@ export interface JobSource<K, V> extends RecordSource<K, V> {
   /** The partition's key in maps. */
   readonly key: string
   readonly topicId: TopicId
+  /** The index of its priority level in the run. */
+  readonly level: number
 }
 
 export class Job<K, V> {

@@ -14,6 +14,7 @@ import {
 import { type IgnoredArguments } from '../ignored-arguments.ts'
 import { checkIsObject, checkNames } from '../option-checks.ts'
 import { type NamedTopic } from '../topic-handle.ts'
+import { checkPriorities } from './priorities.ts'
 
 /** Options of `client.queue`. */
 export interface QueueOptions {
@@ -32,6 +33,12 @@ export interface QueueOptions {
   readonly stopTimeoutMs?: number
   /** Logs a warning when a handler has run this long, in ms. The handler continues and keeps its record. Default 600 000. */
   readonly stuckAfterMs?: number
+  /**
+   * The weight of each priority level, such as `{ high: 4, normal: 2, low: 1 }`. Levels that have jobs share
+   * `concurrency` in that ratio. `normal` is the queue's own topic, and `withPriority` names the others, which must
+   * exist. Default: only `normal`.
+   */
+  readonly priorities?: Readonly<Record<string, number>>
 }
 
 /** A record passed to a queue handler. */
@@ -81,13 +88,18 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
   /** Time limit for one attempt, in ms, as in `consumer.run`. Default: no limit. */
   readonly handlerTimeoutMs?: number
   /**
+   * Time to live of a job that was sent without `ttlMs`, in ms from its timestamp. After that no attempt starts, and the
+   * job fails with `JOB_EXPIRED`. Default: no limit.
+   */
+  readonly ttlMs?: number
+  /**
    * This run starts at most `max` attempts within any period of `intervalMs`. Other workers have their own limits, and
    * receive the records that this one may not start. Default: no limit.
    */
   readonly rateLimit?: { readonly max: number; readonly intervalMs: number }
 }
 
-const runNames = ['signal', 'concurrency', 'rateLimit', ...failureNames]
+const runNames = ['signal', 'concurrency', 'rateLimit', 'ttlMs', ...failureNames]
 
 /** Hints for the option names of BullMQ and SQS. */
 const hints: Readonly<Record<string, string>> = {
@@ -99,6 +111,7 @@ const hints: Readonly<Record<string, string>> = {
   lockDuration: 'use client.queue(topic, { lockMs })',
   visibilityTimeout: 'use client.queue(topic, { lockMs })',
   group: 'use client.queue(topic, { group })',
+  priorities: 'use client.queue(topic, { priorities })',
 }
 
 /** Validates the queue options that the generic range and choice checks do not cover. Throws `INVALID_ARGUMENT`. */
@@ -109,6 +122,7 @@ export function checkQueue(options: QueueOptions): void {
     rejectOption("a queue requires a group name: client.queue(topic, { group: 'resize' })")
   if (from !== 'earliest' && from !== 'latest')
     rejectOption(`from is ${JSON.stringify(from)}, it must be 'earliest' or 'latest'`)
+  if (options.priorities !== undefined) checkPriorities(options.priorities)
   const misplaced = runNames.find((name) => Reflect.get(options, name) !== undefined)
   if (misplaced !== undefined)
     rejectOption(
@@ -130,6 +144,7 @@ export function checkQueueRun<K, V>(
   checkNames('run', options, runNames, hints)
   checkNames('retry', retry, [...retryNames, 'topic'], hints)
   checkCount('concurrency', concurrency)
+  checkCount('ttlMs', options.ttlMs)
   if (rateLimit !== undefined) checkRateLimit(rateLimit)
   checkFailureOptions(options, ignored)
   // A long delay becomes the due time of a scheduled record, so a queue also needs a real upper limit.

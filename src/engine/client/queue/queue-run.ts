@@ -9,7 +9,7 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type Clock } from '../../ports/clock.ts'
-import { Notifier } from '../../runtime/notifier.ts'
+import { Notifier, type WaitOptions } from '../../runtime/notifier.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
@@ -20,21 +20,32 @@ import { positionOf } from '../handler/failure-handler.ts'
 import { handlerSliceMs } from '../cluster/deadline.ts'
 import { type Admission } from './admission.ts'
 import { type Job } from './job.ts'
-import { returnUncounted, type JobProcessor } from './job-processor.ts'
+import { type AckDecision, returnUncounted, type JobProcessor } from './job-processor.ts'
 import { type QueueOptions } from './queue-options.ts'
 import { lifecycleOf, type SharedTopic, ShareFetcher } from './share-fetcher.ts'
 import { type ShareMember } from './share-member.ts'
+import { WaitingJobs } from './waiting-jobs.ts'
 
-export interface QueueRunDeps<K, V> {
-  readonly cluster: ClusterView
-  readonly options: Required<QueueOptions>
+/** One priority level. A queue without priorities has one. */
+export interface QueueLevel<K, V> {
+  readonly weight: number
   readonly topics: readonly SharedTopic<K, V>[]
   /** Set if the retry topic does not exist yet. Resolves once it does, or with undefined when `signal` aborts. */
   readonly awaitRetryTopic:
     | ((signal: AbortSignal) => Promise<SharedTopic<K, V> | undefined>)
     | undefined
-  readonly member: ShareMember
   readonly processor: JobProcessor<K, V>
+}
+
+interface FetchedLevel<K, V> extends QueueLevel<K, V> {
+  readonly fetcher: ShareFetcher<K, V>
+}
+
+export interface QueueRunDeps<K, V> {
+  readonly cluster: ClusterView
+  readonly options: Required<QueueOptions>
+  readonly levels: readonly QueueLevel<K, V>[]
+  readonly member: ShareMember
   readonly admission: Admission
   readonly concurrency: number
   /** Aborted when no more handlers may start: by the caller, or by this class after a failure. */
@@ -63,15 +74,13 @@ const flushMs = 10_000
 export class QueueRun<K, V> {
   readonly #deps: QueueRunDeps<K, V>
   readonly #clock: Clock
-  readonly #fetcher: ShareFetcher<K, V>
+  readonly #levels: readonly FetchedLevel<K, V>[]
   readonly #turns: TimeSlicer
   readonly #background: Lifecycle
   readonly #running = new Set<Job<K, V>>()
   /** Notified when a lane runs out of records. */
   readonly #idle = new Notifier()
-  /** Records that wait for a handler, from index `#head` on. */
-  #waiting: Job<K, V>[] = []
-  #head = 0
+  readonly #waiting: WaitingJobs<K, V>
   #laneCount = 0
   /** The record that is being processed in isolation. All others are returned meanwhile. */
   #isolated: Job<K, V> | undefined
@@ -81,7 +90,7 @@ export class QueueRun<K, V> {
   #failure: SluiceError | undefined
 
   constructor(deps: QueueRunDeps<K, V>) {
-    const { cluster, options, topics, member } = deps
+    const { cluster, options, levels, member } = deps
     const { group: groupId, lockMs, isolation } = options
     const fail = (cause: unknown): void => {
       this.#fail(cause)
@@ -90,31 +99,43 @@ export class QueueRun<K, V> {
     this.#clock = cluster.ports.clock
     this.#turns = new TimeSlicer(this.#clock, handlerSliceMs)
     this.#background = lifecycleOf(fail)
-    this.#fetcher = new ShareFetcher({
-      cluster,
-      topics,
-      member: { groupId, memberId: member.memberId, worker: { lockMs, isolation } },
-      fail,
-      capacity: () => this.#capacity(),
-      arrived: (jobs) => {
-        this.#enqueue(jobs)
-      },
-      lost: (jobs) => {
-        this.#onLocksLost(jobs)
-      },
-    })
+    this.#waiting = new WaitingJobs(
+      levels.map(({ weight }) => weight),
+      (level) => this.#levels[level]?.fetcher.hasBacklog() === true,
+    )
+    const pollAll = (): void => {
+      this.#pollSoon()
+    }
+    const fetcherOf = ({ topics }: QueueLevel<K, V>, level: number): ShareFetcher<K, V> =>
+      new ShareFetcher({
+        cluster,
+        topics,
+        level,
+        onFetched: levels.length > 1 ? pollAll : undefined,
+        member: { groupId, memberId: member.memberId, worker: { lockMs, isolation } },
+        fail,
+        capacity: () => this.#waiting.share(level, this.#capacity()),
+        arrived: (jobs) => {
+          this.#enqueue(jobs)
+        },
+        lost: (jobs) => {
+          this.#onLocksLost(jobs)
+        },
+      })
+    this.#levels = levels.map((level, index) => ({ ...level, fetcher: fetcherOf(level, index) }))
   }
 
   /** Resolves after `ending` aborts, once all handlers have finished and all records are acknowledged. */
   async run(): Promise<void> {
     const { ending, member, options } = this.#deps
     const clock = this.#clock
-    const fetcher = this.#fetcher
+    const fetchers = this.#levels.map(({ fetcher }) => fetcher)
     this.#background.spawn('heartbeats', async (signal) => member.run(signal))
     this.#background.spawn('ticks', async (signal) => this.#tick(signal))
-    this.#background.spawn('retry-topic', async (signal) => this.#joinRetryTopic(signal))
+    for (const level of this.#levels)
+      this.#background.spawn('retry-topic', async (signal) => this.#joinRetryTopic(level, signal))
     this.#background.spawn('pauses', async (signal) => this.#followPauses(signal))
-    fetcher.pollSoon()
+    this.#pollSoon()
     await new Notifier().wait({ signal: ending.signal })
     this.#returnWaitingUntil(Infinity)
     const isIdle = (): boolean => this.#laneCount === 0
@@ -126,8 +147,8 @@ export class QueueRun<K, V> {
     }
     await this.#idle.until(isIdle)
     // Fetching stops only now, because the records of a dropped response stay locked until the worker leaves.
-    await fetcher.stopFetching()
-    const isFlushed = await fetcher.changed.until(() => fetcher.isIdle(), {
+    await Promise.all(fetchers.map(async (fetcher) => fetcher.stopFetching()))
+    const isFlushed = await this.#untilFetchersIdle({
       timeout: { clock, ms: this.#failure === undefined ? flushMs : flushMs / 10 },
     })
     if (!isFlushed)
@@ -135,8 +156,27 @@ export class QueueRun<K, V> {
         'queue-end-not-told',
         'Brokers were not reached in time: some processed records will be redelivered.',
       )
-    await Promise.all([this.#background.close(), fetcher.leave()])
+    await Promise.all([this.#background.close(), ...fetchers.map(async (one) => one.leave())])
     if (this.#failure !== undefined) throw this.#failure
+  }
+
+  async #untilFetchersIdle(options: WaitOptions): Promise<boolean> {
+    const waits = this.#levels.map(async ({ fetcher }) =>
+      fetcher.changed.until(() => fetcher.isIdle(), options),
+    )
+    return (await Promise.all(waits)).every(Boolean)
+  }
+
+  #pollSoon(ms = 0): void {
+    for (const { fetcher } of this.#levels) fetcher.pollSoon(ms)
+  }
+
+  #levelOf({ source }: Job<K, V>): FetchedLevel<K, V> {
+    return present(this.#levels[source.level], 'the priority level of a job')
+  }
+
+  #acknowledge(job: Job<K, V>, decision: AckDecision): void {
+    this.#levelOf(job).fetcher.acknowledge(job, decision)
   }
 
   #fail(cause: unknown): void {
@@ -145,12 +185,15 @@ export class QueueRun<K, V> {
   }
 
   /** A worker with a longer backoff may create the retry topic later, and be gone when its jobs are due. */
-  async #joinRetryTopic(signal: AbortSignal): Promise<void> {
-    const { awaitRetryTopic, member, ending } = this.#deps
+  async #joinRetryTopic(
+    { awaitRetryTopic, fetcher }: FetchedLevel<K, V>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { member, ending } = this.#deps
     const retries = await awaitRetryTopic?.(signal)
     if (retries === undefined || ending.signal.aborted) return
     member.subscribe(retries.topic.name)
-    this.#fetcher.subscribe(retries)
+    fetcher.subscribe(retries)
   }
 
   async #followPauses(signal: AbortSignal): Promise<void> {
@@ -159,7 +202,7 @@ export class QueueRun<K, V> {
       await pause.changed.wait({ signal })
       if (signal.aborted) return
       if (pause.isPaused) this.#returnWaitingUntil(Infinity)
-      else this.#fetcher.pollSoon()
+      else this.#pollSoon()
     }
   }
 
@@ -172,7 +215,7 @@ export class QueueRun<K, V> {
       if (cluster.lost !== undefined) throw cluster.lost
       const nowMs = this.#clock.nowMs()
       this.#returnWaitingUntil(nowMs - unstartedMsMax)
-      this.#fetcher.renew(nowMs - pauseMs)
+      for (const { fetcher } of this.#levels) fetcher.renew(nowMs - pauseMs)
       const stuck = [...this.#running].filter(
         ({ isReportedStuck, acquiredAtMs }) =>
           !isReportedStuck && nowMs - acquiredAtMs >= options.stuckAfterMs,
@@ -193,11 +236,11 @@ export class QueueRun<K, V> {
     this.#decayRecent()
     const prefetchCount = Math.floor(this.#recent.count)
     const { concurrency, admission } = this.#deps
-    const waitingCount = this.#waiting.length - this.#head
+    const waitingCount = this.#waiting.count
     const count = concurrency + prefetchCount - this.#running.size - waitingCount
     const admittedCount = admission.available()
     if (admittedCount === 0 && !admission.pause.isPaused)
-      this.#fetcher.pollSoon(Math.max(1, admission.waitMs()))
+      this.#pollSoon(Math.max(1, admission.waitMs()))
     // A busy worker waits until it can fetch many records at once.
     return count >= prefetchCount / 2
       ? Math.max(0, Math.min(count, admittedCount - waitingCount))
@@ -215,15 +258,14 @@ export class QueueRun<K, V> {
   }
 
   #enqueue(jobs: readonly Job<K, V>[]): void {
-    const { processor, admission, concurrency, ending } = this.#deps
-    this.#waiting = this.#waiting.slice(this.#head).concat(jobs)
-    this.#head = 0
-    const isolated = this.#isolated ?? jobs.find((job) => processor.needsIsolation(job))
+    const { admission, concurrency, ending } = this.#deps
+    const processor = jobs[0] && this.#levelOf(jobs[0]).processor
+    const isolated = this.#isolated ?? jobs.find((job) => processor?.needsIsolation(job) === true)
     if (isolated !== this.#isolated && isolated !== undefined && !ending.signal.aborted) {
       this.#isolated = isolated
-      this.#waiting = this.#waiting.filter((job) => job !== isolated)
+      this.#waiting.add(jobs.filter((job) => job !== isolated))
       this.#startLane(async () => this.#processIsolated(isolated))
-    }
+    } else this.#waiting.add(jobs)
     if (isolated !== undefined || ending.signal.aborted || admission.available() === 0)
       this.#returnWaitingUntil(Infinity)
     if (this.#laneCount === 0) this.#turns.restart()
@@ -233,7 +275,7 @@ export class QueueRun<K, V> {
 
   /** A lane starts its first handler synchronously, and that handler may end the run. */
   #usefulLaneCount(): number {
-    const waitingCount = this.#waiting.length - this.#head
+    const waitingCount = this.#waiting.count
     return waitingCount === 0 || this.#deps.ending.signal.aborted
       ? 0
       : waitingCount + this.#running.size
@@ -251,7 +293,7 @@ export class QueueRun<K, V> {
       this.#decayRecent()
       this.#laneCount -= 1
       this.#idle.notify()
-      this.#fetcher.pollSoon()
+      this.#pollSoon()
       // Records that arrived while this lane was finishing did not get a new lane.
       if (this.#usefulLaneCount() > 0) this.#enqueue([])
     })
@@ -263,9 +305,8 @@ export class QueueRun<K, V> {
       // Lanes that yielded together resume one by one, so each checks again whether the previous one ran for long.
       while (this.#yielding !== undefined || this.#turns.isPauseDue())
         await (this.#yielding ??= this.#yieldToEventLoop())
-      const job = this.#deps.ending.signal.aborted ? undefined : this.#waiting[this.#head]
+      const job = this.#deps.ending.signal.aborted ? undefined : this.#waiting.take()
       if (job === undefined) return
-      this.#head += 1
       if (!job.isLost) await this.#process(job)
     }
   }
@@ -274,8 +315,8 @@ export class QueueRun<K, V> {
     const { signal } = this.#deps.ending
     await this.#idle.until(() => this.#laneCount === 1, { signal })
     await sleep(this.#clock, 0) // the response that carried the record may carry others too
-    await this.#fetcher.changed.until(() => this.#fetcher.isIdle(), { signal })
-    if (signal.aborted) this.#fetcher.acknowledge(job, returnUncounted)
+    await this.#untilFetchersIdle({ signal })
+    if (signal.aborted) this.#acknowledge(job, returnUncounted)
     else if (!job.isLost) await this.#process(job)
     this.#isolated = undefined
   }
@@ -299,32 +340,24 @@ export class QueueRun<K, V> {
       this.#isolated === undefined || (job === this.#isolated && this.#running.size === 0),
       'another record is in progress beside the one that must be tried alone',
     )
+    const { processor, fetcher } = this.#levelOf(job)
     let decision = returnUncounted
     this.#running.add(job)
     try {
-      decision = await this.#deps.processor.process(job)
+      decision = await processor.process(job)
     } finally {
       this.#running.delete(job)
       this.#recent.count += 1
       // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.
       if (!job.isLost || decision.type === 'accept' || decision.type === 'reject')
-        this.#fetcher.acknowledge(job, decision)
+        fetcher.acknowledge(job, decision)
     }
   }
 
   /** Returns the waiting records that were acquired at or before `acquiredAtMs`. */
   #returnWaitingUntil(acquiredAtMs: number): void {
-    for (
-      let job = this.#waiting[this.#head];
-      job !== undefined;
-      job = this.#waiting[++this.#head]
-    ) {
-      if (job.acquiredAtMs > acquiredAtMs) return
-      if (!job.isLost) this.#fetcher.acknowledge(job, returnUncounted)
-    }
-    if (this.#head === 0) return
-    this.#waiting = []
-    this.#head = 0
+    for (const job of this.#waiting.takeUntil(acquiredAtMs))
+      if (!job.isLost) this.#acknowledge(job, returnUncounted)
   }
 
   #onLocksLost(jobs: readonly Job<K, V>[]): void {

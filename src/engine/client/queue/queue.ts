@@ -6,16 +6,17 @@ import { SluiceError } from '../errors.ts'
 import { instrumentHandler } from '../handler/instrument-handler.ts'
 import { compressingWriter } from '../producer/compressing-writer.ts'
 import { type Producer } from '../producer/producer.ts'
-import { type TopicHandle } from '../topic-handle.ts'
+import { nameOf, type TopicHandle } from '../topic-handle.ts'
 import { Admission, type PauseState } from './admission.ts'
 import { JobProcessor } from './job-processor.ts'
+import { withPriority } from './priorities.ts'
 import {
   checkQueueRun,
   type QueueHandler,
   type QueueOptions,
   type QueueRunOptions,
 } from './queue-options.ts'
-import { QueueRun } from './queue-run.ts'
+import { type QueueLevel, QueueRun } from './queue-run.ts'
 import { QueueTopics } from './queue-topics.ts'
 import { ShareMember } from './share-member.ts'
 import { ConsumerSchemas } from '../schemas/consumer-schemas.ts'
@@ -124,56 +125,67 @@ export class Queue<K, V> {
     ending: AbortController,
   ): Promise<void> {
     const cluster = this.#cluster
-    const { group, from } = this.#options
+    const { group } = this.#options
     const { signal } = ending
-    const topic = this.#topic
-    const topics = new QueueTopics(cluster, { topic, group, from, options }, signal)
+    const planned = this.#planLevels(options, signal)
     let member: ShareMember | undefined
     let producer: Producer | undefined
     try {
-      const consumed = await topics.prepare()
-      member = new ShareMember(
-        cluster,
-        group,
-        consumed.map((one) => one.topic.name),
-      )
-      await member.heartbeat(signal)
       const admission = new Admission(cluster.ports.clock, this.#pause, options.rateLimit)
-      const processor = new JobProcessor({
-        cluster,
-        group,
-        topic,
-        retryTopic: topics.retryTopic,
-        requireRetryTopic: async () => topics.requireRetryTopic(),
-        admission,
-        options,
-        handler: instrumentHandler(cluster.ports, this, handler),
-        producer: () => compressingWriter(cluster, (producer ??= this.#newProducer())),
-        ending: signal,
-      })
-      const { concurrency = 1 } = options
-      const parts = {
-        cluster,
-        options: this.#options,
-        topics: consumed,
-        awaitRetryTopic:
+      const levels: QueueLevel<K, V>[] = []
+      for (const { topic, weight, topics } of planned) {
+        const consumed = await topics.prepare()
+        const processor = new JobProcessor({
+          cluster,
+          group,
+          topic,
+          retryTopic: topics.retryTopic,
+          requireRetryTopic: async () => topics.requireRetryTopic(),
+          admission,
+          options,
+          handler: instrumentHandler(cluster.ports, this, handler),
+          producer: () => compressingWriter(cluster, (producer ??= this.#newProducer())),
+          ending: signal,
+        })
+        const awaitRetryTopic =
           consumed.length > 1
             ? undefined
-            : async (stop: AbortSignal) => topics.awaitRetryTopic(stop),
-        member,
-        processor,
-        admission,
-        concurrency,
-        ending,
+            : async (stop: AbortSignal) => topics.awaitRetryTopic(stop)
+        levels.push({ weight, topics: consumed, awaitRetryTopic, processor })
       }
-      await new QueueRun(parts).run()
+      const names = levels.flatMap(({ topics }) => topics.map((one) => one.topic.name))
+      member = new ShareMember(cluster, group, names)
+      await member.heartbeat(signal)
+      const { concurrency = 1 } = options
+      const parts = { cluster, levels, member, admission, concurrency, ending }
+      await new QueueRun({ ...parts, options: this.#options }).run()
     } catch (cause) {
       // The run was stopped before the first record, which is a normal stop.
       const isCancelled = cause instanceof SluiceError && cause.code === 'CANCELLED'
       if (!isCancelled || !signal.aborted) throw cause
     } finally {
       await Promise.all([member?.leave(), producer?.close()])
-      topics.release()
+      for (const { topics } of planned) topics.release()
     }
+  }
+
+  /** Each priority level is read like a separate queue, with its own retry topic. The heaviest comes first. */
+  #planLevels(
+    options: QueueRunOptions<K, V>,
+    signal: AbortSignal,
+  ): readonly { topic: TopicHandle<K, V>; weight: number; topics: QueueTopics<K, V> }[] {
+    const { group, from, priorities } = this.#options
+    return Object.entries(priorities)
+      .toSorted(([, left], [, right]) => right - left)
+      .map(([level, weight]) => {
+        const topic = withPriority(this.#topic, level)
+        const { retry } = options
+        const ofLevel =
+          retry?.topic === undefined
+            ? options
+            : { ...options, retry: { ...retry, topic: withPriority(nameOf(retry.topic), level) } }
+        const spec = { topic, group, from, options: ofLevel }
+        return { topic, weight, topics: new QueueTopics(this.#cluster, spec, signal) }
+      })
   }
 }

@@ -19,6 +19,7 @@ import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { type TopicHandle } from '../topic-handle.ts'
+import { BacklogProbe } from './backlog-probe.ts'
 import { type Job, openDelivery } from './job.ts'
 import { type AckDecision } from './job-processor.ts'
 import { complete, ShareTracing } from './share-tracing.ts'
@@ -34,6 +35,10 @@ export interface ShareFetcherDeps<K, V> {
   readonly cluster: ClusterView
   readonly topics: readonly SharedTopic<K, V>[]
   readonly member: Pick<ShareFetchRequest, 'groupId' | 'memberId' | 'worker'>
+  /** The index of the priority level that these topics belong to. */
+  readonly level: number
+  /** Set if the run has other levels. Called after each fetch, which may have ended this level's turn. */
+  readonly onFetched: (() => void) | undefined
   /** How many more records the worker can take now. */
   readonly capacity: () => number
   readonly arrived: (jobs: readonly Job<K, V>[]) => void
@@ -77,6 +82,7 @@ export class ShareFetcher<K, V> {
   readonly #seenTopics = new Set<TopicHandle<K, V>>()
   readonly #fetching = new Set<NodeId>()
   readonly #acknowledging = new Set<NodeId>()
+  readonly #probe: BacklogProbe | undefined
   #next: { readonly atMs: number; readonly timer: Timer } | undefined
   #missingSinceMs: number | undefined
   #headStartUntilMs = 0
@@ -87,6 +93,13 @@ export class ShareFetcher<K, V> {
     this.#tracing = new ShareTracing(deps.cluster, deps.member.groupId)
     this.#fetches = lifecycleOf(deps.fail)
     this.#acknowledgements = lifecycleOf(deps.fail)
+    this.#probe = deps.onFetched && new BacklogProbe()
+    this.#probe?.setLeaders([...this.#byLeader().keys()])
+  }
+
+  /** Whether a fetch would probably return records. Always false without priorities. */
+  hasBacklog(): boolean {
+    return this.#probe?.hasBacklog(this.#deps.cluster.ports.clock.nowMs()) ?? false
   }
 
   /** Starts to fetch from another topic. */
@@ -152,6 +165,11 @@ export class ShareFetcher<K, V> {
   #poll(): void {
     const nowMs = this.#deps.cluster.ports.clock.nowMs()
     const byLeader = this.#byLeader()
+    this.#probe?.setLeaders(
+      [...byLeader].flatMap(([leader, all]) =>
+        all.some(({ retryAtMs }) => retryAtMs <= nowMs) ? leader : [],
+      ),
+    )
     const recordCountMax = Math.ceil(this.#deps.capacity() / byLeader.size)
     const idleLeaders = new Map<NodeId, readonly SharedPartition<K, V>[]>()
     for (const [leader, all] of byLeader) {
@@ -192,12 +210,14 @@ export class ShareFetcher<K, V> {
       startFetch(leader, skipped, 0)
     }
     if (nowMs < this.#headStartUntilMs) this.pollSoon(this.#headStartUntilMs - nowMs)
-    else for (const [leader, ready] of leaders) startFetch(leader, ready, waitMsMax)
+    else
+      for (const [leader, ready] of leaders)
+        startFetch(leader, ready, this.#probe?.isDrained(leader) === false ? 0 : waitMsMax)
   }
 
   /** Groups the topics' current partitions by leader. Partitions of a deleted topic are dropped. */
   #byLeader(): ReadonlyMap<NodeId, readonly SharedPartition<K, V>[]> {
-    const { cluster } = this.#deps
+    const { cluster, level } = this.#deps
     const byLeader = new Map<NodeId, SharedPartition<K, V>[]>()
     let missing: ItemError | undefined
     for (const { topic, from } of this.#topics) {
@@ -210,7 +230,7 @@ export class ShareFetcher<K, V> {
       for (const { partition, leader } of partitions) {
         const key = partitionKey({ topicId, partition })
         const known =
-          this.#partitions.get(key) ?? this.#add({ key, topic, topicId, partition }, start)
+          this.#partitions.get(key) ?? this.#add({ key, topic, topicId, partition, level }, start)
         if (leader === undefined) missing ??= noLeader(`${topic.name}-${partition}`)
         else byLeader.set(leader, [...(byLeader.get(leader) ?? []), known])
       }
@@ -250,6 +270,7 @@ export class ShareFetcher<K, V> {
     }: Pick<FetchSpec, 'recordCountMax' | 'waitMsMax'> & { readonly signal: AbortSignal },
   ): Promise<void> {
     this.#fetching.add(leader)
+    this.#probe?.onSent(leader, this.#deps.cluster.ports.clock.nowMs())
     try {
       const spec = { partitions: targets.map((one) => entryOf(one, [])), ...limits }
       const outcome = await this.#request(leader, spec, {
@@ -270,10 +291,12 @@ export class ShareFetcher<K, V> {
         if (response !== undefined && response.acquired.length > 0)
           unopened.set(partition, response)
       }
+      this.#probe?.onResponse(leader, unopened.size > 0)
       await this.#open(unopened, signal)
     } finally {
       this.#fetching.delete(leader)
       this.pollSoon()
+      this.#deps.onFetched?.()
     }
   }
 

@@ -27,6 +27,7 @@ export const lookalikes: Record<string, Record<string, string>> = {
   'quiz-1-answers': {},
   'quiz-1-subscriptions': {},
   'orders.retry': {},
+  'tickets.priority.high': {},
   'orders.settled': {},
 }
 
@@ -34,6 +35,7 @@ export const lookalikes: Record<string, Record<string, string>> = {
 export const userTopics: Record<string, Record<string, string>> = {
   jobs: {},
   'jobs.dead': {},
+  'jobs.priority.high': {},
   undeliverable: {},
   'broker-dlq': { 'errors.deadletterqueue.group.enable': 'true' },
   orders: {},

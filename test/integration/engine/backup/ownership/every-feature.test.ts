@@ -46,7 +46,9 @@ import {
 type Objects = ReadonlyMap<string, Uint8Array>
 
 const timeoutMs = 30_000
-const queueUnit = ['jobs', 'jobs.dead', 'jobs.dead.settled', 'jobs.resize.retry', 'mail-later']
+const high = 'jobs.priority.high'
+const companionsOfJobs = ['jobs.dead', 'jobs.dead.settled', high, 'jobs.resize.retry']
+const queueUnit = ['jobs', ...companionsOfJobs, 'mail-later']
 const deadLetterTopics = ['jobs.dead', 'undeliverable', 'orders-failed']
 
 const namesOf = (topics: readonly { readonly name: string }[]): string[] =>
@@ -297,7 +299,7 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
   test('under another name, the companions whose names derive from it follow, and the others are named', async () => {
     await onNewCluster(async (fixture) => {
       const { topics, gaps } = await restoreOne(fixture, complete, 'jobs', { name: 'old' })
-      expect(topics).toEqual(['old', 'old.dead', 'old.dead.settled', 'old.resize.retry'])
+      expect(topics).toEqual(['jobs', ...companionsOfJobs].map((one) => one.replace('jobs', 'old')))
       expect(gaps).toEqual(
         expect.arrayContaining(['queue-state: mail-later', 'queue-state: broker-dlq']),
       )
@@ -398,14 +400,14 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
         (one) => !one.startsWith('_') && one !== 'audit',
       )) {
         const { owner } = await admin.describeDependents(name)
-        const isOwned = !(name in userTopics) || name === 'jobs.dead'
+        const isOwned = !(name in userTopics) || companionsOfJobs.includes(name)
         if (name !== 'broker-dlq') expect([name, owner !== undefined]).toEqual([name, isOwned])
       }
       expect(
         await explainPruning(client, ['jobs', 'jobs.resize.retry', 'mail-later']),
       ).toContainEqual(
         expect.stringMatching(
-          /^jobs: .* not deleted: broker-dlq [^]* jobs\.dead\.settled \([^(]*$/,
+          /^jobs: .* not deleted: broker-dlq [^]* jobs\.priority\.high \([^(]*$/,
         ),
       )
       const keptBy = async (group: string) => (await explainGroupDeletion(client, group)).keptTopics
@@ -432,7 +434,7 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       await expectCurrentId(fixture, 'undeliverable')
       expect(await restoreOne(fixture, objects, 'jobs')).toEqual({
         topics: ['jobs'],
-        gaps: ['broker-dlq', 'jobs.dead', 'jobs.resize.retry', 'mail-later'].map(
+        gaps: ['broker-dlq', 'jobs.dead', high, 'jobs.resize.retry', 'mail-later'].map(
           (name) => `topics: ${name}`,
         ),
       })
@@ -467,8 +469,8 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
   test('a mirror names the companions that its pattern omits', async () => {
     const overrides = new Map(state.configs.map(({ resource, values }) => [resource.name, values]))
     const cases: [topics: string, except: string, missing: string[]][] = [
-      ['jobs', '', ['jobs.dead', 'jobs.dead.settled', 'jobs.resize.retry']],
-      ['jobs', 'jobs\\.dead.*', ['jobs.resize.retry']],
+      ['jobs', '', companionsOfJobs],
+      ['jobs', 'jobs\\.dead.*', [high, 'jobs.resize.retry']],
       ['undeliverable', '', ['undeliverable.settled']],
       ['billing-.*-changelog', '', streamsTopics.filter((name) => !name.endsWith('-changelog'))],
       ['orders,shipping-tasks,quiz-1-answers', '', []],
