@@ -47,11 +47,11 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
   return portableCrc32c(bytes, seed)
 }
 
-/** The table-driven implementation. It is exported for the test that compares it with the native one. */
-export function portableCrc32c(bytes: Uint8Array, seed = 0): number {
+/** The table-driven implementation. For a short range it is also cheaper than creating a view for `crc32c`. */
+export function portableCrc32c(bytes: Uint8Array, seed = 0, from = 0, to = bytes.length): number {
   let crc = ~seed
-  let at = 0
-  const wordsEnd = bytes.length - (bytes.length % 8)
+  let at = from
+  const wordsEnd = to - ((to - from) % 8)
   for (; at < wordsEnd; at += 8) {
     crc =
       (t7[(crc ^ (bytes[at] ?? 0)) & 255] ?? 0) ^
@@ -63,6 +63,6 @@ export function portableCrc32c(bytes: Uint8Array, seed = 0): number {
       (t1[bytes[at + 6] ?? 0] ?? 0) ^
       (t0[bytes[at + 7] ?? 0] ?? 0)
   }
-  for (; at < bytes.length; at++) crc = (t0[(crc ^ (bytes[at] ?? 0)) & 255] ?? 0) ^ (crc >>> 8)
+  for (; at < to; at++) crc = (t0[(crc ^ (bytes[at] ?? 0)) & 255] ?? 0) ^ (crc >>> 8)
   return ~crc >>> 0
 }

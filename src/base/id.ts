@@ -79,7 +79,7 @@ export function isUuid(value: string): boolean {
 }
 
 export function topicId(value: string): TopicId {
-  assert(isUuid(value), `not a topic ID: ${value}`)
+  if (!isUuid(value)) assert(false, `not a topic ID: ${value}`)
   return value as TopicId
 }
 

@@ -7,24 +7,26 @@ const values = new Int8Array(128).fill(-1)
 for (let value = 0; value < 64; value++) values[alphabet.charCodeAt(value)] = value
 
 export function uuidFromBytes(bytes: Uint8Array): string {
-  assert(bytes.length === 16, `an ID must have 16 bytes, not ${bytes.length}`)
-  let text = ''
+  if (bytes.length !== 16) assert(false, `an ID must have 16 bytes, not ${bytes.length}`)
+  // Appending to a string would create a rope of 22 parts.
+  const codes: number[] = []
   let bits = 0
   let bitCount = 0
-  for (const byte of bytes) {
-    bits = (bits << 8) | byte
+  for (let at = 0; at < 16; at++) {
+    bits = (bits << 8) | (bytes[at] ?? 0)
     bitCount += 8
     while (bitCount >= 6) {
       bitCount -= 6
-      text += alphabet.charAt((bits >> bitCount) & 63)
+      codes.push(alphabet.charCodeAt((bits >> bitCount) & 63))
     }
     bits &= (1 << bitCount) - 1
   }
-  return text + alphabet.charAt((bits << (6 - bitCount)) & 63)
+  codes.push(alphabet.charCodeAt((bits << (6 - bitCount)) & 63))
+  return String.fromCharCode(...codes)
 }
 
 export function uuidToBytes(text: string): Uint8Array {
-  assert(text.length === 22, `an ID must have 22 characters, not ${text.length}`)
+  if (text.length !== 22) assert(false, `an ID must have 22 characters, not ${text.length}`)
   const bytes = new Uint8Array(16)
   let bits = 0
   let bitCount = 0

@@ -80,6 +80,7 @@ export class EpochHistory {
    * end offset. This is the lookup behind OffsetForLeaderEpoch. Returns undefined if the log has no such epoch.
    */
   endOffsetFor(epoch: Epoch, endOffset: Offset): EpochEnd | undefined {
+    if (epoch === this.lastEpoch()) return { epoch, endOffset }
     const index = this.#entries.findLastIndex((entry) => entry.epoch <= epoch)
     const found = this.#entries[index]
     if (found === undefined) return undefined

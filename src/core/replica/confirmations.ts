@@ -48,6 +48,7 @@ export class Confirmations {
   /** The followers that have had a confirmation pending since before `atMs`. */
   overdueSince(atMs: number): readonly NodeId[] {
     const overdue: NodeId[] = []
+    if (this.#requestedAtMs.size === 0) return overdue
     for (const [id, requestedAtMs] of this.#requestedAtMs)
       if (requestedAtMs < atMs) overdue.push(id)
     return overdue

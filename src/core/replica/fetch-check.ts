@@ -60,7 +60,8 @@ function checkPosition(
   leader: Leader,
 ): FetchVerdict {
   const { fetchOffset, lastFetchedEpoch } = position
-  const [start, end] = [log.startOffset(), log.endOffset()]
+  const start = log.startOffset()
+  const end = log.endOffset()
   if (fetchOffset < start) return reject('OFFSET_OUT_OF_RANGE', `the log starts at ${start}`)
   if (fetchOffset === start) {
     // The records before the log start offset are deleted, so only the epoch at that offset can reveal a divergence.

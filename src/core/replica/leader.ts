@@ -19,6 +19,7 @@ import {
   type Offset,
   type PartitionEpoch,
 } from '../../base/id.ts'
+import { type Writable } from '../../base/writable.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { Confirmations } from './confirmations.ts'
 import {
@@ -68,7 +69,7 @@ export interface IsrInputs {
   readonly lagMsMax: number
 }
 
-type MutableProgress = { -readonly [K in keyof FollowerProgress]: FollowerProgress[K] }
+type MutableProgress = Writable<FollowerProgress>
 
 export class Leader {
   readonly #localId: NodeId

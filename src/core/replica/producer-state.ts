@@ -19,7 +19,6 @@ import {
   baseOffset,
   baseSequence,
   batchBytes,
-  forEachBatch,
   hasLogAppendTime,
   isControl,
   isTransactional,
@@ -239,23 +238,27 @@ export class ProducerState {
 
   /** Applies stamped batches that are already in the log, without validating them. */
   replayBatches(bytes: Uint8Array, nowMs: number): void {
-    forEachBatch(bytes, (at) => {
+    for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
       const id = producerId(bytes, at)
-      if (id >= 0 && Number.isSafeInteger(id)) {
-        if (isControl(bytes, at)) this.#replayMarker(bytes, at, nowMs)
-        else {
-          // An empty batch was left by compaction, so its transaction has already ended.
-          if (isTransactional(bytes, at) && recordCount(bytes, at) > 0)
-            this.transactions.applyBatch({
-              producerId: id,
-              producerEpoch: producerEpoch(bytes, at),
-              first: baseOffset(bytes, at),
-            })
-          this.replay(batchAt(bytes, at), nowMs)
-        }
-      } else if (isProducerReset(bytes, at)) this.#producers.clear()
+      if (id >= 0 && Number.isSafeInteger(id)) this.#replayOfProducer(bytes, at, nowMs)
+      else if (isProducerReset(bytes, at)) this.#producers.clear()
       this.#endOffset = nextOffset(bytes, at)
-    })
+    }
+  }
+
+  #replayOfProducer(bytes: Uint8Array, at: number, nowMs: number): void {
+    if (isControl(bytes, at)) {
+      this.#replayMarker(bytes, at, nowMs)
+      return
+    }
+    // An empty batch was left by compaction, so its transaction has already ended.
+    if (isTransactional(bytes, at) && recordCount(bytes, at) > 0)
+      this.transactions.applyBatch({
+        producerId: producerId(bytes, at),
+        producerEpoch: producerEpoch(bytes, at),
+        first: baseOffset(bytes, at),
+      })
+    this.replay(batchAt(bytes, at), nowMs)
   }
 
   /** Applies one data batch. */

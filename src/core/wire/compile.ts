@@ -40,13 +40,18 @@ const tagCountMax = 64
 export function compile(fields: Fields, options: CompileOptions): Codec<Struct> {
   const defaults: Struct = {}
   const untagged: Member[] = []
+  /** Every field in order. One without a codec is not in this version, or is tagged. */
+  const layout: { name: string; codec: Codec<unknown> | undefined; defaultValue: unknown }[] = []
   const tagged: TaggedMember[] = []
   const strings: string[] = []
   for (const [name, field] of Object.entries(fields)) {
     const row = rowOf(field)
     const codec = codecOf(field, options)
     defaults[name] = row.default === undefined ? codec.defaultValue : row.default
-    if (!hasVersion(row.versions, options.version)) continue
+    const isInVersion = hasVersion(row.versions, options.version)
+    const isInline = isInVersion && row.tag === undefined
+    layout.push({ name, codec: isInline ? codec : undefined, defaultValue: defaults[name] })
+    if (!isInVersion) continue
     if (!('versions' in field) && field[0] === 'string') strings.push(name)
     const member = { name, codec: { ...codec, defaultValue: defaults[name] } }
     if (row.tag === undefined) untagged.push(member)
@@ -59,10 +64,11 @@ export function compile(fields: Fields, options: CompileOptions): Codec<Struct> 
     defaultValue: defaults,
     bytesMin,
     read(from) {
-      const struct = { ...defaults }
+      const struct: Struct = {}
       const { items } = from
       const elementCount = items?.elementCount ?? 0
-      for (const { name, codec } of untagged) struct[name] = codec.read(from)
+      for (const { name, codec, defaultValue } of layout)
+        struct[name] = codec === undefined ? defaultValue : codec.read(from)
       if (options.isFlexible) readTagged(from, tagged, struct)
       if (items !== undefined && items.elementCount > elementCount)
         for (const name of strings)

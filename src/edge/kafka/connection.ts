@@ -75,6 +75,7 @@ export class KafkaConnection {
   readonly #stopWatching: () => void
   /** When bytes were last received or sent. */
   #activeAtMs: number
+  /** When the throttle time ends, or 0 once it has. */
   #mutedUntilMs = 0
   /** The throttle time to report in the next response. */
   #throttleMs = 0
@@ -151,12 +152,9 @@ export class KafkaConnection {
   }
 
   #receive(chunk: Uint8Array): void {
-    this.#activeAtMs = this.#options.service.clock.nowMs()
+    this.#markActive()
     try {
-      this.#frames.push(chunk, (frame) => {
-        this.#releaseReservation?.()
-        if (!this.#isEnding) this.#admission.push(frame)
-      })
+      this.#frames.push(chunk, this.#onFrame)
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       this.#disconnect(cause.message)
@@ -166,6 +164,11 @@ export class KafkaConnection {
     if (pendingBytes > reservationThresholdBytes && this.#releaseReservation === undefined)
       this.#reserve(pendingBytes)
     if (this.#mustWait()) this.#pause()
+  }
+
+  readonly #onFrame = (frame: Uint8Array): void => {
+    this.#releaseReservation?.()
+    if (!this.#isEnding) this.#admission.push(frame)
   }
 
   /**
@@ -409,27 +412,31 @@ export class KafkaConnection {
   }
 
   #send(parts: readonly Uint8Array[]): void {
-    const { memory, service } = this.#options
-    if (parts.length > 0 && this.#socket.writable) {
-      let bytes = 0
-      for (const part of parts) bytes += part.length
-      memory.add(bytes)
-      const markActive = (): void => {
-        this.#activeAtMs = service.clock.nowMs()
-      }
-      const sent = (): void => {
-        memory.add(-bytes)
-        markActive()
-        for (const part of parts) releaseSlice(part)
-      }
-      this.#socket.cork()
-      for (const [index, part] of parts.entries()) {
-        this.#socket.write(part, index === parts.length - 1 ? sent : markActive)
-      }
-      this.#socket.uncork()
-    }
+    if (parts.length > 0 && this.#socket.writable) this.#write(parts)
     if (this.#isEnding && this.#responses.count === 0) this.#socket.end()
     else this.#maybeResume()
+  }
+
+  #write(parts: readonly Uint8Array[]): void {
+    const { memory } = this.#options
+    const socket = this.#socket
+    let bytes = 0
+    for (const part of parts) bytes += part.length
+    memory.add(bytes)
+    const onSent = (): void => {
+      memory.add(-bytes)
+      this.#markActive()
+      for (const part of parts) releaseSlice(part)
+    }
+    const isCorked = parts.length > 1
+    if (isCorked) socket.cork()
+    let leftCount = parts.length
+    for (const part of parts) socket.write(part, --leftCount === 0 ? onSent : this.#markActive)
+    if (isCorked) socket.uncork()
+  }
+
+  readonly #markActive = (): void => {
+    this.#activeAtMs = this.#options.service.clock.nowMs()
   }
 
   #mustWait(): boolean {
@@ -440,7 +447,7 @@ export class KafkaConnection {
       this.#admission.isWaiting ||
       this.#responses.count >= requestCountMax ||
       this.#socket.writableLength >= unsentBytesMax ||
-      this.#mutedUntilMs > this.#options.service.clock.nowMs() ||
+      this.#mutedUntilMs > 0 ||
       (!hasReserved && this.#options.memory.isFull())
     )
   }
@@ -455,17 +462,20 @@ export class KafkaConnection {
   #resumeAfterMute(): void {
     const { clock } = this.#options.service
     const leftMs = this.#mutedUntilMs - clock.nowMs()
-    if (leftMs <= 0) this.#maybeResume()
-    else
+    if (leftMs > 0) {
       clock.after(leftMs, () => {
         this.#resumeAfterMute()
       })
+      return
+    }
+    this.#mutedUntilMs = 0
+    this.#maybeResume()
   }
 
   #maybeResume(): void {
     if (this.#isEnding || !this.#isPaused || this.#mustWait()) return
     this.#isPaused = false
-    this.#activeAtMs = this.#options.service.clock.nowMs()
+    this.#markActive()
     this.#socket.resume()
   }
 

@@ -10,7 +10,7 @@ import {
 export interface OperationCall<A extends ApiName> {
   readonly operation: A
   readonly request: Apis[A]['request']
-  readonly timeoutMs?: number
+  readonly timeoutMs?: number | undefined
 }
 
 export type FinalStep = Exclude<Step<unknown>, { readonly next: unknown }>

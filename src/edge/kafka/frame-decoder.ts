@@ -3,6 +3,7 @@
  * within one chunk is a view into that chunk. Other frames are concatenated only when complete, so memory use depends
  * on the bytes received and not on the declared length.
  */
+import { int32At } from '../../base/big-endian.ts'
 import { MalformedBytesError } from '../../base/bytes.ts'
 
 const lengthBytes = 4
@@ -31,16 +32,26 @@ export class FrameDecoder {
    * length.
    */
   push(chunk: Uint8Array, receive: (frame: Uint8Array) => void): void {
-    let rest = chunk
-    while (rest.length > 0) {
+    for (let at = 0; at < chunk.length;) {
+      if (
+        this.#length === undefined &&
+        this.#partsBytes === 0 &&
+        chunk.length - at >= lengthBytes
+      ) {
+        this.#length = this.#checkLength(int32At(chunk, at))
+        at += lengthBytes
+        continue
+      }
       const neededBytes = (this.#length ?? lengthBytes) - this.#partsBytes
-      const taken = viewOf(rest, 0, Math.min(neededBytes, rest.length))
-      rest = viewOf(rest, taken.length, rest.length)
-      this.#parts.push(taken)
-      this.#partsBytes += taken.length
-      if (taken.length < neededBytes) return
-      const joined = this.#takeParts()
-      if (this.#length === undefined) this.#length = this.#checkLength(joined)
+      const taken = viewOf(chunk, at, Math.min(at + neededBytes, chunk.length))
+      at += taken.length
+      if (taken.length < neededBytes) {
+        this.#parts.push(taken)
+        this.#partsBytes += taken.length
+        return
+      }
+      const joined = this.#partsBytes === 0 ? taken : this.#joinParts(taken)
+      if (this.#length === undefined) this.#length = this.#checkLength(int32At(joined, 0))
       else {
         this.#length = undefined
         receive(joined)
@@ -48,19 +59,16 @@ export class FrameDecoder {
     }
   }
 
-  #takeParts(): Uint8Array {
+  #joinParts(last: Uint8Array): Uint8Array {
     const parts = this.#parts
-    const [only] = parts
     this.#parts = []
     this.#partsBytes = 0
-    if (parts.length === 1 && only !== undefined) return only
-    const joined = Buffer.concat(parts)
-    parts.slice(0, -1).forEach(freeChunk) // Node is still using the last chunk.
+    const joined = Buffer.concat([...parts, last])
+    parts.forEach(freeChunk) // Node is still using the last chunk.
     return joined
   }
 
-  #checkLength(prefix: Uint8Array): number {
-    const length = new DataView(prefix.buffer, prefix.byteOffset).getInt32(0)
+  #checkLength(length: number): number {
     const bytesMax = this.#bytesMax()
     if (length < frameBytesMin)
       throw new MalformedBytesError(`a request has an invalid length of ${length} bytes`)

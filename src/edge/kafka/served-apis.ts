@@ -20,19 +20,27 @@ export interface ServedApi extends Pick<KafkaApi, 'schema' | 'needs' | 'plan'> {
 interface VersionRow extends KafkaApi {
   readonly min: number
   readonly max: number
+  /** Indexed by version. */
+  readonly atVersion: readonly ServedApi[]
+  readonly flexibleFrom: number
 }
 
-const rowsByKey = new Map<number, VersionRow>(
-  kafkaApis.map((api) => [
-    api.schema.key,
-    { ...api, ...rangeOf(api.versions ?? api.schema.versions) },
-  ]),
-)
+const rowsByKey = new Map<number, VersionRow>(kafkaApis.map((api) => [api.schema.key, rowOf(api)]))
+
+function rowOf(api: KafkaApi): VersionRow {
+  const { schema, needs, plan } = api
+  const { min, max } = rangeOf(api.versions ?? schema.versions)
+  const atVersion = Array.from({ length: max + 1 }, (_, version) => {
+    const hasTagsInHeader = schema.key !== apiVersionsApi.key && isFlexible(schema, version)
+    return { schema, needs, plan, version, hasTagsInHeader }
+  })
+  const flexibleFrom = schema.flexible === 'none' ? Infinity : Number.parseInt(schema.flexible)
+  return { ...api, min, max, atVersion, flexibleFrom }
+}
 
 /** Returns true if the request header has tagged fields. The result is irrelevant for an API that is not served. */
 export function isFlexibleRequest(apiKey: number, version: number): boolean {
-  const row = rowsByKey.get(apiKey)
-  return row !== undefined && isFlexible(row.schema, version)
+  return version >= (rowsByKey.get(apiKey)?.flexibleFrom ?? Infinity)
 }
 
 export class ServedApis {
@@ -59,11 +67,9 @@ export class ServedApis {
   find({ apiKey, version }: RequestHeader): ServedApi | string {
     const row = this.#rows.get(apiKey)
     if (row === undefined) return `it requested API ${apiKey}, which this listener does not support`
-    const { schema, needs, plan, min, max } = row
-    if (version >= min && version <= max) {
-      const hasTagsInHeader = schema.key !== apiVersionsApi.key && isFlexible(schema, version)
-      return { schema, needs, plan, version, hasTagsInHeader }
-    }
+    const { schema, min, max } = row
+    const api = version >= min ? row.atVersion[version] : undefined
+    if (api !== undefined) return api
     if (schema.key === apiVersionsApi.key) return unsupportedVersionApi(min, max)
     return `it requested ${schema.name} version ${version}, but only versions ${min} to ${max} are supported`
   }

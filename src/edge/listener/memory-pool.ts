@@ -44,6 +44,8 @@ export class MemoryPool {
   readonly #options: MemoryPoolOptions
   readonly #waiting = new Set<() => boolean>()
   readonly #partialFrames = new Set<PartialFrame>()
+  /** The part of the pool that is reserved for fair shares. */
+  readonly #reservedBytes: number
   #connectionCount = 0
   #bytes = 0
   /** The part of `#bytes` that unauthenticated connections hold. */
@@ -52,6 +54,7 @@ export class MemoryPool {
 
   constructor(options: MemoryPoolOptions) {
     this.#options = options
+    this.#reservedBytes = options.bytesMax / 3
   }
 
   /** The limit for all connections together. */
@@ -75,7 +78,7 @@ export class MemoryPool {
       add: (bytes) => {
         this.#bytes += bytes
         if (isUnauthenticated) this.#unauthenticatedBytes += bytes
-        if (bytes < 0) this.#wake()
+        if (bytes < 0 && this.#waiting.size > 0) this.#wake()
       },
       hasCapacity: (held, bytes) =>
         (!isUnauthenticated || this.#hasUnauthenticatedCapacity(held + bytes)) &&
@@ -107,7 +110,7 @@ export class MemoryPool {
   }
 
   #hasCapacity(held: number, bytes: number): boolean {
-    const unreservedBytes = 2 * this.#reservedBytes()
+    const unreservedBytes = 2 * this.#reservedBytes
     // A frame that can never fit in the unreserved part may also use the reserved part, as long as the total stays
     // within the limit.
     if (bytes > unreservedBytes) return this.#bytes + bytes <= this.bytesMax
@@ -115,12 +118,7 @@ export class MemoryPool {
   }
 
   #fairBytes(): number {
-    return Math.max(fairBytesMin, this.#reservedBytes() / Math.max(1, this.#connectionCount))
-  }
-
-  /** The part of the pool that is reserved for fair shares. */
-  #reservedBytes(): number {
-    return this.#options.bytesMax / 3
+    return Math.max(fairBytesMin, this.#reservedBytes / Math.max(1, this.#connectionCount))
   }
 
   #wait(retry: () => boolean): () => void {

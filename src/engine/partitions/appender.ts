@@ -239,7 +239,7 @@ export class Appender {
     const { clock, announcer, purgatory } = this.#deps
     const timestampMs = clock.wallMs()
     const bytes = encodeBatch({
-      records: records.map((record) => ({ ...record, timestampMs })),
+      records: records.map((record) => ({ timestampMs, ...record })),
       baseOffset: hosted.log.endOffset(),
       leaderEpoch: leader.registration().leaderEpoch,
     })

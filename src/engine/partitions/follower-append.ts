@@ -37,7 +37,7 @@ export function planFollowerAppends(
   slices: readonly Uint8Array[],
   follower: FollowerLog,
 ): PlannedAppends {
-  const [only] = slices
+  const only = slices[0]
   const bytes = slices.length === 1 && only !== undefined ? only : concatBytes(slices)
   const runs: Uint8Array[] = []
   let end = follower.endOffset
@@ -48,7 +48,8 @@ export function planFollowerAppends(
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     const problem = verifyBatch(bytes, at)
     if (problem !== undefined) return { ok: false, message: `not a record batch: ${problem}` }
-    if (nextOffset(bytes, at) <= end && runEpoch === undefined) {
+    const next = nextOffset(bytes, at)
+    if (next <= end && runEpoch === undefined) {
       runFrom = at + batchBytes(bytes, at)
       continue
     }
@@ -71,8 +72,9 @@ export function planFollowerAppends(
       runFrom = at
     }
     runEpoch = epoch
-    end = nextOffset(bytes, at)
+    end = next
   }
-  if (runEpoch !== undefined) runs.push(bytes.subarray(runFrom))
-  return { ok: true, runs, endOffset: end, ...(restartsAt !== undefined && { restartsAt }) }
+  if (runEpoch !== undefined) runs.push(runFrom === 0 ? bytes : bytes.subarray(runFrom))
+  if (restartsAt === undefined) return { ok: true, runs, endOffset: end }
+  return { ok: true, runs, endOffset: end, restartsAt }
 }

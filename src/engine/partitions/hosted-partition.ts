@@ -19,6 +19,7 @@ import {
   type TopicId,
 } from '../../base/id.ts'
 import { assert } from '../../base/assert.ts'
+import { type Writable } from '../../base/writable.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/settings/topic-settings.ts'
@@ -345,7 +346,7 @@ export class HostedPartition {
     const durableOffset = log.durableOffset()
     const corruptFrom = log.corruptFrom()
     const lastFetchedEpoch = log.lastEpoch()
-    return {
+    const position: Writable<ReplicaPosition> = {
       topicId,
       partition,
       leaderEpoch,
@@ -353,10 +354,11 @@ export class HostedPartition {
       durableOffset: offset(Math.min(durableOffset, corruptFrom ?? durableOffset)),
       highWatermark: this.state.highWatermark(),
       logStartOffset: log.startOffset(),
-      ...(lastFetchedEpoch !== undefined && { lastFetchedEpoch }),
-      ...(corruptFrom !== undefined && { isDamaged: true }),
-      ...(isFull && { isFull }),
     }
+    if (lastFetchedEpoch !== undefined) position.lastFetchedEpoch = lastFetchedEpoch
+    if (corruptFrom !== undefined) position.isDamaged = true
+    if (isFull) position.isFull = true
+    return position
   }
 
   /** Returns the lowest truncation offset since the last call. A state machine that replayed past it must reload. */

@@ -13,30 +13,24 @@ export class Coalescer {
   }
 
   /** Resolves when a run that started after this call has finished, or rejects with that run's error. */
-  async run(): Promise<void> {
-    if (this.#next !== undefined) return this.#next
-    if (this.#running === undefined) return this.#start()
-    this.#next = this.#after(this.#running)
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every run
+  run(): Promise<void> {
+    if (this.#running === undefined) return this.#next ?? this.#start()
+    // That run's own callers get its error. It does not affect the next run.
+    this.#next ??= this.#running.then(this.#start, this.#start)
     return this.#next
   }
 
-  async #after(running: Promise<void>): Promise<void> {
-    try {
-      await running
-    } catch {
-      // That run's own callers get its error. It does not affect the next run.
-    }
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every run
+  readonly #start = (): Promise<void> => {
     this.#next = undefined
-    return this.#start()
-  }
-
-  async #start(): Promise<void> {
     const running = this.#work()
     this.#running = running
-    try {
-      await running
-    } finally {
-      if (this.#running === running) this.#running = undefined
-    }
+    running.then(this.#onEnded, this.#onEnded)
+    return running
+  }
+
+  readonly #onEnded = (): void => {
+    this.#running = undefined
   }
 }

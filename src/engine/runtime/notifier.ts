@@ -30,15 +30,17 @@ export class Notifier {
    * Resolves at the next notification, when `signal` aborts, or after the timeout. The caller must check its condition
    * again.
    */
-  async wait(options: WaitOptions = {}): Promise<void> {
-    await Notifier.any([this], options)
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every wait
+  wait(options: WaitOptions = {}): Promise<void> {
+    return Notifier.any([this], options)
   }
 
   /** Like `wait`, but for any of several notifiers, with a single timer and abort listener. */
-  static async any(notifiers: readonly Notifier[], options: WaitOptions = {}): Promise<void> {
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every wait
+  static any(notifiers: readonly Notifier[], options: WaitOptions = {}): Promise<void> {
     const { signal, timeout } = options
-    if (signal?.aborted === true) return
-    await new Promise<void>((resolve) => {
+    if (signal?.aborted === true) return Promise.resolve()
+    return new Promise<void>((resolve) => {
       const wake = (): void => {
         for (const notifier of notifiers) notifier.#waiters.delete(wake)
         timer?.cancel()

@@ -3,9 +3,10 @@ import { type Clock } from '../ports/clock.ts'
 import { offAbort, onAbort } from './on-abort.ts'
 
 /** Resolves after `ms`, or early when `signal` aborts. */
-export async function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
-  if (signal?.aborted === true) return
-  await new Promise<void>((resolve) => {
+// eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every wait
+export function sleep(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
+  if (signal?.aborted === true) return Promise.resolve()
+  return new Promise<void>((resolve) => {
     const wake = (): void => {
       timer.cancel()
       offAbort(signal, wake)

@@ -82,6 +82,7 @@ export class LeaderTerm<R> {
   // The last appended batch. Batches commit in order, so once it is committed, all are.
   #newest: Batch | undefined
   readonly #waiting = new FairShare(waitingCountMax)
+  #hasEnded = false
 
   constructor(options: LeaderTermOptions<R>) {
     this.epoch = options.log.epoch
@@ -97,12 +98,13 @@ export class LeaderTerm<R> {
 
   /** True while this node may make decisions. */
   isActive(): boolean {
-    return !this.#abort.signal.aborted && this.#options.log.isLeader()
+    return !this.#hasEnded && this.#options.log.isLeader()
   }
 
   /** Ends the term. Appended batches may or may not be committed later, so the state machine must not be used again. */
   end(): void {
-    if (this.#abort.signal.aborted) return
+    if (this.#hasEnded) return
+    this.#hasEnded = true
     this.#abort.abort()
     this.#run()
   }
@@ -278,10 +280,8 @@ export class LeaderTerm<R> {
     const proposed = log.propose(batch)
     assert(proposed.ok, 'the log rejected an append that it had just allowed')
     const { baseOffset, committed } = proposed
-    assert(
-      baseOffset === batch.baseOffset,
-      `a batch was appended at ${baseOffset}, but replayed at ${batch.baseOffset}`,
-    )
+    if (baseOffset !== batch.baseOffset)
+      assert(false, `a batch was appended at ${baseOffset}, but replayed at ${batch.baseOffset}`)
     this.#appendedAtMs = clock.nowMs()
     const complete = (isCommitted: boolean): void => {
       this.#completeBatch(batch, isCommitted)

@@ -73,7 +73,8 @@ export class StateMachineReplica<M extends StateMachine<R>, R> {
     const { log, clock } = this.#options
     log.retainTombstonesFrom(() => this.#end)
     log.watch(() => {
-      this.#wake()
+      // An active term has already replayed whatever it appends.
+      if (this.#active?.term.isActive() !== true || log.isDropped()) this.#wake()
     })
     while (!signal.aborted && !log.isDropped()) {
       this.#hasLogChanged = false

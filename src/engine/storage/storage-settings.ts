@@ -28,6 +28,8 @@ export interface StorageSettings {
    * the records that wait for it are durable in the journal.
    */
   readonly checkpointLingerMs: number
+  /** How long a change waits for its table batch, which costs an fsync. Meanwhile the journal keeps its entries. */
+  readonly tableLingerMs: number
   /** Appends wait while the uncheckpointed bytes of all logs total this much. */
   readonly uncheckpointedBytesMax: number
   /** Memory for caching the newest batches that are already in segment files. */
@@ -67,6 +69,7 @@ export function dataStorageSettings(settings: Settings, directoryCount = 1): Sto
     ownFileBytesMin: 256 * kib,
     checkpointBytes: 64 * kib,
     checkpointLingerMs: 1000,
+    tableLingerMs: 250,
     uncheckpointedBytesMax: settings['queued.max.bytes'] / directoryCount,
     tailCacheBytes: settings['log.tail.cache.bytes'] / directoryCount,
     flushIntervalMs: settings['log.flush.interval.ms'],

@@ -41,6 +41,7 @@ export const smallStorage: StorageSettings = {
   ownFileBytesMin: 4 * kib,
   checkpointBytes: 8 * kib,
   checkpointLingerMs: 100,
+  tableLingerMs: 50,
   uncheckpointedBytesMax: 96 * kib,
   tailCacheBytes: 24 * kib,
   flushIntervalMs: 20,

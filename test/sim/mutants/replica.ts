@@ -136,7 +136,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a follower does not report its corrupt log to the leader',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: '...(corruptFrom !== undefined && { isDamaged: true }),',
+    find: 'if (corruptFrom !== undefined) position.isDamaged = true',
     replacement: '',
     scenario: 'transactions',
     seedCountMax: 1,

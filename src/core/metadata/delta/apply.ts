@@ -7,6 +7,7 @@
  * is in the ISR; the ISR and ELR are disjoint subsets of the replicas.
  */
 import { assert, Defect, present } from '../../../base/assert.ts'
+import { type Writable } from '../../../base/writable.ts'
 import {
   brokerEpoch,
   epoch as epochOf,
@@ -362,8 +363,6 @@ function registrationOf(record: RegisterBrokerRecord, at: Offset): BrokerRegistr
     changeOffset: at,
   }
 }
-
-type Writable<T> = { -readonly [K in keyof T]: T[K] }
 
 /**
  * Applies a change record to a partition. It avoids object spread for speed, because a broker failure changes all of

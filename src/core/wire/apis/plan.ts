@@ -52,7 +52,7 @@ export type OperationSteps<Response> = {
     readonly operation: A
     readonly request: Apis[A]['request']
     /** How long the client waits, in ms. Defaults to 30 s. */
-    readonly timeoutMs?: number
+    readonly timeoutMs?: number | undefined
     readonly next: (outcome: Outcome<Apis[A]['response']>) => Step<Response>
   }
 }

@@ -1,6 +1,12 @@
 /** Produce. Record batches are passed to the log as the bytes that arrived. */
+import { type Writable } from '../../../base/writable.ts'
 import { type ItemError } from '../../api/error-code.ts'
-import { type Acks, type PartitionProduce } from '../../api/produce.ts'
+import {
+  type Acks,
+  type PartitionProduce,
+  type PartitionProduced,
+  type ProduceRequest,
+} from '../../api/produce.ts'
 import { produceApi } from '../schemas/log.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { mapPartitions } from './partition-mapping.ts'
@@ -25,7 +31,11 @@ export const produce = kafkaApi(produceApi, {
     const acks = acksByNumber.get(request.acks)
     const mapping = mapPartitions(
       topics,
-      request.topicData.map((topic) => ({ ...topic, partitions: topic.partitionData })),
+      request.topicData.map(({ name, topicId, partitionData }) => ({
+        name,
+        topicId,
+        partitions: partitionData,
+      })),
       (topicId, partition, { records }): PartitionProduce | ItemError => {
         if (acks === undefined) {
           return {
@@ -38,32 +48,19 @@ export const produce = kafkaApi(produceApi, {
       },
       ({ index }) => index,
     )
+    const produced: Writable<ProduceRequest> = { acks: acks ?? 'all', partitions: mapping.entries }
+    if (request.transactionalId !== null) produced.transactionalId = request.transactionalId
+    if (version < addsPartitionsFrom) produced.addsPartitions = true
     return {
       operation: 'produce',
-      request: {
-        acks: acks ?? 'all',
-        partitions: mapping.entries,
-        ...(request.transactionalId !== null && { transactionalId: request.transactionalId }),
-        ...(version < addsPartitionsFrom && { addsPartitions: true }),
-      },
+      request: produced,
       // In Kafka the timeout limits only the wait for followers, so a client that sets none still gets its offsets.
-      ...(request.timeoutMs > 0 && { timeoutMs: request.timeoutMs }),
+      timeoutMs: request.timeoutMs > 0 ? request.timeoutMs : undefined,
       next: (outcome) => {
         let errorCount = 0
         const responses = mapping.mapResults(outcome, ({ index }, error, result) => {
           if (error !== undefined) errorCount += 1
-          return {
-            index,
-            ...errorFields(
-              error?.code === 'PRODUCER_FENCED'
-                ? { ...error, code: 'INVALID_PRODUCER_EPOCH' }
-                : error,
-            ),
-            baseOffset: error === undefined ? (result?.baseOffset ?? -1) : -1,
-            logAppendTimeMs: result?.logAppendTimeMs ?? -1,
-            logStartOffset: error === undefined ? (result?.logStartOffset ?? -1) : -1,
-            recordErrors: (result?.wrongRecords ?? []).map((batchIndex) => ({ batchIndex })),
-          }
+          return partitionResponseOf(index, error, result)
         })
         if (acks === 0) return { end: errorCount === 0 ? 'silent' : 'close' }
         const hints = errorCount === 0 ? undefined : new LeaderHints(context)
@@ -87,3 +84,23 @@ export const produce = kafkaApi(produceApi, {
     }
   },
 })
+
+function partitionResponseOf(
+  index: number,
+  error: ItemError | undefined,
+  result: PartitionProduced | undefined,
+) {
+  const { errorCode, errorMessage } = errorFields(
+    error?.code === 'PRODUCER_FENCED' ? { ...error, code: 'INVALID_PRODUCER_EPOCH' } : error,
+  )
+  const appended = error === undefined ? result : undefined
+  return {
+    index,
+    errorCode,
+    errorMessage,
+    baseOffset: appended?.baseOffset ?? -1,
+    logAppendTimeMs: result?.logAppendTimeMs ?? -1,
+    logStartOffset: appended?.logStartOffset ?? -1,
+    recordErrors: result?.wrongRecords?.map((batchIndex) => ({ batchIndex })) ?? [],
+  }
+}

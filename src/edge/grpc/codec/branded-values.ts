@@ -27,6 +27,11 @@ export function readTopicId(value: string): TopicId {
   return readId(topicId, value)
 }
 
+/** Rejects an entry without a topic ID like one whose ID is empty, which is the same in protobuf. */
+export function missingTopicId(): TopicId {
+  return readTopicId('')
+}
+
 export function readPartition(value: number): PartitionIndex {
   return readNumber(partition, value)
 }

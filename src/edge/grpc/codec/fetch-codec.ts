@@ -1,6 +1,10 @@
 /**
  * Hand-written protobuf codec for `FetchRequest` and `FetchResponse`, which avoids an extra copy of the record bytes.
  */
+import { type TopicId } from '../../../base/id.ts'
+import { type Writable } from '../../../base/writable.ts'
+import { type ItemError } from '../../../core/api/error-code.ts'
+import { readItemError } from './error-codec.ts'
 import type {
   FetchRequest,
   FetchResponse,
@@ -10,13 +14,14 @@ import type {
 } from '../../../core/api/fetch.ts'
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
 import { fetchBytesMax } from '../limits.ts'
+import { fetchedMessage, type SpecificFields, readFetchedList } from './fetch-response-codec.ts'
 import {
-  fetchedMessage,
-  type SpecificFields,
-  readFetched,
-  readFetchedList,
-} from './fetch-response-codec.ts'
-import { readEpoch, readNodeId, readOffset, readPartition, readTopicId } from './branded-values.ts'
+  readEpoch,
+  readNodeId,
+  readOffset,
+  readPartition,
+  missingTopicId,
+} from './branded-values.ts'
 import {
   bytesSize,
   intSize,
@@ -132,7 +137,7 @@ function flagOf(isSet: true | undefined): number | undefined {
 }
 
 function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
-  let id = ''
+  let id: TopicId | undefined
   let partition = 0
   let fetchOffset = 0
   let leaderEpoch: number | undefined
@@ -140,7 +145,7 @@ function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
   let isSuspect = false
   let isLeaderOnly = false
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) id = reader.ascii()
+    if (tag === 10) id = reader.topicId()
     else if (tag === 16) partition = reader.int()
     else if (tag === 24) fetchOffset = reader.int()
     else if (tag === 32) leaderEpoch = reader.int()
@@ -150,7 +155,7 @@ function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
     else reader.skip(tag)
   }
   return {
-    topicId: readTopicId(id),
+    topicId: id ?? missingTopicId(),
     partition: readPartition(partition),
     fetchOffset: readOffset(fetchOffset),
     ...(leaderEpoch !== undefined && { leaderEpoch: readEpoch(leaderEpoch) }),
@@ -161,23 +166,34 @@ function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
 }
 
 function readPartitionFetched(reader: ProtobufReader): PartitionFetched {
+  let id: TopicId | undefined
+  let partition = 0
+  let error: ItemError | undefined
   let highWatermark = 0
   let lastStableOffset = 0
   let logStartOffset = 0
+  let records: readonly Uint8Array[] = []
   let replica: number | undefined
-  const fetched = readFetched(reader, (tag, fieldReader) => {
-    if (tag === 32) highWatermark = fieldReader.int()
-    else if (tag === 40) lastStableOffset = fieldReader.int()
-    else if (tag === 48) logStartOffset = fieldReader.int()
-    else if (tag === 64) replica = fieldReader.int()
-    else return false
-    return true
-  })
-  return {
-    ...fetched,
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 10) id = reader.topicId()
+    else if (tag === 16) partition = reader.int()
+    else if (tag === 26) error = readItemError(reader.message())
+    else if (tag === 32) highWatermark = reader.int()
+    else if (tag === 40) lastStableOffset = reader.int()
+    else if (tag === 48) logStartOffset = reader.int()
+    else if (tag === 58) records = reader.slices()
+    else if (tag === 64) replica = reader.int()
+    else reader.skip(tag)
+  }
+  const fetched: Writable<PartitionFetched> = {
+    topicId: id ?? missingTopicId(),
+    partition: readPartition(partition),
+    records,
     highWatermark: readOffset(highWatermark),
     lastStableOffset: readOffset(lastStableOffset),
     logStartOffset: readOffset(logStartOffset),
-    ...(replica !== undefined && { preferredReadReplica: readNodeId(replica) }),
   }
+  if (error !== undefined) fetched.error = error
+  if (replica !== undefined) fetched.preferredReadReplica = readNodeId(replica)
+  return fetched
 }

@@ -1,12 +1,11 @@
 /**
  * The codec that consumer and follower fetch responses share: a list of partitions, each with a topic ID, an index, an
- * error and records. Each response type adds its own fields through `SpecificFields`.
+ * error and records. Each response type writes its own fields through `SpecificFields`, and reads its own entries.
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { releaseSlice } from '../../../base/buffer-refcount.ts'
-import { readItemError, rejectionMessage } from './error-codec.ts'
-import { readPartition, readTopicId } from './branded-values.ts'
+import { rejectionMessage } from './error-codec.ts'
 import {
   bytesSize,
   intSize,
@@ -76,31 +75,4 @@ export function readFetchedList<F>(bytes: Buffer, readEntry: (reader: ProtobufRe
     else reader.skip(tag)
   }
   return partitions
-}
-
-/**
- * Decodes the shared fields of one partition. Its records are one view into the frame, or an empty list. `readSpecific`
- * is called for every other field, and returns false if it does not know the field.
- */
-export function readFetched(
-  reader: ProtobufReader,
-  readSpecific: (tag: number, reader: ProtobufReader) => boolean,
-): Fetched {
-  let id = ''
-  let partition = 0
-  let error: ItemError | undefined
-  let records: readonly Uint8Array[] = []
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) id = reader.ascii()
-    else if (tag === 16) partition = reader.int()
-    else if (tag === 26) error = readItemError(reader.message())
-    else if (tag === 58) records = reader.slices()
-    else if (!readSpecific(tag, reader)) reader.skip(tag)
-  }
-  return {
-    topicId: readTopicId(id),
-    partition: readPartition(partition),
-    records,
-    ...(error && { error }),
-  }
 }

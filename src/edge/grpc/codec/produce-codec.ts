@@ -2,6 +2,7 @@
  * Hand-written protobuf codec for `ProduceRequest` and `ProduceResponse`, which avoids an extra copy of the record
  * bytes.
  */
+import { type TopicId } from '../../../base/id.ts'
 import type {
   Acks,
   PartitionProduce,
@@ -12,7 +13,7 @@ import type {
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
 import { readItemError, rejectionMessage } from './error-codec.ts'
-import { readOffset, readPartition, readTopicId } from './branded-values.ts'
+import { readOffset, readPartition, missingTopicId } from './branded-values.ts'
 import {
   bytesSize,
   intSize,
@@ -106,17 +107,17 @@ function entrySize(entry: PartitionProduce): number {
 }
 
 function readEntry(reader: ProtobufReader): PartitionProduce {
-  let id = ''
+  let id: TopicId | undefined
   let partition = 0
   let records: Buffer | undefined
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) id = reader.ascii()
+    if (tag === 10) id = reader.topicId()
     else if (tag === 16) partition = reader.int()
     else if (tag === 26) records = reader.bytes()
     else reader.skip(tag)
   }
   return {
-    topicId: readTopicId(id),
+    topicId: id ?? missingTopicId(),
     partition: readPartition(partition),
     records: records ?? new Uint8Array(0),
   }
@@ -134,14 +135,14 @@ function resultSize(result: PartitionProduced, error: WireMessage | undefined): 
 }
 
 function readResult(reader: ProtobufReader): PartitionProduced {
-  let id = ''
+  let id: TopicId | undefined
   let partition = 0
   let error: ItemError | undefined
   let baseOffset = 0
   let logAppendTimeMs: number | undefined
   let logStartOffset = 0
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) id = reader.ascii()
+    if (tag === 10) id = reader.topicId()
     else if (tag === 16) partition = reader.int()
     else if (tag === 26) error = readItemError(reader.message())
     else if (tag === 32) baseOffset = reader.int()
@@ -150,7 +151,7 @@ function readResult(reader: ProtobufReader): PartitionProduced {
     else reader.skip(tag)
   }
   return {
-    topicId: readTopicId(id),
+    topicId: id ?? missingTopicId(),
     partition: readPartition(partition),
     ...(error && { error }),
     baseOffset: readOffset(baseOffset),

@@ -8,6 +8,8 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
+import { type TopicId } from '../../../base/id.ts'
+import { readTopicId } from './branded-values.ts'
 
 /**
  * The only members that grpc-js 1.14 uses on a serialized message: `length` on the client, `byteLength` on the server,
@@ -42,6 +44,22 @@ export class SizedMessage implements WireMessage {
     this.#write(writer)
     assert(writer.at === at + this.length, 'the encoded message differs from its computed size')
   }
+}
+
+/** Serializes a message now, given an upper bound of its size. */
+export function writtenMessage(
+  bytesMax: number,
+  write: (writer: ProtobufWriter) => void,
+): WireMessage {
+  const out = Buffer.allocUnsafe(bytesMax)
+  const writer = new ProtobufWriter(out, 0)
+  write(writer)
+  const length = writer.at
+  assert(length <= bytesMax, 'the encoded message exceeds its upper bound')
+  const copy = (to: Buffer, at: number): void => {
+    for (let index = 0; index < length; index++) to[at + index] = out[index] ?? 0
+  }
+  return { length, byteLength: length, copy }
 }
 
 function varintSize(value: number): number {
@@ -117,13 +135,28 @@ export class ProtobufWriter {
   ascii(field: number, text: string): void {
     if (text.length === 0) return
     this.fieldHeader(field, text.length)
-    this.#at += this.#out.write(text, this.#at, 'latin1')
+    // For an ID, this loop is faster than the native call behind `Buffer.write`.
+    const out = this.#out
+    const at = this.#at
+    for (let index = 0; index < text.length; index++) out[at + index] = text.charCodeAt(index)
+    this.#at = at + text.length
   }
 
   /** Writes the tag and length of a length-delimited field. The caller writes the content next. */
   fieldHeader(field: number, length: number): void {
     this.#out[this.#at++] = (field << 3) | 2
     this.#varint(length)
+  }
+
+  /** Begins a nested message of less than 128 bytes, whose length `endShort` fills in. */
+  beginShort(field: number): number {
+    this.fieldHeader(field, 0)
+    return this.#at
+  }
+
+  endShort(from: number): void {
+    assert(this.#at - from < 128, 'a short message needs a second byte for its length')
+    this.#out[from - 1] = this.#at - from
   }
 
   /** Writes a bytes field, unless it is empty. */
@@ -153,19 +186,19 @@ export class ProtobufWriter {
   }
 
   #varint(value: number): void {
-    assert(value >= 0, 'cannot encode a negative number')
+    if (value < 0) assert(false, 'cannot encode a negative number')
+    const out = this.#out
+    let at = this.#at
     let rest = value
-    while (rest > 0x7fffffff) {
-      this.#out[this.#at++] = (rest % 128) | 128
-      rest = Math.floor(rest / 128)
-    }
-    while (rest > 127) {
-      this.#out[this.#at++] = (rest & 127) | 128
-      rest >>>= 7
-    }
-    this.#out[this.#at++] = rest
+    for (; rest > 0x7fffffff; rest = Math.floor(rest / 128)) out[at++] = (rest % 128) | 128
+    for (; rest > 127; rest >>>= 7) out[at++] = (rest & 127) | 128
+    out[at] = rest
+    this.#at = at + 1
   }
 }
+
+/** The topic IDs that were read last, in a slot that their first characters choose. */
+const recentTopicIds = Array.from<TopicId | undefined>({ length: 256 })
 
 /**
  * Reads the fields of an untrusted message. It never reads past the end, and throws `MalformedBytesError` for invalid
@@ -184,24 +217,26 @@ export class ProtobufReader {
 
   /** Reads the next tag (field number × 8 + wire type). Returns 0 at the end of the message. */
   tag(): number {
-    return this.#at >= this.#end ? 0 : this.int()
+    if (this.#at >= this.#end) return 0
+    const first = this.#bytes[this.#at] ?? 0
+    if (first > 127) return this.int()
+    this.#at += 1
+    return first
   }
 
   /** Reads an integer from 0 to 2^53 − 1. */
   int(): number {
+    const bytes = this.#bytes
+    const end = Math.min(this.#end, this.#at + 10)
     let value = 0
-    let scale = 1
-    for (let count = 0; count < 10; count++) {
-      if (this.#at >= this.#end) break
-      const byte = this.#bytes[this.#at++] ?? 0
+    for (let at = this.#at, scale = 1; at < end; at++, scale *= 128) {
+      const byte = bytes[at] ?? 0
       value += (byte & 127) * scale
-      if (byte < 128) {
-        if (value > Number.MAX_SAFE_INTEGER) {
-          throw new MalformedBytesError('a number below 0 or beyond 2^53')
-        }
-        return value
-      }
-      scale *= 128
+      if (byte > 127) continue
+      if (value > Number.MAX_SAFE_INTEGER)
+        throw new MalformedBytesError('a number below 0 or beyond 2^53')
+      this.#at = at + 1
+      return value
     }
     throw new MalformedBytesError('a number that does not end')
   }
@@ -218,10 +253,20 @@ export class ProtobufReader {
     return bytes.length === 0 ? [] : [bytes]
   }
 
-  /** Reads an ASCII string. Other characters are decoded incorrectly, but harmlessly. */
-  ascii(): string {
+  /** Reads a topic ID. One that was read recently is not decoded, validated and hashed again. */
+  topicId(): TopicId {
     const from = this.#consumeDelimited()
-    return this.#bytes.toString('latin1', from, this.#at)
+    const bytes = this.#bytes
+    const slot = ((bytes[from] ?? 0) * 31 + (bytes[from + 1] ?? 0)) % recentTopicIds.length
+    const recent = recentTopicIds[slot]
+    if (recent?.length === this.#at - from) {
+      let index = 0
+      while (index < recent.length && recent.charCodeAt(index) === bytes[from + index]) index += 1
+      if (index === recent.length) return recent
+    }
+    const id = readTopicId(bytes.toString('latin1', from, this.#at))
+    recentTopicIds[slot] = id
+    return id
   }
 
   /** Reads a UTF-8 string. Invalid sequences become replacement characters. */

@@ -2,79 +2,85 @@
  * Hand-written protobuf codec for `ReplicaFetchRequest` and `ReplicaFetchResponse`, which avoids an extra copy of the
  * record bytes.
  */
+import { type TopicId } from '../../../base/id.ts'
 import type {
   ReplicaFetched,
   ReplicaFetchRequest,
   ReplicaFetchResponse,
   ReplicaPosition,
 } from '../../../core/api/replica-fetch.ts'
-import {
-  fetchedMessage,
-  type SpecificFields,
-  readFetched,
-  readFetchedList,
-} from './fetch-response-codec.ts'
+import { type Writable } from '../../../base/writable.ts'
+import { type ItemError } from '../../../core/api/error-code.ts'
+import { readItemError } from './error-codec.ts'
+import { fetchedMessage, type SpecificFields, readFetchedList } from './fetch-response-codec.ts'
 import {
   readBrokerEpoch,
   readEpoch,
   readNodeId,
   readOffset,
   readPartition,
-  readTopicId,
+  missingTopicId,
 } from './branded-values.ts'
 import {
-  bytesSize,
   intSize,
   messageSize,
-  optionalIntSize,
-  SizedMessage,
   type WireMessage,
+  writtenMessage,
   ProtobufReader,
 } from './protobuf.ts'
 
 type Forgotten = ReplicaFetchRequest['forgotten'][number]
 type Diverging = NonNullable<ReplicaFetched['diverging']>
 
+/** A position has a topic ID and nine numbers, which take less than 128 bytes. */
+const entryBytesMax = 2 + 127
+const headBytesMax = 8 * 9
+
+/** A request has no records, so it is written in one pass into a buffer that is large enough, instead of sized first. */
 export function replicaFetchRequestMessage(request: ReplicaFetchRequest): WireMessage {
-  let length =
-    intSize(request.replicaId) +
-    intSize(request.brokerEpoch) +
-    intSize(request.sessionId) +
-    intSize(request.sequence) +
-    intSize(request.waitMsMax) +
-    intSize(request.bytesMax) +
-    intSize(request.sessionEpoch) +
-    intSize(request.copyAfterMs)
-  for (const position of request.positions) length += messageSize(positionSize(position))
-  for (const entry of request.forgotten) length += messageSize(forgottenSize(entry))
-  return new SizedMessage(length, (writer) => {
-    writer.int(1, request.replicaId)
-    writer.int(2, request.brokerEpoch)
-    writer.int(3, request.sessionId)
-    writer.int(4, request.sequence)
-    writer.int(5, request.waitMsMax)
-    writer.int(6, request.bytesMax)
-    for (const position of request.positions) {
-      writer.fieldHeader(7, positionSize(position))
-      writer.ascii(1, position.topicId)
-      writer.int(2, position.partition)
-      writer.int(3, position.leaderEpoch)
-      writer.int(4, position.fetchOffset)
-      writer.optionalInt(5, position.lastFetchedEpoch)
-      writer.int(6, position.durableOffset)
-      writer.int(7, position.highWatermark)
-      writer.int(8, position.logStartOffset)
-      writer.int(9, Number(position.isDamaged ?? false))
-      writer.int(10, Number(position.isFull ?? false))
-    }
-    for (const entry of request.forgotten) {
-      writer.fieldHeader(8, forgottenSize(entry))
-      writer.ascii(1, entry.topicId)
-      writer.int(2, entry.partition)
-    }
-    writer.int(9, request.sessionEpoch)
-    writer.int(10, request.copyAfterMs)
-  })
+  const { positions, forgotten } = request
+  return writtenMessage(
+    headBytesMax + (positions.length + forgotten.length) * entryBytesMax,
+    (writer) => {
+      writer.int(1, request.replicaId)
+      writer.int(2, request.brokerEpoch)
+      writer.int(3, request.sessionId)
+      writer.int(4, request.sequence)
+      writer.int(5, request.waitMsMax)
+      writer.int(6, request.bytesMax)
+      for (const position of positions) {
+        const from = writer.beginShort(7)
+        writer.ascii(1, position.topicId)
+        writer.int(2, position.partition)
+        writer.int(3, position.leaderEpoch)
+        writer.int(4, position.fetchOffset)
+        writer.optionalInt(5, position.lastFetchedEpoch)
+        writer.int(6, position.durableOffset)
+        writer.int(7, position.highWatermark)
+        writer.int(8, position.logStartOffset)
+        if (position.isDamaged === true) writer.int(9, 1)
+        if (position.isFull === true) writer.int(10, 1)
+        writer.endShort(from)
+      }
+      for (const entry of forgotten) {
+        const from = writer.beginShort(8)
+        writer.ascii(1, entry.topicId)
+        writer.int(2, entry.partition)
+        writer.endShort(from)
+      }
+      writer.int(9, request.sessionEpoch)
+      writer.int(10, request.copyAfterMs)
+    },
+  )
+}
+
+/** The decoder stops at the first entry without a valid topic ID, and an entry with one takes this many bytes. */
+const entryBytesMin = 26
+const shortRequestBytesMax = 1024
+
+/** Returns an upper bound of the items in a short request, which therefore need not be scanned for them. */
+export function shortRequestItemCount({ length }: Uint8Array): number | undefined {
+  return length <= shortRequestBytesMax ? Math.floor(length / entryBytesMin) : undefined
 }
 
 export function readReplicaFetchRequest(bytes: Buffer): ReplicaFetchRequest {
@@ -146,31 +152,12 @@ const specificFields: SpecificFields<ReplicaFetched> = {
   },
 }
 
-function positionSize(position: ReplicaPosition): number {
-  return (
-    bytesSize(position.topicId.length) +
-    intSize(position.partition) +
-    intSize(position.leaderEpoch) +
-    intSize(position.fetchOffset) +
-    optionalIntSize(position.lastFetchedEpoch) +
-    intSize(position.durableOffset) +
-    intSize(position.highWatermark) +
-    intSize(position.logStartOffset) +
-    intSize(Number(position.isDamaged ?? false)) +
-    intSize(Number(position.isFull ?? false))
-  )
-}
-
-function forgottenSize(entry: Forgotten): number {
-  return bytesSize(entry.topicId.length) + intSize(entry.partition)
-}
-
 function divergingSize(diverging: Diverging): number {
   return intSize(diverging.epoch) + intSize(diverging.endOffset)
 }
 
 function readPosition(reader: ProtobufReader): ReplicaPosition {
-  let id = ''
+  let id: TopicId | undefined
   let partition = 0
   let leaderEpoch = 0
   let fetchOffset = 0
@@ -178,10 +165,10 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
   let durableOffset = 0
   let highWatermark = 0
   let logStartOffset = 0
-  let isDamaged: true | undefined
-  let isFull: true | undefined
+  let isDamaged = false
+  let isFull = false
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) id = reader.ascii()
+    if (tag === 10) id = reader.topicId()
     else if (tag === 16) partition = reader.int()
     else if (tag === 24) leaderEpoch = reader.int()
     else if (tag === 32) fetchOffset = reader.int()
@@ -189,55 +176,67 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
     else if (tag === 48) durableOffset = reader.int()
     else if (tag === 56) highWatermark = reader.int()
     else if (tag === 64) logStartOffset = reader.int()
-    else if (tag === 72) isDamaged = reader.int() === 0 ? undefined : true
-    else if (tag === 80) isFull = reader.int() === 0 ? undefined : true
+    else if (tag === 72) isDamaged = reader.int() !== 0
+    else if (tag === 80) isFull = reader.int() !== 0
     else reader.skip(tag)
   }
-  return {
-    topicId: readTopicId(id),
+  const position: Writable<ReplicaPosition> = {
+    topicId: id ?? missingTopicId(),
     partition: readPartition(partition),
     leaderEpoch: readEpoch(leaderEpoch),
     fetchOffset: readOffset(fetchOffset),
     durableOffset: readOffset(durableOffset),
     highWatermark: readOffset(highWatermark),
     logStartOffset: readOffset(logStartOffset),
-    ...(lastFetchedEpoch !== undefined && { lastFetchedEpoch: readEpoch(lastFetchedEpoch) }),
-    ...(isDamaged && { isDamaged }),
-    ...(isFull && { isFull }),
   }
+  if (lastFetchedEpoch !== undefined) position.lastFetchedEpoch = readEpoch(lastFetchedEpoch)
+  if (isDamaged) position.isDamaged = true
+  if (isFull) position.isFull = true
+  return position
 }
 
 function readForgotten(reader: ProtobufReader): Forgotten {
-  let id = ''
+  let id: TopicId | undefined
   let partition = 0
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) id = reader.ascii()
+    if (tag === 10) id = reader.topicId()
     else if (tag === 16) partition = reader.int()
     else reader.skip(tag)
   }
-  return { topicId: readTopicId(id), partition: readPartition(partition) }
+  return { topicId: id ?? missingTopicId(), partition: readPartition(partition) }
 }
 
 function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
+  let id: TopicId | undefined
+  let partition = 0
+  let error: ItemError | undefined
   let diverging: Diverging | undefined
   let highWatermark = 0
   let logStartOffset = 0
-  let mayRebuild: true | undefined
-  const fetched = readFetched(reader, (tag, fieldReader) => {
-    if (tag === 34) diverging = readDiverging(fieldReader.message())
-    else if (tag === 40) highWatermark = fieldReader.int()
-    else if (tag === 48) logStartOffset = fieldReader.int()
-    else if (tag === 64) mayRebuild = fieldReader.int() === 0 ? undefined : true
-    else return false
-    return true
-  })
-  return {
+  let records: readonly Uint8Array[] = []
+  let mayRebuild = false
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 10) id = reader.topicId()
+    else if (tag === 16) partition = reader.int()
+    else if (tag === 26) error = readItemError(reader.message())
+    else if (tag === 34) diverging = readDiverging(reader.message())
+    else if (tag === 40) highWatermark = reader.int()
+    else if (tag === 48) logStartOffset = reader.int()
+    else if (tag === 58) records = reader.slices()
+    else if (tag === 64) mayRebuild = reader.int() !== 0
+    else reader.skip(tag)
+  }
+  const fetched: Writable<ReplicaFetched> = {
+    topicId: id ?? missingTopicId(),
+    partition: readPartition(partition),
     highWatermark: readOffset(highWatermark),
     logStartOffset: readOffset(logStartOffset),
-    ...fetched,
-    ...(diverging && { diverging }),
-    ...(mayRebuild && { mayRebuild }),
+    records,
   }
+  if (error !== undefined) fetched.error = error
+  if (diverging !== undefined) fetched.diverging = diverging
+  if (mayRebuild) fetched.mayRebuild = true
+  return fetched
 }
 
 function readDiverging(reader: ProtobufReader): Diverging {

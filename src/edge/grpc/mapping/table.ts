@@ -21,10 +21,13 @@ import {
   readReplicaFetchResponse,
   replicaFetchRequestMessage,
   replicaFetchResponseMessage,
+  shortRequestItemCount,
 } from '../codec/replica-fetch-codec.ts'
 import { type Mapping, mapShapes, serviceMethod } from './mapping.ts'
 
 type Mappings = { readonly [A in ApiName]: Mapping<A> }
+
+const replicaFetch = serviceMethod('replica-fetch', { kind: 'stream', method: 'Fetch' })
 
 /**
  * Operations that have a hand-written codec because they carry records, or that use a stream or a different method
@@ -46,7 +49,9 @@ const customMappings: Partial<Mappings> = {
     readResponse: readFetchResponse,
   },
   'replica-fetch': {
-    ...serviceMethod('replica-fetch', { kind: 'stream', method: 'Fetch' }),
+    ...replicaFetch,
+    countItems: (bytes, countMax) =>
+      shortRequestItemCount(bytes) ?? replicaFetch.countItems(bytes, countMax),
     requestMessage: replicaFetchRequestMessage,
     readRequest: readReplicaFetchRequest,
     responseMessage: replicaFetchResponseMessage,

@@ -50,8 +50,11 @@ class FrameGuard {
   #unreadBytes = 0
   #progressAtMs = 0
   #isReadRequested = true
-  /** After a pause, Node might not replenish the window until a chunk has passed through the stream's read queue. */
-  #hasPaused = false
+  /**
+   * At first and after a pause, Node might not replenish the window until a chunk has passed through the stream's read
+   * queue.
+   */
+  #needsQueue = true
   #stopWaiting: (() => void) | undefined
   #untrackFrame: (() => void) | undefined
 
@@ -71,12 +74,12 @@ class FrameGuard {
         stream.emit('data', chunk)
         return true
       }
-      this.#hasPaused = false
+      this.#needsQueue = false
       const canPushMore = push(chunk, encoding)
       this.#updateUnread()
       return canPushMore
     }
-    stream.on('pause', () => (this.#hasPaused = true))
+    stream.on('pause', () => (this.#needsQueue = true))
     stream.pause = () => {
       this.#isReadRequested = false
       this.#pause()
@@ -118,14 +121,11 @@ class FrameGuard {
     this.#unreadBytes = 0
   }
 
-  /**
-   * A chunk in the middle of a frame can skip the read queue of a flowing stream. That queue costs a tick and a native
-   * call for every 16 KiB.
-   */
+  /** A chunk can skip the read queue of a flowing stream. That queue costs two ticks and a native call per chunk. */
   #canSkipQueue(chunk: unknown): boolean {
-    if (!(chunk instanceof Uint8Array) || chunk.length >= this.#remainingBytes) return false
+    if (!(chunk instanceof Uint8Array)) return false
     const { readableFlowing, readableLength } = this.#stream
-    return !this.#hasPaused && readableFlowing === true && readableLength === 0
+    return !this.#needsQueue && readableFlowing === true && readableLength === 0
   }
 
   #updateUnread(): void {

@@ -81,7 +81,7 @@ export class ServerStream<A extends ApiName> {
     this.#peer = call.getPeer()
     this.#memory = service.memoryOf(this.#peer)
     this.#unwatch = this.#memory.watch(() => {
-      this.#updateBackpressure()
+      if (this.#isPaused) this.#updateBackpressure()
     })
     limitReadAhead(call)
     call.on('data', (frame: CallFrame) => {
@@ -123,6 +123,7 @@ export class ServerStream<A extends ApiName> {
       )
     } else if (body.type === 'malformed') {
       this.#respond(correlationId, reject('INVALID_REQUEST', `Not a request: ${body.message}.`))
+      this.#updateBackpressure()
     } else {
       const call = { correlationId, timeoutMs, bytes: body.bytes, frameBytes }
       this.#run(this.#hello, call)
@@ -231,13 +232,12 @@ export class ServerStream<A extends ApiName> {
     if (this.#unsentBytes === 0) this.#writtenAtMs = clock.nowMs()
     this.#unsentBytes += frame.length
     this.#memory.add(frame.length)
-    this.#watchForStall(responseStallMsMax)
+    if (this.#stallTimer === undefined) this.#watchForStall(responseStallMsMax)
     this.#options.call.write(frame, () => {
       if (this.#isFinished) return
-      this.#writtenAtMs = clock.nowMs()
       this.#unsentBytes -= frame.length
-      this.#memory.add(-frame.length)
-      this.#updateBackpressure()
+      if (this.#unsentBytes > 0) this.#writtenAtMs = clock.nowMs()
+      this.#memory.add(-frame.length) // This resumes a paused stream.
     })
   }
 
@@ -246,7 +246,7 @@ export class ServerStream<A extends ApiName> {
    */
   #watchForStall(delayMs: number): void {
     const { call, service } = this.#options
-    this.#stallTimer ??= service.clock.after(delayMs, () => {
+    this.#stallTimer = service.clock.after(delayMs, () => {
       this.#stallTimer = undefined
       if (this.#unsentBytes === 0) return
       const timeoutMs = responseStallMsMax + this.#unsentBytes / responseBytesPerMsMin

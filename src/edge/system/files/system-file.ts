@@ -61,20 +61,22 @@ export class SystemFile implements File {
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every acknowledgement
   write(position: number, slices: readonly Uint8Array[]): Promise<void> {
     const { isDurable, syncsWrites, syncLatency } = this.#options
-    const startMs = performance.now()
+    const latency = isDurable ? syncLatency : undefined
+    const startMs = latency === undefined ? 0 : performance.now()
     return new Promise((resolve, reject) => {
       const onDone = (cause?: unknown): void => {
         if (cause !== undefined) {
           reject(toStorageFault(cause, `write ${this.#path}`))
           return
         }
-        if (isDurable) syncLatency?.record(performance.now() - startMs)
+        latency?.record(performance.now() - startMs)
         resolve()
       }
-      this.#writeAll(position, mergeAdjacent(slices), (cause) => {
-        if (cause === undefined && syncsWrites) this.#handle.datasync().then(onDone, onDone)
+      const thenSync = (cause?: Error): void => {
+        if (cause === undefined) this.#handle.datasync().then(onDone, onDone)
         else onDone(cause)
-      })
+      }
+      this.#writeAll(position, mergeAdjacent(slices), syncsWrites ? thenSync : onDone)
     })
   }
 

@@ -28,7 +28,7 @@ export function readUpdate(
     const hasMoved =
       hosted.state.highWatermark() > highWatermark || hosted.log.startOffset() > logStartOffset
     return hasMoved || hasPendingRound(hosted, target.followerId)
-      ? fetchedOf(hosted, {})
+      ? recordsOf(hosted, [])
       : undefined
   }
   try {
@@ -69,7 +69,7 @@ function withRecords(
   read: LogRead,
 ): ReplicaFetched {
   deps.throttle.count('leader', hosted, { followerId, bytes: read.bytes })
-  return fetchedOf(hosted, { records: read.slices })
+  return recordsOf(hosted, read.slices)
 }
 
 function readError(deps: UpdateDeps, hosted: HostedPartition, cause: unknown): ReplicaFetched {
@@ -128,16 +128,20 @@ export function hasPendingRound(hosted: HostedPartition, followerId: NodeId): bo
   return hosted.state.leader()?.confirmations.pendingRound(followerId) !== undefined
 }
 
+/** An update without records. */
 export function fetchedOf(
   hosted: HostedPartition,
-  update: Partial<Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild' | 'records'>>,
+  update: Partial<Pick<ReplicaFetched, 'error' | 'diverging' | 'mayRebuild'>>,
 ): ReplicaFetched {
+  return { ...recordsOf(hosted, []), ...update }
+}
+
+function recordsOf(hosted: HostedPartition, records: readonly Uint8Array[]): ReplicaFetched {
   return {
     topicId: hosted.topicId,
     partition: hosted.partition,
     highWatermark: hosted.state.highWatermark(),
     logStartOffset: hosted.log.startOffset(),
-    records: [],
-    ...update,
+    records,
   }
 }

@@ -160,7 +160,7 @@ export class ReplicaFetchSessions {
 
   /** Completes the delayed fetches of the marked partitions. */
   flush(): void {
-    if (this.#isFlushing) return
+    if (this.#isFlushing || this.#ready.size === 0) return
     this.#isFlushing = true
     try {
       for (const state of this.#ready) {
@@ -232,8 +232,8 @@ export class ReplicaFetchSessions {
     const hosted = this.#deps.partitions.find(position)
     const leader = hosted?.state.leader()
     if (hosted === undefined || leader === undefined || position.isFull === true) return
-    const { replicaId, brokerEpoch: epoch } = state.session
-    const fetcher = { replicaId, brokerEpoch: epoch }
+    const fetcher = state.session
+    const { replicaId, brokerEpoch: epoch } = fetcher
     const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
     const { durableOffset, logStartOffset, highWatermark } = position
     const fetch = {
@@ -302,12 +302,15 @@ export class ReplicaFetchSessions {
     const pending: [string, PendingRound][] = []
     let bytesLeft = bytesMax
     let isUrgent = this.#deps.hasFollowerReads
+    const mayThrottle = acceptsAtMs !== 0 || this.#deps.throttle.limitsLeader()
     for (const { position } of state.session.candidates()) {
       if (bytesLeft <= 0) break
       const hosted = this.#deps.partitions.find(position)
       // A partition that is not hosted yet is marked again once it is.
       const isThrottled =
-        hosted !== undefined && this.#throttle(state, hosted, { position, acceptsAtMs })
+        mayThrottle &&
+        hosted !== undefined &&
+        this.#throttle(state, hosted, { position, acceptsAtMs })
       const update =
         isThrottled || hosted === undefined
           ? undefined
@@ -352,13 +355,11 @@ export class ReplicaFetchSessions {
     query: { readonly position: ReplicaPosition; readonly bytesMax: number },
   ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
     const { position, bytesMax } = query
-    const { replicaId, brokerEpoch } = state.session
+    const fetcher = state.session
+    const { replicaId } = fetcher
     if (position.isFull === true)
       return hasPendingRound(hosted, replicaId) ? fetchedOf(hosted, {}) : undefined
-    const verdict = checkReplicaFetch(hosted.state, hosted.log, {
-      position,
-      fetcher: { replicaId, brokerEpoch },
-    })
+    const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
     switch (verdict.type) {
       case 'later':
         return undefined

@@ -40,7 +40,13 @@ export class ReplicationQuotaManager {
 
   /** How long this broker, as a follower, must wait before it accepts more throttled records. */
   fetchAfterMs(): number {
-    return this.#budget('follower').waitMs(this.#deps.clock.nowMs())
+    const budget = this.#budget('follower')
+    return budget.isLimited() ? budget.waitMs(this.#deps.clock.nowMs()) : 0
+  }
+
+  /** Whether this broker limits the records that it sends to followers. */
+  limitsLeader(): boolean {
+    return this.#budget('leader').isLimited()
   }
 
   /**
@@ -56,7 +62,6 @@ export class ReplicationQuotaManager {
     },
   ): number {
     const budget = this.#budget('leader')
-    if (!budget.isLimited() && to.acceptsAtMs === 0) return 0
     const nowMs = this.#deps.clock.nowMs()
     const sendMs = budget.waitMs(nowMs)
     const acceptMs = to.acceptsAtMs - nowMs

@@ -108,7 +108,7 @@ export class CommitMark {
     this.#state = loadState(file)
     this.#written = this.#state
     this.#next = { ...this.#state.ids }
-    this.#writes = new Coalescer(async () => deps.guard.run(async () => this.#write()))
+    this.#writes = new Coalescer(async () => deps.guard.run(this.#write.bind(this)))
   }
 
   /** Creates the commit mark of a new directory. */
@@ -174,7 +174,7 @@ export class CommitMark {
       if (this.#state === this.#written) await this.#changed.wait({ signal })
       else if (isDue) {
         isDue = false
-        await this.write()
+        await this.#writes.run()
       } else {
         await sleep(this.#clock, delayMs, signal)
         isDue = true

@@ -12,6 +12,7 @@ export class SharedWriters {
   readonly forCheckpoints: SharedWriter
   /** Compaction and evacuation use separate files, because fsyncs of the checkpoint file must stay short. */
   readonly forRewrites: SharedWriter
+  readonly #usedTopicWriters = new Set<SharedWriter>()
   readonly #topicWriters: readonly SharedWriter[]
 
   constructor(deps: SharedWriterDeps) {
@@ -27,12 +28,15 @@ export class SharedWriters {
   /** Returns the writer for the direct writes of a topic's logs. */
   forTopic(topicId: TopicId): SharedWriter {
     const index = crc32c(utf8(topicId)) % this.#topicWriters.length
-    return this.#topicWriters[index] ?? this.forCheckpoints
+    const writer = this.#topicWriters[index] ?? this.forCheckpoints
+    this.#usedTopicWriters.add(writer)
+    return writer
   }
 
   /** Makes every writer abandon a mostly dead file, so that the live bytes can be evacuated and the file deleted. */
   abandonWastedFiles(): void {
-    for (const writer of [this.forCheckpoints, this.forRewrites, ...this.#topicWriters])
-      writer.abandonWastedFile()
+    this.forCheckpoints.abandonWastedFile()
+    this.forRewrites.abandonWastedFile()
+    for (const writer of this.#usedTopicWriters) writer.abandonWastedFile()
   }
 }

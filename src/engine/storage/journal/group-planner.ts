@@ -31,6 +31,7 @@ import { type CommittedGroup, type GroupLocation, type JournalRing } from './jou
 
 /** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
 const checkpointAllFraction = 0.6
+const noBytes = new Uint8Array(0)
 
 /** An append or a truncation entry that is waiting for its group. */
 export interface WaitingWrite {
@@ -130,19 +131,20 @@ export class GroupPlanner {
         const { position, fileId, segmentId } = run
         entries.push({ kind: 'extent', logId: log.logId, run, position, fileId, segmentId })
       }
-    const bodies: Uint8Array[] = []
+    const slices: Uint8Array[] = [noBytes] // The head goes first, once its entries are known.
     let bodiesBytes = 0
     for (const { log, entry, truncation } of journaled) {
       if (truncation !== undefined) entries.push({ ...truncation, logId: log.logId })
       if (entry === undefined) continue
       entries.push({ kind: 'held', logId: log.logId, run: entry.run, position: bodiesBytes })
-      bodies.push(entry.bytes)
+      slices.push(entry.bytes)
       bodiesBytes += entry.bytes.length
     }
     const { bytes, location, isNewGeneration } = this.#ring.encode(entries, bodiesBytes)
     // Checkpoint every log that keeps a journal file other than the newest two in use.
     if (isNewGeneration) this.#deps.checkpointer.checkpointAllSoon(this.#ring.staleGenerations())
-    const slices = [bytes, ...bodies, paddingOf(bytes.length + bodiesBytes)]
+    slices[0] = bytes
+    slices.push(paddingOf(bytes.length + bodiesBytes))
     return { journaled, direct, location, slices }
   }
 

@@ -21,9 +21,10 @@
  * directory or ring yields no valid groups.
  */
 import { utf8 } from '../../../base/bytes.ts'
-import { crc32c } from '../../../base/crc32c.ts'
+import { crc32c, portableCrc32c } from '../../../base/crc32c.ts'
 import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { epoch, offset, type DirectoryId, type Offset } from '../../../base/id.ts'
+import { Slab } from '../../../base/slab.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { type RunSummary } from '../log/run.ts'
 
@@ -35,6 +36,7 @@ const formatNumber = 1
 const headerBytes = 64
 const entryBytes = 64
 const zeros = new Uint8Array(groupAlignBytes)
+const heads = new Slab()
 const kinds = ['held', 'extent', 'truncate', 'restart', 'drop', 'start'] as const
 
 /**
@@ -122,7 +124,7 @@ export function encodeGroup(
   entries: readonly JournalEntry[],
   options: { readonly bodiesBytes: number; readonly seed: number },
 ): { readonly bytes: Uint8Array; readonly crc: number } {
-  const bytes = new Uint8Array(groupHeadBytes(entries.length))
+  const bytes = heads.take(groupHeadBytes(entries.length))
   setInt32(bytes, 0, magic)
   setInt32(bytes, 4, formatNumber)
   setInt64(bytes, 8, header.generation)
@@ -187,7 +189,9 @@ export function decodeGroup(bytes: Uint8Array, at: number, seed: number): Decode
 
 /** Computes the CRC of the header and entries, excluding the CRC field. */
 function groupCrc(head: Uint8Array, seed: number): number {
-  return crc32c(head.subarray(headerBytes), crc32c(head.subarray(0, headerBytes - 4), seed))
+  const ofHeader = portableCrc32c(head, seed, 0, headerBytes - 4)
+  if (head.length <= groupHeadBytes(4)) return portableCrc32c(head, ofHeader, headerBytes)
+  return crc32c(head.subarray(headerBytes), ofHeader)
 }
 
 function encodeEntry(bytes: Uint8Array, at: number, entry: JournalEntry): void {

@@ -228,7 +228,7 @@ export class JournalRing {
   release(generation: JournalGeneration): void {
     generation.heldCount -= 1
     assert(generation.heldCount >= 0, 'a journal entry was released twice')
-    if (generation === this.#generations[0]) this.#retireSoon()
+    if (generation.heldCount === 0 && generation === this.#generations[0]) this.#retireSoon()
   }
 
   /** Allows generations that hold no entries to retire. Called once recovery has counted the entries of all of them. */

@@ -340,7 +340,8 @@ class MutableLogState {
   /** Records extents that are written to a segment file and whose rows are pending. */
   place(extents: readonly Extent[]): void {
     for (const extent of extents) {
-      assert(extent.first === this.placedEnd, `placed at ${extent.first}, not ${this.placedEnd}`)
+      if (extent.first !== this.placedEnd)
+        assert(false, `placed at ${extent.first}, not ${this.placedEnd}`)
       this.#placed.push(extent)
       this.placedEnd = extent.next
     }
@@ -395,6 +396,7 @@ class MutableLogState {
 
   /** Returns the first offset in the log that is known to be corrupt. */
   corruptFrom(): Offset | undefined {
+    if (this.damaged.length === 0) return undefined
     const range = this.damaged.find(({ next }) => next > this.start)
     if (range === undefined) return undefined
     return range.first < this.start ? this.start : range.first

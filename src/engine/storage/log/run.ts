@@ -7,7 +7,7 @@
  * always indicates corruption.
  */
 import { assert } from '../../../base/assert.ts'
-import { crc32c } from '../../../base/crc32c.ts'
+import { portableCrc32c } from '../../../base/crc32c.ts'
 import { type Epoch, type Offset } from '../../../base/id.ts'
 import {
   baseOffset,
@@ -45,12 +45,9 @@ export function describeRun(
   slices: readonly Uint8Array[],
   coveredFrom?: Offset,
 ): RunSummary | undefined {
-  const [head] = slices
-  if (head === undefined || completeBatchBytes(head, 0) === undefined) return undefined
-  if (!hasValidOffsetAndEpoch(head, 0)) return undefined
-  const first = coveredFrom ?? baseOffset(head, 0)
-  const epoch = leaderEpoch(head, 0)
-  let next = first
+  let first = coveredFrom
+  let next = coveredFrom
+  let epoch: Epoch | undefined
   let batchCount = 0
   let greatestMs = -1
   let headersCrc = 0
@@ -62,15 +59,20 @@ export function describeRun(
       const batchLength = completeBatchBytes(bytes, at)
       if (batchLength === undefined || !hasValidOffsetAndEpoch(bytes, at)) return undefined
       const base = baseOffset(bytes, at)
+      first ??= base
+      next ??= base
       if (coveredFrom === undefined ? base !== next : base < next) return undefined
-      if (leaderEpoch(bytes, at) !== epoch) return undefined
+      const batchEpoch = leaderEpoch(bytes, at)
+      epoch ??= batchEpoch
+      if (batchEpoch !== epoch) return undefined
       next = nextOffset(bytes, at)
       greatestMs = Math.max(greatestMs, maxTimestampMs(bytes, at))
-      headersCrc = crc32c(bytes.subarray(at, at + batchHeaderBytes), headersCrc)
+      headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
       batchCount += 1
       at += batchLength
     }
   }
+  if (first === undefined || next === undefined || epoch === undefined) return undefined
   return { first, next, epoch, batchCount, maxTimestampMs: greatestMs, headersCrc, length }
 }
 

@@ -216,6 +216,8 @@ export class LogTail {
   #indexOf(offset: Offset): number {
     let low = this.#headIndex
     let high = this.#entries.length
+    // Followers and consumers at the tail read the last entry, and a search would touch cold ones.
+    if (high > low && (this.#entries[high - 1]?.run.first ?? Infinity) <= offset) low = high - 1
     while (low < high) {
       const middle = (low + high) >> 1
       if ((this.#entries[middle]?.run.next ?? 0) <= offset) low = middle + 1

@@ -105,7 +105,7 @@ export class Checkpointer {
 
   /** Queues a checkpoint, which runs once there is enough data for a round or the linger time has passed. */
   checkpointEventually(log: LogState): void {
-    this.#enqueue(log)
+    if (!this.#queue.has(log)) this.#enqueue(log)
     this.#wake()
   }
 

@@ -85,7 +85,6 @@ interface SegmentTableDeps extends IncarnationDeps, RecoveredTable {
   readonly shared: SharedSpace
 }
 
-const lingerMs = 50
 const lingerCountMax = 256
 const batchChangesMax = 512
 /**
@@ -126,7 +125,7 @@ export class SegmentTable {
     this.#writing = new Coalescer(async () => this.#writeAll())
   }
 
-  /** Queues a change, which is written within 50 ms. */
+  /** Queues a change, which is written within `tableLingerMs`. */
   enqueue(change: QueuedChange): void {
     this.#queue.push(change)
     if ('log' in change) change.log.beginTableChange()
@@ -192,10 +191,10 @@ export class SegmentTable {
     }
   }
 
-  /** Writes queued changes until `signal` aborts, lingering for 50 ms unless the queue is long. */
+  /** Writes queued changes until `signal` aborts, lingering unless the queue is long. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, guard } = this.#deps
-    const timeout = { clock, ms: lingerMs }
+    const { clock, guard, settings } = this.#deps
+    const timeout = { clock, ms: settings.tableLingerMs }
     while (!signal.aborted && guard.failure() === undefined)
       if (this.#queue.length === 0) await this.#arrival.wait({ signal })
       else if (this.#hasLingered) {
