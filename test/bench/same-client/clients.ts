@@ -13,6 +13,9 @@ const limitSeconds = 240
 
 /** The settings of both clients. Each keeps its defaults otherwise, which include a 32 MiB buffer for Java. */
 const producerProperties = { acks: 'all', 'linger.ms': 5, 'batch.size': 131_072 } as const
+const producerArguments = Object.entries(producerProperties).map(
+  ([name, value]) => `${name}=${value}`,
+)
 
 /** The counts and rates are totals over all producers. Without `recordsPerSecond` the producers are unthrottled. */
 export interface ProduceLoad {
@@ -62,7 +65,7 @@ export class JavaTools {
       ...['--bootstrap-server', bootstrap, '--topic', topic, '--num-records', share(recordCount)],
       ...['--throughput', recordsPerSecond === undefined ? '-1' : share(recordsPerSecond)],
       ...['--payload-file', await payloadFile(recordBytes), ...warmUp, '--command-property'],
-      ...Object.entries(producerProperties).map(([name, value]) => `${name}=${value}`),
+      ...producerArguments,
     ])
     const results = lines.map(parseProducerLine)
     return {
@@ -70,6 +73,16 @@ export class JavaTools {
       p50Ms: median(results.map((each) => each.p50Ms)),
       p99Ms: median(results.map((each) => each.p99Ms)),
     }
+  }
+
+  /** Runs one producer at a fixed rate and a consumer group at the tail. The latencies are end to end. */
+  async followTail({ bootstrap }: KafkaServer, load: ProduceLoad): Promise<ClientResult> {
+    const { topic, recordCount, recordsPerSecond = NaN } = load
+    const numbers = [recordCount, recordsPerSecond, recordBytes].map(String)
+    const args = [bootstrap, topic, ...numbers, ...producerArguments]
+    const [line = ''] = await this.#run(1, 'TailLatency', args)
+    const [p50Ms, p99Ms] = line.split(' ').map(Number)
+    return { recordsPerSecond, p50Ms, p99Ms }
   }
 
   /** Runs `ConsumerPerformance`. The rate excludes the time to join the group. */

@@ -18,6 +18,12 @@ export interface Workload {
   readonly recordsPerSecond?: number
   /** Measures a consumer of the produced records instead of the producer. */
   readonly isConsume?: boolean
+  /** Adds a consumer group at the tail, and measures the latency from the producer to it. */
+  readonly hasTailGroup?: boolean
+  /** Makes Kafka sync every append before it acknowledges it, as Sluice does by default. */
+  readonly isSynced?: boolean
+  /** Too long to be repeated for the warm-up. */
+  readonly isLong?: boolean
 }
 
 const java = { client: 'java', producerCount: 1 } as const
@@ -34,6 +40,35 @@ export const workloads: readonly Workload[] = [
   { name: 'many-full', title: '50 Java producers, full speed', ...many, ...fullSpeed },
   { name: 'many-rate', title: '50 Java producers, 10,000 records/s', ...many, ...fixedRate },
   { name: 'consume', title: 'Java consumer', ...java, ...fullSpeed, isConsume: true },
+  {
+    name: 'tail',
+    title: 'Java consumer group at the tail, 10,000 records/s',
+    ...java,
+    ...fixedRate,
+    hasTailGroup: true,
+  },
+  // Three replicas of 3 GB exceed the dirty pages that Linux allows on a host with up to 32 GB of memory.
+  {
+    name: 'long',
+    title: 'Java producer, full speed for 3 GB',
+    ...java,
+    recordCount: 3_000_000,
+    isLong: true,
+  },
+  {
+    name: 'fsync-full',
+    title: 'Both with fsync, full speed',
+    ...java,
+    ...fullSpeed,
+    isSynced: true,
+  },
+  {
+    name: 'fsync-rate',
+    title: 'Both with fsync, 10,000 records/s',
+    ...java,
+    ...fixedRate,
+    isSynced: true,
+  },
   { name: 'rdkafka-full', title: 'librdkafka, full speed', ...librdkafka, ...fullSpeed },
   { name: 'rdkafka-rate', title: 'librdkafka, 10,000 records/s', ...librdkafka, ...fixedRate },
 ]
@@ -49,7 +84,7 @@ export interface Sample extends ClientResult {
 
 let topicCount = 0
 
-/** Runs a workload on a new topic with 6 partitions and 3 replicas. Each broker keeps its default durability. */
+/** Runs a workload on a new topic with 6 partitions and 3 replicas. Unless `isSynced`, each broker keeps its default durability. */
 export async function measure(
   server: KafkaServer,
   workload: Workload,
@@ -57,9 +92,17 @@ export async function measure(
 ): Promise<Sample> {
   const load = { ...workload, topic: `${workload.name}-${(topicCount += 1)}` }
   const { topic, recordCount, isConsume = false } = load
-  const produce = async (): Promise<ClientResult> =>
-    load.client === 'java' ? tools.produce(server, load) : produceWithLibrdkafka(server, load)
-  await createTopic(server, topic, { replicas: 3, extraConfig: { 'file.delete.delay.ms': '1000' } })
+  const produce = async (): Promise<ClientResult> => {
+    if (load.hasTailGroup === true) return tools.followTail(server, load)
+    return load.client === 'java'
+      ? tools.produce(server, load)
+      : produceWithLibrdkafka(server, load)
+  }
+  await createTopic(server, topic, {
+    replicas: 3,
+    extraConfig: { 'file.delete.delay.ms': '1000' },
+    ...(load.isSynced === true && { flush: 'ack' }),
+  })
   if (isConsume) await produce()
   await run('sync', [], { limitSeconds: 120, what: 'sync' })
   const peakMiB = peakResidentMiB(server.pids)

@@ -21,7 +21,6 @@ const steadyShare = 0.95
 /** The clusters are warm once each has had this many steady rounds in a row. One could be noise. */
 const steadyRoundCount = 2
 const warmUpRoundsMax = 12
-const goal = 1.5
 
 export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): Suite {
   return async ({ isQuick }) => {
@@ -69,7 +68,7 @@ async function warmUp(
   selected: readonly Workload[],
   tools: JavaTools,
 ): Promise<void> {
-  const java = selected.filter(({ client }) => client === 'java')
+  const java = selected.filter(({ client, isLong }) => client === 'java' && isLong !== true)
   const warming = java.length > 0 ? java : selected
   const clusters = sides.map((side) => ({ side, cheapest: Infinity, steadyCount: 0 }))
   for (let round = 1; round <= warmUpRoundsMax; round++) {
@@ -88,7 +87,14 @@ async function warmUp(
   process.stderr.write(`  a cluster was still getting faster after ${warmUpRoundsMax} rounds\n`)
 }
 
-function rowsOf({ title, recordsPerSecond }: Workload, rounds: readonly Round[]): readonly Row[] {
+/** The target for the baseline's CPU time divided by Sluice's. */
+function cpuGoalOf({ recordsPerSecond, isConsume }: Workload): number {
+  if (isConsume === true) return 0.9
+  return recordsPerSecond === undefined ? 1.5 : 1.2
+}
+
+function rowsOf(workload: Workload, rounds: readonly Round[]): readonly Row[] {
+  const { title, recordsPerSecond } = workload
   const row = (field: keyof Sample, metric: Metric): readonly Row[] => {
     const pairs = rounds.map(({ ours, theirs }) => ({
       ours: ours[field] ?? NaN,
@@ -97,13 +103,22 @@ function rowsOf({ title, recordsPerSecond }: Workload, rounds: readonly Round[])
     const named = { ...metric, name: `${title}: ${metric.name}` }
     return pairs.some(({ ours }) => Number.isNaN(ours)) ? [] : [rowOf(named, pairs)]
   }
+  const goal = 1
   const cost = { isLowerBetter: true, goal }
   const isFullSpeed = recordsPerSecond === undefined
   return [
     ...(isFullSpeed ? row('recordsPerSecond', { name: 'rate', unit: 'records/s', goal }) : []),
     ...row('p50Ms', { name: 'p50', unit: 'ms', ...cost }),
     ...row('p99Ms', { name: 'p99', unit: 'ms', ...cost }),
-    ...row('cpuSecondsPerGB', { name: 'broker CPU', unit: 's/GB', ...cost }),
+    ...row('cpuSecondsPerGB', {
+      name: 'broker CPU',
+      unit: 's/GB',
+      ...cost,
+      goal: cpuGoalOf(workload),
+    }),
+    ...(workload.isLong === true
+      ? row('writeFactor', { name: 'disk writes', unit: 'bytes/byte', isLowerBetter: true })
+      : []),
     ...(isFullSpeed
       ? []
       : row('residentMiB', { name: 'memory', unit: 'MiB', isLowerBetter: true })),
