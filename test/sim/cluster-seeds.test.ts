@@ -3,25 +3,31 @@ import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runClusterSeed } from '../../src/sim/cluster/run-cluster-seed.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { expectSeeds } from './expect-seeds.ts'
 
-test('8 cluster seeds lose no record, preserve order and converge after healing', async () => {
-  const verdict = await runSeeds(runClusterSeed, { firstSeed: 7, seedCount: 8 }, openSimHost())
-  expect(verdict.failed).toBeUndefined()
-  expect(verdict.counts['acknowledged']).toBeGreaterThan(1000)
-  for (const fault of ['kill', 'power-loss', 'power-loss-all', 'isolate', 'pause', 'disk-full'])
-    expect(verdict.counts[fault]).toBeGreaterThan(0)
-  expect(verdict.counts['compactions']).toBeGreaterThan(20)
-  for (const rare of ['retentions', 'deletions', 'log moves', 'rebuilds', 'reassignments'])
-    expect(verdict.counts[rare]).toBeGreaterThan(0)
-  for (const change of [
+test('cluster seeds lose no record, preserve order and converge after healing', async () => {
+  const faults = [
+    'kill',
+    'power-loss',
+    'power-loss-all',
+    'isolate',
+    'pause',
+    'disk-full',
+    'clock jumps',
+  ]
+  const rare = ['retentions', 'deletions', 'log moves', 'rebuilds', 'snapshots', 'follower reads']
+  const changes = [
+    'reassignments',
     'reassignments cancelled',
     'coordinator growths rejected',
     'voter changes',
-    'clock jumps',
-  ])
-    expect(verdict.counts[change]).toBeGreaterThan(0)
-  expect(verdict.counts['snapshots']).toBeGreaterThan(0)
-  expect(verdict.counts['follower reads']).toBeGreaterThan(0)
+  ]
+  const atLeastOnce = Object.fromEntries([...faults, ...rare, ...changes].map((name) => [name, 0]))
+  await expectSeeds(
+    runClusterSeed,
+    { firstSeed: 7, seedCount: 8 },
+    { acknowledged: 1000, compactions: 20, ...atLeastOnce },
+  )
 })
 
 test('replicas are compared only after the node with bit rot has had time to scrub', async () => {

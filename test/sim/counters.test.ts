@@ -2,13 +2,14 @@
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runCountersSeed } from '../../src/sim/counters/run-counters-seed.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { expectSeeds } from './expect-seeds.ts'
 
 test('a state machine on a compacted partition stays linearizable under faults', async () => {
-  const verdict = await runSeeds(runCountersSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
-  expect(verdict.failed).toBeUndefined()
-  expect(verdict.counts['answered']).toBeGreaterThan(800)
-  expect(verdict.counts['compactions']).toBeGreaterThan(16)
+  await expectSeeds(
+    runCountersSeed,
+    { firstSeed: 1, seedCount: 4 },
+    { answered: 800, compactions: 16 },
+  )
 })
 
 test('a leader that is unaware of its replacement and reassignment serves no stale read', async () => {

@@ -2,13 +2,14 @@
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runGroupsSeed } from '../../src/sim/groups/run-groups-seed.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { expectSeeds } from './expect-seeds.ts'
 
 test('consumer groups read every record and never share a partition, despite member churn and faults', async () => {
-  const verdict = await runSeeds(runGroupsSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
-  expect(verdict.failed).toBeUndefined()
-  expect(verdict.counts['commits']).toBeGreaterThan(40)
-  expect(verdict.counts['member kill']).toBeGreaterThan(3)
+  await expectSeeds(
+    runGroupsSeed,
+    { firstSeed: 1, seedCount: 4 },
+    { commits: 40, 'member kill': 3 },
+  )
 })
 
 test('an older join is ignored while a newer one is waiting for its commit', async () => {

@@ -3,12 +3,10 @@ import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runMirrorSeed } from '../../src/sim/mirror/run-mirror-seed.ts'
 import { SourceLog } from '../../src/sim/mirror/source-log.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { expectSeeds } from './expect-seeds.ts'
 
 test('under source and cluster faults, a mirror has each record once or has stopped', async () => {
-  const verdict = await runSeeds(runMirrorSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())
-  expect(verdict.failed).toBeUndefined()
-  expect(verdict.counts['copied']).toBeGreaterThan(300)
+  await expectSeeds(runMirrorSeed, { firstSeed: 1, seedCount: 3 }, { copied: 300 })
 })
 
 test('a history that the source lost keeps its compaction gaps', () => {

@@ -3,12 +3,14 @@ import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runRecoverySeed } from '../../src/sim/recovery/run-recovery-seed.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { expectSeeds } from './expect-seeds.ts'
 
 test('after disk loss and the documented recovery, every record on a surviving disk is readable', async () => {
-  const verdict = await runSeeds(runRecoverySeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
-  expect(verdict.failed).toBeUndefined()
-  expect(verdict.counts['quorum recoveries']).toBeGreaterThan(0)
-  expect(verdict.counts['surviving records']).toBeGreaterThan(50)
+  await expectSeeds(
+    runRecoverySeed,
+    { firstSeed: 1, seedCount: 4 },
+    { 'quorum recoveries': 0, 'surviving records': 50 },
+  )
 })
 
 test('resetOffsets waits for a new topic that the queried broker does not know yet', async () => {

@@ -1,12 +1,12 @@
 /** Runs fixed seeds of the `streams` scenario. */
-import { expect, test } from 'vitest'
-import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { test } from 'vitest'
+import { expectSeeds } from './expect-seeds.ts'
 import { runStreamsSeed } from '../../src/sim/streams/run-streams-seed.ts'
 
 test('under faults, windows and joins equal a batch computation over the same input', async () => {
-  const verdict = await runSeeds(runStreamsSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
-  expect(verdict.failed).toBeUndefined()
-  expect(verdict.counts['streams records read']).toBeGreaterThan(500)
-  expect(verdict.counts['kill in streams']).toBeGreaterThan(2)
+  await expectSeeds(
+    runStreamsSeed,
+    { firstSeed: 1, seedCount: 4 },
+    { 'streams records read': 500, 'kill in streams': 2 },
+  )
 })

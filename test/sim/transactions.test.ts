@@ -1,15 +1,15 @@
 /** Runs fixed seeds of the `transactions` scenario. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runSeeds } from '../../src/sim/run-seeds.ts'
+import { expectSeeds } from './expect-seeds.ts'
 import { runTransactionsSeed } from '../../src/sim/transactions/run-transactions-seed.ts'
 
 test('under faults, transactions are atomic and a group copies each record exactly once', async () => {
-  const verdict = await runSeeds(runTransactionsSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())
-  expect(verdict.failed).toBeUndefined()
-  expect(verdict.counts['committed']).toBeGreaterThan(30)
-  expect(verdict.counts['aborted']).toBeGreaterThan(5)
-  expect(verdict.counts['copies']).toBeGreaterThan(30)
+  await expectSeeds(
+    runTransactionsSeed,
+    { firstSeed: 1, seedCount: 3 },
+    { committed: 30, aborted: 5, copies: 30 },
+  )
 })
 
 test('a replica that returns while a rejected fetch for its old log awaits a retry is replicated', async () => {
