@@ -6,6 +6,7 @@ import { type Setting } from '../../src/core/config/define.ts'
 import { groupSettings } from '../../src/core/config/settings/group-settings.ts'
 import { httpSettings } from '../../src/core/config/settings/http-settings.ts'
 import { logSettings } from '../../src/core/config/settings/log-settings.ts'
+import { connectionSettings } from '../../src/core/config/settings/connection-settings.ts'
 import { processSettings } from '../../src/core/config/settings/process-settings.ts'
 import { memorySettings } from '../../src/core/config/settings/memory-settings.ts'
 import { mirrorNodeSettings } from '../../src/core/config/settings/mirror-settings.ts'
@@ -31,7 +32,7 @@ import { code, escaped, type Page, referencePage, table, undescribed } from './p
 type Entries = readonly (readonly [string, Setting])[]
 
 const sections: Readonly<Record<string, Readonly<Record<string, Setting>>>> = {
-  'Node and listeners': { ...nodeSettings, ...processSettings },
+  'Node and listeners': { ...nodeSettings, ...processSettings, ...connectionSettings },
   'Topics, logs and retention': logSettings,
   Replication: { ...replicationSettings, ...throttleSettings },
   'Controller and metadata quorum': quorumSettings,

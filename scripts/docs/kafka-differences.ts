@@ -92,11 +92,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
     'KRaft quorum, snapshots, voter changes, pre-vote',
     'Same design, over gRPC. Change voters with `sluice quorum` or `kafka-metadata-quorum`.',
   ],
-  [
-    '612',
-    'Connection rate limits',
-    'Per IP address only. The limit per broker or listener, `max.connection.creation.rate`, is ignored',
-  ],
+  ['612', 'Connection rate limits', 'Supported, per broker, listener and IP address'],
   ['714', 'Client telemetry', 'Not supported'],
   ['801', 'StandardAuthorizer (ACLs)', 'Supported'],
   ['848', 'Consumer group protocol', 'Supported, also in one group with classic members'],
@@ -148,6 +144,7 @@ export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - A client with an untrusted certificate may see only a closed connection instead of a TLS alert. The node’s log gives the reason.
 - A member with a pattern subscription gets the matching topics in its first assignment, not one heartbeat later.
 - An administrative request with a timeout of 0 or less is executed with a timeout of 30 s. Kafka returns \`REQUEST_TIMED_OUT\` for a change.
+- A broker at \`max.connections\` closes new connections. Kafka leaves them waiting. [Connection limits](../operations/quotas.md#connection-limits) do not apply to controller listeners.
 - A starting broker accepts connections, and closes each at its first request after ApiVersions and authentication.
 - OffsetCommit and OffsetFetch reject an empty group ID with \`INVALID_GROUP_ID\`.
 - An incremental Fetch response omits a partition without records or an error, even if the request added it or its log start offset has moved.

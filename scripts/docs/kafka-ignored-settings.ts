@@ -9,14 +9,6 @@ export type SettingRule = readonly [pattern: RegExp, consequence: string]
 /** Broker settings that change behaviour in Kafka, by area. */
 export const behaviourRules: Readonly<Record<string, readonly SettingRule[]>> = {
   'Connections and quotas': [
-    [
-      /^max\.connections(\.per\.ip.*)?$/,
-      'A listener accepts connections up to three quarters of the process’s open file limit, and at most 100,000. There is no limit per address: set one in a firewall.',
-    ],
-    [
-      /^max\.connection\.creation\.rate$/,
-      'There is no limit for a whole broker. Use the quota `connection_creation_rate`, which applies per address.',
-    ],
     [/^connections\.max\.idle\.ms$/, 'An idle Kafka connection is closed after ten minutes.'],
     [/^socket\.request\.max\.bytes$/, 'A request may have up to 100 MiB.'],
     [/^queued\.max\.request/, '`socket.memory.max.bytes` limits the memory of pending requests.'],

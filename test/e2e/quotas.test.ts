@@ -1,10 +1,13 @@
 /** Client quotas on a running broker, over gRPC and the Kafka protocol. */
+import { once } from 'node:events'
 import { Admin } from '@platformatic/kafka'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
+import { apiVersionsApi } from '../../src/core/wire/schemas/cluster.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
+import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
 
 const bytesPerSecond = 200_000
 const value = Buffer.alloc(50_000, 'x')
@@ -117,4 +120,25 @@ test('controller_mutation_rate throttles topic creation until the quota is remov
   await client.admin.quotas.set({ user: 'ANONYMOUS' }, { controller_mutation_rate: undefined })
   await client.admin.createTopic('third', { partitions: 1 })
   expect((await client.admin.listTopics()).map(({ name }) => name)).toEqual(['first', 'third'])
+})
+
+test('max.connections.per.ip closes new connections, and admits them again when others close', async () => {
+  await using running = await startTemporaryCluster({ nodeCount: 1 })
+  const { bootstrap } = running
+  const set = ['config', 'set', 'cluster', 'max.connections.per.ip=8', '--bootstrap', bootstrap]
+  expect(await sluice(set)).toMatchObject({
+    status: 0,
+    stderr: expect.not.stringContaining('ignored') as unknown,
+  })
+  await using open = new AsyncDisposableStack()
+  const isServed = async (): Promise<boolean> => {
+    const client = open.use(await TestKafkaClient.connect(Number(bootstrap.split(':')[1])))
+    client.send(apiVersionsApi, 0, 1, {})
+    const closed = once(client.socket, 'close').catch(() => undefined)
+    return (await Promise.race([client.frame(), closed])) instanceof Uint8Array
+  }
+  await expect.poll(isServed, { timeout: 30_000 }).toBe(false)
+  await open.disposeAsync()
+  await using client = new Client({ bootstrap })
+  expect(await client.admin.listTopics()).toEqual([])
 })

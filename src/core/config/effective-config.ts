@@ -10,6 +10,12 @@
 import { present } from '../../base/assert.ts'
 import { originsKey, originsSetting } from './record-origins.ts'
 import { type Setting } from './define.ts'
+import {
+  listenerKeyName,
+  type ListenerSetting,
+  listenerSettingKey,
+  parseListenerKey,
+} from './settings/listener-settings.ts'
 import { topicMarkerSetting } from './settings/remote-settings.ts'
 import { settings, type SettingKey, type Settings } from './settings.ts'
 import {
@@ -120,6 +126,30 @@ export function dynamicSetting<K extends SettingKey>(
   return nodeValues(layers, node, key)[0]?.value as Settings[K]
 }
 
+/** The current value of a dynamic setting with a listener's prefix, or undefined if no source sets it. */
+export function dynamicListenerSetting<K extends SettingKey>(
+  layers: ConfigLayers,
+  node: NodeConfigContext,
+  wanted: ListenerSetting & { readonly key: K },
+): Settings[K] | undefined {
+  const isWanted = ([text]: readonly [string, string]): boolean => {
+    const found = parseListenerKey(text)
+    return (
+      found?.key === wanted.key &&
+      listenerKeyName(found.listener) === listenerKeyName(wanted.listener)
+    )
+  }
+  const [stored] = [brokerResource(node.nodeId), clusterResource].flatMap((resource) =>
+    Object.entries(layers.configs.get(resource) ?? {}).filter(isWanted),
+  )
+  const value =
+    stored === undefined
+      ? node.settings[listenerSettingKey(wanted, node.settings)]
+      : parseOrDefault(settings[wanted.key], stored[1])
+  // The value was parsed with this key's declaration.
+  return value as Settings[K] | undefined
+}
+
 /**
  * The effective `min.insync.replicas`: the ISR size required to commit records, capped at the replica count. If neither
  * the topic nor the cluster sets it, it is 2 with three or more replicas, and otherwise 1.
@@ -212,7 +242,9 @@ export function describeNodeConfig(
     .filter(([key]) => !isSettingKey(key))
     .map(([key, value]) => {
       const source = key in ofBroker ? 'broker' : 'cluster'
-      return effective([{ key, value, source }], topicMarkerSetting(key) ?? ignoredNodeSetting)
+      const prefixed = parseListenerKey(key)
+      const setting = prefixed === undefined ? topicMarkerSetting(key) : settings[prefixed.key]
+      return effective([{ key, value, source }], setting ?? ignoredNodeSetting)
     })
   return [...known, ...ignored]
 }

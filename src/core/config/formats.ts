@@ -20,6 +20,10 @@ export const formats = {
     isValid: (text) => parseListener(text) !== undefined,
   },
   hostPort: { expected: 'host:port', isValid: (text) => parseHostPort(text) !== undefined },
+  connectionOverride: {
+    expected: 'HOST:COUNT, such as 10.0.0.5:100',
+    pattern: /^(?:[\w.:-]+|\[[\w.:]+\])\s*:\s*\d{1,10}$/,
+  },
   topicName: { expected: 'a topic name', pattern: topicNamePattern },
   uuid: { expected: 'an ID of 22 characters', pattern: uuidPattern },
   regex: {

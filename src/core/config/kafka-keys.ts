@@ -99,8 +99,7 @@ const ignoredKeyList = `
   log.flush.scheduler.interval.ms log.flush.start.offset.checkpoint.interval.ms log.index.interval.bytes
   log.index.size.max.bytes log.initial.task.delay.ms log.message.downconversion.enable
   log.message.format.version log.message.timestamp.difference.max.ms log.preallocate log.roll.jitter.hours
-  log.roll.jitter.ms max.connection.creation.rate max.connections max.connections.per.ip
-  max.connections.per.ip.overrides max.incremental.fetch.session.cache.slots max.request.partition.size.limit
+  log.roll.jitter.ms max.incremental.fetch.session.cache.slots max.request.partition.size.limit
   metadata.log.segment.bytes metadata.log.segment.min.bytes metadata.log.segment.ms
   metadata.max.idle.interval.ms metric.reporters metrics.num.samples metrics.recording.level
   metrics.sample.window.ms num.io.threads num.network.threads num.recovery.threads.per.data.dir

@@ -3,6 +3,7 @@
  * topic overrides a setting of scope `topic` under the key in `settings/topic-settings.ts`.
  */
 import { accessSettings } from './settings/access-settings.ts'
+import { connectionSettings } from './settings/connection-settings.ts'
 import { coordinatorSettings } from './settings/coordinator-settings.ts'
 import { type ValuesOf } from './define.ts'
 import { httpSettings } from './settings/http-settings.ts'
@@ -25,6 +26,7 @@ import { type SettingValue } from './value.ts'
 export const settings = {
   ...nodeSettings,
   ...processSettings,
+  ...connectionSettings,
   ...securitySettings,
   ...accessSettings,
   ...httpSettings,

@@ -9,6 +9,7 @@ import type { Endpoint } from '../../core/api/endpoint.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import type { ConnectionRejection } from '../../engine/ports/transport.ts'
 import { type ServerTls, peerOf, TlsAcceptor } from '../tls/tls-acceptor.ts'
+import type { Admission } from './connection-quotas.ts'
 import { backlogCountMax, connectionCountMax, handshakeMsMax } from './limits.ts'
 import { openFileCountMax } from './open-files.ts'
 import type { PendingConnections } from './pending-connections.ts'
@@ -30,6 +31,8 @@ export interface ConnectionHandlers {
    * accept it.
    */
   readonly throttleMs: (address: string) => number
+  /** Counts a new connection against the broker's limits. Absent if none apply. */
+  readonly admit?: ((address: string) => Admission) | undefined
 }
 
 /** Takes ownership of a connection whose first bytes are still unread. */
@@ -92,11 +95,13 @@ export async function bind(endpoint: Endpoint, handlers: ConnectionHandlers): Pr
       return
     }
     pendingConnections.add(peer, end)
-    if (acceptor !== undefined) {
-      peekFirstBytes(socket, (head) => {
-        acceptor.accept(socket, head)
-      })
-    } else detectProtocol(socket, routes)
+    serveIfAdmitted(socket, handlers, () => {
+      if (acceptor === undefined) detectProtocol(socket, routes)
+      else
+        peekFirstBytes(socket, (head) => {
+          acceptor.accept(socket, head)
+        })
+    })
   })
   limitConnections(server, onRejected)
   return new Promise((resolve, reject) => {
@@ -119,6 +124,25 @@ export async function bind(endpoint: Endpoint, handlers: ConnectionHandlers): Pr
         },
       })
     })
+  })
+}
+
+function serveIfAdmitted(socket: Socket, handlers: ConnectionHandlers, serve: () => void): void {
+  const admission = handlers.admit?.(socket.remoteAddress ?? '')
+  if (admission?.ok === false) {
+    handlers.onRejected(peerOf(socket), admission.reason, admission.kind)
+    socket.destroy()
+    return
+  }
+  if (admission !== undefined) socket.once('close', admission.release)
+  if (admission === undefined || admission.delayMs === 0) {
+    serve()
+    return
+  }
+  socket.on('error', () => undefined)
+  const timer = setTimeout(serve, admission.delayMs)
+  socket.once('close', () => {
+    clearTimeout(timer)
   })
 }
 

@@ -14,6 +14,7 @@ import { FlowControl } from '../grpc/server/flow-control.ts'
 import { KafkaServer } from '../kafka/kafka-server.ts'
 import { type ServerTls, peerOf } from '../tls/tls-acceptor.ts'
 import { bind, type BoundPort, type ConnectionHandlers } from './bind.ts'
+import { ConnectionQuotas } from './connection-quotas.ts'
 import { MemoryPool } from './memory-pool.ts'
 import { connectionBytesMax, frameStallMsMax, pendingConnectionCountMax } from './limits.ts'
 import { RejectionLog } from './rejection-log.ts'
@@ -48,6 +49,7 @@ const defaultItemLimits: ItemLimits = {
 
 type SharedLimits = Pick<GrpcServerOptions, 'memoryPool' | 'flowControl'> & {
   readonly itemBudget: ItemBudget
+  readonly connectionQuotas: ConnectionQuotas
 }
 
 export class SocketListeners implements Listeners {
@@ -67,7 +69,8 @@ export class SocketListeners implements Listeners {
     const flowControl = new FlowControl({ bytesMax: unreadBytesMax, connectionBytesMax })
     const itemBudget = new ItemBudget(clock, itemLimits)
     this.#controllerBudget = new ItemBudget(clock, itemLimits)
-    this.#options = { ...options, memoryPool, flowControl, itemBudget }
+    const connectionQuotas = new ConnectionQuotas(clock)
+    this.#options = { ...options, memoryPool, flowControl, itemBudget, connectionQuotas }
   }
 
   async listen(options: ListenOptions): Promise<Listener> {
@@ -99,8 +102,9 @@ class SocketListener implements Listener {
     listen: ListenOptions,
     options: SocketListenersOptions & SharedLimits,
   ): Promise<SocketListener> {
-    const { clock, telemetry, memoryPool, itemBudget } = options
-    const { endpoint, topics, protocol = 'PLAINTEXT' } = listen
+    const { clock, telemetry, memoryPool, itemBudget, connectionQuotas } = options
+    const { endpoint, topics, connectionLimits, protocol = 'PLAINTEXT' } = listen
+    if (connectionLimits !== undefined) connectionQuotas.resolveHosts(connectionLimits())
     const rejections = new RejectionLog(options)
     const onRejected: ConnectionHandlers['onRejected'] = (peer, reason, kind) => {
       rejections.add(peer, reason)
@@ -125,6 +129,9 @@ class SocketListener implements Listener {
       onEvent: listen.onConnectionEvent,
       pendingConnections,
       throttleMs: listen.connectionThrottleMs ?? (() => 0),
+      admit:
+        connectionLimits &&
+        ((address) => connectionQuotas.admit(endpoint.listener, address, connectionLimits())),
       grpc: (socket) => {
         markActive(socket)
         grpc.accept(socket)

@@ -130,7 +130,7 @@ export const metricCatalog = {
     'listener',
   ),
   sluice_rejected_connections_total: counter(
-    'Connections that were closed before their first request. The reason is limit (too many connections), quota (connection_creation_rate) or protocol (TLS on a plaintext listener).',
+    'Connections that were closed before their first request. The reason is limit (too many connections), quota (connection_creation_rate or max.connection.creation.rate) or protocol (TLS on a plaintext listener).',
     'listener',
     'reason',
   ),

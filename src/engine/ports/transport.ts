@@ -9,6 +9,7 @@ import { type Hello, type HelloAnswer } from '../../core/api/hello.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
+import { type ConnectionLimits } from '../../core/config/connection-limits.ts'
 import { type SecurityProtocol } from '../../core/config/security-protocol.ts'
 import { type Authenticator } from './security/authenticator.ts'
 import { type RequestHandler } from './request-handler.ts'
@@ -66,8 +67,8 @@ export interface Transport {
 export type RequestProtocol = 'kafka' | 'grpc' | 'local'
 
 /**
- * Why a listener closed a connection before its first request: too many connections, `connection_creation_rate`, TLS on
- * a plaintext listener, or a failed TLS handshake.
+ * Why a listener closed a connection before its first request: too many connections, too many new ones per second, TLS
+ * on a plaintext listener, or a failed TLS handshake.
  */
 export type ConnectionRejection = 'limit' | 'quota' | 'protocol' | 'tls-failed'
 
@@ -126,6 +127,8 @@ export interface ListenOptions {
    * connection rate limit.
    */
   readonly connectionThrottleMs?: (address: string) => number
+  /** Returns the current limits on connections. Absent on a controller listener. */
+  readonly connectionLimits?: () => ConnectionLimits
   /** Resolves topic names for Kafka clients. If absent, the listener does not serve the Kafka protocol. */
   readonly topics?: TopicNames
   /** Like `topics`, but limited to the topics that the caller may know of. If absent, all are visible. */

@@ -213,10 +213,10 @@ rules:
   log.segment.bytes: {"expected":"an integer from 16384 to 2147483648","pattern":"^-?\\d{1,16}$","min":16384,"max":2147483648}
   log.segment.delete.delay.ms: {"expected":"an integer of at least 0","pattern":"^-?\\d{1,16}$","min":0,"max":9007199254740991,"allowsUnlimited":true}
   log.tail.cache.bytes: {"expected":"an integer of at least 0","pattern":"^-?\\d{1,16}$","min":0,"max":9007199254740991,"allowsUnlimited":true}
-  max.connection.creation.rate: {}
-  max.connections.per.ip.overrides: {}
-  max.connections.per.ip: {}
-  max.connections: {}
+  max.connection.creation.rate: {"expected":"an integer from 0 to 2147483647","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647}
+  max.connections.per.ip.overrides: {"expected":"a list of HOST:COUNT, such as 10.0.0.5:100","pattern":"^(?:[\\w.:-]+|\\[[\\w.:]+\\])\\s*:\\s*\\d{1,10}$","isString":true,"isList":true}
+  max.connections.per.ip: {"expected":"an integer from 0 to 2147483647","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647}
+  max.connections: {"expected":"an integer from 0 to 2147483647","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647}
   max.incremental.fetch.session.cache.slots: {}
   max.request.partition.size.limit: {}
   message.max.bytes: {"expected":"an integer from 1024 to 67108864","pattern":"^-?\\d{1,16}$","min":1024,"max":67108864}

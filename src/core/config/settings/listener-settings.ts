@@ -1,7 +1,7 @@
 /**
- * Per-listener overrides, as in Kafka: `listener.name.NAME.` followed by an `ssl.` key or by
- * `connections.max.reauth.ms`. The latter can also have a SASL mechanism prefix, as in `listener.name.NAME.plain.`. An
- * override applies to every listener with that name, ignoring case.
+ * Per-listener overrides, as in Kafka: `listener.name.NAME.` followed by an `ssl.` key, `max.connections`,
+ * `max.connection.creation.rate` or `connections.max.reauth.ms`. The last can also have a SASL mechanism prefix, as in
+ * `listener.name.NAME.plain.`. An override applies to every listener with that name, ignoring case.
  */
 import { findListener, listenerNameOf } from '../../../base/listener-name.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings } from '../settings.ts'
@@ -23,7 +23,7 @@ export function listenerKeyName(listener: string): string {
 }
 
 const keyPattern =
-  /^listener\.name\.([^.]+|[^.]+\.(?:plain|scram[-_]sha[-_](?:256|512))(?=\.con))\.(ssl\..+|connections\.max\.reauth\.ms)$/
+  /^listener\.name\.([^.]+|[^.]+\.(?:plain|scram[-_]sha[-_](?:256|512))(?=\.con))\.(ssl\..+|max\.connections|max\.connection\.creation\.rate|connections\.max\.reauth\.ms)$/
 
 /** Parses `listener.name.NAME.KEY`. Returns undefined for any other key. */
 export function parseListenerKey(text: string): ListenerSetting | undefined {

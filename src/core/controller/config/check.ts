@@ -10,6 +10,7 @@ import { isQuotaEntity, quotasOf } from '../../config/client-quotas.ts'
 import { type Setting } from '../../config/define.ts'
 import { backupSettings } from '../../config/settings/backup-settings.ts'
 import { groupSettings } from '../../config/settings/group-settings.ts'
+import { parseListenerKey } from '../../config/settings/listener-settings.ts'
 import { classifyKafkaKey, isIgnoredDynamicKey } from '../../config/kafka-keys.ts'
 import { nearestWord } from '../../config/nearest.ts'
 import { originsKey, originsSetting } from '../../config/record-origins.ts'
@@ -67,6 +68,9 @@ export function settingOf(
       'INVALID_CONFIG',
       `${key.slice(0, 100)} is a security setting and cannot be changed dynamically. Set it in the node's configuration file.`,
     )
+  const prefixed = parseListenerKey(key)
+  if (prefixed !== undefined && settings[prefixed.key].scope === 'dynamic')
+    return { ok: true, setting: settings[prefixed.key] }
   if (!isSettingKey(key)) return rejectUnknown(`a ${resource.type}`, key, dynamicKeys)
   if (settings[key].scope === 'static') {
     return reject(

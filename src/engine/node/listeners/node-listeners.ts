@@ -3,6 +3,7 @@
  * authorization, in that order.
  */
 import { type Endpoint } from '../../../core/api/endpoint.ts'
+import { connectionLimitsOf } from '../../../core/config/connection-limits.ts'
 import { maxReauthMsOf } from '../../../core/config/settings/listener-settings.ts'
 import { usesSasl } from '../../../core/config/security-protocol.ts'
 import { type Settings } from '../../../core/config/settings.ts'
@@ -17,7 +18,13 @@ import { ClientQuotas } from './client-quotas.ts'
 import { ConnectionCounters } from './connection-counters.ts'
 import { type NodeIdentity } from '../directories.ts'
 import { withRequestLimits } from './limited-handler.ts'
-import { advertise, firstAdvertised, type PlannedListener, type Role } from './listener-plan.ts'
+import {
+  advertise,
+  firstAdvertised,
+  planListeners,
+  type PlannedListener,
+  type Role,
+} from './listener-plan.ts'
 import { type NodeAudit } from '../security/node-audit.ts'
 import { type NodeCounters } from '../node-counters.ts'
 import { type RequestTargets, brokerService, controllerService } from './node-handlers.ts'
@@ -93,7 +100,14 @@ export class NodeListeners {
       }),
     }
     const topics = topicNamesOf(images, endpoint.listener)
+    const viewer = { nodeId: identity.nodeId, settings }
+    const brokerListeners = planListeners(settings).filter(({ role }) => role === 'broker')
+    const limitScope = {
+      name: endpoint.listener,
+      isOnlyBrokerListener: brokerListeners.length === 1,
+    }
     const brokerOptions = {
+      connectionLimits: () => connectionLimitsOf(images.current(), viewer, limitScope),
       connectionThrottleMs: (address: string): number => this.#quotas.connectionDelayMs(address),
       topics,
       ...(authorization && {
