@@ -12,7 +12,8 @@ import { partitionsOf } from './final-state.ts'
 import { type SeedObserver, type BackgroundJob } from './job-runner.ts'
 
 const timeoutMs = 1000
-const cancelShare = 0.15
+/** The chance of a cancellation, if a reassignment is in progress. */
+const cancelShare = 0.3
 /** With two replicas, one disk can fail without data loss. */
 const replicaCountMin = 2
 const replicaCountMax = 4
@@ -33,10 +34,13 @@ export class Reassignments implements BackgroundJob {
     const { reassignments } = this.#client.admin
     const image = this.#observer.image()
     const partitions = partitionsOf(image)
-    const chosen = partitions[this.#random.below(Math.max(1, partitions.length))]
+    const moving = partitions.filter(({ registration }) => registration.addingReplicas.length > 0)
+    const isCancel = this.#random.chance(cancelShare) && moving.length > 0
+    const candidates = isCancel ? moving : partitions
+    const chosen = candidates[this.#random.below(Math.max(1, candidates.length))]
     if (image === undefined || chosen === undefined) return
     const { topic, partition } = chosen
-    if (this.#random.chance(cancelShare)) {
+    if (isCancel) {
       const [moved] = await reassignments.cancel([{ topic, partition }], { timeoutMs })
       if (moved?.error === undefined) this.#observer.count('reassignments cancelled')
       return
