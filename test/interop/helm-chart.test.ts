@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { parseSettings } from '../../src/core/config/parse.ts'
+import { missingFeatureOf } from '../../src/core/config/unused-settings.ts'
 import { kafkaList } from '../golden/config/kafka-lists.ts'
 import { roundsOf, settingSamples } from '../unit/app/config/setting-samples.ts'
 import { isInstalled, outputOf } from './external-programs.ts'
@@ -103,8 +104,16 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
     }
     for (const config of [...roundsOf(rows, 'valid'), ofKafka])
       await render({ config, objectStore }, '')
-    for (const config of roundsOf(rows, 'invalid')) {
-      const message = await render({ config, objectStore }, '').then(() => '', String)
+    const { settings: defaults } = parseSettings([]) as { readonly settings: never }
+    const unused = rows.filter(({ key }) => missingFeatureOf(key, defaults) !== undefined)
+    expect(unused.length).toBeGreaterThan(0)
+    for (const config of roundsOf(unused, 'invalid')) await render({ config }, '')
+    const secret = { enabled: true, secretName: 'secret' }
+    const used = rows.filter((row) => !unused.includes(row))
+    for (const config of [used, unused].flatMap((some) => roundsOf(some, 'invalid'))) {
+      const values = { objectStore, tls: secret, sasl: secret }
+      const withOauth = { 'sasl.enabled.mechanisms': 'OAUTHBEARER', ...config }
+      const message = await render({ ...values, config: withOauth }, '').then(() => '', String)
       expect(Object.keys(config).filter((key) => !message.includes(`\n${key} must be`))).toEqual([])
     }
   })

@@ -20,6 +20,13 @@
 
 {{- $known := .Files.Get "files/settings.yaml" | fromYaml }}
 {{- $config := include "sluice.nodeConfig" . | fromJson }}
+{{- /* A node only warns about a malformed setting of a feature that is off. */}}
+{{- $isUsed := dict
+  "super.users" (or .Values.sasl.enabled (get $config "authorizer.class.name"))
+  "sasl.oauthbearer.jwks.endpoint.url" (get $config "sasl.enabled.mechanisms" | toString | upper | contains "OAUTHBEARER")
+  "ssl.enabled.protocols" .Values.tls.enabled
+  "ssl.principal.mapping.rules" .Values.tls.enabled
+  "remote.log.storage.endpoint" (get $config "remote.log.storage.url" | toString | hasPrefix "s3:") }}
 {{- $problems := list }}
 {{- range $key, $value := $config }}
   {{- $name := regexReplaceAll `^listener\.name\.[^.]+\.((scram[-_]sha[-_](256|512)|plain|gssapi|oauthbearer)\.)?` $key "" }}
@@ -41,7 +48,7 @@
   {{- range $items }}{{ $isInvalid = or $isInvalid (include "sluice.checkSetting" (list $rule .)) }}{{ end }}
   {{- if not $isKnown }}
     {{- $problems = append $problems (printf "%s is not a setting." $key) }}
-  {{- else if $isInvalid }}
+  {{- else if and $isInvalid (or (not (hasKey $isUsed $key)) (get $isUsed $key)) }}
     {{- /* The value is not shown, because it can be a secret. */}}
     {{- $problems = append $problems (printf "%s must be %s." $key ($rule.expected | default "a list of at least one item")) }}
   {{- end }}
