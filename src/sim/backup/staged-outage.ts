@@ -10,6 +10,7 @@ import { type WorkloadContext } from '../cluster/start-workload.ts'
 
 const pollMs = 100
 const stepMsMax = 30_000
+const moveAttemptCount = 6
 /** Enough for the last complete restore point to reach its retention in many seeds. */
 const partialCountMin = 3
 
@@ -25,8 +26,8 @@ export async function stageOutage(
   const random = cluster.scheduler.random.fork('outage')
   const pick = <T>(items: readonly T[]): T | undefined =>
     items[random.below(Math.max(1, items.length))]
-  const holds = async (condition: () => boolean): Promise<boolean> => {
-    const endAtMs = cluster.clock.nowMs() + stepMsMax
+  const holds = async (condition: () => boolean, ms = stepMsMax): Promise<boolean> => {
+    const endAtMs = cluster.clock.nowMs() + ms
     while (!condition() && cluster.clock.nowMs() < endAtMs) await sleep(cluster.clock, pollMs)
     return condition()
   }
@@ -41,13 +42,16 @@ export async function stageOutage(
   const moves = [...new Set([pick(all), pick(all)])].flatMap((one) =>
     one === undefined ? [] : { topic: one.topic, partition: one.partition, replicas: [id] },
   )
-  await admin.reassignments.start(moves)
   const movedCount = (): number =>
     partitionsOf(monitor.image()).filter(
       ({ registration }) => registration.replicas.join() === String(id),
     ).length
-  if (!(await holds(() => movedCount() >= moves.length)))
-    return [stalled('a reassignment does not end')]
+  // The controller gives an internal topic its replicas back, possibly between two polls.
+  for (let attempt = 1; ; attempt++) {
+    await admin.reassignments.start(moves)
+    if (await holds(() => movedCount() >= moves.length, stepMsMax / moveAttemptCount)) break
+    if (attempt === moveAttemptCount) return [stalled('a reassignment does not end')]
+  }
   const names = moves.map(({ topic, partition }) => `${topic}-${partition}`).join(' and ')
   const before = kinds().length
   count('staged outages')
