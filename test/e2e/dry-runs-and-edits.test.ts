@@ -4,12 +4,14 @@
  */
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { type Command } from 'commander'
 import { type Browser, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { loadProgram } from '../../src/app/cli/program.ts'
 import { Client, serde, topic } from '../../src/app/sdk/index.ts'
 import { StreamsApp, StreamsBuilder } from '../../src/app/streams/index.ts'
+import { TestCluster } from '../../src/app/testkit/index.ts'
 import { apis } from '../../src/core/api/apis.ts'
 import { endpoints, type ChangeName } from '../../src/core/web/endpoints.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
@@ -24,6 +26,7 @@ import { WebApi } from '../processes/web-api.ts'
 let running: TemporaryCluster
 let client: Client
 let api: WebApi
+let backup: { readonly url: string; readonly series: string }
 
 beforeAll(async () => {
   const set = [
@@ -37,6 +40,7 @@ beforeAll(async () => {
   running = await startTemporaryCluster({ nodeCount: 1, set })
   client = new Client({ bootstrap: running.bootstrap })
   api = new WebApi(running.status.nodes[0]?.http ?? '')
+  backup = await backUpAnotherCluster()
   await client.admin.createTopic('jobs', { partitions: 1 })
   await client.admin.schemas.takeOver()
   await client.admin.schemas.register('typed-value', { type: 'AVRO', text: '"string"' })
@@ -55,6 +59,19 @@ afterAll(async () => {
   await running[Symbol.asyncDispose]()
 })
 
+async function backUpAnotherCluster(): Promise<typeof backup> {
+  const url = pathToFileURL(join(running.dir, 'store')).href
+  const settings = { 'remote.log.storage.url': url, 'backup.topics': '.*' }
+  await using source = await TestCluster.start({ brokers: 1, settings })
+  const { admin } = source.client()
+  await admin.createTopic('saved', { partitions: 1 })
+  await admin.groups.resetOffsets('readers', 'earliest', { topic: 'saved' })
+  await source.backup()
+  const { stdout } = await sluice(['backup', 'status', '--store', url, '--json'])
+  const [point] = JSON.parse(stdout) as { readonly id: string }[]
+  return { url, series: point?.id.split('/')[0] ?? '' }
+}
+
 /** The end of the metadata log and of every partition. Any change of state moves one of them. */
 async function logEnds(): Promise<Record<string, unknown>> {
   const { admin } = client
@@ -68,7 +85,12 @@ async function logEnds(): Promise<Record<string, unknown>> {
 }
 
 async function cli(line: string): Promise<string> {
-  const args = line.split(' ').map((word) => word.replace('FILE', join(running.dir, 'wanted.yaml')))
+  const args = line.split(' ').map((word) =>
+    word
+      .replace('FILE', join(running.dir, 'wanted.yaml'))
+      .replace('STORE', () => backup.url)
+      .replace('SERIES', () => backup.series),
+  )
   const { status, stdout, stderr } = await sluice([...args, '--bootstrap', running.bootstrap])
   if (status !== 0) throw new Error(stderr)
   return stdout
@@ -116,6 +138,7 @@ const changes: Readonly<Record<ChangeName, readonly [name: string, input?: objec
 
 const commands: Readonly<Record<string, string>> = {
   apply: '-f FILE --prune',
+  'backup restore': 'saved --point=SERIES --store STORE',
   'group reset-offsets': 'billing --to latest',
   'queue purge': 'jobs --group workers --scheduled',
   'schedule set': 'jobs new --every 1d --value x',

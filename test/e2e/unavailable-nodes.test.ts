@@ -101,6 +101,7 @@ const withoutRow = Object.values({
     'cluster',
     'cert',
     'log',
+    'backup describe',
     'backup list',
     'backup status',
     'backup verify',

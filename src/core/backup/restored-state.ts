@@ -109,14 +109,14 @@ export function settledWithNewId(
 
 /**
  * Returns where a group resumes. The records beyond the backup's `end` are lost, so a later position would skip as many
- * new ones. A group that has reached `end` also skips the control batches with which a restore ends, or they would
+ * new ones. A group with no record left to read also skips the control batches with which a restore ends, or they would
  * count as lag until the next record arrives.
  */
 export function restoredPosition(
   position: number,
-  { end, logEnd }: { readonly end: number; readonly logEnd: number },
+  { start, end, logEnd }: { readonly start: number; readonly end: number; readonly logEnd: number },
 ): Offset {
-  return offset(position < end ? position : logEnd)
+  return offset(Math.max(position, start) < end ? position : logEnd)
 }
 
 /**
@@ -138,7 +138,7 @@ export function restoredShares(
       // After an unclean election, a group may have consumed records that the log no longer has.
       const consumedEnd = Math.min(share.endOffset, copy.end)
       const logEnd = logEnds.get(oldId)?.[copy.partition] ?? copy.end
-      const endOffset = restoredPosition(consumedEnd, { end: copy.end, logEnd })
+      const endOffset = restoredPosition(consumedEnd, { ...copy, logEnd })
       const open = share.open
         .filter(({ first }) => first < consumedEnd)
         .map((range) => ({

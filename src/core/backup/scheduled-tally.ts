@@ -1,12 +1,19 @@
 /** Counts the scheduled records and lists the schedules of some topics, from the records of `__scheduled` in a backup. */
+import { groupBy } from '../../base/group-by.ts'
 import { decodeEntry } from '../schedule/entry.ts'
 import { scheduleCodec } from '../schedule/records.ts'
 import { type KeyedRecord } from '../state-machine/state-machine.ts'
 
+interface Tallied {
+  readonly topic: string
+  readonly name?: string
+}
+
 export class ScheduledTally {
   readonly #topics: ReadonlySet<string>
   /** By partition and entry ID. Only a schedule has a name. */
-  readonly #entries = new Map<string, { readonly topic: string; readonly name?: string }>()
+  readonly #entries = new Map<string, Tallied>()
+  #byTopic: ReadonlyMap<string, readonly Tallied[]> | undefined
 
   constructor(topics: ReadonlySet<string>) {
     this.#topics = topics
@@ -16,6 +23,7 @@ export class ScheduledTally {
   replay(partition: number, keyed: KeyedRecord): void {
     const record = scheduleCodec.decode(keyed)
     if (record?.type !== 'entry') return
+    this.#byTopic = undefined
     const key = `${partition}-${record.id}`
     const entry = record.bytes && decodeEntry(record.bytes)
     if (entry === undefined || entry.kind === 'receipt' || !this.#topics.has(entry.topic))
@@ -29,7 +37,8 @@ export class ScheduledTally {
 
   /** `pendingCount` includes the records that could not be delivered. */
   of(topic: string): { readonly pendingCount: number; readonly schedules: readonly string[] } {
-    const entries = [...this.#entries.values()].filter((entry) => entry.topic === topic)
+    this.#byTopic ??= groupBy([...this.#entries.values()], (entry) => entry.topic)
+    const entries = this.#byTopic.get(topic) ?? []
     const schedules = entries.flatMap(({ name }) => name ?? []).toSorted()
     return { pendingCount: entries.length - schedules.length, schedules }
   }

@@ -2,6 +2,7 @@
  * The definitions of a consumer group's lag and of a share group's scheduled records, shared by the admin client, the
  * JSON API and the metrics. The monitoring and queues guides state them for users.
  */
+import { type SavedShare } from '../replica/share/saved-share.ts'
 
 /**
  * The number of offsets that a group has yet to consume in one partition. As in Kafka's tools, transaction markers and
@@ -15,6 +16,18 @@ export function consumerLag(offsets: {
 }): number {
   const { committed = 0, logStart, highWatermark } = offsets
   return Math.max(0, highWatermark - Math.max(committed, logStart))
+}
+
+/** The number of offsets that a share group has not finished in one partition, including those in flight. */
+export function shareLag(
+  { endOffset, open }: SavedShare,
+  log: { readonly start: number; readonly end: number },
+): number {
+  let lag = consumerLag({ committed: endOffset, logStart: log.start, highWatermark: log.end })
+  for (const { first, last, phase } of open)
+    if (phase === 'held' || phase === 'free')
+      lag += Math.max(0, last + 1 - Math.max(first, log.start))
+  return lag
 }
 
 /**

@@ -1,5 +1,8 @@
 /** Reads the records of a backup, for the topics whose contents a restore must understand. */
 import { offset } from '../../base/id.ts'
+import { scheduledTopic } from '../../core/api/internal-topics.ts'
+import { schemasTopic } from '../../core/api/schemas.ts'
+import { ScheduledTally } from '../../core/backup/scheduled-tally.ts'
 import {
   compression,
   forEachBatch,
@@ -7,10 +10,13 @@ import {
   withCompressedRecords,
 } from '../../core/record/batch-header.ts'
 import { readRecords } from '../../core/record/batch-reader.ts'
+import { registryCodec } from '../../core/schema/registry/records.ts'
+import { Registry } from '../../core/schema/registry/registry.ts'
 import { type KeyedRecord } from '../../core/state-machine/state-machine.ts'
 import { type Compressor, inflateBatch } from '../ports/compressor.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { type BackupReader, type TopicBackup } from './backup-reader.ts'
+import { type RestorePoint, topicBackupOf } from './point-reader.ts'
 
 type BackupRecord = KeyedRecord & { readonly partition: number }
 
@@ -41,6 +47,43 @@ export async function* backupRecords(
       for (const batch of splitBatches(bytes))
         yield* recordsOf(await decompressed(compressor, batch), partition)
     }
+}
+
+interface PointSource {
+  readonly backups: BackupReader
+  readonly point: RestorePoint
+}
+
+/** Counts the scheduled records and schedules that a restore point has for these topics. */
+export async function scheduledOf(
+  compressor: Compressor,
+  from: PointSource,
+  topics: Iterable<string>,
+): Promise<ScheduledTally> {
+  const tally = new ScheduledTally(new Set(topics))
+  for await (const record of pointRecords(compressor, from, scheduledTopic))
+    tally.replay(record.partition, record)
+  return tally
+}
+
+/** Replays a restore point's copy of `_schemas`. */
+export async function registryOf(compressor: Compressor, from: PointSource): Promise<Registry> {
+  const registry = new Registry()
+  for await (const keyed of pointRecords(compressor, from, schemasTopic)) {
+    const record = registryCodec.decode(keyed)
+    if (record !== undefined) registry.replay(record, offset(0))
+  }
+  return registry
+}
+
+async function* pointRecords(
+  compressor: Compressor,
+  { backups, point }: PointSource,
+  name: string,
+): AsyncGenerator<BackupRecord> {
+  const topic = point.document.topics.find((one) => one.name === name)
+  if (topic !== undefined)
+    yield* backupRecords(compressor, { backups, backup: await topicBackupOf(point, topic) })
 }
 
 function recordsOf(batch: Uint8Array, partition: number): readonly BackupRecord[] {

@@ -132,17 +132,21 @@ async function dataDifferences(
 
 export async function configDifferences(
   { admin, backups }: ComparisonDeps,
-  { backup, restored: { name, keepsRecordIds } }: RestoredBackup,
+  { backup, restored: { name, keepsRecordIds, planned } }: RestoredBackup,
 ): Promise<readonly NotRestored[]> {
   const { spec } = backup
   const topicDefaults = await backups.topicDefaults(backup)
-  const factor = (await admin.describeTopic(name)).partitions[0]?.replicas.length ?? 0
+  const factor =
+    planned?.replicationFactor ??
+    (await admin.describeTopic(name)).partitions[0]?.replicas.length ??
+    0
+  const config = await (planned?.config() ?? admin.describeConfig({ type: 'topic', name }))
   const found: NotRestored[] = []
   const add = (kind: NotRestored['kind'], names: readonly string[], what: string): void => {
     found.push({ kind, names, message: `Topic ${name} has ${what}`, topic: name })
   }
   let cap = ''
-  for (const { key, value, source } of await admin.describeConfig({ type: 'topic', name })) {
+  for (const { key, value, source } of config) {
     const before = topicDefaults[key] ?? value
     if (source === 'topic' || before === value) continue
     // The reported value is capped at the replication factor, so it says nothing about this cluster's default.

@@ -78,6 +78,21 @@ async function readSeries(series: StoredSeries): Promise<FoundSeries> {
 }
 
 /**
+ * Keeps the restore points that began at or before `atMs`. Of a cluster that has started a new series, only the series
+ * with the latest such restore point is kept.
+ */
+export function pointsUntil(found: readonly FoundSeries[], atMs: number): readonly FoundSeries[] {
+  const lastMsOf = ({ points }: FoundSeries): number => points.at(-1)?.atMs ?? 0
+  const earlier = found
+    .map((one) => ({ ...one, points: one.points.filter((point) => point.atMs <= atMs) }))
+    .filter(({ points }) => points.length > 0)
+    .toSorted((one, other) => lastMsOf(other) - lastMsOf(one))
+  return [...groupBy(earlier, ({ series }) => series.location.clusterId).values()].flatMap((own) =>
+    own.slice(0, 1),
+  )
+}
+
+/**
  * Resolves `SERIES/SEQUENCE`, or `SERIES` for its newest restore point. Without an ID it chooses the newest restore
  * point of the only series, and never guesses between several. A string says why there is no result.
  */

@@ -50,7 +50,7 @@ import { type RestoreOptions, restoreTopic, type RestoringClient } from './resto
 
 export interface ClusterRestoreOptions extends Pick<
   RestoreOptions,
-  'timeoutMs' | 'replicationFactor' | 'config' | 'onCopied'
+  'timeoutMs' | 'replicationFactor' | 'config' | 'onCopied' | 'isDryRun'
 > {
   /** The decrypted credentials. Without them, no user is restored. */
   readonly credentials?: CredentialsDocument
@@ -129,7 +129,7 @@ class ClusterRestore {
     this.#point = point
     this.#options = options
     this.#newIds = new NewTopicIds(cluster.ports.compressor)
-    this.#target = targetOf(client, options.timeoutMs)
+    this.#target = targetOf(client, options)
   }
 
   async run(): Promise<readonly NotRestored[]> {
@@ -145,7 +145,7 @@ class ClusterRestore {
     if (pointId === undefined) {
       await this.#requireNoTopics()
       if (acls.length > 0) await this.#requireAuthorizer()
-      await admin.alterConfig(clusterResource, { [clusterRestoreKey]: id })
+      await this.#setProgress(id)
     }
     const configs = groupBy(restorableConfigs(document).configs, ({ resource }) =>
       isQuotaEntity(resource) ? 'quota' : resource.type,
@@ -157,17 +157,28 @@ class ClusterRestore {
       await this.#restoreTopics()
       await restoreConfigs(this.#target, configs.get('group') ?? [])
       await this.#restoreShares()
-      await admin.alterConfig(clusterResource, { [clusterRestoreKey]: `${id}/copied` })
+      await this.#setProgress(`${id}/copied`)
     }
     await this.#openTopics()
-    if (document.hasRegistry) await admin.schemas.takeOver({ timeoutMs: this.#options.timeoutMs })
+    if (document.hasRegistry && !this.#target.isDryRun)
+      await admin.schemas.takeOver({ timeoutMs: this.#options.timeoutMs })
     // Quotas come last, because they would throttle the restore.
     await restoreConfigs(this.#target, configs.get('quota') ?? [])
-    await admin.alterConfig(clusterResource, { [clusterRestoreKey]: undefined })
+    await this.#setProgress(undefined)
     const store = await orUnchecked('whether this cluster has an object store', async () =>
       storeDifference(admin),
     )
-    return [...omissionsOf(this.#point, this.#options), ...mergeTopics(this.#notRestored), ...store]
+    const { credentials, skipsAcls = false } = this.#options
+    const omissions = omissionsOf(this.#point, {
+      restoresUsers: credentials !== undefined,
+      skipsAcls,
+    })
+    return [...omissions, ...mergeTopics(this.#notRestored), ...store]
+  }
+
+  async #setProgress(value: string | undefined): Promise<void> {
+    if (this.#target.isDryRun) return
+    await this.#client.admin.alterConfig(clusterResource, { [clusterRestoreKey]: value })
   }
 
   async #requireNoTopics(): Promise<void> {
@@ -231,6 +242,10 @@ class ClusterRestore {
       {
         timeoutMs,
         keepsLocked: true,
+        isDryRun: this.#target.isDryRun,
+        clusterConfig:
+          this.#point.document.configs.find(({ resource }) => resource.type === 'cluster')
+            ?.values ?? {},
         ...this.#newIds.optionsFor(backup),
         onConfigured: (entries) => onConfigured?.(backup, entries),
         ...(replicationFactor !== undefined && { replicationFactor }),
@@ -252,7 +267,12 @@ class ClusterRestore {
   }
 
   async #restoreShares(): Promise<void> {
-    for (const [group, error] of await restoreShares(this.#target, this.#point, this.#newIds))
+    for (const [group, error] of await restoreShares(
+      this.#client.admin,
+      this.#target,
+      this.#point,
+      this.#newIds,
+    ))
       throwIfSet(error, `The state of queue ${group}`)
   }
 
@@ -271,9 +291,9 @@ class ClusterRestore {
 }
 
 /** Lists what the source cluster had and the restore leaves out. */
-function omissionsOf(
+export function omissionsOf(
   point: RestorePoint,
-  { credentials, skipsAcls = false }: ClusterRestoreOptions,
+  { restoresUsers, skipsAcls }: { readonly restoresUsers: boolean; readonly skipsAcls: boolean },
 ): readonly NotRestored[] {
   const { document } = point
   const { topics, mirrorCount, brokerConfigs } = document.omitted
@@ -287,7 +307,7 @@ function omissionsOf(
       document.credentials === undefined
         ? 'The source cluster had no backup.encryption.key, so these users are not backed up'
         : 'These users were skipped',
-      credentials === undefined ? document.userNames : [],
+      restoresUsers ? [] : document.userNames,
       document.credentials === undefined
         ? 'Create them again with: sluice user set NAME'
         : `To restore them later, run: sluice backup restore --users-only --point ${point.id} --key-file FILE`,

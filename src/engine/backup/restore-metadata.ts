@@ -15,23 +15,26 @@ export interface RestoreTarget {
   readonly cluster: ClusterView
   /** Returns the deadline for one request. */
   readonly deadline: () => Deadline
+  /** Nothing is written to such a target. */
+  readonly isDryRun: boolean
 }
 
 export function targetOf(
   client: { readonly connection: () => ClusterView },
-  timeoutMs: number,
+  { timeoutMs, isDryRun = false }: { readonly timeoutMs: number; readonly isDryRun?: boolean },
 ): RestoreTarget {
   const cluster = client.connection()
-  return { cluster, deadline: () => ({ atMs: cluster.ports.clock.nowMs() + timeoutMs }) }
+  return { cluster, isDryRun, deadline: () => ({ atMs: cluster.ports.clock.nowMs() + timeoutMs }) }
 }
 
 /** Below the limit on the entries of a request. */
 const chunkCount = 2000
 
 export async function alterConfigs(
-  { cluster, deadline }: RestoreTarget,
+  { cluster, deadline, isDryRun }: RestoreTarget,
   changes: AlterConfigsRequest['resources'],
 ): Promise<void> {
+  if (isDryRun) return
   for (const resources of chunksOf(changes)) {
     const request = { resources, validateOnly: false }
     const response = await requestAnyBroker(cluster, 'alter-configs', request, {
@@ -57,9 +60,10 @@ export async function restoreConfigs(
 }
 
 export async function restoreAcls(
-  { cluster, deadline }: RestoreTarget,
+  { cluster, deadline, isDryRun }: RestoreTarget,
   all: PointDocument['acls'],
 ): Promise<void> {
+  if (isDryRun) return
   for (const acls of chunksOf(all)) {
     const request = { acls, takesAnyOperation: true } as const
     const response = await requestAnyBroker(cluster, 'create-acls', request, {
@@ -93,9 +97,10 @@ export async function restoreMissingUsers(
 
 /** The credentials of one user go into one request, so that no user is left with only some of its mechanisms. */
 async function restoreUsers(
-  { cluster, deadline }: RestoreTarget,
+  { cluster, deadline, isDryRun }: RestoreTarget,
   credentials: CredentialsDocument['changes'],
 ): Promise<void> {
+  if (isDryRun) return
   for (const users of chunksOf([...groupBy(credentials, ({ name }) => name).values()])) {
     const request = { changes: users.flat() }
     const response = await requestAnyBroker(cluster, 'alter-users', request, {

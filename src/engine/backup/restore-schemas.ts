@@ -17,9 +17,11 @@ import { type ClusterClient } from '../client/client.ts'
 import { SluiceError } from '../client/errors.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type BackupReader } from './backup-reader.ts'
-import { backupRecords } from './backup-records.ts'
-import { type RestorePoint, topicBackupOf } from './point-reader.ts'
+import { registryOf } from './backup-records.ts'
+import { type RestorePoint } from './point-reader.ts'
+import { type RestoreOptions } from './restore.ts'
 
+type DryRun = Pick<RestoreOptions, 'isDryRun'>
 type Client = Pick<ClusterClient, 'admin' | 'connection' | 'producer' | 'consumer'>
 
 export interface RestoredSchemas {
@@ -43,6 +45,7 @@ const retryBackoffMs = 250
 export async function restoreSchemas(
   client: Client,
   from: { readonly backups: BackupReader; readonly clusterId: string },
+  { isDryRun = false }: DryRun = {},
 ): Promise<RestoredSchemas | undefined> {
   let restored: RestoredSchemas | undefined
   for (const topicId of await from.backups.registryIds(from.clusterId)) {
@@ -54,6 +57,7 @@ export async function restoreSchemas(
       copy,
       life: incarnation,
       hasTopic: existing !== undefined,
+      isDryRun,
     })
     if (one !== undefined)
       restored = { ...one, versionCount: one.versionCount + (restored?.versionCount ?? 0) }
@@ -65,23 +69,20 @@ export async function restoreSchemas(
 export async function restorePointSchemas(
   client: Client,
   { backups, point }: { readonly backups: BackupReader; readonly point: RestorePoint },
+  { isDryRun = false }: DryRun = {},
 ): Promise<RestoredSchemas | undefined> {
   const topic = point.document.topics.find(({ name }) => name === schemasTopic)
   const existing = (await client.admin.listTopics()).find(({ name }) => name === schemasTopic)
   if (topic === undefined || existing?.id === topic.id) return undefined
   if (!point.document.hasRegistry)
     throw notPermitted(`another registry wrote ${schemasTopic}, so it must be restored as a topic`)
-  const source = new Registry()
-  const from = { backups, backup: await topicBackupOf(point, topic) }
-  for await (const keyed of backupRecords(client.connection().ports.compressor, from)) {
-    const record = registryCodec.decode(keyed)
-    if (record !== undefined) source.replay(record, offset(0))
-  }
+  const source = await registryOf(client.connection().ports.compressor, { backups, point })
   if (source.ids().length === 0) return undefined
   return restoreCopy(client, {
     copy: { leaderEpoch: 0, records: recordsOf(source) },
-    life: `restored from ${from.backup.clusterId}/${topic.id}`,
+    life: `restored from ${point.series.location.clusterId}/${topic.id}`,
     hasTopic: existing !== undefined,
+    isDryRun,
   })
 }
 
@@ -91,14 +92,20 @@ async function restoreCopy(
     copy,
     life: incarnation,
     hasTopic,
-  }: { readonly copy: RegistrySnapshot; readonly life: string; readonly hasTopic: boolean },
+    isDryRun,
+  }: {
+    readonly copy: RegistrySnapshot
+    readonly life: string
+    readonly hasTopic: boolean
+  } & DryRun,
 ): Promise<RestoredSchemas | undefined> {
   const { schemas } = client.admin
   // The takeover creates `_schemas` with the replication factor that the registry needs.
-  if (!hasTopic) await schemas.takeOver()
-  const current = await readRegistry(client)
-  const { records } = requireNoConflicts(planRestore(current, copy, incarnation))
-  const wasEnabled = await isRegistryEnabled(client)
+  const isPlanned = !hasTopic && isDryRun === true
+  if (!hasTopic && !isPlanned) await schemas.takeOver()
+  const current = isPlanned ? new Registry() : await readRegistry(client)
+  const { records, versionCount } = requireNoConflicts(planRestore(current, copy, incarnation))
+  const wasEnabled = isPlanned || (await isRegistryEnabled(client))
   // A restore that was interrupted while the registry was disabled left its incarnation in the log.
   const isResumed = !wasEnabled && current.lastId().life === incarnation
   if (records.length === 0 && !isResumed) return undefined
@@ -106,6 +113,7 @@ async function restoreCopy(
     throw notPermitted(
       `another registry may be writing ${schemasTopic}. Stop it, and run: sluice schema takeover`,
     )
+  if (isDryRun === true) return { versionCount, findings: [] }
   await schemas.undoTakeOver()
   let plan: RestorePlan
   try {

@@ -22,7 +22,7 @@ import {
   topicDifferences,
 } from './not-restored.ts'
 import { type RestorePoint, topicBackupOf } from './point-reader.ts'
-import { alterConfigs, type RestoreTarget } from './restore-metadata.ts'
+import { alterConfigs, type RestoreTarget, targetOf } from './restore-metadata.ts'
 import { restoreShares } from './restore-shares.ts'
 import { type RestoreOptions, restoreTopic } from './restore.ts'
 import { streamsSkew } from './streams-skew.ts'
@@ -40,7 +40,7 @@ interface UnitSource {
 
 export interface UnitOptions extends Pick<
   RestoreOptions,
-  'name' | 'replicationFactor' | 'config' | 'timeoutMs'
+  'name' | 'replicationFactor' | 'config' | 'timeoutMs' | 'isDryRun'
 > {
   /** Returns the callbacks for a topic that is about to be restored under `name`. */
   readonly callbacksFor?: (
@@ -82,10 +82,7 @@ class UnitRestore {
     this.#options = options
     this.#ownership = pointOwnership(from.point)
     this.#newIds = new NewTopicIds(cluster.ports.compressor)
-    this.#target = {
-      cluster,
-      deadline: () => ({ atMs: cluster.ports.clock.nowMs() + options.timeoutMs }),
-    }
+    this.#target = targetOf(client, options)
   }
 
   async run(): Promise<readonly TopicOutcome[]> {
@@ -110,7 +107,7 @@ class UnitRestore {
         else existing.set(companion.name, name)
       }
     }
-    const queues = await restoreShares(this.#target, point, this.#newIds)
+    const queues = await restoreShares(admin, this.#target, point, this.#newIds)
     await alterConfigs(
       this.#target,
       done.map(({ restored: { name } }) => ({
@@ -156,6 +153,7 @@ class UnitRestore {
         name,
         timeoutMs,
         keepsLocked: true,
+        isDryRun: this.#target.isDryRun,
         config: this.#configOf(topic),
         ...(replicationFactor !== undefined && { replicationFactor }),
         ...callbacksFor?.(backup, name),
@@ -179,6 +177,7 @@ class UnitRestore {
    * listed again. Appending an entry twice is harmless.
    */
   async #appendSettled(topic: PointTopic, name: string): Promise<void> {
+    if (this.#target.isDryRun) return
     const { backups, point } = this.#from
     const from = { backups, backup: await topicBackupOf(point, topic) }
     await using producer = this.#client.producer({ lingerMs: 0 })

@@ -8,8 +8,13 @@
  * Finalizing a partition uses up offsets. So nothing is copied after the second step, even if the backup of a live
  * cluster has grown since.
  */
-import { offset, partitionIndex, type Offset, type TopicId } from '../../base/id.ts'
-import { type ConfigEntry } from '../../core/api/cluster-admin.ts'
+import {
+  offset,
+  partitionIndex,
+  topicId as toTopicId,
+  type Offset,
+  type TopicId,
+} from '../../base/id.ts'
 import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
 import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
 import { restoredPosition } from '../../core/backup/restored-state.ts'
@@ -28,12 +33,21 @@ import { type Admin } from '../client/admin/admin.ts'
 import { requestLeaders, retryUntilDone } from '../client/cluster/request-leaders.ts'
 import { type ClusterView } from '../client/cluster/cluster-view.ts'
 import { CoordinatorClient } from '../client/cluster/coordinator-client.ts'
+import { isAuthorizationError } from '../client/cluster/permissions.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type Deadline } from '../client/cluster/deadline.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type BackupReader, type BackupLoss, type TopicBackup } from './backup-reader.ts'
+import {
+  asOverrides,
+  type ConfigValue,
+  groupsWithMembers,
+  plannedConfig,
+  type PlannedTopic,
+} from './planned-topic.ts'
+import { verifyTopic } from './verify.ts'
 
 export interface RestoreOptions {
   /** Defaults to the original name. */
@@ -44,8 +58,12 @@ export interface RestoreOptions {
   readonly config?: Readonly<Record<string, string>>
   /** How long one step may take, including retries. */
   readonly timeoutMs: number
+  /** Changes nothing. It reads the backup, and resolves or rejects as the restore would. */
+  readonly isDryRun?: boolean
+  /** The cluster settings that the caller restores first, which a dry run must assume. */
+  readonly clusterConfig?: Readonly<Record<string, string>>
   /** Called with the topic's effective configuration before any record is copied. */
-  readonly onConfigured?: (config: readonly ConfigEntry[]) => void
+  readonly onConfigured?: (config: readonly ConfigValue[]) => void
   /** Called with the size in bytes of each run of batches that the cluster has accepted. */
   readonly onCopied?: (bytes: number) => void
   /** If set, the restore skips corrupt or missing data. It is called for each loss before that loss is skipped. */
@@ -73,6 +91,8 @@ export interface RestoredTopic {
   readonly keepsRecordIds: boolean
   /** The losses that this run skipped. */
   readonly skipped: readonly BackupLoss[]
+  /** Set by a dry run. */
+  readonly planned?: PlannedTopic
 }
 
 /** The part of a client that a restore uses. */
@@ -82,6 +102,7 @@ export interface RestoringClient {
 }
 
 const partitionConcurrencyMax = 4
+const hasMembers = 'it has members'
 const attemptMsMax = 10_000
 const unknownTopicBackoffMs = 100
 /** Configs that refer to brokers of the source cluster. */
@@ -101,7 +122,8 @@ export async function restoreTopic(
   const name = options.name ?? from.backup.spec.name
   cluster.use(name)
   try {
-    return await new Restore({ ...from, admin: client.admin, cluster, name, options }).run()
+    const restore = new Restore({ ...from, admin: client.admin, cluster, name, options })
+    return await (options.isDryRun === true ? restore.dryRun() : restore.run())
   } finally {
     cluster.release(name)
   }
@@ -122,6 +144,12 @@ interface RestoreDeps {
   readonly cluster: ClusterView
   readonly name: string
   readonly options: RestoreOptions
+}
+
+interface NewTopic {
+  readonly isNew: boolean
+  readonly replicationFactor: number
+  readonly overrides: Readonly<Record<string, string>>
 }
 
 type FinalizedPartition = RestoredTopic['partitions'][number] & { readonly logEnd: Offset }
@@ -145,13 +173,9 @@ class Restore {
     const { groupOffsets, damaged } = await backups.groupOffsets(backup)
     await this.#create()
     const config = await this.#retryUnknownTopic(async () => admin.describeConfig(resource))
-    const progress = config.find(({ key }) => key === restoreKey)?.value
-    if (progress !== this.#source && progress !== copied)
-      throw new SluiceError(
-        'TOPIC_ALREADY_EXISTS',
-        `Topic ${name} exists, and a restore never overwrites a topic: delete it, or restore under another name with --as`,
-      )
-    await this.#configure(config)
+    const progress = this.#progressIn(config)
+    const changes = await this.#configChanges(config)
+    if (Object.keys(changes).length > 0) await admin.alterConfig(resource, changes)
     const origins = config.find(({ key }) => key === originsKey)?.value
     // The backup of a live cluster may have grown since the run that created the topic.
     if (progress !== copied && origins !== undefined && origins !== this.#origins())
@@ -164,11 +188,7 @@ class Restore {
     for (const loss of [...backup.damaged, ...damaged]) this.#recordLoss(loss)
     if (progress !== copied)
       await mapBounded(partitionConcurrencyMax, indexes, async (index) => this.#copy(index))
-    const skipped = this.#losses.toSorted(
-      (one, other) => (one.partition ?? -1) - (other.partition ?? -1),
-    )
-    if (skipped.length > 0 && this.#deps.options.onSkipped === undefined)
-      throw new ObjectStoreFault(skipped.map(describeBackupLoss).join('\n'), 'damaged')
+    const skipped = this.#skippedLosses()
     if (progress !== copied) await admin.alterConfig(resource, { [restoreKey]: copied })
     const finalized = await mapBounded(partitionConcurrencyMax, indexes, async (index) =>
       this.#finalize(index),
@@ -178,15 +198,83 @@ class Restore {
     const groups = await this.#commitAll(id, groupOffsets, finalized)
     if (this.#deps.options.keepsLocked !== true)
       await admin.alterConfig(resource, { [restoreKey]: undefined })
-    const { config: given = {} } = this.#deps.options
-    const settingsLeftOut = Object.entries(backup.spec.configs)
-      .filter(
-        ([key, value]) => sourceOnlyPattern.test(key) && value !== '' && given[key] === undefined,
-      )
-      .map(([key]) => key)
-      .toSorted()
     const keepsRecordIds = origins !== undefined
-    return { name, partitions, ...groups, settingsLeftOut, keepsRecordIds, skipped }
+    return {
+      name,
+      partitions,
+      ...groups,
+      settingsLeftOut: this.#settingsLeftOut(),
+      keepsRecordIds,
+      skipped,
+    }
+  }
+
+  async dryRun(): Promise<RestoredTopic> {
+    const { admin, backups, backup, name, options } = this.#deps
+    const { isNew, replicationFactor, overrides } = await this.#create()
+    const clusterConfig = options.clusterConfig ?? {}
+    const current = async (): Promise<readonly ConfigValue[]> =>
+      isNew
+        ? plannedConfig(admin, { overrides, replicationFactor, clusterConfig })
+        : admin.describeConfig({ type: 'topic', name })
+    const config = await current().catch((cause: unknown) => {
+      if (isNew && isAuthorizationError(cause)) return asOverrides(overrides)
+      throw cause
+    })
+    this.#progressIn(config)
+    const changes = await this.#configChanges(config)
+    options.onCreated?.(toTopicId(backup.topicId))
+    for (const loss of await verifyTopic(backups, backup, (bytes) => options.onCopied?.(bytes)))
+      this.#recordLoss(loss)
+    const skipped = this.#skippedLosses()
+    const { groupOffsets } = await backups.groupOffsets(backup)
+    const groups = [...new Set(groupOffsets.map(({ group }) => group))].toSorted()
+    const busy = groups.length === 0 ? new Set() : await groupsWithMembers(admin)
+    return {
+      name,
+      partitions: this.#ranges(),
+      groups: groups.filter((group) => !busy.has(group)),
+      groupsLeftOut: groups.flatMap((group) =>
+        busy.has(group) ? { group, reason: hasMembers } : [],
+      ),
+      settingsLeftOut: this.#settingsLeftOut(),
+      keepsRecordIds: config.some(({ key }) => key === originsKey),
+      skipped,
+      planned: {
+        replicationFactor,
+        config: async () => [
+          ...(await current()).filter(({ key }) => !(key in changes)),
+          ...asOverrides(changes),
+        ],
+      },
+    }
+  }
+
+  /** Throws unless the topic with this configuration belongs to this restore. */
+  #progressIn(config: readonly ConfigValue[]): string {
+    const progress = config.find(({ key }) => key === restoreKey)?.value
+    if (progress === this.#source || progress === `${this.#source}/copied`) return progress
+    throw new SluiceError(
+      'TOPIC_ALREADY_EXISTS',
+      `Topic ${this.#deps.name} exists, and a restore never overwrites a topic: delete it, or restore under another name with --as`,
+    )
+  }
+
+  /** Throws if there are losses and the restore may not skip them. */
+  #skippedLosses(): readonly BackupLoss[] {
+    const skipped = this.#losses.toSorted(
+      (one, other) => (one.partition ?? -1) - (other.partition ?? -1),
+    )
+    if (skipped.length === 0 || this.#deps.options.onSkipped !== undefined) return skipped
+    throw new ObjectStoreFault(skipped.map(describeBackupLoss).join('\n'), 'damaged')
+  }
+
+  #settingsLeftOut(): readonly string[] {
+    const { backup, options } = this.#deps
+    return Object.entries(backup.spec.configs)
+      .filter(([key, value]) => sourceOnlyPattern.test(key) && value !== '')
+      .flatMap(([key]) => (options.config?.[key] === undefined ? key : []))
+      .toSorted()
   }
 
   /** Records a loss. Returns true if the restore skips it and continues. */
@@ -197,7 +285,8 @@ class Restore {
     return onSkipped !== undefined
   }
 
-  async #create(): Promise<void> {
+  /** Creates the topic unless it exists. A dry run only validates the request. */
+  async #create(): Promise<NewTopic> {
     const { admin, backup, name, options } = this.#deps
     const { spec } = backup
     const { brokers } = await admin.describeCluster()
@@ -205,15 +294,20 @@ class Restore {
       ([key]) => !sourceOnlyPattern.test(key) && key !== originsKey,
     )
     const config = { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source }
-    const create = async (more: Readonly<Record<string, string>>): Promise<unknown> =>
-      admin.createTopic(name, {
+    const replicationFactor =
+      options.replicationFactor ?? Math.min(spec.replicationFactor, countHosts(brokers))
+    const create = async (more: Readonly<Record<string, string>>): Promise<NewTopic> => {
+      const overrides = { ...config, ...more }
+      const { isNew } = await admin.createTopic(name, {
         partitions: spec.partitionCount,
-        replicationFactor:
-          options.replicationFactor ?? Math.min(spec.replicationFactor, countHosts(brokers)),
-        config: { ...config, ...more },
+        replicationFactor,
+        config: overrides,
         ifNotExists: true,
+        validateOnly: options.isDryRun === true,
       })
-    await create({ [originsKey]: this.#origins() }).catch(async (cause: unknown) => {
+      return { isNew, replicationFactor, overrides }
+    }
+    return create({ [originsKey]: this.#origins() }).catch(async (cause: unknown) => {
       // The cluster is below `metadata.version` 6, or of a release that does not know the config.
       if (!(cause instanceof SluiceError) || !cause.message.includes(originsKey)) throw cause
       return create({})
@@ -222,22 +316,30 @@ class Restore {
 
   /** The records of the backup keep their IDs. Later offsets belong to the new topic. */
   #origins(): string {
-    const { topicId, spec, manifests } = this.#deps.backup
-    const ends = Array.from({ length: spec.partitionCount }, (_, partition) => {
-      const manifest = manifests.get(partition)
-      return manifest === undefined ? offset(0) : endOf(manifest)
-    })
+    const { topicId, spec } = this.#deps.backup
+    const ends = this.#ranges().map(({ end }) => end)
     return formatOrigins(closeOrigins(originsOfCopy(topicId, spec.configs[originsKey]), ends))
   }
 
+  /** The offsets that the backup has of each partition. */
+  #ranges(): RestoredTopic['partitions'] {
+    const { spec, manifests } = this.#deps.backup
+    return Array.from({ length: spec.partitionCount }, (_, partition) => {
+      const manifest = manifests.get(partition)
+      return {
+        start: manifest?.start ?? offset(0),
+        end: manifest === undefined ? offset(0) : endOf(manifest),
+      }
+    })
+  }
+
   /**
-   * Applies `options.config`, which may have changed since the run that created the topic. If the topic inherited a
+   * Returns `options.config`, which may have changed since the run that created the topic. If the topic inherited a
    * longer retention or another cleanup policy than this cluster's default, it becomes an override. Otherwise the cluster would
    * delete what was just restored.
    */
-  async #configure(config: readonly ConfigEntry[]): Promise<void> {
-    const { admin, backups, backup, name, options } = this.#deps
-    const resource = { type: 'topic', name } as const
+  async #configChanges(config: readonly ConfigValue[]): Promise<Readonly<Record<string, string>>> {
+    const { backups, backup, options } = this.#deps
     const topicDefaults = await backups.topicDefaults(backup)
     const limitOf = (value: string): number => (Number(value) < 0 ? Infinity : Number(value))
     const inherited = config.flatMap(({ key, value, source }) => {
@@ -251,8 +353,8 @@ class Restore {
       ...Object.fromEntries(inherited),
       ...options.config,
     }
-    if (Object.keys(changes).length > 0) await admin.alterConfig(resource, changes)
     options.onConfigured?.(config.map((one) => ({ ...one, value: changes[one.key] ?? one.value })))
+    return changes
   }
 
   /** A broker that has not yet replayed the topic's creation reports it as unknown. */
@@ -352,8 +454,7 @@ class Restore {
       const error = outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome
       if (error === undefined) groups.push(group)
       // A non-member may commit only while the group is empty.
-      else if (error.code === 'UNKNOWN_MEMBER_ID')
-        groupsLeftOut.push({ group, reason: 'it has members' })
+      else if (error.code === 'UNKNOWN_MEMBER_ID') groupsLeftOut.push({ group, reason: hasMembers })
       else
         throw new SluiceError(error.code, `committed offsets of group ${group}: ${error.message}`)
     }

@@ -1,14 +1,12 @@
 /** Lists what belonged to the topics of `restore-unit.ts` in the restore point, and is not back. */
 import { counted } from '../../base/counted.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
-import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { queuesOf } from '../../core/backup/point-ownership.ts'
-import { ScheduledTally } from '../../core/backup/scheduled-tally.ts'
 import { type TopicOwnership } from '../../core/ownership/topic-ownership.ts'
 import { type Acl, aclKey } from '../../core/security/acl.ts'
 import { SluiceError } from '../client/errors.ts'
 import { type BackupReader } from './backup-reader.ts'
-import { backupRecords } from './backup-records.ts'
+import { scheduledOf } from './backup-records.ts'
 import {
   companionGaps,
   listing,
@@ -16,7 +14,7 @@ import {
   orUnchecked,
   type RestoredBackup,
 } from './not-restored.ts'
-import { type RestorePoint, topicBackupOf } from './point-reader.ts'
+import { type RestorePoint } from './point-reader.ts'
 import { type RestoringClient } from './restore.ts'
 
 interface RestoredUnit {
@@ -98,13 +96,9 @@ async function scheduledState(
   client: RestoringClient,
   { backups, point, ownership, done }: RestoredUnit,
 ): Promise<readonly NotRestored[]> {
-  const scheduled = point.document.topics.find(({ name }) => name === scheduledTopic)
-  if (scheduled === undefined) return []
   const names = new Map(done.map(({ backup, restored }) => [backup.spec.name, restored.name]))
-  const tally = new ScheduledTally(new Set(names.keys()))
-  const from = { backups, backup: await topicBackupOf(point, scheduled) }
-  for await (const record of backupRecords(client.connection().ports.compressor, from))
-    tally.replay(record.partition, record)
+  const { compressor } = client.connection().ports
+  const tally = await scheduledOf(compressor, { backups, point }, names.keys())
   const found: NotRestored[] = []
   for (const [old, name] of names) {
     const { pendingCount, schedules } = tally.of(old)

@@ -23,6 +23,7 @@ import { type SubscriptionResolver } from '../../core/coordinator/group/subscrip
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { decideShareGroupIsEmpty } from '../../core/coordinator/share/share-decisions.ts'
 import { type PartitionId, partitionKey } from '../../core/replica/fetch-session.ts'
+import { shareLag } from '../../core/coordinator/lag.ts'
 import { decodeShare } from '../../core/replica/share/saved-share.ts'
 import { decided } from '../../core/state-machine/state-machine.ts'
 import { type GroupHistory } from './group-history.ts'
@@ -247,17 +248,18 @@ function progressOf(
 ): ShareProgress {
   const saved = decodeShare(state)
   const counts = { inFlightCount: 0, retryCount: 0 }
-  let lag = Math.max(0, (log.end ?? 0) - Math.max(log.start, saved.endOffset))
   for (const { first, last, phase, deliveryCount } of saved.open) {
     const count = Math.max(0, last + 1 - Math.max(first, log.start))
     if (phase === 'held') counts.inFlightCount += count
     if (phase === 'free' && deliveryCount > 0) counts.retryCount += count
-    if (phase === 'held' || phase === 'free') lag += count
   }
   return {
     ...topicPartition,
     startOffset: offset(saved.open[0]?.first ?? saved.endOffset),
-    ...(log.end !== undefined && { endOffset: log.end, lag }),
+    ...(log.end !== undefined && {
+      endOffset: log.end,
+      lag: shareLag(saved, { start: log.start, end: log.end }),
+    }),
     ...counts,
     deadCount: saved.deadCount,
   }

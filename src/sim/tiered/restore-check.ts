@@ -208,7 +208,8 @@ export class RestoreCheck {
       ({ kind, names }) => kind === 'group-offsets' && names.includes(group),
     )
     if (
-      found?.offset === (committed < end ? committed : logEnd) &&
+      found?.offset ===
+        (Math.max(committed, partitions[0]?.start ?? 0) < end ? committed : logEnd) &&
       found.metadata === metadata &&
       isReported === committed > end
     )

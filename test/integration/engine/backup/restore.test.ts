@@ -38,7 +38,11 @@ test('an empty cluster gets records, configs and committed offsets capped at the
       await fixture.on.sleep(1000)
     },
     async (fixture) => {
-      expect(await restore(fixture)).toEqual({
+      const planned = await restore(fixture, { isDryRun: true })
+      expect(await fixture.admin.listTopics()).toEqual([])
+      const restored = await restore(fixture)
+      expect({ ...planned, planned: undefined }).toEqual(restored)
+      expect(restored).toEqual({
         name: 't',
         partitions: [
           { start: 4, end: 30 },

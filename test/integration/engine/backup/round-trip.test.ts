@@ -80,11 +80,13 @@ async function commitsOf(fixture: TieredFixture, groupId: string) {
   const fetched = await calls.request('fetch-offsets', request, deadline)
   if (!fetched.ok) throw new Error(fetched.message)
   const ends = await fixture.admin.listOffsets('t', { type: 'latest' })
-  // A restore appends a control batch, which a group at the end of a partition skips.
+  const starts = await fixture.admin.listOffsets('t', { type: 'earliest' })
+  // A restore appends a control batch, which a group without lag skips.
   return fetched.value.partitions.map(({ partition, committed }) => ({
     partition,
     ...committed,
-    ...(committed?.offset === ends[partition]?.offset && { offset: 'end' }),
+    ...(Math.max(committed?.offset ?? 0, starts[partition]?.offset ?? 0) ===
+      ends[partition]?.offset && { offset: 'end' }),
   }))
 }
 

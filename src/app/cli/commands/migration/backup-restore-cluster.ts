@@ -17,6 +17,7 @@ import { agoText, describeLoss, expiredBytes } from '../../../operations/backup-
 import { CommandError } from '../../../operations/failure.ts'
 import { withClient } from '../../connect.ts'
 import { type Shell } from '../../shell.ts'
+import { noteNotRestored } from './backup-restore-report.ts'
 import {
   decryptUsers,
   openBackupStore,
@@ -26,7 +27,7 @@ import {
 } from './backup-store.ts'
 
 export interface ClusterRestoreFlags extends StoreOptions {
-  readonly point?: string
+  readonly dryRun?: boolean
   readonly users?: boolean
   readonly usersOnly?: boolean
   readonly acls?: boolean
@@ -36,18 +37,18 @@ export interface ClusterRestoreFlags extends StoreOptions {
 export async function restoreWholeCluster(
   shell: Shell,
   flags: ClusterRestoreFlags,
-  options: Pick<RestoreOptions, 'timeoutMs' | 'replicationFactor' | 'config'>,
+  options: Pick<RestoreOptions, 'timeoutMs' | 'replicationFactor' | 'config' | 'isDryRun'>,
 ): Promise<void> {
   const store = await openBackupStore(shell, flags)
   const found = await store.series()
   await withClient(shell, async (client) => {
     const target = await targetStateOf(client.admin)
-    const id = flags.point ?? target.pointId
+    const id = flags.point ?? (flags.at === undefined ? target.pointId : undefined)
     // A new cluster with the old configuration has already taken empty restore points.
     const candidates = found.filter(
       ({ series }) => id !== undefined || series.location.seriesId !== target.seriesId,
     )
-    const isResumed = target.pointId?.startsWith(`${id ?? ''}/`) === true
+    const isResumed = flags.at === undefined && target.pointId?.startsWith(`${id ?? ''}/`) === true
     const { series, entry } = requirePoint(candidates, isResumed ? target.pointId : id)
     const { problem, points = [] } = found.find((one) => one.series === series) ?? {}
     if (problem !== undefined) shell.note(`${problem}. The restore point was found by a listing.`)
@@ -71,12 +72,15 @@ export async function restoreWholeCluster(
     try {
       const notRestored = await restoreCluster(client, { backups: store.backups, point }, all)
       shell.endProgress()
-      report(shell, point, [...lost, ...notRestored])
+      report(shell, point, [...lost, ...notRestored], flags)
     } catch (cause) {
       shell.endProgress()
       if (!(cause instanceof ObjectStoreFault) || cause.code !== 'damaged') throw cause
-      const advice =
-        'The cluster is only partly restored, and its topics do not accept writes yet. Put these objects back and run the command again, or add --skip-damaged to continue without them.'
+      const state =
+        flags.dryRun === true
+          ? 'The restore would stop there.'
+          : 'The cluster is only partly restored, and its topics do not accept writes yet.'
+      const advice = `${state} Put these objects back and run the command again, or add --skip-damaged to continue without them.`
       throw new CommandError('FAILED', `${cause.message}\n${advice}`)
     }
   })
@@ -108,18 +112,22 @@ async function restoreUsersOnly(
   {
     point,
     key,
-    timeoutMs,
-  }: { readonly point: RestorePoint; readonly key: string; readonly timeoutMs: number },
+    ...options
+  }: { readonly point: RestorePoint; readonly key: string } & Pick<
+    RestoreOptions,
+    'timeoutMs' | 'isDryRun'
+  >,
 ): Promise<void> {
   const credentials =
     decryptUsers(point, key) ??
     `Restore point ${point.id} has no credentials: its cluster had no users, or no backup.encryption.key.`
   if (typeof credentials === 'string') throw new CommandError('FAILED', credentials)
-  const { restored, kept } = await restoreMissingUsers(targetOf(client, timeoutMs), credentials)
+  const { restored, kept } = await restoreMissingUsers(targetOf(client, options), credentials)
+  const dryRun = options.isDryRun === true
   const names = restored.length === 0 ? 'none' : restored.join(', ')
   shell.printResult(
-    { point: point.id, users: restored, keptUsers: kept },
-    `Users restored from ${point.id}: ${names}.`,
+    { point: point.id, users: restored, keptUsers: kept, ...(dryRun && { dryRun }) },
+    `Users ${dryRun ? 'that would be ' : ''}restored from ${point.id}: ${names}.`,
   )
   if (kept.length > 0)
     shell.note(
@@ -164,7 +172,13 @@ function callbacks(
   }
 }
 
-function report(shell: Shell, point: RestorePoint, notRestored: readonly NotRestored[]): void {
+function report(
+  shell: Shell,
+  point: RestorePoint,
+  notRestored: readonly NotRestored[],
+  flags: ClusterRestoreFlags,
+): void {
+  const { dryRun = false } = flags
   const { id, atMs, series, document } = point
   const included = new Set<string>(document.topics.map((topic) => topic.id))
   const groupsOf = (
@@ -183,13 +197,13 @@ function report(shell: Shell, point: RestorePoint, notRestored: readonly NotRest
     queues: groupsOf(point.shares),
     aclCount: notRestored.some(({ kind }) => kind === 'acls') ? 0 : document.acls.length,
     notRestored,
+    ...(dryRun && { dryRun }),
   }
   const counts = `topics: ${result.topics.length} (${formatBytes(result.bytes)}), groups: ${result.groups.length}, queues: ${result.queues.length}, ACLs: ${result.aclCount}`
   const when = `${new Date(atMs).toISOString()} (${agoText(atMs)})`
   shell.printResult(
     result,
-    `The cluster is restored to ${when}, restore point ${id}.\nRestored ${counts}.`,
+    `The cluster ${dryRun ? 'would be' : 'is'} restored to ${when}, restore point ${id}.\n${dryRun ? 'It would get' : 'Restored'} ${counts}.`,
   )
-  const lines = notRestored.map(({ message }) => `  - ${message}`)
-  if (lines.length > 0) shell.note(['Not restored:', ...lines].join('\n'))
+  noteNotRestored(shell, notRestored, flags)
 }

@@ -31,6 +31,7 @@ interface PointRestore {
   readonly names: readonly string[]
   readonly flags: {
     readonly point?: string
+    readonly dryRun?: boolean
     readonly schemas?: boolean
     readonly skipDamaged?: boolean
   }
@@ -81,7 +82,7 @@ export async function restoreFromPoint(
     done.sort((one, other) => rankOf(named, one) - rankOf(named, other))
     done[0]?.notRestored.push(...schemas, ...partialGaps(point))
   })
-  if (done.length > 0 || problems.length === 0) report(shell, done)
+  if (done.length > 0 || problems.length === 0) report(shell, done, run.flags)
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
 }
 
@@ -112,7 +113,7 @@ async function restoreOne(
     return outcomes
   } catch (cause) {
     if (!(cause instanceof ObjectStoreFault) || cause.code !== 'damaged') throw cause
-    return partialRestoreMessage(current, cause)
+    return partialRestoreMessage(current, cause, flags)
   } finally {
     shell.endProgress()
   }
@@ -123,12 +124,12 @@ async function restoreSchemasOf(
   shell: Shell,
   client: Client,
   from: PointSource,
-  { flags }: PointRestore,
+  { flags, options }: PointRestore,
 ): Promise<readonly NotRestored[]> {
   if (flags.schemas === false) return []
   const { clusterId } = from.point.series.location
   try {
-    noteSchemas(shell, clusterId, await restorePointSchemas(client, from))
+    noteSchemas(shell, clusterId, await restorePointSchemas(client, from, options), flags)
     return []
   } catch (cause) {
     if (!(cause instanceof SluiceError || cause instanceof ObjectStoreFault)) throw cause

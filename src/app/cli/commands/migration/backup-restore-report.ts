@@ -11,15 +11,37 @@ import { formatBytes } from '../../../doctor/format-units.ts'
 import { describeLoss, expiredBytes } from '../../../operations/backup-summary.ts'
 import { type Shell } from '../../shell.ts'
 
-export function report(shell: Shell, done: readonly TopicOutcome[]): void {
-  const json = done.map(({ restored, queues, notRestored, backup }) => {
-    const { clusterId, topicId, deletedAtMs = null } = backup
-    return { ...restored, queues, source: { clusterId, topicId, deletedAtMs }, notRestored }
-  })
-  shell.printResult(json, done.map(describeRestored).join('\n'))
-  const entries = mergeTopics(done.flatMap(({ notRestored }) => notRestored))
+interface ReportFlags {
+  readonly dryRun?: boolean
+}
+
+export function report(shell: Shell, done: readonly TopicOutcome[], flags: ReportFlags): void {
+  const { dryRun = false } = flags
+  const json = done.map(
+    ({ restored: { planned: _planned, ...restored }, queues, notRestored, backup }) => {
+      const { clusterId, topicId, deletedAtMs = null } = backup
+      return {
+        ...restored,
+        queues,
+        source: { clusterId, topicId, deletedAtMs },
+        notRestored,
+        ...(dryRun && { dryRun }),
+      }
+    },
+  )
+  shell.printResult(json, done.map((one) => describeRestored(one, dryRun)).join('\n'))
+  noteNotRestored(shell, mergeTopics(done.flatMap(({ notRestored }) => notRestored)), flags)
+}
+
+export function noteNotRestored(
+  shell: Shell,
+  entries: readonly NotRestored[],
+  { dryRun = false }: ReportFlags,
+): void {
   const lines = entries.map(({ message }) => `  - ${message}`)
-  if (lines.length > 0) shell.note(['Not restored:', ...lines].join('\n'))
+  const heading = dryRun ? 'Would not be restored:' : 'Not restored:'
+  if (lines.length > 0) shell.note([heading, ...lines].join('\n'))
+  if (dryRun) shell.note('Dry run: nothing was changed.')
 }
 
 /**
@@ -29,7 +51,7 @@ export function report(shell: Shell, done: readonly TopicOutcome[]): void {
 export function progressCallbacks(
   shell: Shell,
   { backup, name }: { readonly backup: TopicBackup; readonly name: string },
-  { skipDamaged = false }: { readonly skipDamaged?: boolean },
+  { skipDamaged = false, dryRun = false }: ReportFlags & { readonly skipDamaged?: boolean },
   notRestored: NotRestored[],
 ): Pick<RestoreOptions, 'onConfigured' | 'onCopied' | 'onSkipped'> {
   const total = formatBytes(
@@ -42,6 +64,11 @@ export function progressCallbacks(
     )
     if (bytes === 0) return
     const expired = `${formatBytes(bytes)} of ${name} are older than its retention.ms, so the cluster deletes them.`
+    if (dryRun) {
+      const message = `${expired} To keep them, add --config retention.ms=-1.`
+      notRestored.push({ kind: 'expired-records', names: [name], message })
+      return
+    }
     shell.note(
       `${expired} To keep them, press Ctrl-C and run the command again with --config retention.ms=-1.`,
     )
@@ -62,21 +89,32 @@ export function progressCallbacks(
   }
 }
 
-export function partialRestoreMessage(name: string, { message }: ObjectStoreFault): string {
+export function partialRestoreMessage(
+  name: string,
+  { message }: ObjectStoreFault,
+  { dryRun = false }: ReportFlags,
+): string {
   return [
-    `Topic ${name} is only partly restored, and does not accept writes yet. Its backup has lost`,
+    dryRun
+      ? `The restore of ${name} would stop. Its backup has lost`
+      : `Topic ${name} is only partly restored, and does not accept writes yet. Its backup has lost`,
     ...message.split('\n').map((line) => `  ${line}`),
     'Put these objects back and run the command again, or add --skip-damaged to continue without them.',
   ].join('\n')
 }
 
-export function noteSchemas(shell: Shell, clusterId: string, restored?: RestoredSchemas): void {
+export function noteSchemas(
+  shell: Shell,
+  clusterId: string,
+  restored: RestoredSchemas | undefined,
+  { dryRun = false }: ReportFlags,
+): void {
   if (restored === undefined) return
-  const summary = `The schemas of cluster ${clusterId} were restored with their IDs: ${counted(restored.versionCount, 'version')}. The registry is enabled.`
+  const summary = `The schemas of cluster ${clusterId} ${dryRun ? 'would be' : 'were'} restored with their IDs: ${counted(restored.versionCount, 'version')}. The registry ${dryRun ? 'would be' : 'is'} enabled.`
   shell.note([summary, ...restored.findings].join('\n'))
 }
 
-function describeRestored({ restored, queues }: TopicOutcome): string {
+function describeRestored({ restored, queues }: TopicOutcome, isDryRun: boolean): string {
   const { name, partitions, groups, groupsLeftOut, settingsLeftOut, skipped } = restored
   const count = partitions.reduce((sum, { start, end }) => sum + end - start, 0)
   const lostCount = skipped.reduce(
@@ -94,5 +132,5 @@ function describeRestored({ restored, queues }: TopicOutcome): string {
     leftOut.push(
       ` Skipped settings that refer to brokers of the old cluster: ${settingsLeftOut.join(', ')}.`,
     )
-  return `Topic ${name} restored: ${count} offsets in ${where}${positions}${states}.${lost}${leftOut.join('')}`
+  return `Topic ${name} ${isDryRun ? 'would be ' : ''}restored: ${count} offsets in ${where}${positions}${states}.${lost}${leftOut.join('')}`
 }

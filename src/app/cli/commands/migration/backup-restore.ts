@@ -65,10 +65,11 @@ export async function restore(
   if (flags.wholeCluster === true) return restoreWholeCluster(shell, flags, options)
   const store = await openBackupStore(shell, flags)
   const { backups } = store
-  if (flags.point !== undefined) return restoreFromPoint(shell, store, { names, flags, options })
+  if (flags.point !== undefined || flags.at !== undefined)
+    return restoreFromPoint(shell, store, { names, flags, options })
   if ((await store.series()).length > 0)
     shell.note(
-      'This restores from tiered storage. For the restore points in the store, add --whole-cluster or --point.',
+      'This restores from tiered storage. For the restore points in the store, add --whole-cluster, --point or --at.',
     )
   const found = { backups, ...(await store.topics()) }
   const done: TopicOutcome[] = []
@@ -82,7 +83,7 @@ export async function restore(
     const clusterIds = new Set(selected.map(({ clusterId }) => clusterId))
     const hasSchemas = flags.schemas !== false
     for (const clusterId of hasSchemas ? clusterIds : [])
-      await restoreAndReportSchemas(shell, client, { backups, clusterId })
+      await restoreAndReportSchemas(shell, client, { backups, clusterId }, options)
     const newIds = new NewTopicIds(client.connection().ports.compressor)
     for (const chosen of inRestoreOrder(selected, ({ spec }) => spec.name)) {
       const outcome = await restoreOne({ shell, client, found, flags, options, newIds }, chosen)
@@ -98,7 +99,7 @@ export async function restore(
       )
     }
   })
-  if (done.length > 0 || problems.length === 0) report(shell, done)
+  if (done.length > 0 || problems.length === 0) report(shell, done, flags)
   const unreadable = found.unreadable.map(describeUnreadable)
   if (flags.all === true) problems.push(...unreadable)
   else for (const message of unreadable) shell.note(message)
@@ -128,7 +129,7 @@ async function restoreOne(
     return { backup, restored, queues: [], notRestored }
   } catch (cause) {
     if (cause instanceof ObjectStoreFault && cause.code === 'damaged')
-      return partialRestoreMessage(name, cause)
+      return partialRestoreMessage(name, cause, flags)
     if (flags.all !== true || describeFailure(cause).code !== 'TOPIC_ALREADY_EXISTS') throw cause
     shell.note(`Topic ${name} already exists and was skipped.`)
     return undefined
@@ -147,7 +148,9 @@ async function restoreAndReportSchemas(
 ): Promise<void> {
   const whose = `The schemas of cluster ${call[1].clusterId}`
   try {
-    noteSchemas(shell, call[1].clusterId, await restoreSchemas(...call))
+    noteSchemas(shell, call[1].clusterId, await restoreSchemas(...call), {
+      dryRun: call[2]?.isDryRun === true,
+    })
   } catch (cause) {
     if (!(cause instanceof SluiceError || cause instanceof ObjectStoreFault)) throw cause
     const advice = 'No topic was restored. If the records use no schemas, add --no-schemas.'
@@ -165,7 +168,7 @@ function checkFlags(names: readonly string[], flags: RestoreFlags): void {
       'USAGE',
       'Specify either the topics to restore or --all or --whole-cluster.',
     )
-  const isTiered = !wholeCluster && point === undefined
+  const isTiered = !wholeCluster && point === undefined && flags.at === undefined
   const misplaced = [
     [
       !isTiered && all,
@@ -200,6 +203,7 @@ function restoreOptionsOf(
       }),
     }),
     config: Object.fromEntries((flags.config ?? []).map(parseKeyValue)),
+    isDryRun: flags.dryRun === true,
     timeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
   }
 }

@@ -13,6 +13,7 @@ import {
   decryptCredentials,
   type FoundSeries,
   listSeries,
+  pointsUntil,
   readPointOrAdvice,
   type RestorePoint,
 } from '../../../../engine/backup/point-reader.ts'
@@ -20,6 +21,7 @@ import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { Bucket } from '../../../../engine/tiered/bucket.ts'
 import { readNodeConfig } from '../../node-config.ts'
 import { CommandError } from '../../../operations/failure.ts'
+import { parseTime } from '../../../operations/times.ts'
 import { readSecret } from '../../credentials.ts'
 import { type Shell } from '../../shell.ts'
 
@@ -30,6 +32,8 @@ export interface StoreOptions {
   readonly nodeConfig?: readonly string[]
   readonly cluster?: string
   readonly keyFile?: string
+  readonly point?: string
+  readonly at?: string
 }
 
 export const defaultTimeoutMs = 60_000
@@ -41,10 +45,12 @@ export interface BackupStore {
   readonly key: string
   /** Lists the topics in tiered storage. */
   readonly topics: () => Promise<BackupListing>
+  /** With `--at`, lists only the restore points up to that time, and fails if there is none. */
   readonly series: () => Promise<readonly FoundSeries[]>
 }
 
 export async function openBackupStore(shell: Shell, options: StoreOptions): Promise<BackupStore> {
+  const atMs = timeOf(options)
   const { settings } = await readNodeConfig(shell, { file: options.nodeConfig })
   const ofNode = storeAddressOf(settings)
   const { store: url = ofNode.url, endpoint = ofNode.endpoint, region = ofNode.region } = options
@@ -73,9 +79,50 @@ export async function openBackupStore(shell: Shell, options: StoreOptions): Prom
       const { topics, unreadable } = await backups.list()
       return { topics: topics.filter(isChosen), unreadable: unreadable.filter(isChosen) }
     },
-    series: async () =>
-      (await listSeries(bucket)).filter(({ series }) => isChosen(series.location)),
+    series: async () => {
+      const found = (await listSeries(bucket)).filter(({ series }) => isChosen(series.location))
+      return atMs === undefined ? found : requirePointsUntil(found, atMs, options.point)
+    },
   }
+}
+
+function timeOf({ at, point }: StoreOptions): number | undefined {
+  if (at === undefined) return undefined
+  const atMs = parseTime(at)
+  if (atMs === undefined)
+    throw new CommandError(
+      'USAGE',
+      `--at ${at} is not a time. Use ISO 8601, such as 2026-03-01T14:30:00+01:00, or @ and Unix time in milliseconds.`,
+    )
+  // A local time without its offset would otherwise select a restore point from after the mistake.
+  if (atMs > Date.now())
+    throw new CommandError(
+      'USAGE',
+      `--at ${at} is ${new Date(atMs).toISOString()}, which is in the future. A time without an offset, such as +01:00, is in UTC.`,
+    )
+  if (point?.includes('/') === true)
+    throw new CommandError(
+      'USAGE',
+      'Specify either --at or --point SERIES/NUMBER. With --at, --point can name only a series.',
+    )
+  return atMs
+}
+
+function requirePointsUntil(
+  found: readonly FoundSeries[],
+  atMs: number,
+  seriesId: string | undefined,
+): readonly FoundSeries[] {
+  const named = found.filter(
+    ({ series }) => (seriesId ?? series.location.seriesId) === series.location.seriesId,
+  )
+  const earlier = pointsUntil(named, atMs)
+  if (earlier.length > 0 || named.length === 0) return earlier
+  const oldestMs = Math.min(...named.map(({ points }) => points[0]?.atMs ?? Infinity))
+  throw new CommandError(
+    'FAILED',
+    `No restore point is from ${new Date(atMs).toISOString()} or earlier. The oldest is from ${new Date(oldestMs).toISOString()}.`,
+  )
 }
 
 export function requirePoint(

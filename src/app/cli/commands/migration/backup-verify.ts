@@ -33,10 +33,6 @@ import {
   type StoreOptions,
 } from './backup-store.ts'
 
-interface VerifyFlags extends StoreOptions {
-  readonly point?: string
-}
-
 interface Verified {
   readonly type: 'restore-point' | 'tiered-topic'
   /** The ID of the restore point, or the name of the topic. */
@@ -46,13 +42,13 @@ interface Verified {
   readonly problems: string[]
 }
 
-export async function verify(flags: VerifyFlags, command: Command): Promise<void> {
+export async function verify(flags: StoreOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const store = await openBackupStore(shell, flags)
   const found = await store.series()
-  const points =
-    flags.point === undefined ? found.flatMap(newestOf) : [requirePoint(found, flags.point)]
-  const tiered = flags.point === undefined ? await store.topics() : { topics: [], unreadable: [] }
+  const isAll = flags.point === undefined && flags.at === undefined
+  const points = isAll ? found.flatMap(newestOf) : [requirePoint(found, flags.point)]
+  const tiered = isAll ? await store.topics() : { topics: [], unreadable: [] }
   const rows: Verified[] = []
   for (const point of points) rows.push(await verifyPoint(shell, { store, found }, point))
   for (const backup of tiered.topics) {
@@ -69,7 +65,7 @@ export async function verify(flags: VerifyFlags, command: Command): Promise<void
     rows.push(row)
   }
   // A restore point has its own copy of these documents.
-  const clusterIds = new Set(flags.point === undefined ? rows.map((row) => row.clusterId) : [])
+  const clusterIds = new Set(isAll ? rows.map((row) => row.clusterId) : [])
   const ofClusters: string[] = []
   for (const clusterId of clusterIds)
     ofClusters.push(...(await verifyClusterDocuments(store.backups, clusterId)))

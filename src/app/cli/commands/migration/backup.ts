@@ -3,8 +3,10 @@
  * store directly, not through a broker.
  */
 import { type Command, Option } from 'commander'
+import { counted } from '../../../../base/counted.ts'
 import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
 import { formatBytes, formatDuration } from '../../../doctor/format-units.ts'
+import { describe } from './backup-describe.ts'
 import { restore } from './backup-restore.ts'
 import { status } from './backup-status.ts'
 import { openBackupStore, type StoreOptions } from './backup-store.ts'
@@ -27,12 +29,16 @@ again. A restore lists what it could not restore (notRestored with --json).
 
 Examples:
   sluice backup status --store s3://records/main --max-age 15m
+  sluice backup describe --store s3://records/main --at 2026-03-01T14:30:00Z
+  sluice backup restore --whole-cluster --store s3://records/main --key-file backup.key --dry-run
   sluice backup verify --store s3://records/main
   sluice backup restore --whole-cluster --store s3://records/main --key-file backup.key
   sluice backup list --store s3://records/main
   sluice backup restore --store s3://records/main --all
   sluice backup restore orders --store file:///var/lib/sluice-store --as orders-again --config retention.ms=-1`
 
+const atHelp =
+  'use the last restore point that began at or before this time (ISO 8601, UTC by default)'
 const keyFileHelp = 'file with the key that decrypts credentials (env SLUICE_BACKUP_ENCRYPTION_KEY)'
 
 export function addCommand(program: Command): void {
@@ -41,7 +47,7 @@ export function addCommand(program: Command): void {
     .description('Check and restore the backups in an object store.')
     .addHelpText('after', help)
   withStore(backup.command('status'))
-    .description('Show the age and contents of the newest restore point; needs no running cluster')
+    .description('Show the age and size of the newest restore point; needs no running cluster')
     .option(
       '--all',
       'list every restore point with its topics, not only the newest of each cluster',
@@ -52,11 +58,22 @@ export function addCommand(program: Command): void {
       'exit with status 1 unless every cluster has a complete restore point of at most this age',
     )
     .action(status)
+  withStore(backup.command('describe'))
+    .description(
+      'List the topics, groups, schemas and users in a restore point, and what it lacks; needs no running cluster',
+    )
+    .option(
+      '--point <id>',
+      'describe this restore point instead of the newest: SERIES/NUMBER, or SERIES for its newest',
+    )
+    .option('--at <time>', atHelp)
+    .action(describe)
   withStore(backup.command('verify'))
     .description(
       'Read the newest restore points and the tiered topics, and check them without restoring',
     )
     .option('--point <id>', 'check only this restore point')
+    .option('--at <time>', atHelp)
     .option('--key-file <file>', keyFileHelp)
     .action(verify)
   withStore(backup.command('list'))
@@ -64,6 +81,10 @@ export function addCommand(program: Command): void {
       'List the tiered topics and the age of their newest records; needs no running cluster',
     )
     .action(list)
+  addRestoreCommand(backup)
+}
+
+function addRestoreCommand(backup: Command): void {
   withStore(backup.command('restore [topics...]'))
     .description(
       'Restore a whole cluster, or topics by name or ID with their offsets, settings and groups',
@@ -75,6 +96,11 @@ export function addCommand(program: Command): void {
     .option(
       '--point <id>',
       'restore from this restore point instead: SERIES/NUMBER, or SERIES for its newest',
+    )
+    .option('--at <time>', atHelp)
+    .option(
+      '--dry-run',
+      'read the backup and report what the restore would do and lack, without changing the cluster',
     )
     .option('--key-file <file>', keyFileHelp)
     .option('--no-users', 'with --whole-cluster, do not restore users')
@@ -153,9 +179,17 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
     ...topics.flatMap(({ spec, damaged }) => damaged.map((one) => describeLoss(spec.name, one))),
   ]
   if (problems.length > 0) throw new CommandError('FAILED', problems.join('\n'))
-  if (rows.length === 0)
+  const series = shell.options.json ? [] : await store.series()
+  for (const {
+    series: { location },
+    points,
+  } of series)
     shell.note(
-      'No backups found. Check that the URL and prefix match those of the nodes, and that a topic has remote.storage.enable=true. For restore points of a whole cluster, run: sluice backup status',
+      `Cluster ${location.clusterId} has ${counted(points.length, 'restore point')}, the newest from ${agoText(points.at(-1)?.atMs ?? null)}. To list its contents, run: sluice backup describe --point ${location.seriesId}`,
+    )
+  if (rows.length === 0 && series.length === 0)
+    shell.note(
+      'No backups found. Check that the URL and prefix match those of the nodes, and that backup.topics is set or a topic has remote.storage.enable=true.',
     )
 }
 

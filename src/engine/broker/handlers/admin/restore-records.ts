@@ -44,8 +44,8 @@ export async function restoreRecords(
   if (checked.batches.length > 0)
     appended = appender.appendImported(hosted, leader, checked.batches)
   const importedEnd = appended.endOffset
-  // Append nothing more if the log rejected the batches.
-  if (request.finalStart !== undefined && log.endOffset() === importedEnd)
+  // Append nothing more if the log rejected the batches. An empty log has no producers to reset.
+  if (request.finalStart !== undefined && log.endOffset() === importedEnd && importedEnd > 0)
     appended = appender.finishImport(hosted, leader)
   announcer.partitionChanged(hosted)
   announcer.flush()
