@@ -12,6 +12,8 @@ export const programPages = [
   'docs/guides/error-handling.md',
   'docs/guides/priorities.md',
   'docs/guides/producing.md',
+  'docs/guides/queue-limits.md',
+  'docs/guides/queue-ordering.md',
   'docs/guides/repeating-jobs.md',
   'docs/guides/time-to-live.md',
   'docs/guides/tracing.md',

@@ -16,6 +16,7 @@ const sections: readonly (readonly [string, RegExp])[] = [
   ['Health', /^sluice_health_/],
   ['Backups', /^sluice_backup_/],
   ['Scheduled records', /^sluice_(share_group_)?schedule[ds]?_/],
+  ['Queues', /^sluice_share_group_(blocked|lookahead)_/],
   ['Mirrors', /^sluice_mirror_/],
   ['Process', /^(process|nodejs|sluice_(broker_process|build|event_loop))_/],
 ]

@@ -106,7 +106,7 @@ test('on SIGTERM, the guide’s NestJS worker finishes its job, which still send
   expect((await sluice([...next, '--bootstrap', bootstrap])).stdout).toBe('next\n')
 }, 120_000)
 
-test('sluice queue purge discards waiting jobs and retries once it is confirmed and the workers have stopped', async () => {
+test('sluice queue purge discards waiting jobs and retries once it is confirmed', async () => {
   const { bootstrap } = running
   const cli = async (...args: string[]) => sluice([...args, '--bootstrap', bootstrap])
   const purge = async (...flags: string[]) =>
@@ -123,11 +123,7 @@ test('sluice queue purge discards waiting jobs and retries once it is confirmed 
   await expect
     .poll(async () => client.admin.groups.describe('resize'), { timeout: 30_000 })
     .toMatchObject({ scheduled: [{ count: 1 }] })
-  const active = await purge('--yes')
-  expect(active.status).toBe(1)
-  expect(active.stderr).toMatch(/stop/i)
-  await queue.close()
-  await working
+  expect((await cli('queue', 'pause', 'resize')).stdout).toContain('Group resize is paused.')
   for (const value of ['a', 'b']) await producer.send('images', { value })
   await producer.send('images', { value: 'delayed', delayMs: 3_600_000 })
 
@@ -145,6 +141,20 @@ test('sluice queue purge discards waiting jobs and retries once it is confirmed 
     scheduledCount: 1,
   })
   expect((await client.admin.groups.describe('resize')).scheduled).toEqual([])
+  await queue.close()
+  await working
+  const limits = async (...flags: string[]) => cli('queue', 'limits', 'resize', '--json', ...flags)
+  await limits('--concurrency', '3', '--key-concurrency', '1')
+  expect(JSON.parse((await limits('--rate', '100/2m', '--concurrency', 'off')).stdout)).toEqual({
+    group: 'resize',
+    isPaused: true,
+    concurrency: null,
+    rateLimit: { max: 100, intervalMs: 120_000 },
+    keyConcurrency: 1,
+  })
+  for (const rate of ['100', '0/s', '1/0s', '1/2d'])
+    expect((await limits('--rate', rate)).status).toBe(2)
+  expect((await cli('queue', 'resume', 'resize')).stdout).toContain('is not paused')
   await producer.send('images', { value: 'next' })
   const next = await cli('consume', 'images', '--share', '--group', 'resize', '--max', '1')
   expect(next.stdout).toBe('next\n')

@@ -162,6 +162,7 @@ const cases: readonly Case[] = [
   ...healthCases('MirrorPartial', 'mirrors', 'partial', 15),
   ...healthCases('ScheduleBlocked', 'schedules', 'blocked', 5),
   ...healthCases('ScheduleSkipped', 'schedules', 'skipped', 1),
+  ...healthCases('QueueLookaheadFull', 'queues', 'lookahead-full', 15),
   ...gaugeCases('ScheduledDeadLetters', 'sluice_scheduled_dead_letters', { forMinutes: 5 }),
   ...gaugeCases('ScheduledLate', 'sluice_scheduled_late_seconds', {
     good: 60,

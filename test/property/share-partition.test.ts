@@ -5,11 +5,8 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { decodeShare, encodeShare, initialShare } from '../../src/core/replica/share/saved-share.ts'
-import {
-  type Holder,
-  SharePartition,
-  type ShareRules,
-} from '../../src/core/replica/share/share-partition.ts'
+import { type Holder } from '../../src/core/replica/share/open-ranges.ts'
+import { SharePartition, type ShareRules } from '../../src/core/replica/share/share-partition.ts'
 
 const [lockMs, openCountMax, deliveryCountMax, logEndOffset] = [100, 12, 3, 40]
 

@@ -110,6 +110,12 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         'Check that their partitions have a leader and enough in-sync replicas.',
       ],
     },
+    queues: {
+      'lookahead-full': ({ topics }) => [
+        `A queue on ${topics} has so many jobs waiting for their keys that the jobs of other keys wait too`,
+        'Let the blocking jobs finish, cancel them, or raise the group config sluice.share.key.lookahead. The metric sluice_share_group_lookahead_full names the group.',
+      ],
+    },
   }
 
 /** A restore point can also lack the state of groups, which belongs to no topic. */
@@ -210,6 +216,7 @@ function passed(
   if (duty === 'backups') return [isInUse ? describeRestorePoint(reports) : noBackups]
   if (!isInUse) return []
   if (duty === 'mirrors') return [ok(duty, 'Every mirror topic is being copied.')]
+  if (duty === 'queues') return [ok(duty, 'No key holds up the other keys of an ordered queue.')]
   return duty === 'schedules'
     ? [ok(duty, 'Schedules and scheduled records are being delivered.')]
     : []

@@ -149,6 +149,8 @@ export {
   type PurgeOptions,
   type QueueAdmin,
 } from '../../engine/client/admin/queue-admin.ts'
+export { type QueueLimitChanges } from '../../engine/client/admin/queue-limit-configs.ts'
+export { type QueueLimits } from '../../core/config/settings/queue-limits.ts'
 export { type ScheduledBacklog } from '../../engine/client/admin/scheduled-backlog.ts'
 export { type Transaction } from '../../engine/client/producer/transaction.ts'
 export { type TransactionAdmin } from '../../engine/client/admin/transaction-admin.ts'

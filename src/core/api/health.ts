@@ -14,6 +14,7 @@ export const dutyConditions = {
   restores: ['unfinished'],
   mirrors: ['stopped', 'waiting', 'offline', 'behind', 'partial'],
   schedules: ['blocked', 'dead-lettered', 'skipped', 'offline', 'late'],
+  queues: ['lookahead-full'],
 } as const
 
 export type Duty = keyof typeof dutyConditions
@@ -37,7 +38,7 @@ const healthProblem = shape({
 export type HealthProblem = Value<typeof healthProblem>
 
 const dutyHealth = shape({
-  /** `backups`, `object-store`, `restores`, `mirrors` or `schedules`. */
+  /** `backups`, `object-store`, `restores`, `mirrors`, `schedules` or `queues`. */
   duty: text,
   /** Empty if the duty works on this broker. */
   problems: list(healthProblem),

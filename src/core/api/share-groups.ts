@@ -9,6 +9,7 @@ import {
   epoch,
   error,
   list,
+  nodeId,
   nonEmptyList,
   trueOrAbsent,
   offset,
@@ -61,11 +62,14 @@ const acknowledgement = shape({
    * - `reject`: never deliver them again.
    * - `renew`: restart the acquisition lock.
    * - `return`: processing never started, so this delivery does not count.
+   * - `start`: processing has started. Only a worker that was asked to (`reportsStarts`) sends this.
+   * - `discard`: never deliver them. The caller need not hold them, or be a member. A record that a member holds is
+   *   complete once its lock ends. It needs `metadata.version` 6.
    */
-  type: enumOf(['accept', 'release', 'reject', 'renew', 'return']),
+  type: enumOf(['accept', 'release', 'reject', 'renew', 'return', 'start', 'discard']),
   /** The delivery being acknowledged, so that a duplicate request does not affect the next delivery. */
   deliveryCount: optional(count),
-  /** Delay before released records are redelivered, at most `releaseWaitMsMax`. */
+  /** Delay before released records are redelivered, at most `releaseWaitMsMax` or `orderedWaitMsMax`. */
   waitMs: optional(count),
 })
 export type Acknowledgement = Value<typeof acknowledgement>
@@ -75,6 +79,8 @@ export type Acknowledgement = Value<typeof acknowledgement>
  * limit.
  */
 export const releaseWaitMsMax = 60_000
+/** The same in a group that is ordered by key, where a record must stay in its partition to keep its place: 30 days. */
+export const orderedWaitMsMax = 2_592_000_000
 
 const acquiredRange = shape({ ...offsetRange.fields, deliveryCount: count })
 export type AcquiredRange = Value<typeof acquiredRange>
@@ -111,6 +117,12 @@ const sharePartitionFetched = shape({
    * first (`core/config/record-origins.ts`).
    */
   origins: nonEmptyList(shape({ topicId, endOffset: offset })),
+  /** The `lost` offsets of a `renew` that were discarded. Their locks were renewed, so that their handlers can end. */
+  discarded: nonEmptyList(offsetRange),
+  /** For a worker: the group is ordered by key, so a failed record must be released however long its backoff is. */
+  isOrdered: optional(trueOrAbsent),
+  /** For a worker: the group has a rate limit, so the worker acknowledges each of these records with `start`. */
+  reportsStarts: optional(trueOrAbsent),
 })
 export type SharePartitionFetched = Value<typeof sharePartitionFetched>
 
@@ -234,16 +246,39 @@ export const claimShareState = {
 export type ClaimShareStateRequest = Value<typeof claimShareState.request>
 export type ClaimShareStateResponse = Value<typeof claimShareState.response>
 
+/** A group's limits as a partition leader knows them. 0 is no limit. */
+const shareLimits = shape({
+  brokerId: nodeId,
+  concurrency: count,
+  rateMax: count,
+  rateIntervalMs: count,
+})
+export type ShareLimits = Value<typeof shareLimits>
+
 export const saveShareState = {
   /** Stores complete states. If `sequence` is not above the stored one, the write only verifies ownership. */
   request: shape({
     groupId: text,
     partitions: list(
-      shape({ topicId, partition, claimId: text, sequence: count, state: copiedBytes }),
+      shape({
+        topicId,
+        partition,
+        claimId: text,
+        sequence: count,
+        state: copiedBytes,
+        /** With `limits`: the unused permits that the leader keeps. It gives up all others. */
+        keptPermitCount: optional(count),
+        /** With `limits`: the additional permits that it asks for. */
+        wantedPermitCount: optional(count),
+      }),
     ),
+    /** Present if the leader needs a permit for each record that it acquires. */
+    limits: optional(shareLimits),
+    /** With `limits` and no partitions: the response waits up to this long, until the broker would be granted permits. */
+    waitMsMax: optional(count),
   }),
   /** In request order. FENCED_LEADER_EPOCH means that the writer has lost ownership. */
-  response: shape({ partitions: list(partitionOutcome) }),
+  response: shape({ partitions: list(partitionOutcome), grantedCounts: nonEmptyList(count) }),
 }
 export type SaveShareStateRequest = Value<typeof saveShareState.request>
 export type SaveShareStateResponse = Value<typeof saveShareState.response>

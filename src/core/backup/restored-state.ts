@@ -140,13 +140,18 @@ export function restoredShares(
       const logEnd = logEnds.get(oldId)?.[copy.partition] ?? copy.end
       const endOffset = restoredPosition(consumedEnd, { ...copy, logEnd })
       const open = share.open
-        .filter(({ first }) => first < consumedEnd)
-        .map((range) => ({
-          ...range,
-          last: Math.min(range.last, consumedEnd - 1),
-          ...(range.phase === 'held' && ({ phase: 'free', waitMs: 0, workerId: '' } as const)),
+        .filter(({ first, isDiscarded }) => first < consumedEnd && isDiscarded !== true)
+        .map(({ first, last, deliveryCount, phase, waitMs }) => ({
+          first,
+          last: Math.min(last, consumedEnd - 1),
+          deliveryCount,
+          phase: phase === 'held' ? 'free' : phase,
+          waitMs: phase === 'held' ? 0 : waitMs,
+          workerId: '',
         }))
-      const state = encodeShare({ ...share, endOffset, open })
+      // Version 0 suffices without locks, and any cluster can store it.
+      const { deadCount, savedAtMs } = share
+      const state = encodeShare({ endOffset, deadCount, savedAtMs, open })
       const startOffset = offset(open[0]?.first ?? endOffset)
       return { topicId, partition: copy.partition, startOffset, state }
     })

@@ -46,6 +46,12 @@ export const continuityLevel = 6
  */
 export const jobOptionsLevel = 6
 
+/**
+ * Enables order per key, the limits of a whole share group, and discarding its records. Older builds would ignore the
+ * configs, and cannot read the share state.
+ */
+export const queueLimitsLevel = 6
+
 /** Builds that support this level serve consumers as followers (KIP-392), whichever level is finalized. */
 const followerReadsLevel = 5
 

@@ -213,6 +213,11 @@ export class Broker {
     return this.#deps.schedules.metrics()
   }
 
+  /** Metrics for the share-partitions that this broker leads. */
+  shareMetrics(): readonly Metric[] {
+    return this.#deps.shares.leader.metrics()
+  }
+
   /** See `RemoteLogManager.uploadLagMs`. 0 without an object store. */
   uploadLagMs(): number {
     return this.#deps.tiers?.uploadLagMs() ?? 0

@@ -99,6 +99,7 @@ export async function brokerMetrics(
     ...(await replicaMetrics([...broker.hosted()], clock)),
     ...(await diskMetrics(broker, image)),
     ...broker.scheduleMetrics(),
+    ...broker.shareMetrics(),
     ...broker.mirrorMetrics(),
     ...broker.backupMetrics(),
     ...(await healthMetrics(broker)),

@@ -174,6 +174,18 @@ export const metricCatalog = {
     'consumergroup',
     'topic',
   ),
+  sluice_share_group_blocked_records: gauge(
+    'Records within the lookahead that wait for earlier records of their key, in a share group that is ordered by key. Exported by the partition leader.',
+    'consumergroup',
+    'topic',
+    'partition',
+  ),
+  sluice_share_group_lookahead_full: gauge(
+    '1 if sluice.share.key.lookahead is reached, so that later records wait whatever their key. Exported by the partition leader.',
+    'consumergroup',
+    'topic',
+    'partition',
+  ),
 
   kafka_log_log_size: gauge('Size of a replica on disk, in bytes.', 'topic', 'partition'),
   sluice_log_directory_takes_records: gauge(

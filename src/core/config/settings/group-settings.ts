@@ -12,6 +12,7 @@ import {
   topicResource,
 } from '../effective-config.ts'
 import { coordinatorSettings } from './coordinator-settings.ts'
+import { queueLimitSettings } from './queue-limits.ts'
 import { shareSettings } from './share-settings.ts'
 import { ignoredDoc, isSettingKey } from './topic-settings.ts'
 import { parseStoredValue, printSettingValue, type SettingValue } from '../value.ts'
@@ -81,7 +82,7 @@ const kafka43Settings = {
 
 const backoffLimits = { max: 60_000 }
 
-/** Group configs from later Kafka releases. They are described only if the group sets them. */
+/** Group configs from later Kafka releases. Like Sluice's own, they are described only if the group sets them. */
 const laterKafkaSettings = {
   'share.release.backoff.mode': choice(
     'dynamic',
@@ -114,7 +115,7 @@ const laterKafkaSettings = {
   ),
 } as const
 
-const declared = { ...kafka43Settings, ...laterKafkaSettings }
+const declared = { ...kafka43Settings, ...laterKafkaSettings, ...queueLimitSettings }
 
 export const groupSettings: Readonly<Record<string, Setting>> = declared
 
@@ -152,7 +153,7 @@ export function describeGroupConfig(
   const overrides = layers.configs.get(groupResource(groupId)) ?? {}
   return Object.entries(groupSettings).flatMap(([key, setting]) => {
     const given = overrides[key]
-    if (given === undefined && key in laterKafkaSettings) return []
+    if (given === undefined && !(key in kafka43Settings)) return []
     const value = printSettingValue(defaultOf({ layers, node, overrides }, key, setting))
     const defaultValue = { key, value, source: 'default' } as const
     const effective =

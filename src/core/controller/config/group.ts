@@ -6,7 +6,8 @@ import {
   heartbeatIntervalMsOf,
   validateDeadLetterTopic,
 } from '../../config/settings/group-settings.ts'
-import { requireExtensions } from '../../metadata/features.ts'
+import { queueLimitSettings } from '../../config/settings/queue-limits.ts'
+import { queueLimitsLevel, requireExtensions, requireLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView, Draft } from '../decision.ts'
@@ -25,6 +26,9 @@ export function rejectGroupChanges(
 ): Rejection | undefined {
   for (const { key, value } of changes) {
     if (value === undefined) continue
+    const unsupported =
+      key in queueLimitSettings ? requireLevel(view.image, queueLimitsLevel, key) : undefined
+    if (unsupported !== undefined) return unsupported
     if (key !== 'errors.deadletterqueue.topic.name' || value === '') continue
     const why = validateDeadLetterTopic(view.image, value)
     if (why !== undefined) return reject('INVALID_CONFIG', `${why} Create it first.`)

@@ -4,10 +4,12 @@ import { usesOauthOptions } from '../../api/mirrors.ts'
 import { needsMetadataVersion4 } from '../../config/client-quotas.ts'
 import { backupLevel, seriesKey } from '../../config/settings/backup-settings.ts'
 import { groupResourcePrefix } from '../../config/settings/group-settings.ts'
+import { queueLimitSettings } from '../../config/settings/queue-limits.ts'
 import {
   continuityLevel,
   extensionsLevel,
   jobOptionsLevel,
+  queueLimitsLevel,
   reassignmentLevel,
   schedulesLevel,
   securityLevel,
@@ -122,6 +124,22 @@ const uses: readonly FeatureUse[] = [
     isUsedIn: usesOrigins,
     message:
       'Older nodes would change the record IDs of restored and mirrored topics. Delete those topics first.',
+  },
+  {
+    level: queueLimitsLevel,
+    isUsedIn: ({ configs }) =>
+      [...configs.entries()].some(
+        ([resource, values]) =>
+          resource.startsWith(groupResourcePrefix) &&
+          Object.keys(values).some((key) => key in queueLimitSettings),
+      ),
+    message: 'Older nodes would ignore the sluice.share.* configs of groups. Unset them first.',
+  },
+  {
+    // The controller cannot see which versions of the share state the topic holds.
+    level: queueLimitsLevel,
+    isUsedIn: ({ topicIds }) => topicIds.has(shareStateTopic),
+    message: `The level cannot be lowered: ${shareStateTopic} may hold the state of ordered, limited or purged queues, which older nodes cannot read.`,
   },
 ]
 

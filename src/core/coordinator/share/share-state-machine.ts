@@ -36,6 +36,13 @@ import {
   type StateMachine,
   type RecordCodec,
 } from '../../state-machine/state-machine.ts'
+import {
+  decodePermits,
+  encodePermits,
+  type PermitLedger,
+  type PermitRecord,
+  permitRecordType,
+} from './permit-ledger.ts'
 
 interface StoredState {
   readonly leaderEpoch: Epoch
@@ -55,15 +62,19 @@ export interface ShareStateRecord {
   readonly value?: StoredState
 }
 
-type StoredRecord = Required<ShareStateRecord>
-type StateDecision<T> = Decision<ShareStateRecord, T>
+/** Any record of `__share_group_state`. */
+export type ShareCoordinatorRecord = ShareStateRecord | PermitRecord
+
+export type StoredRecord = Required<ShareStateRecord>
+type StateDecision<T> = Decision<ShareCoordinatorRecord, T>
 
 const fenced: ItemError = {
   code: 'FENCED_LEADER_EPOCH',
   message: 'The partition leader has changed, or the offsets of the group were reset.',
 }
 
-export class ShareStateMachine implements StateMachine<ShareStateRecord> {
+export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
+  readonly #ledgers = new Map<string, PermitLedger>()
   readonly #groups = new Map<string, Map<string, StoredRecord>>()
   readonly #revisions = new Map<string, number>()
   /** The number of stored states of each topic, so that a sweep need not visit them. */
@@ -77,7 +88,22 @@ export class ShareStateMachine implements StateMachine<ShareStateRecord> {
     return this.#revisions.get(groupId) ?? this.#emptyRevision
   }
 
-  replay({ value, ...key }: ShareStateRecord): void {
+  /** The stored states of a group, by `partitionKey`. */
+  statesOf(groupId: string): ReadonlyMap<string, StoredRecord> {
+    return this.#groups.get(groupId) ?? new Map()
+  }
+
+  ledgerOf(groupId: string): PermitLedger | undefined {
+    return this.#ledgers.get(groupId)
+  }
+
+  replay(record: ShareCoordinatorRecord): void {
+    if (!('type' in record)) this.#replayState(record)
+    else if (record.ledger === undefined) this.#ledgers.delete(record.groupId)
+    else this.#ledgers.set(record.groupId, record.ledger)
+  }
+
+  #replayState({ value, ...key }: ShareStateRecord): void {
     const states = this.#groups.get(key.groupId) ?? new Map<string, StoredRecord>()
     const sizeBefore = states.size
     if (value === undefined) states.delete(partitionKey(key))
@@ -122,7 +148,8 @@ export class ShareStateMachine implements StateMachine<ShareStateRecord> {
     if (!request.partitions.every(({ state }) => isValidState(state)))
       return reject('INVALID_REQUEST', 'The share group state cannot be decoded.')
     const records: ShareStateRecord[] = []
-    const partitions = request.partitions.map(({ claimId, sequence, state, ...topicPartition }) => {
+    const partitions = request.partitions.map(({ claimId, sequence, state, ...save }) => {
+      const topicPartition = { topicId: save.topicId, partition: save.partition }
       const stored = this.#find(groupId, topicPartition)
       if (claimId === '') return { ...topicPartition, error: fenced }
       if (stored?.claimId !== claimId) return { ...topicPartition, error: fenced }
@@ -151,9 +178,9 @@ export class ShareStateMachine implements StateMachine<ShareStateRecord> {
     const partitions = before.map(({ topicId: id, partition, value: { leaderEpoch, state } }) => {
       return { topicId: id, partition, leaderEpoch, state }
     })
-    return this.#write('reset', forgetsAll === true ? before.map(tombstoneOf) : records, {
-      partitions,
-    })
+    if (forgetsAll !== true) return this.#write('reset', records, { partitions })
+    const ledger = this.#ledgers.has(groupId) ? [{ type: 'permits', groupId } as const] : []
+    return decided([...before.map(tombstoneOf), ...ledger], { partitions })
   }
 
   /** Returns the states of all groups. */
@@ -251,8 +278,10 @@ function isValidState(bytes: Uint8Array): boolean {
 /** The prefix of every key. Kafka's own records in this topic have types 0 and 1, so its tools skip these. */
 const recordType = 1100
 
-export const shareStateCodec: RecordCodec<ShareStateRecord> = {
-  encode: ({ groupId, topicId: id, partition, value }) => {
+export const shareStateCodec: RecordCodec<ShareCoordinatorRecord> = {
+  encode: (record) => {
+    if ('type' in record) return encodePermits(record)
+    const { groupId, topicId: id, partition, value } = record
     const key = new ByteWriter().int16(recordType).text(groupId).text(id).varint(partition).finish()
     if (value === undefined) return { key }
     const to = new ByteWriter(64 + value.state.length).varint(value.leaderEpoch).text(value.claimId)
@@ -262,7 +291,9 @@ export const shareStateCodec: RecordCodec<ShareStateRecord> = {
   decode: ({ key, value }) => {
     if (key === undefined) return undefined
     const keyReader = new ByteReader(key)
-    if (keyReader.int16() !== recordType) return undefined
+    const type = keyReader.int16()
+    if (type === permitRecordType) return decodePermits(keyReader, value)
+    if (type !== recordType) return undefined
     const topicPartition = {
       groupId: keyReader.text(),
       topicId: topicId(keyReader.text()),

@@ -20,7 +20,8 @@ import {
   writeFilteredHeader,
 } from '../../record/batch-header.ts'
 import { RecordCursor } from '../../record/batch-reader.ts'
-import { type Holder, type SharePartition, type ShareRules, sizeOf } from './share-partition.ts'
+import { type Holder, sizeOf } from './open-ranges.ts'
+import { type SharePartition, type ShareRules } from './share-partition.ts'
 
 /** The remaining record and byte limits of one request, across all of its partitions. */
 export interface FetchBudget {
@@ -40,6 +41,10 @@ export class Acquisition {
   readonly records: Uint8Array[] = []
   /** The offset after the last examined batch. */
   position = 0
+  /** The number of acquired offsets. */
+  count = 0
+  /** How many more offsets the group's limits allow. */
+  permitCount = Infinity
   readonly #share: SharePartition
   readonly #budget: FetchBudget
 
@@ -53,7 +58,8 @@ export class Acquisition {
     this.position = from
     for (const slice of slices) {
       forEachBatch(slice, (at, length) => {
-        if (hasBudget(this.#budget)) this.#addBatch(slice.subarray(at, at + length), rules)
+        if (hasBudget(this.#budget) && this.permitCount > 0)
+          this.#addBatch(slice.subarray(at, at + length), rules)
       })
     }
   }
@@ -71,17 +77,20 @@ export class Acquisition {
       this.#share.skip({ first: offset(this.position), last: offset(emptyTo) })
     this.position = last + 1
     if (isEmpty) return
-    const countMax = budget.takesWholeBatches ? Infinity : budget.remainingCount
+    const countMax = Math.min(
+      this.permitCount,
+      budget.takesWholeBatches ? Infinity : budget.remainingCount,
+    )
     const acquired = this.#share.acquire(
       { first, last },
       { holder: budget.holder, countMax },
       rules,
     )
-    const [lowest, highest] = [acquired[0]?.first, acquired.at(-1)?.last]
-    if (lowest === undefined || highest === undefined) return
+    if (acquired.length === 0) return
+    const countBefore = this.count
     for (const range of acquired) this.#addRange(range)
-    const isPart = (highest - lowest + 1) * 2 <= last - first + 1
-    const sent = isPart ? sliceBatch(batch, lowest, highest) : batch
+    const isPart = (this.count - countBefore) * 2 <= last - first + 1
+    const sent = isPart ? sliceBatch(batch, acquired) : batch
     this.records.push(sent)
     budget.remainingBytes -= sent.length
     budget.hasBatch = true
@@ -89,6 +98,8 @@ export class Acquisition {
 
   #addRange(range: AcquiredRange): void {
     this.#budget.remainingCount -= sizeOf(range)
+    this.permitCount -= sizeOf(range)
+    this.count += sizeOf(range)
     const previous = this.acquired.at(-1)
     if (previous?.deliveryCount === range.deliveryCount && previous.last + 1 === range.first)
       this.acquired[this.acquired.length - 1] = { ...previous, last: range.last }
@@ -101,25 +112,34 @@ export function hasBudget({ remainingCount, remainingBytes }: FetchBudget): bool
   return remainingCount > 0 && remainingBytes > 0
 }
 
-/** Returns a batch with only the records from `first` to `last`, in the form that compaction would leave. */
-function sliceBatch(batch: Uint8Array, first: number, last: number): Uint8Array {
+/** Returns a batch with only the records of the ascending `ranges`, in the form that compaction would leave. */
+function sliceBatch(batch: Uint8Array, ranges: readonly AcquiredRange[]): Uint8Array {
   if (batch.length < sliceBytesMin || compression(batch, 0) !== 'none') return batch
   // Send a corrupt batch unchanged, because a new CRC would hide the corruption from the consumer.
   if (verifyBatch(batch, 0) !== undefined) return batch
   const cursor = new RecordCursor().open(batch, 0)
-  let [from, to, count] = [batchHeaderBytes, batchHeaderBytes, 0]
+  const runs: { readonly from: number; to: number }[] = []
+  let [index, from, count, length] = [0, batchHeaderBytes, 0, batchHeaderBytes]
   try {
-    while (cursor.next() && cursor.offset <= last) {
-      to = cursor.recordEnd
-      if (cursor.offset < first) from = to
-      else count += 1
+    for (; index < ranges.length && cursor.next(); from = cursor.recordEnd) {
+      while ((ranges[index]?.last ?? Infinity) < cursor.offset) index += 1
+      if ((ranges[index]?.first ?? Infinity) > cursor.offset) continue
+      const run = runs.at(-1)
+      if (run?.to === from) run.to = cursor.recordEnd
+      else runs.push({ from, to: cursor.recordEnd })
+      length += cursor.recordEnd - from
+      count += 1
     }
   } catch (cause) {
     if (cause instanceof MalformedBytesError) return batch
     throw cause
   }
-  const sliced = new Uint8Array(batchHeaderBytes + to - from)
-  sliced.set(batch.subarray(from, to), batchHeaderBytes)
+  const sliced = new Uint8Array(length)
+  let at = batchHeaderBytes
+  for (const run of runs) {
+    sliced.set(batch.subarray(run.from, run.to), at)
+    at += run.to - run.from
+  }
   writeFilteredHeader(sliced, batch, {
     batchBytes: sliced.length,
     recordCount: count,

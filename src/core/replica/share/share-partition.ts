@@ -8,27 +8,28 @@
  * - Ranges are ascending, disjoint and below the cursor. An offset below the cursor that is in no range is complete and
  *   is never delivered again.
  * - An offset has at most one holder. Each acquisition increments its delivery count, and only a `return` undoes that.
+ * - With order per key, a record is acquired only if `KeyOrder` has indexed it and does not block it.
  * - `version` increases with every change that must be persisted. Renewing a lock is not such a change.
  */
-import { assert } from '../../../base/assert.ts'
 import { offset } from '../../../base/id.ts'
 import {
   type Acknowledgement,
   type AcquiredRange,
   type OffsetRange,
+  orderedWaitMsMax,
   releaseWaitMsMax,
 } from '../../api/share-groups.ts'
-import { type Phase, type SavedShare, type SavedRange } from './saved-share.ts'
-
-/** The member that holds a lock, as described by one of its requests. */
-export interface Holder {
-  readonly memberId: string
-  /** Whether the member is an SDK worker. See `worker` in `core/api/share-groups.ts`. */
-  readonly isWorker: boolean
-  readonly lockMs: number
-  /** Identifies the connection of the request, or 0 if there is none. */
-  readonly connectionId: number
-}
+import { KeyOrder, type ReadKeys } from './key-order.ts'
+import {
+  type Holder,
+  type InFlightRange,
+  OpenRanges,
+  sizeOf,
+  type Span,
+  undeliveredRange,
+} from './open-ranges.ts'
+import { restoredRange, type RestoreContext, savedRanges } from './saved-ranges.ts'
+import { type Phase, type SavedShare } from './saved-share.ts'
 
 /** The group's settings and the current monotonic time. */
 export interface ShareRules {
@@ -39,6 +40,12 @@ export interface ShareRules {
   readonly releaseWaitMs: (deliveryCount: number) => number
   /** If true, archived records stay in flight until they are written to the dead-letter topic. */
   readonly hasDeadLetters: boolean
+  /** Set if the group is ordered by key. Keys are read while fewer than `lookaheadCount` read records are unfinished. */
+  readonly order?: { readonly concurrency: number; readonly lookaheadCount: number } | undefined
+  /** Whether the group limits how many records run at once, per key or in total. Only its holder then ends a lock. */
+  readonly isExclusive?: boolean
+  /** Whether the group has a rate limit, toward which a delivery counts once it has started. */
+  readonly countsStarts?: boolean
 }
 
 /** Offsets that were never accepted and will not be delivered again. */
@@ -46,49 +53,34 @@ export interface ArchivedRange extends AcquiredRange {
   readonly phase: 'rejected' | 'exhausted'
 }
 
-interface InFlightRange {
-  first: number
-  last: number
-  deliveryCount: number
-  phase: Phase
-  holder: Holder | undefined
-  /** When the lock expires or, for a free range, when its redelivery delay ends. */
-  untilMs: number
-}
+/** Offsets between two available records beyond which a second read is cheaper than reading on. */
+const readGapMax = 512
 
 export class SharePartition {
-  #open: InFlightRange[]
-  #openCount = 0
+  readonly #open = new OpenRanges((range) => {
+    this.#version += 1
+    this.#order?.remove(range)
+  })
+  #order: KeyOrder | undefined
   #cursor: number
   #deadCount: number
+  #startedCount: number
   #version = 0
   #exhausted: ArchivedRange[] = []
 
-  /**
-   * Restores the persisted state. An SDK worker keeps its records for one more lock duration. Other members discard
-   * their records on a leader change, so those become available immediately. If an unclean election shortened the log,
-   * the cursor moves back.
-   */
-  constructor(
-    saved: SavedShare,
-    context: { readonly nowMs: number; readonly wallMs: number; readonly logEndOffset: number },
-  ) {
-    const { nowMs, wallMs, logEndOffset } = context
-    const elapsedMs = Math.max(0, wallMs - saved.savedAtMs)
-    this.#cursor = Math.min(saved.endOffset, logEndOffset)
+  /** Restores the persisted state. If an unclean election shortened the log, the cursor moves back. */
+  constructor(saved: SavedShare, context: RestoreContext & { readonly logEndOffset: number }) {
+    this.#cursor = Math.min(saved.endOffset, context.logEndOffset)
     this.#deadCount = saved.deadCount
-    this.#open = saved.open
-      .filter(({ first }) => first < this.#cursor)
-      .map(({ first, last, deliveryCount, phase, waitMs, workerId }): InFlightRange => {
-        const range = { first, last: Math.min(last, this.#cursor - 1), deliveryCount }
-        if (workerId !== '') {
-          const holder = { memberId: workerId, isWorker: true, lockMs: waitMs, connectionId: 0 }
-          return { ...range, phase, holder, untilMs: nowMs + waitMs }
-        }
-        const untilMs = nowMs + waitMs - elapsedMs
-        return { ...range, phase: phase === 'held' ? 'free' : phase, holder: undefined, untilMs }
-      })
-    for (const inFlight of this.#open) this.#openCount += sizeOf(inFlight)
+    this.#startedCount = saved.startedCount ?? 0
+    for (const range of saved.open.filter(({ first }) => first < this.#cursor)) {
+      const last = Math.min(range.last, this.#cursor - 1)
+      const inFlight = restoredRange({ ...range, last }, saved.savedAtMs, context)
+      if (inFlight.holder === undefined) this.#start(inFlight)
+      if (inFlight.holder !== undefined || !inFlight.isDiscarded) this.#open.append(inFlight)
+      // The coordinator counts a lock until it is told that the lock has ended.
+      if (inFlight.phase !== range.phase) this.#version += 1
+    }
     if (this.#cursor < saved.endOffset) this.#version += 1
   }
 
@@ -96,14 +88,98 @@ export class SharePartition {
     return this.#version
   }
 
+  get hasLocks(): boolean {
+    return this.#open.heldCount > 0
+  }
+
+  get rangeCount(): number {
+    return this.#open.all.length
+  }
+
+  /** The number of records that wait for earlier records of their key. */
+  get blockedCount(): number {
+    return this.#order?.blockedCount ?? 0
+  }
+
+  /** Increases the version, so that the next save replaces all earlier ones although the state is the same. */
+  touch(): void {
+    this.#version += 1
+  }
+
   /** The first offset at or after `from` that could be acquired. It may be beyond the end of the log. */
-  next(from: number, { nowMs, openCountMax }: ShareRules): number | undefined {
-    for (let index = this.#indexOf(from); index < this.#open.length; index++) {
-      const inFlight = this.#open[index]
-      if (inFlight !== undefined && isAvailable(inFlight, nowMs))
-        return Math.max(inFlight.first, from)
+  next(from: number, rules: ShareRules): number | undefined {
+    const isAvailable = this.#availability(rules)
+    const { all } = this.#open
+    for (let index = this.#open.indexOf(from); index < all.length; index++) {
+      const inFlight = all[index]
+      if (inFlight !== undefined && isAvailable(inFlight)) return Math.max(inFlight.first, from)
     }
-    return this.#openCount < openCountMax && this.#cursor >= from ? this.#cursor : undefined
+    const hasFresh = rules.order === undefined && this.#lockRoom(rules) > 0
+    return hasFresh && this.#cursor >= from ? this.#cursor : undefined
+  }
+
+  /** How many offsets below `end` could be acquired now. */
+  availableCount(end: number, rules: ShareRules): number {
+    const isAvailable = this.#availability(rules)
+    const room = Math.max(0, this.#lockRoom(rules))
+    let count = rules.order === undefined ? Math.min(room, Math.max(0, end - this.#cursor)) : 0
+    for (const inFlight of this.#open.all)
+      if (inFlight.first < end && isAvailable(inFlight)) count += sizeOf(inFlight)
+    return count
+  }
+
+  /** How many offsets one read from `from` should cover, to find up to `count` available records between blocked ones. */
+  readSpan(from: number, count: number, rules: ShareRules): number {
+    if (rules.order === undefined) return count
+    const isAvailable = this.#availability(rules)
+    const { all } = this.#open
+    let [end, remainingCount] = [from, Math.min(count, this.#lockRoom(rules))]
+    for (let index = this.#open.indexOf(from); remainingCount > 0; index++) {
+      const inFlight = all[index]
+      if (inFlight === undefined || inFlight.first > end + readGapMax) break
+      if (!isAvailable(inFlight)) continue
+      end = inFlight.first + Math.min(remainingCount, sizeOf(inFlight))
+      remainingCount -= sizeOf(inFlight)
+    }
+    return Math.max(1, end - from)
+  }
+
+  /** The first unfinished offset whose key is unknown, if the group is ordered by key. It may be beyond the log. */
+  firstUnindexed(rules: ShareRules): number | undefined {
+    const indexedTo = this.#orderFor(rules)?.indexedTo
+    if (indexedTo === undefined) return undefined
+    const inFlight = this.#open.all[this.#open.indexOf(indexedTo)]
+    return Math.max(indexedTo, inFlight?.first ?? this.#cursor)
+  }
+
+  /** Whether so many indexed records are unfinished that no more keys are read. */
+  isLookaheadFull(rules: ShareRules): boolean {
+    const indexedTo = this.#orderFor(rules)?.indexedTo ?? 0
+    return this.#open.countBelow(indexedTo) >= (rules.order?.lookaheadCount ?? Infinity)
+  }
+
+  /** Whether the keys of more records should be read, if no record is available. */
+  wantsKeys(rules: ShareRules): boolean {
+    return rules.order !== undefined && this.#lockRoom(rules) > 0 && !this.isLookaheadFull(rules)
+  }
+
+  /** Indexes keys that were read from `firstUnindexed`. Ignores them if the settings have changed since. */
+  index({ first, last, offsets, hashes }: ReadKeys, rules: ShareRules): void {
+    const order = this.#orderFor(rules)
+    const from = this.firstUnindexed(rules)
+    if (order === undefined || from === undefined || first > from || last < from) return
+    this.#advanceTo(last + 1)
+    const { all } = this.#open
+    const blocked: number[] = []
+    let index = this.#open.indexOf(from)
+    for (const [position, at] of offsets.entries()) {
+      while ((all[index]?.last ?? Infinity) < at) index += 1
+      const isOpen = at >= from && (all[index]?.first ?? Infinity) <= at
+      if (isOpen && order.add(at, hashes[position] ?? 0)) blocked.push(at)
+    }
+    order.indexedTo = last + 1
+    this.#open.setBlocked(blocked, true)
+    this.#open.splitAt(order.indexedTo)
   }
 
   /** Acquires up to `countMax` offsets of one batch: redeliveries first, then new records. */
@@ -114,27 +190,37 @@ export class SharePartition {
   ): readonly AcquiredRange[] {
     const { holder } = acquirer
     const lock = { phase: 'held', holder, untilMs: rules.nowMs + holder.lockMs } as const
+    const isUnstarted = rules.countsStarts === true
+    const isAvailable = this.#availability(rules)
     const acquired: AcquiredRange[] = []
-    let remainingCount = acquirer.countMax
-    for (const inFlight of this.#within(batch)) {
-      if (remainingCount === 0) break
-      if (!isAvailable(inFlight, rules.nowMs)) continue
-      this.#splitAt(inFlight.first + Math.min(remainingCount, sizeOf(inFlight)))
-      Object.assign(inFlight, lock)
-      inFlight.deliveryCount += 1
-      remainingCount -= sizeOf(inFlight)
-      acquired.push(acquiredOf(inFlight))
+    let [remainingCount, room] = [acquirer.countMax, this.#lockRoom(rules)]
+    const { all } = this.#open
+    for (let index = this.#open.indexOf(batch.first); remainingCount > 0; index++) {
+      const range = all[index]
+      if (range === undefined || range.first > batch.last) break
+      const takesRoom = needsRoom(range, rules)
+      if (!isAvailable(range) || (takesRoom && room <= 0)) continue
+      const first = Math.max(range.first, batch.first)
+      const countMax = Math.min(remainingCount, takesRoom ? room : Infinity)
+      const span = { first, last: Math.min(range.last, batch.last, first + countMax - 1) }
+      this.#open.update(span, (inFlight) => {
+        Object.assign(inFlight, lock).isUnstarted = isUnstarted
+        inFlight.deliveryCount += 1
+        acquired.push(acquiredOf(inFlight))
+        return true
+      })
+      remainingCount -= sizeOf(span)
+      if (takesRoom) room -= sizeOf(span)
     }
     const first = this.#cursor
-    const count = Math.min(
-      remainingCount,
-      rules.openCountMax - this.#openCount,
-      batch.last + 1 - first,
-    )
-    if (count > 0 && batch.first <= first) {
-      const fresh = { first, last: first + count - 1, deliveryCount: 1, ...lock }
-      this.#append(fresh)
+    const count = Math.min(remainingCount, room, batch.last + 1 - first)
+    if (count > 0 && batch.first <= first && rules.order === undefined) {
+      const fresh = Object.assign(undeliveredRange(first, first + count - 1), lock)
+      fresh.deliveryCount = 1
+      fresh.isUnstarted = isUnstarted
       acquired.push(acquiredOf(fresh))
+      this.#open.append(fresh)
+      this.#cursor += count
     }
     if (acquired.length > 0) this.#version += 1
     return acquired
@@ -142,7 +228,7 @@ export class SharePartition {
 
   /** Completes offsets that have no deliverable record: markers, aborted records, and compacted or deleted records. */
   skip(range: OffsetRange): void {
-    this.#updateRange(range, ({ phase }) => phase === 'held')
+    this.#open.update(range, ({ phase }) => phase === 'held')
     if (range.first > this.#cursor || range.last < this.#cursor) return
     this.#cursor = range.last + 1
     this.#version += 1
@@ -160,13 +246,18 @@ export class SharePartition {
     // offset.
     const doneBefore = isWorkDone ? this.#cursor : isFinal ? this.#startOffset() : 0
     let next: number = ack.first
-    this.#updateRange(ack, (inFlight) => {
+    if (ack.type === 'discard') this.#advanceTo(ack.last + 1)
+    this.#open.update(ack, (inFlight) => {
       lose(Math.max(next, doneBefore), inFlight.first - 1)
       next = inFlight.last + 1
       const isSameDelivery =
         (ack.deliveryCount ?? inFlight.deliveryCount) === inFlight.deliveryCount
       const isHeld = inFlight.holder?.memberId === holder.memberId && isSameDelivery
-      if (isHeld || isWorkDone) return this.#applyAck(inFlight, { ack, holder, rules })
+      // A lost lock makes the holder of a discarded record abort its handler.
+      if (isHeld && ack.type === 'renew' && inFlight.isDiscarded)
+        lose(inFlight.first, inFlight.last)
+      if (isHeld || ack.type === 'discard') return this.#applyAck(inFlight, { ack, holder, rules })
+      if (isWorkDone) return this.#applyLateAck(inFlight, { ack, holder, rules })
       lose(inFlight.first, inFlight.last)
       return true
     })
@@ -174,9 +265,20 @@ export class SharePartition {
     return lost
   }
 
+  /** The discarded offsets within a range that a member still holds. */
+  discardedWithin({ first, last }: OffsetRange, memberId: string): readonly OffsetRange[] {
+    return this.#open.all
+      .slice(this.#open.indexOf(first), this.#open.indexOf(last) + 1)
+      .filter((one) => one.isDiscarded && one.holder?.memberId === memberId && one.first <= last)
+      .map((one) => ({
+        first: offset(Math.max(first, one.first)),
+        last: offset(Math.min(last, one.last)),
+      }))
+  }
+
   /** Releases the records whose locks have expired. */
   expire(rules: ShareRules): void {
-    this.#updateAll((inFlight) => {
+    this.#open.updateAll((inFlight) => {
       const isExpired = inFlight.holder !== undefined && inFlight.untilMs <= rules.nowMs
       return !isExpired || this.#fail(inFlight, 0, rules)
     })
@@ -184,7 +286,7 @@ export class SharePartition {
 
   /** Releases all records of a member. A worker acknowledges every record it started, so its others cost no attempt. */
   leave(memberId: string, rules: ShareRules): void {
-    this.#updateAll((inFlight) => {
+    this.#open.updateAll((inFlight) => {
       if (inFlight.holder?.memberId !== memberId) return true
       return inFlight.holder.isWorker
         ? this.#undoDelivery(inFlight)
@@ -194,22 +296,24 @@ export class SharePartition {
 
   /** Makes the locks that were acquired or last renewed over a closed connection expire by `atMs`. */
   expireConnectionLocks(connectionId: number, atMs: number): void {
-    for (const inFlight of this.#open)
+    this.#open.updateAll((inFlight) => {
       if (inFlight.holder?.connectionId === connectionId)
         inFlight.untilMs = Math.min(inFlight.untilMs, atMs)
+      return true
+    })
   }
 
   /** When the next lock expires or pending redelivery delay ends, or Infinity if there is neither. */
   nextDeadlineMs(nowMs: number): number {
     let atMs = Infinity
-    for (const { holder, untilMs } of this.#open)
+    for (const { holder, untilMs } of this.#open.all)
       if (holder !== undefined || untilMs > nowMs) atMs = Math.min(atMs, untilMs)
     return atMs
   }
 
   /** The first range that is waiting to be dead-lettered. */
   nextToDeadLetter(): ArchivedRange | undefined {
-    for (const inFlight of this.#open) {
+    for (const inFlight of this.#open.all) {
       const { phase } = inFlight
       if (phase === 'rejected' || phase === 'exhausted') return { ...acquiredOf(inFlight), phase }
     }
@@ -228,48 +332,67 @@ export class SharePartition {
 
   /** Returns the state to persist. */
   saved(nowMs: number, wallMs: number): SavedShare {
-    this.#assertInvariants()
-    const open = this.#open.map(
-      ({ first, last, deliveryCount, phase, holder, untilMs }): SavedRange => {
-        const isWorker = holder?.isWorker === true
-        const leftMs = phase === 'free' ? Math.max(0, Math.ceil(untilMs - nowMs)) : 0
-        const [waitMs, workerId] = isWorker ? [holder.lockMs, holder.memberId] : [leftMs, '']
-        return { first, last, deliveryCount, phase, waitMs, workerId }
-      },
-    )
-    const savedAtMs = Math.floor(wallMs)
-    return { endOffset: this.#cursor, deadCount: this.#deadCount, savedAtMs, open }
-  }
-
-  /** Runs once per save, which visits every range anyway. `decodeShare` rejects a stored state that would fail here. */
-  #assertInvariants(): void {
-    let [next, count] = [0, 0]
-    for (const inFlight of this.#open) {
-      assert(
-        next <= inFlight.first && inFlight.first <= inFlight.last,
-        'open offsets overlap or are out of order',
-      )
-      assert(
-        (inFlight.phase === 'held') === (inFlight.holder !== undefined),
-        'an offset has a holder without being held, or the reverse',
-      )
-      assert(
-        inFlight.phase !== 'held' || inFlight.deliveryCount > 0,
-        'a held offset has no delivery counted',
-      )
-      next = inFlight.last + 1
-      count += sizeOf(inFlight)
+    this.#open.assertInvariants(this.#cursor)
+    const open = savedRanges(this.#open.all, nowMs)
+    const needsVersion1 =
+      this.#order !== undefined ||
+      this.#startedCount > 0 ||
+      this.#open.all.some(({ isDiscarded, isUnstarted }) => isDiscarded || isUnstarted)
+    return {
+      endOffset: this.#cursor,
+      deadCount: this.#deadCount,
+      savedAtMs: Math.floor(wallMs),
+      open,
+      ...(needsVersion1 && { startedCount: this.#startedCount }),
     }
-    assert(next <= this.#cursor, 'an open offset was never delivered')
-    assert(count === this.#openCount, 'the count of open offsets is wrong')
   }
 
-  /** Applies an acknowledgement to a range. Like the next three methods, returns whether the range stays in flight. */
-  #applyAck(
-    inFlight: InFlightRange,
-    input: { readonly ack: Acknowledgement; readonly holder: Holder; readonly rules: ShareRules },
-  ): boolean {
-    const { ack, holder, rules } = input
+  /** Returns the index for the current settings, after applying its pending changes to the ranges. */
+  #orderFor({ order }: ShareRules): KeyOrder | undefined {
+    if (order?.concurrency !== this.#order?.concurrency) {
+      this.#order = order && new KeyOrder(order.concurrency)
+      this.#open.updateAll((inFlight) => {
+        inFlight.isBlocked = false
+        return true
+      })
+    }
+    const unblocked = this.#order?.takeUnblocked()
+    if (unblocked !== undefined) this.#open.setBlocked(unblocked, false)
+    return this.#order
+  }
+
+  /** Returns the test of whether a range can be acquired. It is valid until the state changes. */
+  #availability(rules: ShareRules): (inFlight: Readonly<InFlightRange>) => boolean {
+    const indexedTo = this.#orderFor(rules)?.indexedTo ?? Infinity
+    const hasRoom = this.#lockRoom(rules) > 0
+    return (inFlight) =>
+      !inFlight.isBlocked &&
+      inFlight.phase === 'free' &&
+      inFlight.untilMs <= rules.nowMs &&
+      inFlight.last < indexedTo &&
+      (hasRoom || !needsRoom(inFlight, rules))
+  }
+
+  /** The unused record locks. With order per key, a record in a backoff counts toward the lookahead instead. */
+  #lockRoom({ openCountMax, order }: ShareRules): number {
+    const { count, heldCount, undeliveredCount } = this.#open
+    return openCountMax - (order === undefined ? count - undeliveredCount : heldCount)
+  }
+
+  /** Moves the cursor forward over records that stay undelivered. */
+  #advanceTo(end: number): void {
+    if (end <= this.#cursor) return
+    this.#open.append(undeliveredRange(this.#cursor, end - 1))
+    // The new offsets may have merged with indexed ones.
+    this.#open.splitAt(this.#order?.indexedTo ?? 0)
+    this.#cursor = end
+    this.#version += 1
+  }
+
+  /** Applies an acknowledgement to a range. Like the next five methods, returns whether the range stays in flight. */
+  #applyAck(inFlight: InFlightRange, { ack, holder, rules }: AckInput): boolean {
+    if (ack.type === 'return') inFlight.isUnstarted = false
+    else if (ack.type !== 'renew' && ack.type !== 'discard') this.#start(inFlight)
     switch (ack.type) {
       case 'accept':
         return false
@@ -287,24 +410,45 @@ export class SharePartition {
         inFlight.holder = holder
         inFlight.untilMs = rules.nowMs + holder.lockMs
         return true
+      case 'start':
+        return true
+      case 'discard':
+        return this.#discard(inFlight)
     }
   }
 
+  /**
+   * Applies a worker's `accept` or `reject` after its lock has ended. Under a limit, a member that has the record by now
+   * keeps its slot, because it may still be running the record.
+   */
+  #applyLateAck(inFlight: InFlightRange, input: AckInput): boolean {
+    const keepsLock = input.rules.isExclusive === true || inFlight.isUnstarted
+    if (inFlight.holder === undefined || !keepsLock) return this.#applyAck(inFlight, input)
+    if (input.ack.type === 'reject' && !inFlight.isDiscarded) this.#deadCount += sizeOf(inFlight)
+    return this.#discard(inFlight)
+  }
+
+  #discard(inFlight: InFlightRange): boolean {
+    if (inFlight.holder === undefined) return inFlight.phase !== 'free'
+    if (!inFlight.isDiscarded) this.#version += 1
+    inFlight.isDiscarded = true
+    return true
+  }
+
   #fail(inFlight: InFlightRange, waitMs: number, rules: ShareRules): boolean {
-    const isLast = inFlight.deliveryCount >= rules.deliveryCountMax
+    const isLast = inFlight.deliveryCount >= rules.deliveryCountMax && !inFlight.isDiscarded
     if (isLast && inFlight.holder?.isWorker !== true) {
       if (!rules.hasDeadLetters)
         this.#exhausted.push({ ...acquiredOf(inFlight), phase: 'exhausted' })
       return this.#archive(inFlight, 'exhausted', rules.hasDeadLetters)
     }
-    this.#unlock(inFlight, 'free', rules.nowMs + Math.min(waitMs, releaseWaitMsMax))
-    return true
+    const waitMsMax = rules.order === undefined ? releaseWaitMsMax : orderedWaitMsMax
+    return this.#unlock(inFlight, 'free', rules.nowMs + Math.min(waitMs, waitMsMax))
   }
 
   #undoDelivery(inFlight: InFlightRange): boolean {
     inFlight.deliveryCount -= 1
-    this.#unlock(inFlight, 'free', -Infinity)
-    return true
+    return this.#unlock(inFlight, 'free', -Infinity)
   }
 
   #archive(
@@ -312,90 +456,45 @@ export class SharePartition {
     phase: ArchivedRange['phase'],
     needsDeadLetter: boolean,
   ): boolean {
-    this.#deadCount += sizeOf(inFlight)
-    this.#unlock(inFlight, phase, -Infinity)
-    return needsDeadLetter
+    if (!inFlight.isDiscarded) this.#deadCount += sizeOf(inFlight)
+    return this.#unlock(inFlight, phase, -Infinity) && needsDeadLetter
   }
 
-  #unlock(inFlight: InFlightRange, phase: Phase, untilMs: number): void {
+  /** Ends a lock. Unless the record was returned, its holder may have started it without saying so. */
+  #unlock(inFlight: InFlightRange, phase: Phase, untilMs: number): boolean {
+    this.#start(inFlight)
     inFlight.phase = phase
     inFlight.holder = undefined
     inFlight.untilMs = untilMs
     this.#version += 1
+    return !inFlight.isDiscarded
+  }
+
+  /** Counts a delivery toward the rate limit, once. */
+  #start(inFlight: InFlightRange): void {
+    if (!inFlight.isUnstarted) return
+    inFlight.isUnstarted = false
+    this.#startedCount += sizeOf(inFlight)
+    this.#version += 1
   }
 
   #startOffset(): number {
-    return this.#open[0]?.first ?? this.#cursor
-  }
-
-  /** Adds offsets at the cursor. Offsets acquired by one request merge into one range, even across batches. */
-  #append(fresh: InFlightRange): void {
-    const before = this.#open.at(-1)
-    const isSame =
-      before !== undefined &&
-      before.holder === fresh.holder &&
-      before.untilMs === fresh.untilMs &&
-      before.deliveryCount === fresh.deliveryCount
-    if (isSame && before.last + 1 === fresh.first) before.last = fresh.last
-    else this.#open.push(fresh)
-    this.#openCount += sizeOf(fresh)
-    this.#cursor = fresh.last + 1
-  }
-
-  /** Calls `retain` for each in-flight range within `range`, and completes those for which it returns false. */
-  #updateRange(range: OffsetRange, retain: (inFlight: InFlightRange) => boolean): void {
-    const within = this.#within(range)
-    const kept = within.filter((inFlight) => retain(inFlight) || this.#close(inFlight))
-    if (kept.length < within.length)
-      this.#open.splice(this.#indexOf(range.first), within.length, ...kept)
-  }
-
-  /** Like `#updateRange`, for all in-flight ranges. */
-  #updateAll(retain: (inFlight: InFlightRange) => boolean): void {
-    this.#open = this.#open.filter((inFlight) => retain(inFlight) || this.#close(inFlight))
-  }
-
-  #close(inFlight: InFlightRange): false {
-    this.#openCount -= sizeOf(inFlight)
-    this.#version += 1
-    return false
-  }
-
-  /** Returns the in-flight ranges within a range, after splitting those that cross its boundaries. */
-  #within({ first, last }: OffsetRange): readonly InFlightRange[] {
-    this.#splitAt(first)
-    this.#splitAt(last + 1)
-    return this.#open.slice(this.#indexOf(first), this.#indexOf(last + 1))
-  }
-
-  #splitAt(at: number): void {
-    const index = this.#indexOf(at)
-    const inFlight = this.#open[index]
-    if (inFlight === undefined || inFlight.first >= at) return
-    this.#open.splice(index + 1, 0, { ...inFlight, first: at })
-    inFlight.last = at - 1
-  }
-
-  /** The index of the first in-flight range that ends at or after `at`. */
-  #indexOf(at: number): number {
-    let [low, high] = [0, this.#open.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#open[middle]?.last ?? Infinity) < at) low = middle + 1
-      else high = middle
-    }
-    return low
+    return this.#open.all[0]?.first ?? this.#cursor
   }
 }
 
-function isAvailable({ phase, untilMs }: InFlightRange, nowMs: number): boolean {
-  return phase === 'free' && untilMs <= nowMs
+interface AckInput {
+  readonly ack: Acknowledgement
+  readonly holder: Holder
+  readonly rules: ShareRules
 }
 
-export function sizeOf({ first, last }: { readonly first: number; readonly last: number }): number {
-  return last - first + 1
+/** Whether acquiring a free range takes record locks. Without order per key, a released record still has its lock. */
+function needsRoom({ deliveryCount }: Readonly<InFlightRange>, { order }: ShareRules): boolean {
+  return deliveryCount === 0 || order !== undefined
 }
 
-function acquiredOf({ first, last, deliveryCount }: InFlightRange): AcquiredRange {
+function acquiredOf(range: Span & { readonly deliveryCount: number }): AcquiredRange {
+  const { first, last, deliveryCount } = range
   return { first: offset(first), last: offset(last), deliveryCount }
 }

@@ -81,7 +81,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'claim-share-state': async ({ shares }, request, context) =>
     shares.coordinator.execute(request, context, (states) => states.decideClaim(request)),
   'save-share-state': async ({ shares }, request, context) =>
-    shares.coordinator.execute(request, context, (states) => states.decideSave(request)),
+    shares.coordinator.save(request, context),
   'reset-share-state': async ({ shares }, request, context) =>
     shares.coordinator.reset(request, context),
   'add-partitions-to-transaction': transactionHandler('add-partitions-to-transaction'),

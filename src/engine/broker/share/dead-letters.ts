@@ -28,6 +28,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { type LeaderLookup } from '../../state-machine/leader-calls.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { type LeaderSharePartition } from './leader-share-partition.ts'
+import { readRecords } from './read-records.ts'
 
 const timeoutMs = 10_000
 /** A failure is logged once it has lasted this long, and then at the interval. */
@@ -84,7 +85,12 @@ async function writeBatch(
   const { clock } = deps.ports
   const caller = { principal: localNodePrincipal, listener: '', clientId: '', peer: '' }
   const context = { ...caller, deadlineAtMs: clock.nowMs() + timeoutMs, signal }
-  const read = await share.read({ from: due.first, bytesMax: 1, isolation: 'uncommitted' }, context)
+  const read = await readRecords(
+    deps,
+    share,
+    { from: due.first, bytesMax: 1, isolation: 'uncommitted' },
+    context,
+  )
   if (read === undefined) return { code: 'NOT_READY', message: 'its record cannot be read now' }
   const [batch] = read.records
   if (batch === undefined) return read.error

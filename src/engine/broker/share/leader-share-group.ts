@@ -9,6 +9,7 @@ import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
   type ClaimShareStateRequest,
+  type ShareLimits,
   type SharePartitionFetch,
 } from '../../../core/api/share-groups.ts'
 import {
@@ -28,7 +29,7 @@ import { checkLeadership } from '../handlers/leader-checks.ts'
 import { listOffsets } from '../handlers/list-offsets.ts'
 import { notHosted } from '../handlers/not-hosted.ts'
 import { writeDeadLetters } from './dead-letters.ts'
-import { LeaderSharePartition } from './leader-share-partition.ts'
+import { LeaderSharePartition, readRetryMs } from './leader-share-partition.ts'
 import { callShareCoordinator } from './share-storage.ts'
 
 /** A partition whose state this broker has yet to claim. */
@@ -37,6 +38,9 @@ interface Unclaimed {
   readonly leader: Leader
   readonly claim: ClaimShareStateRequest['partitions'][number]
 }
+
+/** How long a request waits for permits. The leader then repeats its demand, which keeps its turn. */
+const permitWaitMs = 1000
 
 export class LeaderShareGroup {
   /** The number of requests in flight. The group is dropped once it has no requests and no share-partitions. */
@@ -49,6 +53,7 @@ export class LeaderShareGroup {
   readonly #saves = new Coalescer(async () => this.#saveAll())
   readonly #deadLettering = new Set<LeaderSharePartition>()
   #isSaveSpawned = false
+  #isAwaitingPermits = false
   #saving: Promise<unknown> | undefined
   #config: { readonly of: MetadataImage['configs']; readonly value: GroupConfig } | undefined
 
@@ -216,7 +221,15 @@ export class LeaderShareGroup {
     const due = this.shares().filter((share) => share.isSaveDue())
     if (due.length === 0) return
     const saves = due.map((share) => ({ share, save: share.beginSave() }))
-    const request = { groupId: this.#groupId, partitions: saves.map(({ save }) => save) }
+    const partitions = saves.map(({ save }) => save)
+    const usesPermits = saves.some(
+      ({ share, save }) => share.needsPermits() || save.keptPermitCount !== undefined,
+    )
+    const request = {
+      groupId: this.#groupId,
+      partitions,
+      ...(usesPermits && { limits: this.#limits() }),
+    }
     const saving = callShareCoordinator(this.#deps, this.#groupId, () => ({
       api: 'save-share-state',
       request,
@@ -224,8 +237,46 @@ export class LeaderShareGroup {
     this.#saving = saving
     const outcome = await saving
     for (const [index, { share, save }] of saves.entries()) {
-      if (outcome.ok) share.completeSave(save, outcome.value.partitions[index]?.error)
-      else share.completeSave(save, { code: outcome.code, message: outcome.message })
+      const { partitions: results, grantedCounts } = outcome.ok ? outcome.value : {}
+      const error = outcome.ok
+        ? results?.[index]?.error
+        : { code: outcome.code, message: outcome.message }
+      share.completeSave(save, error, grantedCounts?.[index])
+    }
+    if (
+      usesPermits &&
+      !this.#isAwaitingPermits &&
+      this.shares().some(({ permits }) => permits.isWanting)
+    ) {
+      this.#isAwaitingPermits = true
+      this.#deps.background.spawn('await-permits', async (signal) => this.#awaitPermits(signal))
+    }
+  }
+
+  /** Asks for permits again once the coordinator has some. The wait is a separate request, so that it delays no save. */
+  async #awaitPermits(signal: AbortSignal): Promise<void> {
+    const groupId = this.#groupId
+    const request = { groupId, partitions: [], limits: this.#limits(), waitMsMax: permitWaitMs }
+    const call = { api: 'save-share-state', request } as const
+    const { clock } = this.#deps.ports
+    const untilMs = clock.nowMs() + 2 * permitWaitMs
+    const outcome = await callShareCoordinator(this.#deps, groupId, () => call, untilMs)
+    if (!outcome.ok) await sleep(clock, readRetryMs, signal)
+    this.#isAwaitingPermits = false
+    if (signal.aborted) return
+    for (const share of this.shares()) {
+      share.permits.askAgain()
+      if (share.isOwned()) this.#startBackgroundWork(share)
+    }
+  }
+
+  #limits(): ShareLimits {
+    const config = this.config()
+    return {
+      brokerId: this.#deps.identity.nodeId,
+      concurrency: config['sluice.share.concurrency'],
+      rateMax: config['sluice.share.rate.max'],
+      rateIntervalMs: config['sluice.share.rate.interval.ms'],
     }
   }
 }

@@ -4,21 +4,22 @@
  */
 import { type Offset, offset } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
-import {
-  type Isolation,
-  type PartitionFetch,
-  type PartitionFetched,
-} from '../../../core/api/fetch.ts'
+import { type Isolation, type PartitionFetched } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { type SaveShareStateRequest } from '../../../core/api/share-groups.ts'
+import { type Acknowledgement, type SaveShareStateRequest } from '../../../core/api/share-groups.ts'
 import { type GroupConfig, releaseBackoffMs } from '../../../core/config/settings/group-settings.ts'
-import { batchBytes, verifyBatch } from '../../../core/record/batch-header.ts'
+import { type OrderedShare } from '../../../core/health/queue-health.ts'
+import { queueLimitsLevel, requireLevel } from '../../../core/metadata/features.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import {
   Acquisition,
   type FetchBudget,
   hasBudget,
 } from '../../../core/replica/share/acquisition.ts'
+import {
+  PermitAllowance,
+  type PermitRequest,
+} from '../../../core/replica/share/permit-allowance.ts'
 import { decodeShare, encodeShare } from '../../../core/replica/share/saved-share.ts'
 import {
   type ArchivedRange,
@@ -26,13 +27,14 @@ import {
   type ShareRules,
 } from '../../../core/replica/share/share-partition.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type Timer } from '../../ports/clock.ts'
+import { type Clock, type Timer } from '../../ports/clock.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
-import { preventSkips } from '../../runtime/skipped-time.ts'
+import { longTermOf } from '../../runtime/skipped-time.ts'
 import { type WheelEntry } from '../../runtime/timer-wheel.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { fetch } from '../handlers/fetch.ts'
+import { readKeys } from './read-keys.ts'
+import { readRecords } from './read-records.ts'
 
 /** A claimed state and its context. */
 export interface ClaimedShare {
@@ -60,11 +62,19 @@ const confirmMs = 5000
 const idleMs = 300_000
 /** Limits the set of known members. Forgetting one only costs an extra confirmation of the claim. */
 const memberCountMax = 10_000
+/** The most records whose keys one read indexes. The lookahead can be exceeded by this many. */
+const keyReadCountMax = 2048
+const keyReadBytesMax = 1_048_576
+/** The retry interval for records that exist but are not readable yet, such as remote records. */
+export const readRetryMs = 50
+/** Discarding single records far ahead splits ranges, and every save writes all of them. */
+const discardRangeCountMax = 150_000
 
 export class LeaderSharePartition {
   /** Notified when more records may be available, and when the claim ends. */
   readonly changed = new Notifier()
   readonly state: SharePartition
+  readonly permits = new PermitAllowance()
   readonly hosted: HostedPartition
   readonly groupId: string
   /** Counts notifications, so that a request can detect those that it missed while busy. */
@@ -72,6 +82,8 @@ export class LeaderSharePartition {
   /** When records were last acquired. */
   servedAtMs = 0
   readonly #deps: BrokerDeps
+  /** The clock of locks and redelivery delays, which counts the time that the testkit skips. */
+  readonly #stateClock: Clock
   readonly #claimed: Omit<ClaimedShare, 'state'>
   /** Serializes reads, because concurrent members would read the same records. */
   readonly #readLock = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
@@ -84,9 +96,12 @@ export class LeaderSharePartition {
   #usedAtMs: number
   #failure: ItemError | undefined
   #timer: { readonly atMs: number; readonly entry: WheelEntry } | undefined
-  /** Set while there are locks or redelivery delays, which run on the monotonic clock. */
+  /** Keeps the testkit from skipping time while there are locks, or beyond the end of a redelivery delay. */
   #noSkips: Timer | undefined
   #isEnded = false
+  #isAcquiring = false
+  /** The isolation level of the last fetch that asked for permits. */
+  #isolation: Isolation = 'uncommitted'
   /** A moving average of the record size, which keeps reads no larger than necessary. */
   #recordBytes = 1024
 
@@ -98,9 +113,13 @@ export class LeaderSharePartition {
     this.hosted = hosted
     this.groupId = claimed.groupId
     this.#confirmedAtMs = this.#usedAtMs = clock.nowMs()
+    this.#stateClock = longTermOf(clock)
+    const { nowMs, isExclusive } = this.rules()
+    const lockMs = claimed.config()['share.record.lock.duration.ms']
     this.state = new SharePartition(decodeShare(state), {
-      nowMs: clock.nowMs(),
+      nowMs,
       wallMs: clock.wallMs(),
+      consumerLockMs: isExclusive === true ? lockMs : undefined,
       logEndOffset: hosted.log.endOffset(),
     })
     let seenEnds = -1
@@ -131,8 +150,13 @@ export class LeaderSharePartition {
   /** The group's current settings. */
   rules(): ShareRules {
     const config = this.#claimed.config()
+    const concurrency = config['sluice.share.key.concurrency']
+    const lookaheadCount = config['sluice.share.key.lookahead']
     return {
-      nowMs: this.#deps.ports.clock.nowMs(),
+      nowMs: this.#stateClock.nowMs(),
+      order: concurrency === 0 ? undefined : { concurrency, lookaheadCount },
+      isExclusive: concurrency > 0 || config['sluice.share.concurrency'] > 0,
+      countsStarts: config['sluice.share.rate.max'] > 0,
       openCountMax: config['share.partition.max.record.locks'],
       deliveryCountMax: config['share.delivery.count.limit'],
       releaseWaitMs: (deliveryCount) => releaseBackoffMs(config, deliveryCount),
@@ -158,14 +182,60 @@ export class LeaderSharePartition {
   stateChanged(): void {
     if (!this.isOwned()) return
     for (const exhausted of this.state.takeExhausted()) this.logDiscarded(exhausted)
-    if (this.hasRecords('uncommitted')) this.#notify()
+    // A fetch also wakes for records that have no permits yet, in order to ask for them.
+    if (this.#hasWork('uncommitted', true)) this.#notify()
     this.#armTimer()
     this.#claimed.onPendingWork(this)
   }
 
-  /** Whether the log has records that can be acquired now. */
+  /** Whether the log has records that can be acquired now, or whose keys should be read. */
   hasRecords(isolation: Isolation): boolean {
-    return this.#next(0, isolation) !== undefined
+    return this.#hasWork(isolation, this.#permitCount() > 0)
+  }
+
+  /** Whether the group has a concurrency or rate limit. */
+  needsPermits(): boolean {
+    const config = this.#claimed.config()
+    return config['sluice.share.concurrency'] > 0 || config['sluice.share.rate.max'] > 0
+  }
+
+  /** Asks the share coordinator for permits, if a fetch lacks only those. `changed` is notified when they arrive. */
+  askForPermits(budget: FetchBudget, isolation: Isolation): void {
+    if (this.#permitCount() > 0 || this.#next(0, isolation) === undefined) return
+    this.#isolation = isolation
+    this.permits.want(budget.holder.memberId, budget.remainingCount)
+    this.#armTimer()
+    this.#claimed.onPendingWork(this)
+  }
+
+  /** Returns why these offsets cannot be discarded now, if they cannot. */
+  validateDiscard({ first, last }: Acknowledgement): ItemError | undefined {
+    const { hosted, state } = this
+    const name = `${hosted.topicName}-${hosted.partition}`
+    const image = this.#deps.metadata.current()
+    const unsupported = requireLevel(image, queueLimitsLevel, 'Discarding jobs while workers run')
+    if (unsupported !== undefined) return { code: unsupported.code, message: unsupported.message }
+    if (last >= hosted.log.endOffset())
+      return { code: 'OFFSET_OUT_OF_RANGE', message: `${name} has no offset ${last}.` }
+    if (last >= hosted.state.highWatermark())
+      return { code: 'NOT_READY', message: `Offset ${last} of ${name} is not committed yet.` }
+    if (first === 0 || state.rangeCount < discardRangeCountMax) return undefined
+    const message = `The unfinished records of ${name} are in ${discardRangeCountMax} separate ranges, which is the limit. Let the workers catch up, or purge the queue.`
+    return { code: 'POLICY_VIOLATION', message }
+  }
+
+  /** Returns undefined unless the group is ordered by key. */
+  orderedShare(): OrderedShare | undefined {
+    const { groupId, hosted, state } = this
+    const rules = this.rules()
+    const from = this.isOwned() ? state.firstUnindexed(rules) : undefined
+    if (from === undefined) return undefined
+    const isStalled =
+      from < hosted.state.highWatermark() &&
+      state.isLookaheadFull(rules) &&
+      state.next(0, { ...rules, openCountMax: Infinity }) === undefined
+    const { topicName: topic, partition } = hosted
+    return { groupId, topic, partition, blockedCount: state.blockedCount, isStalled }
   }
 
   /** Acquires the available records. The caller must wait until the change is saved before it responds. */
@@ -177,61 +247,80 @@ export class LeaderSharePartition {
     return this.#readLock.run(async () => {
       const acquisition = new Acquisition(this.state, budget)
       const versionBefore = this.state.version
+      let [hasIndexed, isDone] = [false, false]
       let error: ItemError | undefined
-      for (
-        let count = 0;
-        count < readCountMax && hasBudget(budget) && error === undefined;
-        count++
-      ) {
+      this.#isAcquiring = true
+      for (let count = 0; count < readCountMax && hasBudget(budget) && !isDone; count++) {
+        if (context.signal?.aborted === true) break
         const from = this.#next(acquisition.position, isolation)
-        if (from === undefined || context.signal?.aborted === true) break
-        const estimatedBytes = Math.ceil(budget.remainingCount * this.#recordBytes * 1.25)
-        const bytesMax = Math.min(budget.remainingBytes, estimatedBytes)
-        const fetched = await this.read({ from, bytesMax, isolation }, context)
-        if (fetched === undefined || !this.isOwned()) break
-        error = fetched.error
-        acquisition.add(fetched.records, from, this.rules())
-        this.#noteSize(fetched.records, acquisition.position - from)
+        const read =
+          from === undefined
+            ? await this.#indexKeys(isolation, context)
+            : await this.#acquireFrom(from, { acquisition, budget, isolation }, context)
+        hasIndexed ||= from === undefined && read !== undefined
+        error = read?.error
+        isDone = read === undefined || error !== undefined
       }
+      this.#isAcquiring = false
       if (acquisition.acquired.length > 0) this.servedAtMs = this.#deps.ports.clock.nowMs()
-      if (this.state.version !== versionBefore) this.stateChanged()
+      if (this.state.version !== versionBefore || hasIndexed) this.stateChanged()
+      else if (this.permits.count > 0 && this.isOwned()) this.#armTimer()
       return { acquisition, ...(error && { error }) }
     })
   }
 
-  /**
-   * Reads batches from an offset, or returns undefined if none is available. Skips records that retention has deleted.
-   */
-  async read(
-    query: { readonly from: Offset; readonly bytesMax: number; readonly isolation: Isolation },
+  /** Reads once and acquires. Like `#indexKeys`, returns undefined if it has read nothing. */
+  async #acquireFrom(
+    from: Offset,
+    {
+      acquisition,
+      budget,
+      isolation,
+    }: {
+      readonly acquisition: Acquisition
+      readonly budget: FetchBudget
+      readonly isolation: Isolation
+    },
     context: RequestContext,
-  ): Promise<Pick<PartitionFetched, 'records' | 'error'> | undefined> {
-    const { from, bytesMax, isolation } = query
-    const { topicId, partition, topicName: topic } = this.hosted
-    const read = async (options: Pick<PartitionFetch, 'isSuspect'>): ReturnType<typeof fetch> => {
-      const partitions = [{ topicId, partition, fetchOffset: from, bytesMax, ...options }]
-      const request = { waitMsMax: 0, bytesMin: 0, bytesMax, isolation, partitions }
-      return fetch(this.#deps, request, context)
-    }
-    let outcome = await read({})
-    // A member cannot refetch a corrupt batch as a consumer does, so the broker does it. A verified read is only the
-    // fallback, because it loads a whole extent from disk, which is up to 1 MiB for one record.
-    if (outcome.ok && outcome.value.partitions[0]?.records.some(isCorrupt) === true)
-      outcome = await read({ isSuspect: true })
-    if (!outcome.ok) return { records: [], error: outcome }
-    const [fetched] = outcome.value.partitions
-    if (fetched?.error === undefined) return fetched?.records.length === 0 ? undefined : fetched
-    if (fetched.error.code !== 'OFFSET_OUT_OF_RANGE' || fetched.logStartOffset <= from)
-      return fetched
-    const { groupId } = this
-    const reason = `Records of ${topic}-${partition} from offset ${from} to ${fetched.logStartOffset - 1} were deleted before share group ${groupId} had processed them.`
-    this.#deps.ports.telemetry.log('warn', 'share-records-gone', { groupId, reason })
-    this.state.skip({ first: from, last: offset(fetched.logStartOffset - 1) })
-    return { records: [] }
+  ): Promise<Pick<PartitionFetched, 'error'> | undefined> {
+    const count = Math.min(budget.remainingCount, this.#permitCount())
+    if (count === 0) return undefined
+    const estimatedBytes = this.#bytesOf(this.state.readSpan(from, count, this.rules()))
+    const bytesMax = Math.min(budget.remainingBytes, estimatedBytes)
+    const fetched = await readRecords(this.#deps, this, { from, bytesMax, isolation }, context)
+    if (fetched === undefined || !this.isOwned()) return undefined
+    const countBefore = acquisition.count
+    acquisition.permitCount = this.#permitCount()
+    acquisition.add(fetched.records, from, this.rules())
+    if (this.needsPermits())
+      this.permits.use(acquisition.count - countBefore, this.#deps.ports.clock.nowMs())
+    this.#noteSize(fetched.records, acquisition.position - from)
+    return fetched
+  }
+
+  /** Reads the keys of further records, if the group is ordered by key and has no record available. */
+  async #indexKeys(
+    isolation: Isolation,
+    context: RequestContext,
+  ): Promise<Pick<PartitionFetched, 'error'> | undefined> {
+    const from = this.#nextToIndex(isolation)
+    if (from === undefined || this.#next(0, isolation) !== undefined) return undefined
+    const countMax = Math.min(keyReadCountMax, this.#claimed.config()['sluice.share.key.lookahead'])
+    const bytesMax = Math.min(keyReadBytesMax, this.#bytesOf(countMax))
+    const fetched = await readRecords(this.#deps, this, { from, bytesMax, isolation }, context)
+    if (fetched === undefined) return undefined
+    const { compressor } = this.#deps.ports
+    const { keys, error } = await readKeys(compressor, fetched.records, { from, countMax })
+    if (!this.isOwned()) return undefined
+    keys.last = Math.max(keys.last, (fetched.goneBefore ?? 0) - 1)
+    this.state.index(keys, this.rules())
+    return error === undefined || keys.last >= from ? fetched : { error }
   }
 
   isSaveDue(): boolean {
-    return !this.#isEnded && (this.#isConfirmDue || this.state.version > this.#savedVersion)
+    if (this.#isEnded) return false
+    if (this.#isConfirmDue || this.state.version > this.#savedVersion) return true
+    return !this.#isAcquiring && this.permits.isSaveDue(this.#deps.ports.clock.nowMs())
   }
 
   /** Returns the current state to send to the share coordinator. Call `completeSave` with the result. */
@@ -240,17 +329,24 @@ export class LeaderSharePartition {
     const { topicId, partition } = this.hosted
     this.#isConfirmDue = false
     this.#confirmedAtMs = clock.nowMs()
-    const state = encodeShare(this.state.saved(clock.nowMs(), clock.wallMs()))
+    const permits = this.#requestPermits()
+    const state = encodeShare(this.state.saved(this.#stateClock.nowMs(), clock.wallMs()))
     const { claimId } = this.#claimed
-    return { topicId, partition, claimId, sequence: this.state.version, state }
+    return { topicId, partition, claimId, sequence: this.state.version, state, ...permits }
   }
 
-  completeSave({ sequence }: Save, error: ItemError | undefined): void {
+  completeSave(save: Save, error: ItemError | undefined, grantedCount = 0): void {
+    const { sequence, keptPermitCount, wantedPermitCount = 0 } = save
     this.#failure = error
+    if (error === undefined && keptPermitCount !== undefined) {
+      const nowMs = this.#deps.ports.clock.nowMs()
+      this.permits.completeSave({ keptPermitCount, wantedPermitCount }, grantedCount, nowMs)
+      if (grantedCount > 0) this.#notify()
+    }
     if (error === undefined) this.#savedVersion = Math.max(this.#savedVersion, sequence)
     else if (error.code === 'FENCED_LEADER_EPOCH') this.end()
     else this.#isConfirmDue = true
-    if (this.isSaveDue()) this.#armTimer()
+    if (this.isOwned() && (this.isSaveDue() || keptPermitCount !== undefined)) this.#armTimer()
   }
 
   /** Returns why the changes up to `version` are not saved, or undefined if they are. */
@@ -260,12 +356,57 @@ export class LeaderSharePartition {
     return this.#failure ?? { code: 'NOT_LEADER_OR_FOLLOWER', message }
   }
 
+  #hasWork(isolation: Isolation, hasPermits: boolean): boolean {
+    if (this.#next(0, isolation) !== undefined) return hasPermits
+    return this.#nextToIndex(isolation) !== undefined
+  }
+
   #next(from: number, isolation: Isolation): Offset | undefined {
-    if (!this.isOwned()) return undefined
+    if (!this.#isDelivering()) return undefined
+    return this.#ifReadable(this.state.next(from, this.rules()), isolation)
+  }
+
+  #nextToIndex(isolation: Isolation): Offset | undefined {
+    if (this.#claimed.config()['sluice.share.key.concurrency'] === 0) return undefined
+    const rules = this.rules()
+    if (!this.#isDelivering() || !this.state.wantsKeys(rules)) return undefined
+    return this.#ifReadable(this.state.firstUnindexed(rules), isolation)
+  }
+
+  #isDelivering(): boolean {
+    return this.isOwned() && !this.#claimed.config()['sluice.share.paused']
+  }
+
+  #ifReadable(at: number | undefined, isolation: Isolation): Offset | undefined {
+    return at === undefined || at >= this.#endOf(isolation) ? undefined : offset(at)
+  }
+
+  #endOf(isolation: Isolation): number {
     const { hosted } = this
-    const end = isolation === 'committed' ? hosted.lastStableOffset() : hosted.state.highWatermark()
-    const next = this.state.next(from, this.rules())
-    return next === undefined || next >= end ? undefined : offset(next)
+    return isolation === 'committed' ? hosted.lastStableOffset() : hosted.state.highWatermark()
+  }
+
+  #permitCount(): number {
+    return this.needsPermits() ? this.permits.count : Infinity
+  }
+
+  #requestPermits(): PermitRequest | undefined {
+    const { permits } = this
+    if (!permits.isWanting && !permits.mayBeKnown) return undefined
+    const nowMs = this.#deps.ports.clock.nowMs()
+    if (this.#isAcquiring) permits.extend(nowMs)
+    const availableCount =
+      this.needsPermits() && this.#isDelivering()
+        ? this.state.availableCount(this.#endOf(this.#isolation), this.rules())
+        : 0
+    const request = permits.beginSave(availableCount, nowMs)
+    // The coordinator changes a reservation only for a save with a higher sequence.
+    if (request !== undefined) this.state.touch()
+    return request
+  }
+
+  #bytesOf(recordCount: number): number {
+    return Math.ceil(recordCount * this.#recordBytes * 1.25)
   }
 
   #noteSize(slices: readonly Uint8Array[], offsetCount: number): void {
@@ -283,12 +424,26 @@ export class LeaderSharePartition {
   #armTimer(): void {
     const { ports, wheel } = this.#deps
     const nowMs = ports.clock.nowMs()
-    const deadlineAtMs = this.state.nextDeadlineMs(nowMs)
+    const stateNowMs = this.#stateClock.nowMs()
+    const deadlineAtMs = this.state.nextDeadlineMs(stateNowMs)
+    const isIdle = this.#isIdle(deadlineAtMs)
+    const isBusy = this.state.hasLocks || this.permits.isWanting || this.permits.mayBeKnown
     this.#noSkips?.cancel()
-    this.#noSkips = deadlineAtMs < Infinity ? preventSkips(ports.clock) : undefined
-    const atMs = this.#isIdle(deadlineAtMs)
+    this.#noSkips =
+      isBusy || deadlineAtMs < Infinity
+        ? ports.clock.skips?.limit(() =>
+            isBusy ? 0 : Math.max(0, deadlineAtMs - confirmMs - this.#stateClock.nowMs()),
+          )
+        : undefined
+    // Once the permits have expired, a save is due or a read is using them.
+    const { expiresAtMs } = this.permits
+    const atMs = isIdle
       ? this.#usedAtMs + idleMs
-      : Math.min(deadlineAtMs, nowMs + confirmMs)
+      : Math.min(
+          deadlineAtMs - (stateNowMs - nowMs),
+          nowMs + confirmMs,
+          expiresAtMs > nowMs ? expiresAtMs : nowMs + readRetryMs,
+        )
     if (this.#timer !== undefined && this.#timer.atMs <= atMs) return
     this.#timer?.entry.cancel()
     const entry = wheel.at(atMs, () => {
@@ -303,13 +458,16 @@ export class LeaderSharePartition {
     const rules = this.rules()
     this.state.expire(rules)
     const isIdle = this.#isIdle(this.state.nextDeadlineMs(rules.nowMs))
-    if (isIdle && rules.nowMs >= this.#usedAtMs + idleMs) this.end()
+    if (isIdle && this.#deps.ports.clock.nowMs() >= this.#usedAtMs + idleMs) this.end()
     else this.stateChanged()
   }
 
   #isIdle(deadlineAtMs: number): boolean {
     return (
-      deadlineAtMs === Infinity && !this.isSaveDue() && this.state.nextToDeadLetter() === undefined
+      deadlineAtMs === Infinity &&
+      !this.isSaveDue() &&
+      !this.permits.mayBeKnown &&
+      this.state.nextToDeadLetter() === undefined
     )
   }
 
@@ -320,10 +478,4 @@ export class LeaderSharePartition {
     const reason = `Share group ${groupId} discarded ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, set errors.deadletterqueue.topic.name on the group.`
     this.#deps.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
   }
-}
-
-function isCorrupt(batches: Uint8Array): boolean {
-  for (let at = 0; at < batches.length; at += batchBytes(batches, at))
-    if (verifyBatch(batches, at) !== undefined) return true
-  return false
 }

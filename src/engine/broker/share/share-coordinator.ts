@@ -11,16 +11,24 @@ import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
   type ResetShareStateRequest,
   type ResetShareStateResponse,
+  type SaveShareStateRequest,
+  type SaveShareStateResponse,
+  type ShareLimits,
 } from '../../../core/api/share-groups.ts'
 import { type GroupsDocument } from '../../../core/backup/restore-point.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import {
+  type PermitContext,
+  PermitDispenser,
+} from '../../../core/coordinator/share/permit-dispenser.ts'
+import {
   shareStateCodec,
-  type ShareStateRecord,
+  type ShareCoordinatorRecord,
   ShareStateMachine,
 } from '../../../core/coordinator/share/share-state-machine.ts'
 import { decided, type Decision } from '../../../core/state-machine/state-machine.ts'
-import { longTermOf } from '../../runtime/skipped-time.ts'
+import { Notifier } from '../../runtime/notifier.ts'
+import { longTermOf, momentOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type CoordinatorRuntime } from '../../state-machine/coordinator-runtime.ts'
 import { type StateMachineSpec } from '../../state-machine/coordinator-shard.ts'
@@ -28,7 +36,7 @@ import { type BrokerDeps } from '../broker-deps.ts'
 import { coordinatorTopic } from '../handlers/find-coordinator.ts'
 
 /** The state machine that runs on each partition of `__share_group_state`. */
-export const shareStatePlan: StateMachineSpec<ShareStateMachine, ShareStateRecord> = {
+export const shareStatePlan: StateMachineSpec<ShareStateMachine, ShareCoordinatorRecord> = {
   topic: shareStateTopic,
   createStateMachine: () => new ShareStateMachine(),
   codec: shareStateCodec,
@@ -38,18 +46,22 @@ const sweepPauseMs = 600_000
 const sweepTimeoutMs = 5000
 const resetIdCountMax = 10_000
 const tokenTtlMs = 5000
+const permitWaitMsMax = 1000
 
 export class ShareCoordinator {
   readonly #deps: BrokerDeps
-  readonly #coordinator: CoordinatorRuntime<ShareStateMachine, ShareStateRecord>
+  readonly #coordinator: CoordinatorRuntime<ShareStateMachine, ShareCoordinatorRecord>
   /** The IDs of the most recently committed resets. */
   readonly #recentResetIds = new RecentMap<string, true>(resetIdCountMax)
   /** Revisions of different state machine instances are not comparable, so a token identifies its instance. */
   readonly #machineIds = new WeakMap<ShareStateMachine, string>()
+  readonly #permits = new PermitDispenser()
+  /** For each group whose leaders wait for permits. Notified after its saves. */
+  readonly #permitWaits = new Map<string, Notifier>()
 
   constructor(
     deps: BrokerDeps,
-    coordinator: CoordinatorRuntime<ShareStateMachine, ShareStateRecord>,
+    coordinator: CoordinatorRuntime<ShareStateMachine, ShareCoordinatorRecord>,
   ) {
     this.#deps = deps
     this.#coordinator = coordinator
@@ -58,14 +70,66 @@ export class ShareCoordinator {
   /** Runs a decision on a group's state and responds once it is committed. */
   async execute<T>(
     { groupId }: { readonly groupId: string },
-    context: RequestContext,
-    decide: (states: ShareStateMachine) => Decision<ShareStateRecord, T>,
+    context: RequestContext & { readonly allowsStale?: boolean },
+    decide: (states: ShareStateMachine) => Decision<ShareCoordinatorRecord, T>,
   ): Promise<Outcome<T>> {
     const topic = coordinatorTopic(this.#deps, 'share group')
     if (topic === undefined)
       return reject('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
     const shard = this.#coordinator.shardFor(coordinatorPartition(groupId, topic.partitions.length))
     return shard.ok ? shard.value.execute(decide, context) : shard
+  }
+
+  /** Stores states. For a group with limits it also grants permits, or waits until it could. */
+  async save(
+    request: SaveShareStateRequest,
+    context: RequestContext,
+  ): Promise<Outcome<SaveShareStateResponse>> {
+    const { groupId, limits, waitMsMax } = request
+    if (limits === undefined)
+      return this.execute(request, context, (states) => states.decideSave(request))
+    if (waitMsMax !== undefined && request.partitions.length === 0)
+      return this.#awaitPermits({ groupId, limits, waitMsMax }, context)
+    const outcome = await this.execute(request, context, (states) =>
+      this.#permits.decideSave(states, { ...request, limits }, this.#permitContext()),
+    )
+    this.#permitWaits.get(groupId)?.notify()
+    return outcome
+  }
+
+  /** The response is only a hint to ask again, so it reads uncommitted state and does not confirm the leadership. */
+  async #awaitPermits(
+    request: { readonly groupId: string; readonly limits: ShareLimits; readonly waitMsMax: number },
+    context: RequestContext,
+  ): Promise<Outcome<SaveShareStateResponse>> {
+    const { groupId } = request
+    const { ports, background } = this.#deps
+    const { clock } = ports
+    const untilMs = clock.nowMs() + Math.min(request.waitMsMax, permitWaitMsMax)
+    for (;;) {
+      let saved: Promise<void> | undefined
+      const outcome = await this.execute(request, { ...context, allowsStale: true }, (states) => {
+        const waitMs = this.#permits.waitMs(states, request, this.#permitContext())
+        const ms = Math.min(waitMs, untilMs - clock.nowMs())
+        if (ms > 0 && !background.isClosing) saved = this.#nextSave(groupId, ms)
+        return decided([], { partitions: [] })
+      })
+      if (!outcome.ok || saved === undefined) return outcome
+      await saved
+    }
+  }
+
+  async #nextSave(groupId: string, ms: number): Promise<void> {
+    const { ports, background } = this.#deps
+    const notifier = this.#permitWaits.get(groupId) ?? new Notifier()
+    this.#permitWaits.set(groupId, notifier)
+    await notifier.wait({ signal: background.signal, timeout: { clock: ports.clock, ms } })
+    if (this.#permitWaits.get(groupId)?.waiterCount === 0) this.#permitWaits.delete(groupId)
+  }
+
+  #permitContext(): PermitContext {
+    const { topics } = this.#deps.metadata.current()
+    return { ...momentOf(this.#deps.ports.clock), topicExists: (id) => topics.has(id) }
   }
 
   /** Returns the committed states of one shard for a backup, without confirming the leadership. */

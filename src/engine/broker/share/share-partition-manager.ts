@@ -19,25 +19,25 @@ import {
 } from '../../../core/api/share-groups.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { type GroupConfig } from '../../../core/config/settings/group-settings.ts'
+import { type OrderedShare } from '../../../core/health/queue-health.ts'
 import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import {
   type Acquisition,
   type FetchBudget,
   hasBudget,
 } from '../../../core/replica/share/acquisition.ts'
-import { type Holder } from '../../../core/replica/share/share-partition.ts'
+import { type Holder } from '../../../core/replica/share/open-ranges.ts'
+import { type Metric, metric } from '../../ports/telemetry.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { LeaderShareGroup } from './leader-share-group.ts'
-import { LeaderSharePartition } from './leader-share-partition.ts'
+import { LeaderSharePartition, readRetryMs } from './leader-share-partition.ts'
 import { OriginCache } from './origin-cache.ts'
 
 /** After a disconnect, a member's locks expire this soon unless it renews them over another connection. */
 const reconnectGraceMs = 3000
 /** The limits of an SDK worker's lock duration. */
 const lockLimitsMs = { min: 1000, max: 3_600_000 }
-/** The retry interval for records that exist but are not readable yet, such as remote records. */
-const readRetryMs = 50
 /** The part of a request's timeout that is reserved for the save. */
 const saveMarginMs = 250
 
@@ -48,6 +48,7 @@ interface PartitionCall {
   error: ItemError | undefined
   acknowledgeError: ItemError | undefined
   lost: readonly OffsetRange[]
+  discarded: readonly OffsetRange[]
   acquisition: Acquisition | undefined
   /** The state version that must be saved before responding, or 0 for none. */
   version: number
@@ -104,6 +105,36 @@ export class SharePartitionManager {
     }
   }
 
+  /** The loaded share-partitions of groups that are ordered by key. */
+  orderedShares(): readonly OrderedShare[] {
+    return [...this.#groups.values()].flatMap((group) =>
+      group.shares().flatMap((share) => share.orderedShare() ?? []),
+    )
+  }
+
+  metrics(): readonly Metric[] {
+    const shares = this.orderedShares()
+    const samplesOf = (valueOf: (share: OrderedShare) => number): Metric['samples'] =>
+      shares.map((share) => {
+        const { groupId: consumergroup, topic, partition } = share
+        return {
+          labels: { consumergroup, topic, partition: String(partition) },
+          value: valueOf(share),
+        }
+      })
+    if (shares.length === 0) return []
+    return [
+      metric(
+        'sluice_share_group_blocked_records',
+        samplesOf(({ blockedCount }) => blockedCount),
+      ),
+      metric(
+        'sluice_share_group_lookahead_full',
+        samplesOf(({ isStalled }) => Number(isStalled)),
+      ),
+    ]
+  }
+
   async #serve(
     group: LeaderShareGroup,
     call: ShareCall,
@@ -155,7 +186,8 @@ export class SharePartitionManager {
     for (;;) {
       // An acquisition has to wait for the next save anyway. Waiting first lets acknowledgements free more in-flight
       // slots for one large response. Acquiring after each acknowledgement would make responses ever smaller.
-      if (hasRecords()) await group.afterSave()
+      // Permits already arrive between saves, and would expire during a slow one.
+      if (shares[0]?.needsPermits() === false && hasRecords()) await group.afterSave()
       const seenCount = notifyCount()
       for (const item of fetching)
         if (hasBudget(budget) && item.share?.hasRecords(isolation) === true)
@@ -164,6 +196,7 @@ export class SharePartitionManager {
         budget.remainingCount < request.recordCountMax ||
         fetching.some(({ error }) => error !== undefined) ||
         shares.some((share) => !share.isOwned())
+      if (!canRespond) for (const share of shares) share.askForPermits(budget, isolation)
       const remainingMs = untilMs - clock.nowMs()
       if (canRespond || remainingMs <= 0 || context.signal?.aborted === true) return
       if (this.#deps.background.isClosing) return
@@ -209,9 +242,8 @@ export class SharePartitionManager {
     this.#connections.set(connection, { id: connectionId, groupIds })
     const expireLocks = (): void => {
       if (this.#deps.background.isClosing) return
-      const atMs = this.#deps.ports.clock.nowMs() + reconnectGraceMs
       for (const share of [...groupIds].flatMap((id) => this.#groups.get(id)?.shares() ?? [])) {
-        share.state.expireConnectionLocks(connectionId, atMs)
+        share.state.expireConnectionLocks(connectionId, share.rules().nowMs + reconnectGraceMs)
         share.stateChanged()
       }
     }
@@ -236,6 +268,7 @@ function partitionCallOf(
     error,
     acknowledgeError: error,
     lost: [],
+    discarded: [],
     acquisition: undefined,
     version: 0,
   }
@@ -250,10 +283,15 @@ function acknowledge(item: PartitionCall, holder: Holder, config: GroupConfig): 
     acks,
     holder.isWorker || config['share.renew.acknowledge.enable'],
   )
+  for (const ack of acks)
+    if (ack.type === 'discard') item.acknowledgeError ??= share.validateDiscard(ack)
   const versionBefore = share.state.version
   if (item.acknowledgeError === undefined && acks.length > 0) {
     const rules = share.rules()
     item.lost = acks.flatMap((ack) => share.state.acknowledge(ack, holder, rules))
+    item.discarded = item.lost.flatMap((range) =>
+      share.state.discardedWithin(range, holder.memberId),
+    )
     // Wait for a save even if nothing changed, because an earlier attempt may have applied the change without saving
     // it.
     if (acks.some(({ type }) => type !== 'renew')) item.version = share.state.version
@@ -297,7 +335,7 @@ function responseOf(
   { holder, context }: ShareCall,
   origins: SharePartitionFetched['origins'],
 ): readonly SharePartitionFetched[] {
-  const { entry, share, lost } = item
+  const { entry, share, lost, discarded } = item
   const unsaved = share?.saveError(item.version)
   let { acquisition } = item
   if (share && acquisition && (unsaved !== undefined || context.signal?.aborted === true)) {
@@ -306,6 +344,13 @@ function responseOf(
     share.stateChanged()
     acquisition = undefined
   }
+  const rules = acquisition && share?.rules()
+  if (share && acquisition && rules?.countsStarts === true && !holder.isWorker) {
+    // Kafka's share consumers cannot report a start, so their deliveries count from now.
+    for (const range of acquisition.acquired)
+      share.state.acknowledge({ ...range, type: 'start' }, holder, rules)
+    share.stateChanged()
+  }
   const hasAcks = entry.acknowledgements.length > 0
   const error = entry.wantsNothing === true ? undefined : (item.error ?? unsaved)
   const acknowledgeError = hasAcks ? (item.acknowledgeError ?? unsaved) : undefined
@@ -313,5 +358,11 @@ function responseOf(
   const { topicId, partition } = entry
   const { acquired = [], records = [] } = acquisition ?? {}
   const errors = { ...(error && { error }), ...(acknowledgeError && { acknowledgeError }) }
-  return [{ topicId, partition, ...errors, lost, acquired, records, ...(origins && { origins }) }]
+  const forWorker = holder.isWorker && {
+    ...(origins && { origins }),
+    ...(discarded.length > 0 && { discarded }),
+    ...(rules?.order && { isOrdered: true as const }),
+    ...(rules?.countsStarts === true && { reportsStarts: true as const }),
+  }
+  return [{ topicId, partition, ...errors, lost, acquired, records, ...forWorker }]
 }

@@ -92,7 +92,7 @@ export class Admin {
   readonly schedules: ScheduleAdmin
   /** Dead-letter records: list, retry and delete. */
   readonly deadLetters: DeadLetterAdmin
-  /** Job queues: purge. */
+  /** Job queues: pause, limits and purge. */
   readonly queues: QueueAdmin
   /** The schema registry. */
   readonly schemas: SchemaAdmin

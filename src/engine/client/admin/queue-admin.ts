@@ -6,6 +6,7 @@
 import { offset } from '../../../base/id.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { scheduleIdOf } from '../../../core/api/scheduled.ts'
+import { type QueueLimits } from '../../../core/config/settings/queue-limits.ts'
 import { defaultRetryTopic } from '../../../core/ownership/names.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { checkDeadline, type Deadline, deadlineOf } from '../cluster/deadline.ts'
@@ -15,8 +16,15 @@ import { rejectOption } from '../handler/options.ts'
 import { checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
+import { discardJobs } from './discard-jobs.ts'
 import { type GroupAdmin, type GroupAdminDeps, type GroupDetail } from './group-admin.ts'
 import { formatSnapshot, parseSnapshot, type PurgeSnapshot } from './purge-snapshot.ts'
+import {
+  changeLimits,
+  configsOf,
+  type QueueLimitChanges,
+  readLimits,
+} from './queue-limit-configs.ts'
 import { requireOwnRetries, topicsOf } from './retry-ownership.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
 
@@ -28,7 +36,7 @@ export interface PurgeOptions extends CallOptions {
   readonly retryTopic?: NamedTopic | undefined
   /** Also cancels the records scheduled for the topic, such as delayed jobs. No group then receives them. Default false. */
   readonly scheduled?: boolean | undefined
-  /** Returns the counts without changing anything. Workers may be running. Default false. */
+  /** Returns the counts without changing anything. Default false. */
   readonly dryRun?: boolean | undefined
   /** The `snapshot` of a dry run. Jobs that were sent after that dry run are kept. */
   readonly snapshot?: string | undefined
@@ -82,9 +90,10 @@ export class QueueAdmin {
 
   /**
    * Discards the unfinished jobs of one share group, including those that wait for a retry. Other groups still receive
-   * the topic's records, and dead-letter records are kept. Rejects with `NON_EMPTY_GROUP` while the group has workers,
-   * with `GROUP_ID_NOT_FOUND` unless it is a share group, and with `INVALID_ARGUMENT` if it would discard the jobs of
-   * another queue that uses the same retry topic.
+   * the topic's records, and dead-letter records are kept. The `signal` of a running job aborts. Rejects with
+   * `GROUP_ID_NOT_FOUND` unless it is a share group, and with `INVALID_ARGUMENT` if it would discard the jobs of another
+   * queue that uses the same retry topic. Below `metadata.version` 6 it rejects with `NON_EMPTY_GROUP` while the group
+   * has workers.
    */
   async purge(given: NamedTopic, options: PurgeOptions): Promise<PurgedQueue> {
     checkPurge(options)
@@ -100,7 +109,7 @@ export class QueueAdmin {
       pending.find((each) => each.topic === name)?.waitingCount ?? 0
     const cancel = async (name: string): Promise<number> =>
       dryRun ? pendingOf(name) : this.#cancelScheduled(name, plan)
-    // This comes first, because the coordinator rejects it while the group has workers.
+    // This comes first, so that workers add no more retries, and because an older cluster may reject it.
     const jobCount = await this.#skip(topic, snapshot.ends, { ...plan, dryRun })
     let retryCount = 0
     if (retryTopic !== undefined) {
@@ -112,6 +121,44 @@ export class QueueAdmin {
     const scheduledCount = scheduled ? await cancel(topic) : pendingOf(topic)
     const otherTopics = topicsOf(group).filter((name) => name !== topic && name !== retryTopic)
     return { jobCount, retryCount, scheduledCount, otherTopics, snapshot: formatSnapshot(snapshot) }
+  }
+
+  /**
+   * Stops delivering jobs to all workers of a share group, until `resume`. Jobs that workers already hold still run. The
+   * group need not exist yet. Like the next three methods, it needs `metadata.version` 6.
+   */
+  async pause(group: string, options: CallOptions = {}): Promise<void> {
+    checkSelector('queues.pause', options)
+    const configs = { 'sluice.share.paused': 'true' }
+    await changeLimits(this.#deps.cluster, { group, configs }, this.#deadline(options))
+  }
+
+  /** Undoes `pause`. Deliveries resume within a second. */
+  async resume(group: string, options: CallOptions = {}): Promise<void> {
+    checkSelector('queues.resume', options)
+    const configs = { 'sluice.share.paused': undefined }
+    await changeLimits(this.#deps.cluster, { group, configs }, this.#deadline(options))
+  }
+
+  /**
+   * Changes the limits that the brokers enforce for all workers of a share group together. The group need not exist yet.
+   *
+   * @example
+   * await client.admin.queues.setLimits('resize', { keyConcurrency: 1, rateLimit: { max: 100, intervalMs: 60_000 } })
+   */
+  async setLimits(
+    group: string,
+    changes: QueueLimitChanges,
+    options: CallOptions = {},
+  ): Promise<void> {
+    checkSelector('queues.setLimits', options)
+    const configs = configsOf(changes)
+    await changeLimits(this.#deps.cluster, { group, configs }, this.#deadline(options))
+  }
+
+  /** Returns whether a share group is paused, and its limits. */
+  async limits(group: string, options: CallOptions = {}): Promise<QueueLimits> {
+    return readLimits(this.#deps.cluster, group, this.#deadline(options))
   }
 
   async #plan(topic: string, options: PurgeOptions): Promise<PurgePlan> {
@@ -152,8 +199,42 @@ export class QueueAdmin {
       count += Math.max(0, end - (known ? known.end - known.lag : (starts[partition] ?? 0)))
       return { topic, partition, to: offset(Math.max(end, known?.committed ?? 0)) }
     })
-    if (!dryRun) await this.#deps.groups.applyReset(group.group, resets, call)
+    if (dryRun) return count
+    try {
+      await this.#deps.groups.applyReset(group.group, resets, call)
+    } catch (cause) {
+      if (!(cause instanceof SluiceError) || cause.code !== 'NON_EMPTY_GROUP') throw cause
+      await this.#discard({ topic, ends, group: group.group, call }, cause)
+    }
     return count
+  }
+
+  /** Skips the records under running workers. A cluster that cannot do that is left with `refusal`. */
+  async #discard(
+    {
+      topic,
+      ends,
+      group,
+      call,
+    }: Pick<PurgePlan, 'topic' | 'call'> & {
+      readonly ends: readonly number[]
+      readonly group: string
+    },
+    refusal: SluiceError,
+  ): Promise<void> {
+    const discards = ends.flatMap((end, partition) =>
+      end === 0 ? [] : { topic, partition, first: 0, last: end - 1 },
+    )
+    try {
+      await discardJobs(this.#deps.cluster, group, discards, this.#deadline(call))
+    } catch (cause) {
+      const isOlder =
+        cause instanceof SluiceError &&
+        ['UNSUPPORTED_VERSION', 'INVALID_REQUEST'].includes(cause.code)
+      if (!isOlder) throw cause
+      const message = `${refusal.message} Purging while workers run needs metadata.version 6: sluice features upgrade`
+      throw new SluiceError(refusal.code, message, { cause })
+    }
   }
 
   /** Cancels the records that were scheduled for a topic before the snapshot, and returns their number. */

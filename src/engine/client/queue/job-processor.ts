@@ -5,7 +5,11 @@
 import { recordIdOf, topicIdOf } from '../../../core/record/record-id.ts'
 import { type RetryOwner } from '../../../core/record/retry-headers.ts'
 import { ttlMsOf } from '../../../core/record/ttl-header.ts'
-import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
+import {
+  type Acknowledgement,
+  orderedWaitMsMax,
+  releaseWaitMsMax,
+} from '../../../core/api/share-groups.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { readOrigins } from '../admin/ownership-facts.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -211,6 +215,7 @@ export class JobProcessor<K, V> {
   async #retry(job: Job<K, V>, step: RetryStep, priorAttempts: number): Promise<AckDecision> {
     const { cluster, group, producer, retryTopic, requireRetryTopic } = this.#deps
     const delayMs = Math.ceil(delayMsOf(step, priorAttempts - 1, cluster.ports.entropy))
+    if (job.isOrdered) return { type: 'release', waitMs: Math.min(delayMs, orderedWaitMsMax) }
     if (delayMs <= releaseWaitMsMax) return { type: 'release', waitMs: delayMs }
     const original = this.#originalOf(job, job.restore())
     try {

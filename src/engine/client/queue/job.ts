@@ -43,6 +43,10 @@ export class Job<K, V> {
   acquiredAtMs = 0
   /** The topic in which the record was first written. It differs from the source's after a restore or in a mirror. */
   originId: TopicId
+  /** The group is ordered by key, so the job stays in its partition during any backoff. */
+  isOrdered = false
+  /** The group has a rate limit, so the leader must be told when the job starts. */
+  reportsStart = false
   /** True once the lock has expired. Another worker may have the record. */
   isLost = false
   /** True once a warning has reported that the handler is stuck. */
@@ -135,6 +139,8 @@ export async function openDelivery<K, V>(
     readonly acquired: readonly AcquiredRange[]
     readonly records: readonly Uint8Array[]
     readonly origins?: readonly PartitionOrigin[]
+    readonly isOrdered?: true
+    readonly reportsStarts?: true
   },
   { signal, stalled, budgetBytes }: OpenOptions,
 ): Promise<Delivery<K, V>> {
@@ -174,6 +180,8 @@ export async function openDelivery<K, V>(
       const job = jobOf(record, range.deliveryCount)
       const origin = origins?.find(({ endOffset }) => job.record.offset < endOffset)
       if (origin !== undefined) job.originId = origin.topicId
+      job.isOrdered = response.isOrdered === true
+      job.reportsStart = response.reportsStarts === true
       jobs.push(job)
     }
   }

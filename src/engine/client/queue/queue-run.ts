@@ -343,6 +343,7 @@ export class QueueRun<K, V> {
     const { processor, fetcher } = this.#levelOf(job)
     let decision = returnUncounted
     this.#running.add(job)
+    if (job.reportsStart) fetcher.reportStart(job)
     try {
       decision = await processor.process(job)
     } finally {

@@ -23,7 +23,7 @@ import { ConsumerSchemas } from '../schemas/consumer-schemas.ts'
 
 /**
  * Processes a topic as a worker in a share group (KIP-932). Each record is delivered at least once, to one worker at a
- * time, without ordering. Create it with `client.queue(topic, { group })`.
+ * time, and by default without ordering. Create it with `client.queue(topic, { group })`.
  *
  * @example
  * await client.queue(jobs, { group: 'resize' }).run(async ({ value }) => resize(value), { concurrency: 32, deadLetter: 'jobs.dead', signal })

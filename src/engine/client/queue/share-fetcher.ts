@@ -126,6 +126,14 @@ export class ShareFetcher<K, V> {
     this.pollSoon()
   }
 
+  /** Tells the leader that a record has started, so that it counts toward the group's rate limit from now on. */
+  reportStart({ source, record: { offset }, deliveryCount }: Job<K, V>): void {
+    this.#partitions
+      .get(source.key)
+      ?.addAck({ first: offset, last: offset, deliveryCount, type: 'start' })
+    this.pollSoon()
+  }
+
   /** Renews the locks of the records that were acquired at or before `acquiredAtMs`. */
   renew(acquiredAtMs: number): void {
     for (const partition of this.#partitions.values()) partition.renew(acquiredAtMs)

@@ -34,7 +34,8 @@ export class ShareTracing {
   /** Starts the span of a request that settles records. One that only renews locks gets none. */
   acknowledging(source: Source, acks: readonly { readonly type: string }[]): Span | undefined {
     const tracer = this.#tracer()
-    if (tracer === undefined || acks.every(({ type }) => type === 'renew')) return undefined
+    if (tracer === undefined || acks.every(({ type }) => type === 'renew' || type === 'start'))
+      return undefined
     return tracer.start({ name: 'acknowledge', ...this.#targetOf(source) })
   }
 

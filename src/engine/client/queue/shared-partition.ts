@@ -77,7 +77,9 @@ export class SharedPartition<K, V> {
     if (lost.length === 0) return []
     const gone = [...this.held.values()].filter(({ record: { offset }, deliveryCount }) => {
       const covers = ({ first, last }: OffsetRange): boolean => first <= offset && offset <= last
-      const matching = lost.some(covers) ? acks.filter(covers) : []
+      const matching = lost.some(covers)
+        ? acks.filter((ack) => covers(ack) && ack.type !== 'start')
+        : []
       // An acknowledgement of an earlier delivery of the same record says nothing about this delivery.
       return (
         matching.length === 1 &&

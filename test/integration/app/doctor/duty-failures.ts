@@ -2,6 +2,7 @@
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type Duty, type DutyCondition } from '../../../../src/core/api/health.ts'
 import { retryTopicConfigs } from '../../../../src/core/ownership/names.ts'
+import { RetryAfterError } from '../../../../src/engine/client/handler/retry-after.ts'
 import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
 
 export interface Failure {
@@ -20,6 +21,7 @@ export interface Failure {
 
 const cluster = { type: 'cluster', name: '' } as const
 const orders = { type: 'topic', name: 'orders' } as const
+const shareGroup = { type: 'group', name: 'workers' } as const
 const hourMs = 3_600_000
 
 function setStore(
@@ -443,6 +445,33 @@ export const failures: {
           await send(on, 5000)
           await killLeaderOf(on, 'orders')
         },
+      },
+    ],
+  },
+  queues: {
+    'lookahead-full': [
+      {
+        name: 'the first job of a key with a large backlog is in a long backoff',
+        alert: 'QueueLookaheadFull',
+        says: /A queue on orders has so many jobs waiting for their keys/,
+        provoke: async ({ client, brokers }) => {
+          await client.admin.alterConfig(shareGroup, {
+            'sluice.share.key.concurrency': '1',
+            'sluice.share.key.lookahead': '3',
+          })
+          const records = ['a', 'a', 'a', 'b'].map((key) => ({ key, value: 'x' }))
+          await client.producer().sendMany('orders', records)
+          const queue = client.queue('orders', { group: shareGroup.name })
+          let hasFailed = false
+          const running = queue.run(() => {
+            hasFailed = true
+            throw new RetryAfterError(hourMs)
+          })
+          await brokers.until(() => hasFailed)
+          await Promise.all([queue.close(), running])
+        },
+        repair: async ({ client }) =>
+          client.admin.alterConfig(shareGroup, { 'sluice.share.key.lookahead': '4' }),
       },
     ],
   },

@@ -17,7 +17,7 @@ interface PurgeFlags {
 }
 
 const help = `
-Stop the group's workers first. Other groups still receive the topic's records, and dead-letter records are kept.
+Running jobs are aborted. Other groups still receive the topic's records, and dead-letter records are kept.
 
 Examples:
   sluice queue purge jobs --group resize --dry-run

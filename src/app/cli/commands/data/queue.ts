@@ -1,4 +1,4 @@
-/** `sluice queue …`: purges a job queue, and keeps the older commands that combine `sluice scheduled` and `sluice dlq`. */
+/** `sluice queue …`: controls a job queue, and keeps the older commands that combine `sluice scheduled` and `sluice dlq`. */
 import { type Command } from 'commander'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
@@ -14,6 +14,7 @@ import {
 import { CommandError } from '../../../operations/failure.ts'
 import { recordJson } from '../../records/record-cells.ts'
 import { pendingRecords, printPending, printScheduledCounts } from './scheduled.ts'
+import { addLimitCommands } from './queue-limits.ts'
 import { addPurgeCommand } from './queue-purge.ts'
 import { Shell } from '../../shell.ts'
 import { requireTopic } from '../../records/topic-rules.ts'
@@ -25,6 +26,7 @@ list, retry and delete are older names: prefer sluice scheduled and sluice dlq. 
 dead-letter records.
 
 Examples:
+  sluice queue pause resize
   sluice queue purge jobs --group resize
   sluice queue list reminders
   sluice queue retry jobs.dead --reason 'timed out'
@@ -33,8 +35,9 @@ Examples:
 export function addCommand(program: Command): void {
   const queue = program
     .command('queue')
-    .description('Purge a job queue, or manage scheduled and dead-letter records.')
+    .description('Pause, limit or purge a job queue, or manage scheduled and dead-letter records.')
     .addHelpText('after', help)
+  addLimitCommands(queue)
   addPurgeCommand(queue)
   queue
     .command('list [topic]')

@@ -3,6 +3,7 @@ import { type Outcome } from '../../../../core/api/error-code.ts'
 import { type BrokerHealth } from '../../../../core/api/health.ts'
 import { restoreHealth } from '../../../../core/health/backup-health.ts'
 import { mirrorHealth } from '../../../../core/health/mirror-health.ts'
+import { queueHealth } from '../../../../core/health/queue-health.ts'
 import { scheduleHealth } from '../../../../core/health/schedule-health.ts'
 import { uploadHealth } from '../../../../core/health/upload-health.ts'
 import { type HandlerDeps } from '../handler-deps.ts'
@@ -19,6 +20,7 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
     restoreHealth(image),
     mirrorHealth(image, mirrors.healthState()),
     scheduleHealth(image, scheduled),
+    queueHealth(deps.shares.leader.orderedShares()),
   ].filter((duty) => duty !== undefined)
   const restorePoint = backups.newestPoint()
   return { ok: true, value: { duties, ...(restorePoint && { restorePoint }) } }

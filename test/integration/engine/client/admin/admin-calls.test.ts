@@ -319,6 +319,11 @@ const otherCalls: Readonly<
     admin.schedules.upsert('t', 'a', { everyMs: 1000, value: 'x' }, options),
   'schedules.remove': async (admin, options) => admin.schedules.remove('t', 'a', options),
   'schedules.get': async (admin, options) => admin.schedules.get('t', 'a', options),
+  'queues.pause': async (admin, options) => admin.queues.pause('g', options),
+  'queues.resume': async (admin, options) => admin.queues.resume('g', options),
+  'queues.limits': async (admin, options) => admin.queues.limits('g', options),
+  'queues.setLimits': async (admin, options) =>
+    admin.queues.setLimits('g', { concurrency: 1 }, options),
   'queues.purge': async (admin, options) => admin.queues.purge('t', { ...options, group: 'g' }),
   'schemas.list': async (admin, options) => admin.schemas.list(options),
   'schemas.register': async (admin, options) => admin.schemas.register('s', text, options),

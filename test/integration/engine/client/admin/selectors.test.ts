@@ -222,6 +222,12 @@ test('every destructive call rejects a selector that it would otherwise ignore, 
       { group: 'g', dryRun: 'true' },
       { group: 'g', scheduled: 'false' },
     ],
+    'queues.pause': [async (given) => admin.queues.pause('g', given), dryRun, { topic }],
+    'queues.resume': [async (given) => admin.queues.resume('g', given), dryRun],
+    'queues.setLimits': [
+      async (given) => admin.queues.setLimits('g', { concurrency: 1 }, given),
+      dryRun,
+    ],
     'schemas.delete': [async (given) => admin.schemas.delete('s', given), { versions: [2] }, 2],
     'quotas.set owner': [
       async (given) => admin.quotas.set(given, { producer_byte_rate: undefined }),

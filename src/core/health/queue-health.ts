@@ -1,0 +1,24 @@
+/** Decides whether the share groups that are ordered by key can reach the records of all their keys. */
+import { type DutyHealth } from '../api/health.ts'
+import { dutyReport } from './duty-report.ts'
+
+/** A share-partition that this broker leads, in a group that is ordered by key. */
+export interface OrderedShare {
+  readonly groupId: string
+  readonly topic: string
+  readonly partition: number
+  /** Records that wait for earlier records of their key. */
+  readonly blockedCount: number
+  /** Whether the partition delivers nothing because its lookahead is full, although it has further records. */
+  readonly isStalled: boolean
+}
+
+/** Returns undefined if no group is ordered by key. The metrics name the groups, which the caller may not be allowed to see. */
+export function queueHealth(shares: readonly OrderedShare[]): DutyHealth | undefined {
+  if (shares.length === 0) return undefined
+  const stalled = shares.filter(({ isStalled }) => isStalled)
+  return dutyReport(
+    'queues',
+    stalled.map(({ topic }) => ({ condition: 'lookahead-full', topic })),
+  )
+}

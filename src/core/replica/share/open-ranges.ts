@@ -1,0 +1,204 @@
+/**
+ * The unfinished offsets of a share-partition, as ascending, disjoint ranges whose offsets share one state.
+ * `SharePartition` decides what happens to them. It changes a range only inside `update` or `updateAll`, which keep the
+ * counts correct.
+ */
+import { assert } from '../../../base/assert.ts'
+import { type Phase } from './saved-share.ts'
+
+/** The member that holds a lock, as described by one of its requests. */
+export interface Holder {
+  readonly memberId: string
+  /** Whether the member is an SDK worker. See `worker` in `core/api/share-groups.ts`. */
+  readonly isWorker: boolean
+  readonly lockMs: number
+  /** Identifies the connection of the request, or 0 if there is none. */
+  readonly connectionId: number
+}
+
+/** The offsets from `first` to `last`, inclusive. */
+export interface Span {
+  readonly first: number
+  readonly last: number
+}
+
+export interface InFlightRange {
+  first: number
+  last: number
+  deliveryCount: number
+  phase: Phase
+  holder: Holder | undefined
+  /** When the lock expires or, for a free range, when its redelivery delay ends. */
+  untilMs: number
+  /** Earlier records of the same key are unfinished. */
+  isBlocked: boolean
+  /** See `SavedRange`. */
+  isDiscarded: boolean
+  isUnstarted: boolean
+}
+
+/** A range of records that were never delivered. */
+export function undeliveredRange(first: number, last: number): InFlightRange {
+  return {
+    first,
+    last,
+    deliveryCount: 0,
+    phase: 'free',
+    holder: undefined,
+    untilMs: -Infinity,
+    isBlocked: false,
+    isDiscarded: false,
+    isUnstarted: false,
+  }
+}
+
+export class OpenRanges {
+  /** The number of offsets. Only this class changes the three counts. */
+  count = 0
+  heldCount = 0
+  /** Offsets that were never delivered, or only returned. */
+  undeliveredCount = 0
+  #ranges: InFlightRange[] = []
+  readonly #onClosed: (range: Span) => void
+
+  /** `onClosed` is called for each range that an update removes. */
+  constructor(onClosed: (range: Span) => void) {
+    this.#onClosed = onClosed
+  }
+
+  get all(): readonly Readonly<InFlightRange>[] {
+    return this.#ranges
+  }
+
+  /** Adds offsets after all others, and takes ownership of `fresh`. Equal neighbors merge, even across batches. */
+  append(fresh: InFlightRange): void {
+    const before = this.#ranges.at(-1)
+    const isSame =
+      before !== undefined &&
+      before.holder === fresh.holder &&
+      before.untilMs === fresh.untilMs &&
+      before.deliveryCount === fresh.deliveryCount &&
+      before.phase === fresh.phase &&
+      before.isBlocked === fresh.isBlocked &&
+      before.isDiscarded === fresh.isDiscarded &&
+      before.isUnstarted === fresh.isUnstarted
+    if (isSame && before.last + 1 === fresh.first) before.last = fresh.last
+    else this.#ranges.push(fresh)
+    this.#tally(fresh, 1)
+  }
+
+  /** Calls `retain` for each range within `span`, and removes those for which it returns false. */
+  update(span: Span, retain: (inFlight: InFlightRange) => boolean): void {
+    const from = this.splitAt(span.first)
+    const to = this.splitAt(span.last + 1)
+    this.#updateSlice(from, to, retain)
+  }
+
+  /** Like `update`, for all ranges. */
+  updateAll(retain: (inFlight: InFlightRange) => boolean): void {
+    this.#updateSlice(0, this.#ranges.length, retain)
+  }
+
+  /**
+   * Sets `isBlocked` of those of the ascending `offsets` that are open. It is one pass, because a queue that is ordered
+   * by key has thousands of ranges, and a split for each offset would move them all.
+   */
+  setBlocked(offsets: ArrayLike<number>, isBlocked: boolean): void {
+    const from = this.indexOf(offsets[0] ?? Infinity)
+    let at = 0
+    for (const rest of this.#ranges.splice(from)) {
+      while ((offsets[at] ?? Infinity) < rest.first) at += 1
+      for (
+        let first = offsets[at] ?? Infinity;
+        first <= rest.last;
+        first = offsets[at] ?? Infinity
+      ) {
+        let last = first
+        while (offsets[++at] === last + 1 && last < rest.last) last += 1
+        if (first > rest.first) this.#ranges.push({ ...rest, last: first - 1 })
+        this.#ranges.push({ ...rest, first, last, isBlocked })
+        rest.first = last + 1
+      }
+      if (rest.first <= rest.last) this.#ranges.push(rest)
+    }
+  }
+
+  /** Makes sure that no range crosses `at`. Returns the index of the first range at or after it. */
+  splitAt(at: number): number {
+    const index = this.indexOf(at)
+    const inFlight = this.#ranges[index]
+    if (inFlight === undefined || inFlight.first >= at) return index
+    this.#ranges.splice(index + 1, 0, { ...inFlight, first: at })
+    inFlight.last = at - 1
+    return index + 1
+  }
+
+  /** The index of the first range that ends at or after `at`. */
+  indexOf(at: number): number {
+    let [low, high] = [0, this.#ranges.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((this.#ranges[middle]?.last ?? Infinity) < at) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  /** The number of open offsets below `end`. */
+  countBelow(end: number): number {
+    let { count } = this
+    for (const { first, last } of this.#ranges.slice(this.indexOf(end)))
+      count -= last + 1 - Math.max(first, end)
+    return count
+  }
+
+  /** Runs once per save, which visits every range anyway. `decodeShare` rejects a stored state that would fail here. */
+  assertInvariants(cursor: number): void {
+    let [next, count] = [0, 0]
+    for (const inFlight of this.#ranges) {
+      assert(
+        next <= inFlight.first && inFlight.first <= inFlight.last,
+        'open offsets overlap or are out of order',
+      )
+      assert(
+        (inFlight.phase === 'held') === (inFlight.holder !== undefined),
+        'an offset has a holder without being held, or the reverse',
+      )
+      assert(
+        inFlight.phase === 'held'
+          ? inFlight.deliveryCount > 0
+          : !inFlight.isDiscarded && !inFlight.isUnstarted,
+        'a held offset has no delivery counted, or a mark of a lock has outlived it',
+      )
+      next = inFlight.last + 1
+      count += sizeOf(inFlight)
+    }
+    assert(next <= cursor, 'an open offset is beyond the cursor')
+    assert(count === this.count, 'the count of open offsets is wrong')
+  }
+
+  #updateSlice(from: number, to: number, retain: (inFlight: InFlightRange) => boolean): void {
+    let kept = from
+    for (let index = from; index < to; index++) {
+      const inFlight = this.#ranges[index]
+      if (inFlight === undefined) break
+      this.#tally(inFlight, -1)
+      if (retain(inFlight)) {
+        this.#tally(inFlight, 1)
+        this.#ranges[kept++] = inFlight
+      } else this.#onClosed(inFlight)
+    }
+    if (kept < to) this.#ranges.splice(kept, to - kept)
+  }
+
+  #tally(inFlight: InFlightRange, sign: 1 | -1): void {
+    const count = sign * sizeOf(inFlight)
+    this.count += count
+    if (inFlight.phase === 'held') this.heldCount += count
+    if (inFlight.deliveryCount === 0) this.undeliveredCount += count
+  }
+}
+
+export function sizeOf({ first, last }: Span): number {
+  return last - first + 1
+}

@@ -1,0 +1,298 @@
+/** Tests what the brokers enforce for a whole queue: order per key, a pause, concurrency, a rate, and a purge under workers. */
+import { once } from 'node:events'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { type Client } from '../../../../../src/app/sdk/client.ts'
+import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
+import { groupBy } from '../../../../../src/base/group-by.ts'
+import { type CompressionName } from '../../../../../src/core/record/compression.ts'
+import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
+import {
+  type QueueContext,
+  type QueueRunOptions,
+} from '../../../../../src/engine/client/queue/queue-options.ts'
+import { sleep } from '../../../../../src/engine/runtime/sleep.ts'
+import { startCluster } from '../start-cluster.ts'
+import { jobs, numbers } from './jobs.ts'
+
+let cluster: TestCluster
+let client: Client
+let queues: Client['admin']['queues']
+
+beforeAll(async () => {
+  const settings = {
+    'scheduled.topic.num.partitions': 1,
+    'share.coordinator.state.topic.num.partitions': 1,
+  }
+  cluster = await startCluster(3, { settings })
+  client = cluster.client()
+  queues = client.admin.queues
+  await client.admin.createTopic('dead', { partitions: 1 })
+})
+
+afterAll(async () => cluster.close())
+
+/** A job's value is its key, a colon and anything. */
+async function send(
+  name: string,
+  values: readonly string[],
+  {
+    partitions = 1,
+    compression = 'none',
+  }: { partitions?: number; compression?: CompressionName | 'none' } = {},
+): Promise<void> {
+  await client.admin.createTopic(name, { partitions, ifNotExists: true })
+  await using producer = client.producer({ compression })
+  await producer.sendMany(
+    { ...jobs, name },
+    values.map((value) => (keyOf(value) === '' ? { value } : { key: keyOf(value), value })),
+  )
+}
+
+function keyOf(value: string): string {
+  return value.split(':')[0] ?? ''
+}
+
+async function pause(ms: number): Promise<void> {
+  await sleep(client.connection().ports.clock, ms)
+}
+
+/** Runs three workers in the group that is named like the topic. */
+function workers(
+  name: string,
+  handler: (value: string, context: QueueContext) => unknown = () => undefined,
+  options: QueueRunOptions<string, string> = {},
+) {
+  const seen = {
+    started: [] as string[],
+    startsMs: [] as number[],
+    done: [] as string[],
+    peak: 0,
+    keyPeak: 0,
+  }
+  const running: string[] = []
+  const handle = async ({ value }: { value: string }, context: QueueContext): Promise<void> => {
+    seen.started.push(value)
+    seen.startsMs.push(cluster.nowMs())
+    running.push(keyOf(value))
+    seen.peak = Math.max(seen.peak, running.length)
+    seen.keyPeak = Math.max(seen.keyPeak, running.filter((key) => key === keyOf(value)).length)
+    try {
+      await handler(value, context)
+      seen.done.push(value)
+    } finally {
+      running.splice(running.indexOf(keyOf(value)), 1)
+    }
+  }
+  const all = numbers(3).map(() =>
+    client.queue({ ...jobs, name }, { group: name, stopTimeoutMs: 0 }),
+  )
+  const runs = all.map(async (queue) =>
+    queue.run(handle, { concurrency: 4, deadLetter: 'dead', ...options }),
+  )
+  const close = async () => {
+    await Promise.all([...all.map(async (queue) => queue.close()), ...runs])
+  }
+  return Object.assign(seen, { [Symbol.asyncDispose]: close })
+}
+
+async function lagOf(group: string): Promise<number> {
+  const { partitions } = await client.admin.groups.describe(group)
+  return partitions.reduce((sum, { lag }) => sum + lag, 0)
+}
+
+test.each(['none', 'gzip'] as const)(
+  'the jobs of a key run one at a time and in order through retries, with compression %s',
+  async (compression) => {
+    const name = `order-${compression}`
+    const values = numbers(120).map((index) => `k${Number(index) % 5}:${index}:${'x'.repeat(50)}`)
+    await queues.setLimits(name, { keyConcurrency: 1 })
+    await send(name, values, { partitions: 2, compression })
+    await using seen = workers(
+      name,
+      async (value, { attempt }) => {
+        await pause(10)
+        if (attempt === 1 && values.indexOf(value) % 7 === 0) throw new Error('failed')
+      },
+      { retry: { backoff: { initialMs: 30, maxMs: 30 } } },
+    )
+    await cluster.waitUntil(() => seen.done.length === values.length)
+    const byKey = (all: readonly string[]) => groupBy(all, keyOf)
+    expect(byKey(seen.done)).toEqual(byKey(values))
+    expect([seen.keyPeak, seen.peak]).toEqual([1, 5])
+  },
+)
+
+test('a higher key concurrency is reached and not exceeded, and jobs without a key are not limited', async () => {
+  await queues.setLimits('three', { keyConcurrency: 3 })
+  await send(
+    'three',
+    numbers(20).map((index) => `a:${index}`),
+  )
+  await using seen = workers('three', async () => pause(200))
+  await cluster.waitUntil(() => seen.done.length === 20)
+  expect(seen.keyPeak).toBe(3)
+  await send(
+    'three',
+    numbers(12).map((index) => `:${index}`),
+  )
+  await cluster.waitUntil(() => seen.done.length === 32)
+  expect(seen.keyPeak).toBeGreaterThan(3)
+})
+
+test('a job keeps its key through a backoff of a day, and frees it when it is dead-lettered', async () => {
+  await queues.setLimits('long', { keyConcurrency: 1 })
+  await send('long', ['a:fails', ...numbers(5000).map((index) => `a:${index}`), 'b:0', 'b:1'])
+  await using seen = workers(
+    'long',
+    async (value, { signal }) => {
+      if (value === 'a:fails') throw new RetryAfterError(86_400_000)
+      if (value === 'a:0') await once(signal, 'abort')
+    },
+    { retry: { attempts: 2 } },
+  )
+  await cluster.waitUntil(() => seen.done.length === 2)
+  await cluster.advance(86_000_000)
+  expect(seen.started.toSorted()).toEqual(['a:fails', 'b:0', 'b:1'])
+  await cluster.advance(402_000)
+  expect(seen.started.slice(3)).toEqual(['a:fails', 'a:0'])
+})
+
+test('aborted records block no key, and a committed transaction keeps its order', async () => {
+  await queues.setLimits('txn', { keyConcurrency: 1 })
+  await client.admin.createTopic('txn', { partitions: 1 })
+  await using producer = client.producer({ transactionalId: 'txn' })
+  for (const fate of ['aborted', 'kept', 'aborted', 'also kept'])
+    await producer
+      .transaction(async (transaction) => {
+        for (const index of numbers(2))
+          await transaction.send(
+            { ...jobs, name: 'txn' },
+            { key: 'a', value: `a:${fate} ${index}` },
+          )
+        if (fate === 'aborted') throw new Error('abort')
+      })
+      .catch(() => undefined)
+  await using seen = workers('txn')
+  await cluster.waitUntil(async () => seen.done.length === 4 && (await lagOf('txn')) === 0)
+  expect(seen.done).toEqual(['a:kept 0', 'a:kept 1', 'a:also kept 0', 'a:also kept 1'])
+})
+
+test('a paused queue delivers nothing to any worker, even if it was paused before it existed', async () => {
+  await queues.pause('paused')
+  await send('paused', ['a:0', 'b:0', 'c:0'], { partitions: 3 })
+  await using seen = workers('paused')
+  await cluster.advance(3000)
+  expect([seen.started, await queues.limits('paused')]).toEqual([[], { isPaused: true }])
+  await queues.resume('paused')
+  await cluster.waitUntil(() => seen.done.length === 3)
+  await queues.pause('paused')
+  await send('paused', ['a:1'])
+  await cluster.advance(3000)
+  expect(seen.started).toHaveLength(3)
+})
+
+test.each([1, 5])(
+  'concurrency %i is reached and not exceeded, and no partition starves',
+  async (concurrency) => {
+    const name = `concurrency-${concurrency}`
+    await queues.setLimits(name, { concurrency })
+    await client.admin.createTopic(name, { partitions: 3 })
+    await using producer = client.producer()
+    await producer.sendMany(
+      name,
+      numbers(45).map((_, index) => ({ value: `${index % 3}:`, partition: index % 3 })),
+    )
+    await using seen = workers(name, async () => pause(300))
+    await cluster.waitUntil(() => seen.done.length === 45, { timeoutMs: 30_000 })
+    expect(seen.peak).toBe(concurrency)
+    expect(new Set(seen.started.slice(0, 9)).size).toBe(3)
+    const durationMs = (seen.startsMs.at(-1) ?? 0) - (seen.startsMs[0] ?? 0)
+    expect(durationMs).toBeLessThan((1.3 * 45 * 300) / concurrency)
+  },
+)
+
+test('the rate limit is reached and exceeded in no period, even if slow handlers return jobs', async () => {
+  await queues.setLimits('rate', { rateLimit: { max: 4, intervalMs: 3000 } })
+  await send(
+    'rate',
+    numbers(24).map((index) => `${index}:`),
+    { partitions: 3 },
+  )
+  await using seen = workers('rate', async () => pause(1300), { concurrency: 1 })
+  await cluster.waitUntil(() => seen.done.length === 24, { timeoutMs: 60_000 })
+  const gapsMs = seen.startsMs.slice(4).map((atMs, index) => atMs - (seen.startsMs[index] ?? 0))
+  expect(Math.min(...gapsMs)).toBeGreaterThanOrEqual(3000)
+  expect((seen.startsMs.at(-1) ?? 0) - (seen.startsMs[0] ?? 0)).toBeLessThan(21_000)
+})
+
+test('removing a limit releases the jobs that wait for it', async () => {
+  const limits = {
+    concurrency: 2,
+    keyConcurrency: 1,
+    rateLimit: { max: 1, intervalMs: 86_400_000 },
+  }
+  await queues.setLimits('removed', limits)
+  expect(await queues.limits('removed')).toEqual({ isPaused: false, ...limits })
+  await send(
+    'removed',
+    numbers(10).map((index) => `a:${index}`),
+  )
+  await using seen = workers('removed', async (_, { signal }) => once(signal, 'abort'))
+  await cluster.advance(3000)
+  expect(seen.started).toEqual(['a:0'])
+  await queues.setLimits('removed', { rateLimit: null, keyConcurrency: null })
+  await cluster.advance(3000)
+  expect(seen.started).toEqual(['a:0', 'a:1'])
+  await queues.setLimits('removed', { concurrency: null })
+  await cluster.waitUntil(() => seen.started.length === 10)
+})
+
+test('the locks in a deleted topic stop counting toward the concurrency', async () => {
+  await queues.setLimits('gone', { concurrency: 1 })
+  await send('gone', ['a:old'])
+  await using seen = workers(
+    'gone',
+    async (value, { signal }) => value === 'a:old' && once(signal, 'abort'),
+  )
+  await cluster.waitUntil(() => seen.started.length === 1)
+  await client.admin.deleteTopic('gone')
+  await send('gone', ['a:new'])
+  await cluster.waitUntil(() => seen.done.includes('a:new'), { timeoutMs: 60_000 })
+})
+
+test('a purge under running workers discards waiting and retrying jobs, and a running one keeps its key until it ends', async () => {
+  await queues.setLimits('purged', { keyConcurrency: 1 })
+  await send('purged', ['a:runs', 'a:waits', 'b:retries', 'b:waits'])
+  const gate = new AbortController()
+  let isAborted = false
+  await using seen = workers('purged', async (value, { signal }) => {
+    if (value === 'b:retries') throw new RetryAfterError(5000)
+    if (value !== 'a:runs') return
+    await once(signal, 'abort')
+    isAborted = true
+    await once(gate.signal, 'abort')
+    throw new Error('aborted')
+  })
+  await cluster.waitUntil(() => seen.started.length === 2)
+  expect(await queues.purge('purged', { group: 'purged' })).toMatchObject({ jobCount: 4 })
+  await send('purged', ['a:new', 'b:new'])
+  await cluster.advance(6000)
+  expect([isAborted, seen.started.slice(2)]).toEqual([true, ['b:new']])
+  gate.abort()
+  await cluster.waitUntil(async () => (await lagOf('purged')) === 0, { timeoutMs: 30_000 })
+  expect(seen.started.slice(2)).toEqual(['b:new', 'a:new'])
+})
+
+test.each([
+  [{ concurrency: 0 }, 'concurrency is 0'],
+  [{ concurrency: '5' }, 'concurrency is "5"'],
+  [{ keyConcurrency: 10_001 }, 'keyConcurrency is 10001, it must be at most 10000'],
+  [{ rateLimit: { max: 5 } }, 'rateLimit needs both'],
+  [{ rateLimit: { max: 5, duration: 1000 } }, 'duration'],
+  [{ rateLimit: { max: 5, intervalMs: 1.5 } }, 'rateLimit.intervalMs is 1.5'],
+  [{ rateLimit: 5 }, 'rateLimit takes an object'],
+  [{ paused: true }, 'paused'],
+])('setLimits rejects %j by name', async (changes, message) => {
+  await expect(queues.setLimits('invalid', changes as never)).rejects.toThrow(message)
+  expect(await queues.limits('invalid')).toEqual({ isPaused: false })
+})
