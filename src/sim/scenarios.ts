@@ -8,6 +8,7 @@ export const scenarios = {
   counters: async () => (await import('./counters/run-counters-seed.ts')).runCountersSeed,
   groups: async () => (await import('./groups/run-groups-seed.ts')).runGroupsSeed,
   queues: async () => (await import('./queues/run-queues-seed.ts')).runQueuesSeed,
+  limits: async () => (await import('./queues/run-limits-seed.ts')).runLimitsSeed,
   retries: async () => (await import('./queues/run-retries-seed.ts')).runRetriesSeed,
   transactions: async () =>
     (await import('./transactions/run-transactions-seed.ts')).runTransactionsSeed,

@@ -1,6 +1,7 @@
 /** Runs fixed seeds of the `queues` scenario. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
+import { runLimitsSeed } from '../../src/sim/queues/run-limits-seed.ts'
 import { runQueuesSeed } from '../../src/sim/queues/run-queues-seed.ts'
 import { runRetriesSeed } from '../../src/sim/queues/run-retries-seed.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
@@ -16,6 +17,13 @@ test('a share group loses no record and redelivers no finished one, despite work
 test('a fencing write that completes after its partition was reassigned leaves the share state unchanged', async () => {
   const { violations } = await runQueuesSeed({ seed: 179823146026302, host: openSimHost() })
   expect(violations).toEqual([])
+})
+
+test('order per key and the limits of a group hold despite worker churn and faults', async () => {
+  const verdict = await runSeeds(runLimitsSeed, { firstSeed: 1, seedCount: 3 }, openSimHost())
+  expect(verdict.failed).toBeUndefined()
+  expect(verdict.counts['accepts']).toBeGreaterThan(30)
+  expect(verdict.counts['redeliveries']).toBeGreaterThan(5)
 })
 
 test('jobs in a long backoff follow their queue through purges, resets and recreated topics', async () => {

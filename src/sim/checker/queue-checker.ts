@@ -44,6 +44,12 @@ export type QueueEvent =
   /** The broker confirmed an acknowledgement. */
   | (CompletedRequest & SeenAcknowledgement & { readonly type: 'taken' })
   | { readonly type: 'leaves'; readonly member: string; readonly sentAtMs: number }
+  /** A worker's handler was called. */
+  | (Omit<SeenRequest, 'sentAtMs'> & {
+      readonly type: 'started'
+      readonly attempt: number
+      readonly atMs: number
+    })
   /** A handler completed successfully. */
   | { readonly type: 'handled'; readonly recordName: RecordName }
   | { readonly type: 'begun-after-stop'; readonly member: string; readonly recordName: RecordName }
@@ -84,6 +90,8 @@ export class QueueChecker {
         if (event.acknowledgeType === 'renew') history.renewals.push(event)
         if (event.acknowledgeType === 'accept' || event.acknowledgeType === 'reject')
           history.finishedAtMs = Math.min(history.finishedAtMs, event.atMs)
+        return
+      case 'started':
         return
       case 'handled':
         history.isHandled = true

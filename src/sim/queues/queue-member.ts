@@ -28,6 +28,8 @@ export interface QueueMemberContext extends Pick<
   readonly deadLetter: string
   readonly isPlain: boolean
   readonly lockMs: number
+  /** The longest time that most handlers take. Default 20. */
+  readonly handlerMsMax?: number
 }
 
 /** One record in this many is a poison message, for which every attempt fails. */
@@ -104,14 +106,25 @@ export class QueueMember {
   /** Some records take longer than the lock duration. */
   async #handleRecord(
     { topic, partition, offset: at }: QueuedRecord<unknown, unknown>,
-    { signal }: QueueContext,
+    { signal, attempt }: QueueContext,
   ): Promise<void> {
-    const { record, lockMs } = this.#context
+    const { record, lockMs, cluster, handlerMsMax = 20 } = this.#context
     const random = this.#random
     const recordName = `${topic}-${partition}@${at}`
     if (this.#stop.signal.aborted)
       record({ type: 'begun-after-stop', member: this.#name, recordName })
-    await sleep(this.#clock, random.next() * (random.chance(0.03) ? 2 * lockMs : 20), signal)
+    record({
+      type: 'started',
+      member: this.#name,
+      recordName,
+      attempt,
+      atMs: cluster.clock.nowMs(),
+    })
+    await sleep(
+      this.#clock,
+      random.next() * (random.chance(0.03) ? 2 * lockMs : handlerMsMax),
+      signal,
+    )
     if (signal.aborted) throw new Error('told to stop')
     if (at % poisonEvery === 1 || random.chance(0.1)) throw handlerError('failed')
     record({ type: 'handled', recordName })

@@ -9,26 +9,39 @@ import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
-import { QueueChecker } from '../checker/queue-checker.ts'
+import { QueueChecker, type QueueEvent } from '../checker/queue-checker.ts'
 import { type ScenarioWorkload } from '../cluster/scenario-workload.ts'
 import { disruptClient } from '../cluster/disrupt-client.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { QueueMember, type QueueMemberContext } from './queue-member.ts'
 
 /** The configuration of a seed's share group. */
-export interface QueuePlan extends Pick<QueueMemberContext, 'isPlain' | 'lockMs' | 'faultChance'> {
+export interface QueuePlan extends Pick<
+  QueueMemberContext,
+  'isPlain' | 'lockMs' | 'faultChance' | 'handlerMsMax'
+> {
   readonly memberCount: number
   /** Maximum time until a member's next fault, in ms. */
   readonly lifetimeMsMax: number
 }
 
-const [group, topic, deadLetter] = ['workers', 'topic-0', 'dead']
+/** The topic of the group, and the hooks of a scenario that checks more. */
+interface QueueTarget {
+  readonly topic: string
+  readonly partitionCount: number
+  readonly observe?: (event: QueueEvent) => void
+  readonly mayBeDiscarded?: (recordName: string) => boolean
+}
+
+export const queueGroup = 'workers'
+const [group, deadLetter] = [queueGroup, 'dead']
 const faults = ['leave', 'kill', 'stall', 'cut'] as const
 
 export class QueueWorkload implements ScenarioWorkload {
   readonly topics = [{ name: deadLetter, partitionCount: 1 }]
   readonly #context: WorkloadContext
   readonly #plan: QueuePlan
+  readonly #target: QueueTarget
   readonly #memberContext: QueueMemberContext
   readonly #checker = new QueueChecker()
   readonly #counts: Record<string, number> = {}
@@ -39,7 +52,16 @@ export class QueueWorkload implements ScenarioWorkload {
   #phase: 'working' | 'finishing' | 'closed' = 'working'
   #failure: { readonly cause: unknown } | undefined
 
-  constructor(context: WorkloadContext, plan: QueuePlan) {
+  constructor(
+    context: WorkloadContext,
+    plan: QueuePlan,
+    target: QueueTarget = {
+      topic: 'topic-0',
+      partitionCount: context.shape.partitionCounts[0] ?? 0,
+    },
+  ) {
+    const { topic } = target
+    this.#target = target
     this.#context = context
     this.#plan = plan
     this.#memberContext = {
@@ -54,6 +76,7 @@ export class QueueWorkload implements ScenarioWorkload {
           this.#count(event.deliveryCount === 1 ? 'first deliveries' : 'redeliveries')
         if (event.type === 'taken') this.#count(`${event.acknowledgeType}s`)
         this.#checker.observe(event)
+        target.observe?.(event)
       },
     }
   }
@@ -76,7 +99,8 @@ export class QueueWorkload implements ScenarioWorkload {
     if (this.#checker.firstViolation() !== undefined) return undefined
     for (const [partition, end] of this.#ends().entries()) {
       const doneTo = this.#doneTo.get(partition) ?? 0
-      if (doneTo < end) return `${group} is at ${doneTo} of ${end} in ${topic}-${partition}`
+      if (doneTo < end)
+        return `${group} is at ${doneTo} of ${end} in ${this.#target.topic}-${partition}`
     }
     return undefined
   }
@@ -85,10 +109,14 @@ export class QueueWorkload implements ScenarioWorkload {
     this.#phase = 'closed'
     await Promise.all(this.#running)
     await Promise.all(this.#finalMembers.map(async (member) => member.leave()))
+    const { topic, mayBeDiscarded } = this.#target
     const recordNames = this.#ends().flatMap((end, partition) =>
       Array.from({ length: end }, (_, at) => `${topic}-${partition}@${at}`),
     )
-    return this.#checker.finish(recordNames, await this.#deadLettered())
+    return this.#checker.finish(
+      recordNames.filter((name) => mayBeDiscarded?.(name) !== true),
+      await this.#deadLettered(),
+    )
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -160,7 +188,7 @@ export class QueueWorkload implements ScenarioWorkload {
         const header = headers.find(({ name }) => name === `dead-letter-${field}`)
         return textOf(header?.value ?? new Uint8Array())
       })
-      recordNames.add(`${topic}-${partition ?? ''}@${at ?? ''}`)
+      recordNames.add(`${this.#target.topic}-${partition ?? ''}@${at ?? ''}`)
     }
     await client.close()
     this.#counts['dead letters'] = recordNames.size
@@ -175,8 +203,8 @@ export class QueueWorkload implements ScenarioWorkload {
 
   /** Returns the high watermarks of the topic's original partitions. */
   #ends(): readonly number[] {
-    const { shape, monitor } = this.#context
-    const length = shape.partitionCounts[0] ?? 0
+    const { monitor } = this.#context
+    const { topic, partitionCount: length } = this.#target
     return Array.from({ length }, (_, partition) => monitor.highWatermarkOf(topic, partition))
   }
 

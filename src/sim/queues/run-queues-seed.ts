@@ -18,7 +18,7 @@ export const runQueuesSeed = clusterScenario({
 })
 
 /** Locks are short, so that they expire during a run, and before a leader's wait after a broken connection ends. */
-function queuesShape(random: Random): QueuesShape {
+export function queuesShape(random: Random): QueuesShape {
   const shape = shapeWithoutDeletion(random)
   const stream = random.fork('queues')
   const lockMs = 1000 + stream.below(2000)

@@ -8,6 +8,7 @@ import { scheduledMutants } from './scheduled.ts'
 import { logLifecycleMutants } from './log-lifecycle.ts'
 import { mirrorMutants } from './mirror.ts'
 import { type Mutant } from './mutant.ts'
+import { queueLimitMutants } from './queue-limits.ts'
 import { queueMutants } from './queues.ts'
 import { raftMutants } from './raft.ts'
 import { recoveryMutants } from './recovery.ts'
@@ -40,6 +41,7 @@ export const mutants: readonly Mutant[] = [
   ...termMutants,
   ...groupMutants,
   ...queueMutants,
+  ...queueLimitMutants,
   ...transactionMutants,
   ...streamsMutants,
   ...tieredMutants,

@@ -64,9 +64,9 @@ export const queueMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a new leader resets the delivery counts',
-    file: partition,
-    find: 'last: Math.min(last, this.#cursor - 1), deliveryCount }',
-    replacement: 'last, deliveryCount: 0 }',
+    file: 'src/core/replica/share/saved-ranges.ts',
+    find: 'range.deliveryCount = deliveryCount',
+    replacement: `range.deliveryCount = phase === 'held' ? 1 : 0`,
   },
   {
     ...defaults,

@@ -118,16 +118,11 @@ test('a purge that could discard other jobs than those meant is rejected, and ch
   await send('busy', ['long'])
   await work('busy', 'busy', 1)
   await admin.groups.resetOffsets('plain', 'earliest', { topic: 'one' })
-  await using paused = client.queue('busy', { group: 'busy' })
-  paused.pause()
-  const running = paused.run(() => undefined)
-  await cluster.waitUntil(async () => (await admin.groups.describe('busy')).members.length === 1)
   for (const name of ['one', 'busy']) await send(name, ['waiting'])
   const state = async () => Promise.all(['one', 'two', 'busy', 'plain'].map(unfinishedOf))
   const before = await state()
   const { snapshot } = await admin.queues.purge('busy', { group: 'busy', dryRun: true })
   for (const [topic, options, message] of [
-    ['busy', { group: 'busy' }, 'has members: stop them first'],
     ['one', { group: 'one', retryTopic: 'common' }, 'jobs of topic two and group two'],
     ['one', { group: 'one', retryTopic: 'busy.busy.retry' }, 'does not read busy.busy.retry'],
     ['one', { group: 'one', retryTopic: 'one' }, "the queue's own topic"],
@@ -139,7 +134,6 @@ test('a purge that could discard other jobs than those meant is rejected, and ch
   ] as const)
     await expect(admin.queues.purge(topic, options)).rejects.toThrow(message)
   expect(await state()).toEqual(before)
-  await Promise.all([paused.close(), running])
 })
 
 test.each([

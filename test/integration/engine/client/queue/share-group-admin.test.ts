@@ -90,7 +90,13 @@ test('share groups and their settings require metadata.version 4, which cannot b
   ).rejects.toMatchObject(tooEarly)
   await setLevel(4)
   await cluster.advance(100)
-  await queue.run(async () => queue.close())
+  await expect(client.admin.queues.pause('g')).rejects.toMatchObject(tooEarly)
+  let purge: unknown
+  await queue.run(async () => {
+    purge = await client.admin.queues.purge(jobs, group).catch((cause: unknown) => cause)
+    await queue.close()
+  })
+  expect(purge).toMatchObject({ code: 'NON_EMPTY_GROUP' })
   await expect(setLevel(3)).rejects.toThrow('do not support share groups')
 })
 

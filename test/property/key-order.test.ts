@@ -1,0 +1,180 @@
+/** Compares a `SharePartition` that is ordered by key with a model that tracks each offset separately. */
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { offset } from '../../src/base/id.ts'
+import { type Holder } from '../../src/core/replica/share/open-ranges.ts'
+import { decodeShare, encodeShare, initialShare } from '../../src/core/replica/share/saved-share.ts'
+import { SharePartition, type ShareRules } from '../../src/core/replica/share/share-partition.ts'
+
+const [lockMs, logEndOffset] = [100, 24]
+
+interface Unfinished {
+  count: number
+  holder?: Holder | undefined
+  untilMs: number
+  isDiscarded?: boolean
+}
+
+const holders = fc.constantFrom(
+  ...['consumer', 'ann', 'bob'].map((memberId): Holder => ({
+    memberId,
+    isWorker: memberId !== 'consumer',
+    lockMs,
+    connectionId: 0,
+  })),
+)
+const actions = fc.oneof(
+  {
+    weight: 4,
+    arbitrary: fc.record({
+      act: fc.constant('take'),
+      holder: holders,
+      countMax: fc.integer({ min: 1, max: 6 }),
+    }),
+  },
+  {
+    weight: 6,
+    arbitrary: fc.record({
+      act: fc.constant('say'),
+      holder: holders,
+      first: fc.nat(logEndOffset - 3),
+      more: fc.nat(2),
+      type: fc.constantFrom('accept', 'accept', 'release', 'return', 'discard'),
+      waitMs: fc.constantFrom(0, 50, 3_600_000),
+    }),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({ act: fc.constant('wait'), ms: fc.constantFrom(60, 120, 70_000) }),
+  },
+  { weight: 1, arbitrary: fc.record({ act: fc.constant('fail-over') }) },
+)
+type Action = typeof actions extends fc.Arbitrary<infer T> ? T : never
+
+class Model {
+  readonly open = new Map<number, Unfinished>(
+    Array.from({ length: logEndOffset }, (_, at) => [at, { count: 0, untilMs: 0 }]),
+  )
+  nowMs = 0
+
+  /** Key 0 stands for a record without a key. */
+  take(
+    { holder, countMax }: Action & { act: 'take' },
+    keys: readonly number[],
+    concurrency: number,
+  ): readonly number[] {
+    const isBlocked = (at: number): boolean =>
+      keys[at] !== 0 &&
+      [...this.open.keys()].filter((one) => one < at && keys[one] === keys[at]).length >=
+        concurrency
+    const taken = [...this.open]
+      .filter(([at, one]) => !one.holder && one.untilMs <= this.nowMs && !isBlocked(at))
+      .slice(0, countMax)
+    for (const [, one] of taken)
+      Object.assign(one, { count: one.count + 1, holder, untilMs: this.nowMs + lockMs })
+    return taken.map(([at]) => at)
+  }
+
+  say({ holder, first, more, type, waitMs }: Action & { act: 'say' }): void {
+    for (const [at, one] of this.open) {
+      if (at < first || at > first + more) continue
+      const isHeld = one.holder?.memberId === holder.memberId
+      if (type === 'discard' || (type === 'accept' && !isHeld && holder.isWorker)) {
+        if (one.holder) one.isDiscarded = true
+        else this.open.delete(at)
+      } else if (isHeld && type === 'accept') this.open.delete(at)
+      else if (isHeld) this.#unlock(at, one, type === 'return' ? 0 : waitMs)
+    }
+  }
+
+  wait(ms: number): void {
+    this.nowMs += ms
+    for (const [at, one] of this.open)
+      if (one.holder && one.untilMs <= this.nowMs) this.#unlock(at, one, 0)
+  }
+
+  /** A consumer cannot acknowledge to the new leader, but its records stay locked. */
+  failOver(): void {
+    for (const one of this.open.values()) {
+      if (one.holder) one.untilMs = this.nowMs + lockMs
+      if (one.holder?.isWorker === false) one.holder = { ...one.holder, memberId: '' }
+    }
+  }
+
+  #unlock(at: number, one: Unfinished, waitMs: number): void {
+    if (one.isDiscarded === true) this.open.delete(at)
+    else Object.assign(one, { holder: undefined, untilMs: this.nowMs + waitMs })
+  }
+}
+
+function offsetsOf({ first, last }: { first: number; last: number }): readonly number[] {
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index)
+}
+
+/** Acquires as a leader does: it reads three more keys whenever no record is available. */
+function take(
+  share: SharePartition,
+  action: Action & { act: 'take' },
+  keys: readonly number[],
+  rules: ShareRules,
+): readonly number[] {
+  const log = { first: offset(0), last: offset(logEndOffset - 1) }
+  const taken: number[] = []
+  for (;;) {
+    const acquirer = { holder: action.holder, countMax: action.countMax - taken.length }
+    taken.push(...share.acquire(log, acquirer, rules).flatMap(offsetsOf))
+    const first = share.firstUnindexed(rules) ?? logEndOffset
+    if (taken.length === action.countMax || first >= logEndOffset) return taken
+    const last = Math.min(first + 2, log.last)
+    const offsets = offsetsOf({ first, last }).filter((at) => keys[at] !== 0)
+    share.index({ first, last, offsets, hashes: offsets.map((at) => keys[at] ?? 0) }, rules)
+  }
+}
+
+test('the same records are acquired as in the model, for any keys, acknowledgements, discards and leader changes', () => {
+  const property = fc.property(
+    fc.array(fc.nat(3), { minLength: logEndOffset, maxLength: logEndOffset }),
+    fc.integer({ min: 1, max: 2 }),
+    fc.array(actions, { maxLength: 60, size: 'max' }),
+    (keys, concurrency, all) => {
+      const model = new Model()
+      const context = () => ({
+        nowMs: model.nowMs,
+        wallMs: model.nowMs,
+        logEndOffset,
+        consumerLockMs: lockMs,
+      })
+      const rules = (): ShareRules => ({
+        nowMs: model.nowMs,
+        openCountMax: 100,
+        deliveryCountMax: 100,
+        releaseWaitMs: () => 0,
+        hasDeadLetters: false,
+        order: { concurrency, lookaheadCount: 100 },
+        isExclusive: true,
+      })
+      let share = new SharePartition(initialShare(0), context())
+      const saved = () => decodeShare(encodeShare(share.saved(model.nowMs, model.nowMs)))
+      for (const one of all) {
+        if (one.act === 'take')
+          expect(take(share, one, keys, rules())).toEqual(model.take(one, keys, concurrency))
+        else if (one.act === 'say') {
+          const range = { first: offset(one.first), last: offset(one.first + one.more) }
+          // A worker accepts only what it was given.
+          if (one.type === 'accept' && range.last >= saved().endOffset) continue
+          share.acknowledge({ ...range, type: one.type, waitMs: one.waitMs }, one.holder, rules())
+          model.say(one)
+        } else if (one.act === 'wait') {
+          model.wait(one.ms)
+          share.expire(rules())
+        } else {
+          share = new SharePartition(saved(), context())
+          model.failOver()
+        }
+      }
+      const { open, endOffset } = saved()
+      expect(open.flatMap(offsetsOf)).toEqual([...model.open.keys()].filter((at) => at < endOffset))
+    },
+  )
+  fc.assert(property, { numRuns: 300 })
+})
