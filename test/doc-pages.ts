@@ -10,6 +10,8 @@ export const programPages = [
   'docs/guides/consuming.md',
   'docs/guides/dead-letter-queues.md',
   'docs/guides/error-handling.md',
+  'docs/guides/job-results.md',
+  'docs/guides/job-status.md',
   'docs/guides/priorities.md',
   'docs/guides/producing.md',
   'docs/guides/queue-limits.md',

@@ -9,6 +9,7 @@ export const scenarios = {
   groups: async () => (await import('./groups/run-groups-seed.ts')).runGroupsSeed,
   queues: async () => (await import('./queues/run-queues-seed.ts')).runQueuesSeed,
   limits: async () => (await import('./queues/run-limits-seed.ts')).runLimitsSeed,
+  jobs: async () => (await import('./queues/run-jobs-seed.ts')).runJobsSeed,
   retries: async () => (await import('./queues/run-retries-seed.ts')).runRetriesSeed,
   transactions: async () =>
     (await import('./transactions/run-transactions-seed.ts')).runTransactionsSeed,

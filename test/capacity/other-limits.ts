@@ -70,6 +70,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'core/api/entry-limits.ts#idCountMax',
     'core/api/entry-limits.ts#protocolCountMax',
     'core/api/entry-limits.ts#repeatedEntryCountMax',
+    'core/api/jobs.ts#jobCountMax',
     'core/api/request-limits.ts#requestItemCountMax',
     'core/controller/election/elect-leaders.ts#movedCountMax',
     'core/controller/reassignment/reassign.ts#requestPartitionCountMax',

@@ -127,6 +127,24 @@ test('sluice queue purge discards waiting jobs and retries once it is confirmed'
   for (const value of ['a', 'b']) await producer.send('images', { value })
   await producer.send('images', { value: 'delayed', delayMs: 3_600_000 })
 
+  const job = async (...args: string[]) => cli('job', ...args, '--group', 'resize')
+  const { id } = await producer.send('images', { value: 'unwanted' })
+  expect((await job('list', 'images')).stdout).toMatch(/unwanted/)
+  expect((await job('cancel', 'images', id)).stdout).toBe(
+    `Cancelled job ${id}, which was waiting.\n`,
+  )
+  expect(JSON.parse((await job('get', 'images', id, '--json')).stdout)).toMatchObject({
+    id,
+    state: 'cancelled',
+  })
+  await expect
+    .poll(async () => (await job('list', 'images', '--state', 'retrying')).stdout, {
+      timeout: 30_000,
+    })
+    .toMatch(/ 1 .*failing/)
+  expect(await job('get', 'images', id.replace(/\d+$/, '99'))).toMatchObject({ status: 1 })
+  expect((await cli('job', 'cancel', 'images', id, '--group', 'resise')).stderr).toContain('resise')
+
   const jobs = '3 jobs of group resize in images (1 in a long backoff)'
   expect((await purge('--dry-run')).stdout).toBe(`Would discard ${jobs}.\n`)
   const unconfirmed = await purge()

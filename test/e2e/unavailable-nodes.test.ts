@@ -122,7 +122,7 @@ const withoutRow = Object.values({
       'queue delete',
       'queue purge',
     ],
-    ...['queue pause', 'queue resume', 'queue limits'],
+    ...['queue pause', 'queue resume', 'queue limits', 'job get', 'job list', 'job cancel'],
     ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],
     ...['apply', 'export'],
     ...['schedule set', 'schedule pause', 'schedule resume', 'schedule remove'],

@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
 import { runLimitsSeed } from '../../src/sim/queues/run-limits-seed.ts'
+import { runJobsSeed } from '../../src/sim/queues/run-jobs-seed.ts'
 import { runQueuesSeed } from '../../src/sim/queues/run-queues-seed.ts'
 import { runRetriesSeed } from '../../src/sim/queues/run-retries-seed.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
@@ -31,4 +32,11 @@ test('jobs in a long backoff follow their queue through purges, resets and recre
   expect(verdict.failed).toBeUndefined()
   const inBackoff = Object.keys(verdict.counts).filter((name) => name.includes('long backoff'))
   expect(inBackoff).not.toEqual([])
+})
+
+test('a cancelled job gets no further attempt, and every job reports what happened to it', async () => {
+  const verdict = await runSeeds(runJobsSeed, { firstSeed: 1, seedCount: 2 }, openSimHost())
+  expect(verdict.failed).toBeUndefined()
+  expect(verdict.counts['cancelled jobs']).toBeGreaterThan(2)
+  expect(verdict.counts['completed jobs']).toBeGreaterThan(2)
 })

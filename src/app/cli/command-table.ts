@@ -78,6 +78,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'Purge a job queue, or manage scheduled and dead-letter records',
     load: async () => import('./commands/data/queue.ts'),
   },
+  job: {
+    summary: 'Find, list or cancel the jobs of a queue',
+    load: async () => import('./commands/data/job.ts'),
+  },
   schema: {
     summary: 'Manage the schema registry',
     load: async () => import('./commands/data/schema.ts'),

@@ -100,6 +100,8 @@ export {
   type QueueHandler,
   type QueueOptions,
   type QueueRunOptions,
+  type ResultContext,
+  type ResultOptions,
 } from '../../engine/client/queue/queue-options.ts'
 export {
   type CallOptions,
@@ -151,6 +153,13 @@ export {
 } from '../../engine/client/admin/queue-admin.ts'
 export { type QueueLimitChanges } from '../../engine/client/admin/queue-limit-configs.ts'
 export { type QueueLimits } from '../../core/config/settings/queue-limits.ts'
+export {
+  type CancelledJob,
+  type JobInfo,
+  type JobListOptions,
+  type JobOptions,
+  type JobState,
+} from '../../engine/client/admin/job-types.ts'
 export { type ScheduledBacklog } from '../../engine/client/admin/scheduled-backlog.ts'
 export { type Transaction } from '../../engine/client/producer/transaction.ts'
 export { type TransactionAdmin } from '../../engine/client/admin/transaction-admin.ts'

@@ -76,6 +76,7 @@ import {
   shareFetch,
   shareGroupHeartbeat,
 } from './share-groups.ts'
+import { describeJobs } from './jobs.ts'
 import { streamsGroupHeartbeat } from './streams-groups.ts'
 import {
   abortTransaction,
@@ -117,6 +118,8 @@ export const apis = {
   'claim-share-state': claimShareState,
   'save-share-state': saveShareState,
   'reset-share-state': resetShareState,
+  'describe-jobs': describeJobs,
+  'read-jobs': describeJobs,
   'add-partitions-to-transaction': addPartitionsToTransaction,
   'add-offsets-to-transaction': addOffsetsToTransaction,
   'end-transaction': endTransaction,

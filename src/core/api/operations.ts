@@ -80,10 +80,12 @@ const operations = {
   'share-fetch': { service: 'Queues', handledBy: 'partition-leader' },
   'describe-share-offsets': { service: 'Queues', handledBy: 'group-coordinator', isRead: true },
   'alter-share-offsets': { service: 'Queues', handledBy: 'group-coordinator' },
+  'describe-jobs': { service: 'Queues', handledBy: 'any-broker', isRead: true },
   // These go to the leader of the group's `__share_group_state` partition.
   'claim-share-state': { service: 'Queues', handledBy: 'partition-leader' },
   'save-share-state': { service: 'Queues', handledBy: 'partition-leader' },
   'reset-share-state': { service: 'Queues', handledBy: 'partition-leader' },
+  'read-jobs': { service: 'Queues', handledBy: 'partition-leader', isRead: true },
 
   'add-partitions-to-transaction': {
     service: 'Transactions',

@@ -4,6 +4,7 @@
  */
 import { topicPartitionList } from './consumer-groups.ts'
 import { isolation } from './fetch.ts'
+import { jobChanges, jobReport } from './jobs.ts'
 import {
   count,
   epoch,
@@ -71,6 +72,8 @@ const acknowledgement = shape({
   deliveryCount: optional(count),
   /** Delay before released records are redelivered, at most `releaseWaitMsMax` or `orderedWaitMsMax`. */
   waitMs: optional(count),
+  /** Only for a single record. It has no effect if the acknowledgement comes too late. */
+  report: optional(jobReport),
 })
 export type Acknowledgement = Value<typeof acknowledgement>
 
@@ -123,6 +126,8 @@ const sharePartitionFetched = shape({
   isOrdered: optional(trueOrAbsent),
   /** For a worker: the group has a rate limit, so the worker acknowledges each of these records with `start`. */
   reportsStarts: optional(trueOrAbsent),
+  /** For a worker: the cluster keeps job statuses, so its acknowledgements may have a `report`. */
+  tracksJobs: optional(trueOrAbsent),
 })
 export type SharePartitionFetched = Value<typeof sharePartitionFetched>
 
@@ -192,6 +197,8 @@ const shareStart = shape({
   startOffset: optional(offset),
   /** A complete state from a backup, which replaces the empty state at `startOffset`. */
   state: optional(copiedBytes),
+  /** With `state`: the job statuses from the same backup (`core/coordinator/share/job-backup.ts`). */
+  jobs: optional(copiedBytes),
 })
 export type ShareStart = Value<typeof shareStart>
 
@@ -270,6 +277,7 @@ export const saveShareState = {
         keptPermitCount: optional(count),
         /** With `limits`: the additional permits that it asks for. */
         wantedPermitCount: optional(count),
+        jobs: optional(jobChanges),
       }),
     ),
     /** Present if the leader needs a permit for each record that it acquires. */

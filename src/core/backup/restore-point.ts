@@ -80,8 +80,8 @@ export const groupsDocument = shape({
       isFromStart: optional(kinds.trueOrAbsent),
     }),
   ),
-  /** `state` is encoded by `core/replica/share/saved-share.ts`. */
-  shares: list(shape({ group: text, topicId, partition, state: bytes })),
+  /** `state` is encoded by `core/replica/share/saved-share.ts`, and `jobs` by `core/coordinator/share/job-backup.ts`. */
+  shares: list(shape({ group: text, topicId, partition, state: bytes, jobs: optional(bytes) })),
 })
 export type GroupsDocument = kinds.Value<typeof groupsDocument>
 

@@ -10,6 +10,7 @@ import { offset, type Offset, type TopicId } from '../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { type ShareStart } from '../api/share-groups.ts'
+import { truncateJobBackup } from '../coordinator/share/job-backup.ts'
 import { settledParentOf } from '../ownership/names.ts'
 import { compression, crcFrom, isControl } from '../record/batch-header.ts'
 import { readRecords, type RecordView } from '../record/batch-reader.ts'
@@ -128,12 +129,12 @@ export function restoredShares(
   topics: ReadonlyMap<string, PointTopic>,
   { ids, logEnds }: NewTopicIds,
 ): readonly ShareStart[] {
-  const saved = new Map(shares.map((share) => [partitionKey(share), share.state]))
+  const saved = new Map(shares.map((share) => [partitionKey(share), share]))
   return [...new Set(shares.map(({ topicId }) => topicId))].flatMap((oldId) => {
     const topicId = ids.get(oldId)
     if (topicId === undefined) return []
     return (topics.get(oldId)?.partitions ?? []).map((copy): ShareStart => {
-      const bytes = saved.get(partitionKey(copy))
+      const { state: bytes, jobs: allJobs } = saved.get(partitionKey(copy)) ?? {}
       const share = bytes === undefined ? initialShare(copy.start) : decodeShare(bytes)
       // After an unclean election, a group may have consumed records that the log no longer has.
       const consumedEnd = Math.min(share.endOffset, copy.end)
@@ -153,7 +154,8 @@ export function restoredShares(
       const { deadCount, savedAtMs } = share
       const state = encodeShare({ endOffset, deadCount, savedAtMs, open })
       const startOffset = offset(open[0]?.first ?? endOffset)
-      return { topicId, partition: copy.partition, startOffset, state }
+      const jobs = allJobs && truncateJobBackup(allJobs, consumedEnd)
+      return { topicId, partition: copy.partition, startOffset, state, ...(jobs && { jobs }) }
     })
   })
 }

@@ -52,6 +52,14 @@ export const jobOptionsLevel = 6
  */
 export const queueLimitsLevel = 6
 
+/** Enables job statuses. Older partition leaders write none, so their failed jobs would read as completed. */
+export const jobStatusLevel = 6
+
+/** Whether the share coordinator keeps job statuses. */
+export function supportsJobStatus(image: MetadataImage): boolean {
+  return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= jobStatusLevel
+}
+
 /** Builds that support this level serve consumers as followers (KIP-392), whichever level is finalized. */
 const followerReadsLevel = 5
 

@@ -71,6 +71,12 @@ export const clientCodes = {
   HANDLER_TIMED_OUT: false,
   /** A job's `ttlMs` elapsed before an attempt could start. */
   JOB_EXPIRED: false,
+  /** The job was cancelled or purged. It is also the `reason` of its handler's `signal`. */
+  JOB_CANCELLED: false,
+  /** The job whose result was awaited is dead. The message has its last error. */
+  JOB_FAILED: false,
+  /** The queue has no job with this ID, or no longer knows how it ended. */
+  JOB_NOT_FOUND: false,
 } satisfies Readonly<Record<string, boolean>>
 
 function isClientCode(code: SluiceErrorCode): code is ClientErrorCode {

@@ -252,7 +252,7 @@ export class RetryWorkload implements ScenarioWorkload {
 }
 
 /** Resolves with undefined if an SDK call fails. */
-async function orUndefined<T>(
+export async function orUndefined<T>(
   call: Promise<T>,
   onError?: (error: SluiceError) => void,
 ): Promise<T | undefined> {

@@ -6,6 +6,7 @@ const states = 'src/core/coordinator/share/share-state-machine.ts'
 const leader = 'src/engine/broker/share'
 const worker = 'src/engine/client/queue'
 const defaults = { scenario: 'queues', seedCountMax: 20 } as const
+const jobs = { scenario: 'jobs', seedCountMax: 10 } as const
 const retries = { scenario: 'retries', seedCountMax: 10 } as const
 
 /** Edits of the share partition leader, the share coordinator and the SDK's queue worker. */
@@ -126,6 +127,27 @@ export const queueMutants: readonly Mutant[] = [
     file: 'src/engine/broker/share/leader-share-group.ts',
     find: 'if (hosted.state.leader() !== leader || hosted.isDropped()) continue',
     replacement: '',
+  },
+  {
+    ...jobs,
+    name: 'jobs: a job that was cancelled in a long backoff runs when its retry is due',
+    file: `${worker}/job-reporter.ts`,
+    find: "return state === 'cancelled' && originId",
+    replacement: 'return false && originId',
+  },
+  {
+    ...jobs,
+    name: 'jobs: the handler of a cancelled job is not aborted',
+    file: `${worker}/shared-partition.ts`,
+    find: 'if (!job.isAborted()) job.abort(',
+    replacement: 'if (false) job.abort(',
+  },
+  {
+    ...jobs,
+    name: 'jobs: the statuses of a failed save are not sent again',
+    file: `${leader}/leader-share-partition.ts`,
+    find: 'if (error === undefined) this.jobs.completeSave(',
+    replacement: 'this.jobs.completeSave(',
   },
   {
     ...retries,

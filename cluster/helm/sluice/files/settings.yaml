@@ -323,6 +323,7 @@ rules:
   share.coordinator.append.linger.ms: {}
   share.coordinator.cached.buffer.max.bytes: {}
   share.coordinator.cold.partition.snapshot.interval.ms: {}
+  share.coordinator.job.status.max.bytes: {"expected":"an integer from 65536 to 1073741824","pattern":"^-?\\d{1,16}$","min":65536,"max":1073741824}
   share.coordinator.load.buffer.size: {}
   share.coordinator.snapshot.update.records.per.snapshot: {}
   share.coordinator.state.topic.compression.codec: {}

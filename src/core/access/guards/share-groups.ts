@@ -2,7 +2,12 @@
  * Authorization guards for the share group APIs. Like a consumer, a member needs Read on the group and on its topics.
  */
 import { type ItemError } from '../../api/error-code.ts'
-import { type SharePartitionFetched } from '../../api/share-groups.ts'
+import {
+  type Acknowledgement,
+  type ShareFetchRequest,
+  type SharePartitionFetched,
+} from '../../api/share-groups.ts'
+import { type Access } from '../authorizer.ts'
 import { type Guard, needsGroup, splitPartitions, type TopicIdPartition } from './guard.ts'
 import { needsTopics } from './log.ts'
 
@@ -12,9 +17,10 @@ const readTopics = needsTopics<TopicIdPartition & { readonly error?: ItemError }
   (topicPartition, error) => ({ ...topicPartition, error }),
 )
 
-export const shareFetch: Guard<'share-fetch'> = (access, request) => {
-  const denial = readGroup(access, request)
+export const shareFetch: Guard<'share-fetch'> = (access, given) => {
+  const denial = readGroup(access, given)
   if (denial !== undefined) return denial
+  const request = withoutDeniedReports(access, given)
   const split = splitPartitions(
     access,
     'read',
@@ -30,7 +36,10 @@ export const shareFetch: Guard<'share-fetch'> = (access, request) => {
       }
     },
   )
-  if (split === undefined) return undefined
+  if (split === undefined)
+    return request === given
+      ? undefined
+      : { request, complete: (response = { lockMs: 0, partitions: [] }) => response }
   return {
     request: { ...request, waitMsMax: 0, partitions: split.allowed },
     complete: (response) => ({
@@ -39,6 +48,31 @@ export const shareFetch: Guard<'share-fetch'> = (access, request) => {
     }),
   }
 }
+
+/**
+ * A report about a job of another topic needs Read on that topic. The acknowledgement itself still applies, because that
+ * topic may just have been deleted.
+ */
+function withoutDeniedReports(access: Access, request: ShareFetchRequest): ShareFetchRequest {
+  const isDenied = ({ report }: Acknowledgement): boolean =>
+    report?.job !== undefined && access.denialByTopicId('read', report.job.topicId) !== undefined
+  if (!request.partitions.some(({ acknowledgements }) => acknowledgements.some(isDenied)))
+    return request
+  const partitions = request.partitions.map((entry) => ({
+    ...entry,
+    acknowledgements: entry.acknowledgements.flatMap((ack) => {
+      if (!isDenied(ack)) return ack
+      const { report: _denied, ...rest } = ack
+      // Without its report, a cancellation would count as a purge.
+      return ack.type === 'discard' ? { ...rest, report: {} } : rest
+    }),
+  }))
+  return { ...request, partitions }
+}
+
+/** Errors and results are as confidential as the records themselves. */
+export const describeJobs: Guard<'describe-jobs'> = (access, request) =>
+  needsGroup('describe')(access, request) ?? access.denialByTopicId('read', request.topicId)
 
 export const describeShareOffsets: Guard<'describe-share-offsets'> = (access, request) =>
   needsGroup('describe')(access, request) ?? {

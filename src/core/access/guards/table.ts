@@ -47,6 +47,8 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'claim-share-state': isNode,
   'save-share-state': isNode,
   'reset-share-state': isNode,
+  'describe-jobs': shareGroups.describeJobs,
+  'read-jobs': isNode,
 
   'add-partitions-to-transaction': transactions.addPartitions,
   'add-offsets-to-transaction': transactions.addOffsets,

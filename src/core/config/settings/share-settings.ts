@@ -32,6 +32,12 @@ export const shareSettings = {
     'Heartbeat interval of share group members, in ms. It is capped at a third of the session timeout.',
     { min: 10, max: 600_000 },
   ),
+  'share.coordinator.job.status.max.bytes': int(
+    'dynamic',
+    16_777_216,
+    'Memory for the errors, progress and results of jobs in one partition of the share state topic, on each of its replicas. Beyond it, the groups that use the most lose their oldest.',
+    { min: 65_536, max: 1_073_741_824 },
+  ),
   'share.coordinator.state.topic.num.partitions': int(
     'static',
     12,

@@ -36,6 +36,8 @@ import {
   type StateMachine,
   type RecordCodec,
 } from '../../state-machine/state-machine.ts'
+import { decodeJobRecord, encodeJobRecord, type JobRecord } from './job-records.ts'
+import { JobTable } from './job-table.ts'
 import {
   decodePermits,
   encodePermits,
@@ -63,7 +65,7 @@ export interface ShareStateRecord {
 }
 
 /** Any record of `__share_group_state`. */
-export type ShareCoordinatorRecord = ShareStateRecord | PermitRecord
+export type ShareCoordinatorRecord = ShareStateRecord | PermitRecord | JobRecord
 
 export type StoredRecord = Required<ShareStateRecord>
 type StateDecision<T> = Decision<ShareCoordinatorRecord, T>
@@ -74,6 +76,8 @@ const fenced: ItemError = {
 }
 
 export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
+  /** `job-decisions.ts` decides its records. */
+  readonly jobs = new JobTable()
   readonly #ledgers = new Map<string, PermitLedger>()
   readonly #groups = new Map<string, Map<string, StoredRecord>>()
   readonly #revisions = new Map<string, number>()
@@ -99,6 +103,7 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
 
   replay(record: ShareCoordinatorRecord): void {
     if (!('type' in record)) this.#replayState(record)
+    else if (record.type !== 'permits') this.jobs.replay(record)
     else if (record.ledger === undefined) this.#ledgers.delete(record.groupId)
     else this.#ledgers.set(record.groupId, record.ledger)
   }
@@ -166,7 +171,8 @@ export class ShareStateMachine implements StateMachine<ShareCoordinatorRecord> {
       return reject('INVALID_REQUEST', 'The share group state cannot be decoded.')
     const before = [...(this.#groups.get(groupId)?.values() ?? [])]
     const records = request.partitions.map(
-      ({ startOffset, state: restored, ...topicPartition }): ShareStateRecord => {
+      ({ startOffset, state: restored, ...start }): ShareStateRecord => {
+        const topicPartition = { topicId: start.topicId, partition: start.partition }
         if (startOffset === undefined) return { groupId, ...topicPartition }
         const { leaderEpoch = epoch(0), partitionCount = 0 } =
           this.#find(groupId, topicPartition) ?? {}
@@ -280,7 +286,8 @@ const recordType = 1100
 
 export const shareStateCodec: RecordCodec<ShareCoordinatorRecord> = {
   encode: (record) => {
-    if ('type' in record) return encodePermits(record)
+    if ('type' in record)
+      return record.type === 'permits' ? encodePermits(record) : encodeJobRecord(record)
     const { groupId, topicId: id, partition, value } = record
     const key = new ByteWriter().int16(recordType).text(groupId).text(id).varint(partition).finish()
     if (value === undefined) return { key }
@@ -293,7 +300,7 @@ export const shareStateCodec: RecordCodec<ShareCoordinatorRecord> = {
     const keyReader = new ByteReader(key)
     const type = keyReader.int16()
     if (type === permitRecordType) return decodePermits(keyReader, value)
-    if (type !== recordType) return undefined
+    if (type !== recordType) return decodeJobRecord(type, keyReader, value && new ByteReader(value))
     const topicPartition = {
       groupId: keyReader.text(),
       topicId: topicId(keyReader.text()),

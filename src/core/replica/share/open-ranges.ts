@@ -144,6 +144,14 @@ export class OpenRanges {
     return low
   }
 
+  /** Returns copies of the parts of the ranges that lie within a span. */
+  within({ first, last }: Span): readonly InFlightRange[] {
+    return this.#ranges
+      .slice(this.indexOf(first), this.indexOf(last) + 1)
+      .filter((one) => one.first <= last)
+      .map((one) => ({ ...one, first: Math.max(first, one.first), last: Math.min(last, one.last) }))
+  }
+
   /** The number of open offsets below `end`. */
   countBelow(end: number): number {
     let { count } = this

@@ -265,15 +265,9 @@ export class SharePartition {
     return lost
   }
 
-  /** The discarded offsets within a range that a member still holds. */
-  discardedWithin({ first, last }: OffsetRange, memberId: string): readonly OffsetRange[] {
-    return this.#open.all
-      .slice(this.#open.indexOf(first), this.#open.indexOf(last) + 1)
-      .filter((one) => one.isDiscarded && one.holder?.memberId === memberId && one.first <= last)
-      .map((one) => ({
-        first: offset(Math.max(first, one.first)),
-        last: offset(Math.min(last, one.last)),
-      }))
+  /** The unfinished offsets within a range, as they are now. */
+  openWithin(span: Span): readonly InFlightRange[] {
+    return this.#open.within(span)
   }
 
   /** Releases the records whose locks have expired. */

@@ -59,6 +59,7 @@ const addressed: { readonly [A in HeldApi]: Addressed<A> | undefined } = {
   'claim-share-state': undefined,
   'save-share-state': undefined,
   'reset-share-state': undefined,
+  'read-jobs': undefined,
 }
 const addressedBy: { readonly [A in ApiName]?: Addressed<A> | undefined } = addressed
 

@@ -9,6 +9,7 @@ import { operationOf, type BrokerApi } from '../../../core/api/operations.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type GroupApi } from '../../coordinator/group-coordinator.ts'
 import { type TransactionApi } from '../../coordinator/transaction-coordinator.ts'
+import { describeJobs } from '../share/describe-jobs.ts'
 import { awaitNewLeaders } from './addressed-partitions.ts'
 import { alterConfigs } from './admin/alter-configs.ts'
 import { deleteRecords } from './admin/delete-records.ts'
@@ -84,6 +85,9 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
     shares.coordinator.save(request, context),
   'reset-share-state': async ({ shares }, request, context) =>
     shares.coordinator.reset(request, context),
+  'describe-jobs': describeJobs,
+  'read-jobs': async ({ shares }, request, context) =>
+    shares.coordinator.readJobs(request, context),
   'add-partitions-to-transaction': transactionHandler('add-partitions-to-transaction'),
   'add-offsets-to-transaction': transactionHandler('add-offsets-to-transaction'),
   'end-transaction': transactionHandler('end-transaction'),

@@ -98,6 +98,7 @@ async function writeBatch(
   const topic = config()['errors.deadletterqueue.topic.name']
   // The dead-letter topic was unset while these records were pending.
   if (topic === '') share.logDiscarded({ ...due, ...range })
+  if (due.phase === 'exhausted') share.jobs.noteExhausted({ ...due, ...range })
   const contents = topic === '' ? [] : await recordsOf(deps, batch, range)
   for (const [at, record] of contents) {
     const content = contentOf(record)

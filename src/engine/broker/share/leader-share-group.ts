@@ -20,6 +20,7 @@ import {
 import { type MetadataImage } from '../../../core/metadata/image/image.ts'
 import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
+import { type GroupJobChanges } from '../../../core/replica/share/job-changes.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
@@ -30,6 +31,7 @@ import { listOffsets } from '../handlers/list-offsets.ts'
 import { notHosted } from '../handlers/not-hosted.ts'
 import { writeDeadLetters } from './dead-letters.ts'
 import { LeaderSharePartition, readRetryMs } from './leader-share-partition.ts'
+import { originIdOf } from './origin-cache.ts'
 import { callShareCoordinator } from './share-storage.ts'
 
 /** A partition whose state this broker has yet to claim. */
@@ -52,6 +54,10 @@ export class LeaderShareGroup {
   readonly #claims = new Semaphore({ concurrencyMax: 1, queueCountMax: Infinity })
   readonly #saves = new Coalescer(async () => this.#saveAll())
   readonly #deadLettering = new Set<LeaderSharePartition>()
+  readonly #jobs: GroupJobChanges = {
+    bytes: 0,
+    isCurrent: (job) => originIdOf(this.#deps.metadata.current(), job) === job.originId,
+  }
   #isSaveSpawned = false
   #isAwaitingPermits = false
   #saving: Promise<unknown> | undefined
@@ -187,6 +193,7 @@ export class LeaderShareGroup {
         claimId,
         state: result.state,
         config: () => this.config(),
+        jobs: this.#jobs,
         onPendingWork: (one) => {
           this.#startBackgroundWork(one)
         },

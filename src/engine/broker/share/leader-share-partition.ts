@@ -20,6 +20,7 @@ import {
   PermitAllowance,
   type PermitRequest,
 } from '../../../core/replica/share/permit-allowance.ts'
+import { type GroupJobChanges, PendingJobChanges } from '../../../core/replica/share/job-changes.ts'
 import { decodeShare, encodeShare } from '../../../core/replica/share/saved-share.ts'
 import {
   type ArchivedRange,
@@ -44,6 +45,7 @@ export interface ClaimedShare {
   readonly claimId: string
   readonly state: Uint8Array
   readonly config: () => GroupConfig
+  readonly jobs: GroupJobChanges
   /** Called when there may be state to save, or dead-letter records to write, that no request is waiting for. */
   readonly onPendingWork: (share: LeaderSharePartition) => void
   readonly ended: (share: LeaderSharePartition) => void
@@ -74,6 +76,7 @@ export class LeaderSharePartition {
   /** Notified when more records may be available, and when the claim ends. */
   readonly changed = new Notifier()
   readonly state: SharePartition
+  readonly jobs: PendingJobChanges
   readonly permits = new PermitAllowance()
   readonly hosted: HostedPartition
   readonly groupId: string
@@ -122,6 +125,7 @@ export class LeaderSharePartition {
       consumerLockMs: isExclusive === true ? lockMs : undefined,
       logEndOffset: hosted.log.endOffset(),
     })
+    this.jobs = new PendingJobChanges(this.state, claimed.jobs)
     let seenEnds = -1
     this.#unwatch = deps.purgatory.watch(hosted, () => {
       const ends = hosted.state.highWatermark() + hosted.lastStableOffset()
@@ -141,6 +145,7 @@ export class LeaderSharePartition {
     if (this.#isEnded) return
     this.#isEnded = true
     this.#unwatch()
+    this.jobs.end()
     this.#timer?.entry.cancel()
     this.#noSkips?.cancel()
     this.#claimed.ended(this)
@@ -181,7 +186,7 @@ export class LeaderSharePartition {
   /** Must be called after every outside change to `state`. */
   stateChanged(): void {
     if (!this.isOwned()) return
-    for (const exhausted of this.state.takeExhausted()) this.logDiscarded(exhausted)
+    for (const exhausted of this.jobs.takeExhausted()) this.logDiscarded(exhausted)
     // A fetch also wakes for records that have no permits yet, in order to ask for them.
     if (this.#hasWork('uncommitted', true)) this.#notify()
     this.#armTimer()
@@ -332,7 +337,15 @@ export class LeaderSharePartition {
     const permits = this.#requestPermits()
     const state = encodeShare(this.state.saved(this.#stateClock.nowMs(), clock.wallMs()))
     const { claimId } = this.#claimed
-    return { topicId, partition, claimId, sequence: this.state.version, state, ...permits }
+    return {
+      topicId,
+      partition,
+      claimId,
+      sequence: this.state.version,
+      state,
+      ...permits,
+      ...this.jobs.beginSave(),
+    }
   }
 
   completeSave(save: Save, error: ItemError | undefined, grantedCount = 0): void {
@@ -343,6 +356,7 @@ export class LeaderSharePartition {
       this.permits.completeSave({ keptPermitCount, wantedPermitCount }, grantedCount, nowMs)
       if (grantedCount > 0) this.#notify()
     }
+    if (error === undefined) this.jobs.completeSave(save.jobs, sequence)
     if (error === undefined) this.#savedVersion = Math.max(this.#savedVersion, sequence)
     else if (error.code === 'FENCED_LEADER_EPOCH') this.end()
     else this.#isConfirmDue = true

@@ -7,6 +7,7 @@ import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
+import { type DescribeJobsRequest, type DescribeJobsResponse } from '../../../core/api/jobs.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
   type ResetShareStateRequest,
@@ -16,7 +17,16 @@ import {
   type ShareLimits,
 } from '../../../core/api/share-groups.ts'
 import { type GroupsDocument } from '../../../core/backup/restore-point.ts'
+import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
+import { backUpJobs } from '../../../core/coordinator/share/job-backup.ts'
+import {
+  type JobContext,
+  planJobReset,
+  planJobSave,
+  planJobSweep,
+} from '../../../core/coordinator/share/job-decisions.ts'
+import { JobReader } from '../../../core/coordinator/share/job-reader.ts'
 import {
   type PermitContext,
   PermitDispenser,
@@ -26,6 +36,8 @@ import {
   type ShareCoordinatorRecord,
   ShareStateMachine,
 } from '../../../core/coordinator/share/share-state-machine.ts'
+import { supportsJobStatus } from '../../../core/metadata/features.ts'
+import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import { decided, type Decision } from '../../../core/state-machine/state-machine.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { longTermOf, momentOf } from '../../runtime/skipped-time.ts'
@@ -46,6 +58,8 @@ const sweepPauseMs = 600_000
 const sweepTimeoutMs = 5000
 const resetIdCountMax = 10_000
 const tokenTtlMs = 5000
+/** 48 random bits, which every job status repeats. */
+const generationLength = 8
 const permitWaitMsMax = 1000
 
 export class ShareCoordinator {
@@ -87,14 +101,53 @@ export class ShareCoordinator {
   ): Promise<Outcome<SaveShareStateResponse>> {
     const { groupId, limits, waitMsMax } = request
     if (limits === undefined)
-      return this.execute(request, context, (states) => states.decideSave(request))
+      return this.execute(request, context, (states) =>
+        this.#withJobs(states, request, states.decideSave(request)),
+      )
     if (waitMsMax !== undefined && request.partitions.length === 0)
       return this.#awaitPermits({ groupId, limits, waitMsMax }, context)
     const outcome = await this.execute(request, context, (states) =>
-      this.#permits.decideSave(states, { ...request, limits }, this.#permitContext()),
+      this.#withJobs(
+        states,
+        request,
+        this.#permits.decideSave(states, { ...request, limits }, this.#permitContext()),
+      ),
     )
     this.#permitWaits.get(groupId)?.notify()
     return outcome
+  }
+
+  /** Adds the job statuses to a save, so that both are committed together. */
+  #withJobs(
+    states: ShareStateMachine,
+    request: SaveShareStateRequest,
+    decision: Decision<ShareCoordinatorRecord, SaveShareStateResponse>,
+  ): Decision<ShareCoordinatorRecord, SaveShareStateResponse> {
+    const context = this.#jobContext()
+    if (!decision.ok || context === undefined) return decision
+    return { ...decision, records: [...decision.records, ...planJobSave(states, request, context)] }
+  }
+
+  /** Undefined while the cluster keeps no job statuses. */
+  #jobContext(): JobContext | undefined {
+    const { metadata, viewer, ports } = this.#deps
+    const image = metadata.current()
+    if (!supportsJobStatus(image)) return undefined
+    return {
+      wallMs: Math.floor(ports.clock.wallMs()),
+      bytesMax: () => dynamicSetting(image, viewer, 'share.coordinator.job.status.max.bytes'),
+      newGeneration: () => ports.entropy.uuid().slice(0, generationLength),
+    }
+  }
+
+  async readJobs(
+    request: DescribeJobsRequest,
+    context: RequestContext,
+  ): Promise<Outcome<DescribeJobsResponse>> {
+    return this.execute(request, context, (states) => {
+      const reader = new JobReader(states, request.groupId, this.#deps.ports.clock.wallMs())
+      return decided([], { jobs: reader.read(request) })
+    })
   }
 
   /** The response is only a hint to ask again, so it reads uncommitted state and does not confirm the leadership. */
@@ -139,15 +192,10 @@ export class ShareCoordinator {
   ): Promise<Outcome<GroupsDocument['shares']>> {
     const shard = this.#coordinator.shardFor(index)
     if (!shard.ok) return shard
-    const read = await shard.value.execute((states) => decided([], states.all()), {
+    return shard.value.execute((states) => decided([], backUp(states)), {
       deadlineAtMs,
       allowsStale: true,
     })
-    if (!read.ok) return read
-    const value = read.value.map(({ groupId: group, topicId, partition, value: { state } }) => {
-      return { group, topicId, partition, state }
-    })
-    return { ok: true, value }
   }
 
   /** Resets or deletes state at most once. An attempt that arrived after its retry would undo the group's progress. */
@@ -174,7 +222,11 @@ export class ShareCoordinator {
         !isWrite || !(isDuplicate || isStale),
         'a repeated or stale reset writes no share state',
       )
-      return decision
+      if (!isWrite) return decision
+      const { groupId, forgetsAll, partitions } = request
+      const starts = forgetsAll === true ? [...states.statesOf(groupId).values()] : partitions
+      const jobs = planJobReset(states.jobs, groupId, starts, this.#jobContext())
+      return { ...decision, records: [...decision.records, ...jobs] }
     })
     if (!outcome.ok) return outcome
     if (changeId !== undefined && added.isStale !== true) this.#recentResetIds.set(changeId, true)
@@ -182,7 +234,7 @@ export class ShareCoordinator {
   }
 
   /**
-   * Periodically removes the state of deleted topics. An unknown topic may just be new, so it counts as deleted only if
+   * Periodically removes expired job statuses and the state of deleted topics. An unknown topic may just be new, so it counts as deleted only if
    * it is missing in two consecutive sweeps and the broker is unfenced.
    */
   async run(signal: AbortSignal): Promise<void> {
@@ -203,8 +255,23 @@ export class ShareCoordinator {
           deadlineAtMs,
           allowsStale: true,
         })
+        const sweepJobs = (
+          states: ShareStateMachine,
+        ): Decision<ShareCoordinatorRecord, undefined> =>
+          decided(planJobSweep(states, ports.clock.wallMs()), undefined)
+        await shard.execute(sweepJobs, { deadlineAtMs, allowsStale: true })
       }
       missingBefore = missing
     }
   }
+}
+
+function backUp(states: ShareStateMachine): GroupsDocument['shares'] {
+  const jobsByGroup = new Map<string, ReadonlyMap<string, Uint8Array>>()
+  return states.all().map(({ groupId: group, topicId, partition, value: { state } }) => {
+    const ofGroup = jobsByGroup.get(group) ?? backUpJobs(states.jobs, group)
+    jobsByGroup.set(group, ofGroup)
+    const jobs = ofGroup.get(partitionKey({ topicId, partition }))
+    return { group, topicId, partition, state, ...(jobs && { jobs }) }
+  })
 }

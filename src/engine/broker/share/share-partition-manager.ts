@@ -7,8 +7,10 @@
  *   under this broker's claim. A deposed leader therefore delivers nothing.
  * - Acquired records that cannot be sent are released without counting as a delivery.
  */
+import { offset } from '../../../base/id.ts'
 import { type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
+import { isValidReport } from '../../../core/api/jobs.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
   type OffsetRange,
@@ -20,6 +22,7 @@ import {
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { type GroupConfig } from '../../../core/config/settings/group-settings.ts'
 import { type OrderedShare } from '../../../core/health/queue-health.ts'
+import { supportsJobStatus } from '../../../core/metadata/features.ts'
 import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import {
   type Acquisition,
@@ -32,7 +35,7 @@ import { Notifier } from '../../runtime/notifier.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { LeaderShareGroup } from './leader-share-group.ts'
 import { LeaderSharePartition, readRetryMs } from './leader-share-partition.ts'
-import { OriginCache } from './origin-cache.ts'
+import { originsOf } from './origin-cache.ts'
 
 /** After a disconnect, a member's locks expire this soon unless it renews them over another connection. */
 const reconnectGraceMs = 3000
@@ -40,6 +43,11 @@ const reconnectGraceMs = 3000
 const lockLimitsMs = { min: 1000, max: 3_600_000 }
 /** The part of a request's timeout that is reserved for the save. */
 const saveMarginMs = 250
+
+const reportsThrottled: ItemError = {
+  code: 'THROTTLED',
+  message: 'Too many job reports are waiting to be stored: try again shortly.',
+}
 
 /** The progress of one partition of a request. */
 interface PartitionCall {
@@ -70,7 +78,6 @@ interface MemberConnection {
 
 export class SharePartitionManager {
   readonly #deps: BrokerDeps
-  readonly #origins = new OriginCache()
   readonly #groups = new Map<string, LeaderShareGroup>()
   readonly #connections = new WeakMap<AbortSignal, MemberConnection>()
   #connectionCount = 0
@@ -156,7 +163,12 @@ export class SharePartitionManager {
     const image = this.#deps.metadata.current()
     return partitionCalls.flatMap((item) => {
       const hosted = holder.isWorker && item.acquisition ? item.share?.hosted : undefined
-      return responseOf(item, call, hosted && this.#origins.of(image, hosted))
+      const origins = hosted && originsOf(image, hosted)
+      const tracksJobs = hosted !== undefined && supportsJobStatus(image)
+      return responseOf(item, call, {
+        ...(origins && { origins }),
+        ...(tracksJobs && { tracksJobs }),
+      })
     })
   }
 
@@ -285,16 +297,20 @@ function acknowledge(item: PartitionCall, holder: Holder, config: GroupConfig): 
   )
   for (const ack of acks)
     if (ack.type === 'discard') item.acknowledgeError ??= share.validateDiscard(ack)
+  if (share.jobs.isFull && acks.some(({ report }) => report !== undefined))
+    item.acknowledgeError ??= reportsThrottled
   const versionBefore = share.state.version
   if (item.acknowledgeError === undefined && acks.length > 0) {
     const rules = share.rules()
-    item.lost = acks.flatMap((ack) => share.state.acknowledge(ack, holder, rules))
-    item.discarded = item.lost.flatMap((range) =>
-      share.state.discardedWithin(range, holder.memberId),
-    )
+    item.lost = acks.flatMap((ack) => share.jobs.acknowledge(ack, holder, rules))
+    item.discarded = item.lost
+      .flatMap((range) => share.state.openWithin(range))
+      .filter((one) => one.isDiscarded && one.holder?.memberId === holder.memberId)
+      .map(({ first, last }) => ({ first: offset(first), last: offset(last) }))
     // Wait for a save even if nothing changed, because an earlier attempt may have applied the change without saving
     // it.
-    if (acks.some(({ type }) => type !== 'renew')) item.version = share.state.version
+    if (acks.some(({ type, report }) => type !== 'renew' || report !== undefined))
+      item.version = share.state.version
   }
   if (share.state.version !== versionBefore || share.isSaveDue()) share.stateChanged()
 }
@@ -306,6 +322,12 @@ function validateAcks(
   const code = 'INVALID_REQUEST'
   if (acks.some(({ first, last }) => first > last))
     return { code, message: 'The last offset of an acknowledgement is below its first offset.' }
+  if (
+    acks.some(
+      ({ first, last, report }) => report !== undefined && (first < last || !isValidReport(report)),
+    )
+  )
+    return { code, message: 'A job report must be about one record, and within the size limits.' }
   if (mayRenew || acks.every(({ type }) => type !== 'renew')) return undefined
   return { code, message: 'The group has share.renew.acknowledge.enable=false.' }
 }
@@ -333,7 +355,7 @@ async function acquireFrom(
 function responseOf(
   item: PartitionCall,
   { holder, context }: ShareCall,
-  origins: SharePartitionFetched['origins'],
+  ofTopic: Pick<SharePartitionFetched, 'origins' | 'tracksJobs'>,
 ): readonly SharePartitionFetched[] {
   const { entry, share, lost, discarded } = item
   const unsaved = share?.saveError(item.version)
@@ -359,7 +381,7 @@ function responseOf(
   const { acquired = [], records = [] } = acquisition ?? {}
   const errors = { ...(error && { error }), ...(acknowledgeError && { acknowledgeError }) }
   const forWorker = holder.isWorker && {
-    ...(origins && { origins }),
+    ...ofTopic,
     ...(discarded.length > 0 && { discarded }),
     ...(rules?.order && { isOrdered: true as const }),
     ...(rules?.countsStarts === true && { reportsStarts: true as const }),

@@ -13,7 +13,11 @@ import { type BrokerDeps } from '../broker-deps.ts'
 import { fetchOffsetBounds } from '../group-positions.ts'
 import { coordinatorTopic, createCoordinatorTopic } from '../handlers/find-coordinator.ts'
 
-type ShareCoordinatorApi = 'claim-share-state' | 'save-share-state' | 'reset-share-state'
+type ShareCoordinatorApi =
+  | 'claim-share-state'
+  | 'save-share-state'
+  | 'reset-share-state'
+  | 'read-jobs'
 
 /** How long a request is retried. This covers an election, and ends before the client's own request times out. */
 const timeoutMs = 4000

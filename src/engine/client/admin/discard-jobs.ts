@@ -1,6 +1,7 @@
 /** Makes partition leaders discard records for one share group, whether or not its workers are running. */
 import { offset } from '../../../base/id.ts'
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
+import { type JobReport } from '../../../core/api/jobs.ts'
 import { type OffsetRange } from '../../../core/api/share-groups.ts'
 import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
@@ -16,6 +17,8 @@ import {
 interface Discard extends PartitionQuery {
   readonly first: number
   readonly last: number
+  /** Makes it the cancellation of one job instead of a purge. */
+  readonly report?: JobReport
 }
 
 /** Time for a leader to claim the share state and to save it. */
@@ -33,10 +36,17 @@ export async function discardJobs(
   deadline: Deadline,
 ): Promise<readonly (readonly OffsetRange[])[]> {
   const send: SendToLeader<Discard, readonly OffsetRange[]> = async (leader, queries) => {
-    const partitions = queries.map(({ topicIdPartition, first, last }) => ({
+    const partitions = queries.map(({ topicIdPartition, first, last, report }) => ({
       ...topicIdPartition,
       from: 'earliest' as const,
-      acknowledgements: [{ first: offset(first), last: offset(last), type: 'discard' as const }],
+      acknowledgements: [
+        {
+          first: offset(first),
+          last: offset(last),
+          type: 'discard' as const,
+          ...(report && { report }),
+        },
+      ],
     }))
     const request = {
       groupId,

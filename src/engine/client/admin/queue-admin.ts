@@ -18,6 +18,13 @@ import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
 import { discardJobs } from './discard-jobs.ts'
 import { type GroupAdmin, type GroupAdminDeps, type GroupDetail } from './group-admin.ts'
+import { JobAdmin } from './job-admin.ts'
+import {
+  type CancelledJob,
+  type JobInfo,
+  type JobListOptions,
+  type JobOptions,
+} from './job-types.ts'
 import { formatSnapshot, parseSnapshot, type PurgeSnapshot } from './purge-snapshot.ts'
 import {
   changeLimits,
@@ -83,9 +90,47 @@ const deliveryPollMs = 100
  */
 export class QueueAdmin {
   readonly #deps: QueueAdminDeps
+  readonly #jobs: JobAdmin
 
   constructor(deps: QueueAdminDeps) {
     this.#deps = deps
+    this.#jobs = new JobAdmin(deps)
+  }
+
+  /**
+   * Returns a job's state in one group, by the `id` that `send` returned or a handler received. The job may be in any
+   * priority level of `topic`. Resolves with undefined if there is no such job, or its status is no longer kept.
+   *
+   * @example
+   * const job = await client.admin.queues.getJob('jobs', id, { group: 'resize' })
+   */
+  async getJob(topic: NamedTopic, id: string, options: JobOptions): Promise<JobInfo | undefined> {
+    return this.#jobs.get(topic, id, options)
+  }
+
+  /**
+   * Lists jobs of one topic in one state. It takes them from each partition in turn: the oldest unfinished jobs, or the
+   * newest finished ones.
+   */
+  async listJobs(topic: NamedTopic, options: JobListOptions): Promise<readonly JobInfo[]> {
+    return this.#jobs.list(topic, options)
+  }
+
+  /**
+   * Cancels a job for one group, so that it is not delivered again. If it is running, its handler's `signal` aborts. A
+   * job that is still scheduled is cancelled for every group. After an error, the call can safely be repeated.
+   */
+  async cancelJob(topic: NamedTopic, id: string, options: JobOptions): Promise<CancelledJob> {
+    return this.#jobs.cancel(topic, id, options)
+  }
+
+  /**
+   * Waits until a job is completed, and resolves with what its handler returned, or with undefined unless its worker has
+   * `results`. Rejects with `JOB_FAILED`, `JOB_CANCELLED` or `JOB_NOT_FOUND`, with `SERIALIZATION_FAILED` if the result
+   * could not be stored, and with `TIMED_OUT` after `timeoutMs`, which does not cancel the job.
+   */
+  async waitForResult(topic: NamedTopic, id: string, options: JobOptions): Promise<unknown> {
+    return this.#jobs.waitForResult(topic, id, options)
   }
 
   /**

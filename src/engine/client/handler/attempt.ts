@@ -113,7 +113,7 @@ async function withTimeLimit(
   const startedAtMs = clock.nowMs()
   const controller = new AbortController()
   const stop = (): void => {
-    controller.abort()
+    controller.abort(stopping.reason)
   }
   if (stopping.aborted) stop()
   onAbort(stopping, stop)

@@ -2,6 +2,7 @@
  * Runs one attempt of a queue record and decides how to acknowledge it. The broker counts deliveries, so any worker may
  * make the next attempt. `handler/` decides what follows a failure.
  */
+import { type JobReport } from '../../../core/api/jobs.ts'
 import { recordIdOf, topicIdOf } from '../../../core/record/record-id.ts'
 import { type RetryOwner } from '../../../core/record/retry-headers.ts'
 import { ttlMsOf } from '../../../core/record/ttl-header.ts'
@@ -30,11 +31,18 @@ import {
 import { type TopicHandle } from '../topic-handle.ts'
 import { type Admission } from './admission.ts'
 import { type Job, JobContext } from './job.ts'
+import { failureReport, JobReporter } from './job-reporter.ts'
 import { type QueueHandler, type QueueRunOptions } from './queue-options.ts'
 import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
 
 /** The acknowledgement that the worker sends for a record. */
-export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs'>
+export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs' | 'report'>
+
+/** Messages to a job's partition leader before the job is acknowledged. */
+export interface JobChannel<K, V> {
+  readonly reportStart: (job: Job<K, V>) => void
+  readonly announce: (job: Job<K, V>, signal: AbortSignal) => Promise<void>
+}
 
 export interface JobProcessorDeps<K, V> {
   readonly cluster: ClusterView
@@ -74,6 +82,7 @@ export class JobProcessor<K, V> {
   /** The attempt in which a record is processed in isolation, after workers crashed during the earlier ones. */
   readonly #isolatedAttempt: number
   readonly #failures: FailureHandler<K, V>
+  readonly #reporter: JobReporter<K, V>
   /** Notified when `ending` aborts. With one abort listener per waiting record, Node.js 20 would warn of a leak. */
   readonly #ended = new Notifier()
   #hasLoggedOtherQueue = false
@@ -82,6 +91,7 @@ export class JobProcessor<K, V> {
     const { cluster, group, options } = deps
     const policy = queuePolicy(options)
     this.#deps = deps
+    this.#reporter = new JobReporter(deps)
     deps.ending.addEventListener('abort', () => {
       this.#ended.notify()
     })
@@ -103,8 +113,8 @@ export class JobProcessor<K, V> {
    * Processes a record. Rejects if its last failure stops the run. Transient errors are retried here, under the same
    * lock and as the same attempt.
    */
-  async process(job: Job<K, V>): Promise<AckDecision> {
-    const { cluster, handler, admission, ending } = this.#deps
+  async process(job: Job<K, V>, channel: JobChannel<K, V>): Promise<AckDecision> {
+    const { cluster, admission, ending } = this.#deps
     const { clock, entropy } = cluster.ports
     const rules = this.#failures.attemptRules
     let sinceMs: number | undefined
@@ -118,31 +128,40 @@ export class JobProcessor<K, V> {
         if (decision !== undefined) return decision
         if (ending.aborted || job.isAborted()) return returnUncounted
       }
+      const report = this.#reporter.begin(job, original)
+      if (report?.job !== undefined && repeatCount === 0) {
+        const announce = async (): Promise<void> => channel.announce(job, ending)
+        if (await this.#reporter.isCancelled(job, report, announce)) return { ...accept, report }
+        if (ending.aborted) return returnUncounted
+      }
+      if (job.isAborted()) return returnUncounted
       const attempt = priorAttempts + job.deliveryCount
       const decoded =
         attempt > this.#isolatedAttempt ? deliveryLimitFailure(attempt - 1) : decode(record)
       const expiry = 'error' in decoded ? undefined : this.#expiryOf(decoded, attempt)
       // An expired job does not count toward the rate limit, or a backlog of them would hold up the live ones.
-      if (expiry !== undefined && !job.isAborted())
-        return this.#rejectUnhandled(job, original, expiry)
+      if (expiry !== undefined) return this.#rejectUnhandled(job, original, expiry, report)
       if (!admission.tryStart()) return returnUncounted
-      if ('error' in decoded)
-        return job.isAborted() ? returnUncounted : this.#rejectUnhandled(job, original, decoded)
+      if ('error' in decoded) return this.#rejectUnhandled(job, original, decoded, report)
+      if (job.reportsStart && repeatCount === 0) channel.reportStart(job)
       const { topic, partition, offset, timestampMs, key, value, headers } = decoded
       const queued = { topic, partition, offset, timestampMs, key, value, headers, id }
       const context = new JobContext(job, attempt)
       const span = startSpan(queued, attempt, rules)
+      const handler = this.#reporter.recording(this.#deps.handler, job, report)
       const failure = await runAttempt(handler, { record: queued, context, span }, rules)
       if (failure === undefined) {
         span?.end()
-        return accept
+        const completion = this.#reporter.completion(report)
+        return completion === undefined ? accept : { ...accept, report: completion }
       }
       // A handler that was aborted has not failed.
       const step = job.isAborted() ? undefined : nextStep(failure, this.#failures.policy)
-      if (step?.type === 'give-up') return this.#reject(job, failure)
+      if (step?.type === 'give-up') return this.#reject(job, failure, report)
       span?.end(failure)
       if (step === undefined) return returnUncounted
-      if (step.type === 'retry') return this.#retry(job, step, attempt)
+      if (step.type === 'retry')
+        return this.#retry(job, step, attempt, report && failureReport(report, failure.error))
       sinceMs ??= clock.nowMs()
       this.#failures.reportTransient(record, failure.error, sinceMs)
       const timeout = { clock, ms: delayMsOf(step, repeatCount, entropy) }
@@ -212,11 +231,21 @@ export class JobProcessor<K, V> {
     cluster.ports.telemetry.log('warn', 'retry-topic-shared', { group, reason })
   }
 
-  async #retry(job: Job<K, V>, step: RetryStep, priorAttempts: number): Promise<AckDecision> {
+  async #retry(
+    job: Job<K, V>,
+    step: RetryStep,
+    priorAttempts: number,
+    report: JobReport | undefined,
+  ): Promise<AckDecision> {
+    const release = (waitMs: number): AckDecision => ({
+      type: 'release',
+      waitMs,
+      ...(report && { report }),
+    })
     const { cluster, group, producer, retryTopic, requireRetryTopic } = this.#deps
     const delayMs = Math.ceil(delayMsOf(step, priorAttempts - 1, cluster.ports.entropy))
-    if (job.isOrdered) return { type: 'release', waitMs: Math.min(delayMs, orderedWaitMsMax) }
-    if (delayMs <= releaseWaitMsMax) return { type: 'release', waitMs: delayMs }
+    if (job.isOrdered) return release(Math.min(delayMs, orderedWaitMsMax))
+    if (delayMs <= releaseWaitMsMax) return release(delayMs)
     const original = this.#originalOf(job, job.restore())
     try {
       await requireRetryTopic()
@@ -227,11 +256,11 @@ export class JobProcessor<K, V> {
           ? original.owner
           : { retryTopicId, topicId, topic: this.#deps.topic.name, group }
       await producer().send(retryTopic, retryOf({ ...original, owner }, { priorAttempts, delayMs }))
-      return accept
+      return { ...accept, ...(report && { report: { ...report, delayMs } }) }
     } catch (cause) {
       const reason = `${positionOf(original.record)} will be retried in a minute, not in ${delayMs} ms, because the write to ${retryTopic} failed: ${reasonOf(cause)}`
       cluster.ports.telemetry.log('warn', 'retry-not-written', { group, reason })
-      return { type: 'release', waitMs: releaseWaitMsMax }
+      return release(releaseWaitMsMax)
     }
   }
 
@@ -240,6 +269,7 @@ export class JobProcessor<K, V> {
     job: Job<K, V>,
     { id, record, priorAttempts }: OriginalRecord<K, V>,
     failure: Failure,
+    report?: JobReport,
   ): Promise<AckDecision> {
     const { topic, partition, offset, headers } = record
     const attempt = priorAttempts + job.deliveryCount
@@ -248,10 +278,15 @@ export class JobProcessor<K, V> {
       attempt,
       this.#failures.attemptRules,
     )
-    return this.#reject(job, { ...failure, span })
+    // This delivery was no attempt.
+    return this.#reject(job, { ...failure, span }, report && { ...report, attempts: attempt - 1 })
   }
 
-  async #reject(job: Job<K, V>, failure: Failure): Promise<AckDecision> {
+  async #reject(
+    job: Job<K, V>,
+    failure: Failure,
+    report: JobReport | undefined,
+  ): Promise<AckDecision> {
     const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.restore()).record
     try {
       await this.#failures.giveUp(read, failure, this.#deps.producer())
@@ -260,7 +295,7 @@ export class JobProcessor<K, V> {
     } finally {
       failure.span?.end(failure)
     }
-    return { type: 'reject' }
+    return { type: 'reject', ...(report && { report: failureReport(report, failure.error) }) }
   }
 
   #isRetry({ source }: Job<K, V>): boolean {

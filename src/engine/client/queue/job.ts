@@ -3,6 +3,7 @@
  * also decodes responses into jobs.
  */
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
+import { type JobReport } from '../../../core/api/jobs.ts'
 import { type AcquiredRange } from '../../../core/api/share-groups.ts'
 import { type PartitionOrigin } from '../../../core/config/record-origins.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
@@ -47,6 +48,12 @@ export class Job<K, V> {
   isOrdered = false
   /** The group has a rate limit, so the leader must be told when the job starts. */
   reportsStart = false
+  /** The cluster keeps job statuses. */
+  isTracked = false
+  /** What the next renewal of its lock reports. */
+  report: JobReport | undefined
+  /** True once the leader has stored such a report. */
+  isReported = false
   /** True once the lock has expired. Another worker may have the record. */
   isLost = false
   /** True once a warning has reported that the handler is stuck. */
@@ -56,6 +63,7 @@ export class Job<K, V> {
   /** Created lazily, because most handlers never read their signal. */
   #abort: AbortController | undefined
   #isAborted = false
+  #abortReason: SluiceError | undefined
 
   constructor(
     source: JobSource<K, V>,
@@ -71,7 +79,7 @@ export class Job<K, V> {
 
   get signal(): AbortSignal {
     this.#abort ??= new AbortController()
-    if (this.#isAborted) this.#abort.abort()
+    if (this.#isAborted) this.#abort.abort(this.#abortReason)
     return this.#abort.signal
   }
 
@@ -80,9 +88,11 @@ export class Job<K, V> {
   }
 
   /** Signals the handler to stop. */
-  abort(): void {
+  abort(reason?: SluiceError): void {
+    if (this.#isAborted) return
     this.#isAborted = true
-    this.#abort?.abort()
+    this.#abortReason = reason
+    this.#abort?.abort(reason)
   }
 
   /** Returns the record as it was fetched, even if a handler has modified its bytes. */
@@ -141,6 +151,7 @@ export async function openDelivery<K, V>(
     readonly origins?: readonly PartitionOrigin[]
     readonly isOrdered?: true
     readonly reportsStarts?: true
+    readonly tracksJobs?: true
   },
   { signal, stalled, budgetBytes }: OpenOptions,
 ): Promise<Delivery<K, V>> {
@@ -182,6 +193,7 @@ export async function openDelivery<K, V>(
       if (origin !== undefined) job.originId = origin.topicId
       job.isOrdered = response.isOrdered === true
       job.reportsStart = response.reportsStarts === true
+      job.isTracked = response.tracksJobs === true
       jobs.push(job)
     }
   }

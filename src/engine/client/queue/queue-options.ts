@@ -1,5 +1,6 @@
 /** The public options and handler types of queues, and their validation. */
 import { type Isolation } from '../../../core/api/fetch.ts'
+import { jobRetentionMsMax, resultBytesMax } from '../../../core/api/jobs.ts'
 import { type RunOptions } from '../group/run-options.ts'
 import {
   type AttemptInfo,
@@ -51,11 +52,28 @@ export interface QueuedRecord<K, V> extends HandledRecord<K, V> {
 export interface QueueContext {
   /**
    * Aborts after `handlerTimeoutMs`, when the worker loses the record's lock, or when `stopTimeoutMs` has elapsed after
-   * a stop request.
+   * a stop request. It also aborts when the job is cancelled, and its `reason` then has the code `JOB_CANCELLED`.
    */
   readonly signal: AbortSignal
   /** The attempt number, starting at 1. It counts attempts by all workers, including workers that crashed. */
   readonly attempt: number
+}
+
+/** The second argument of a handler in a run that has `results`. */
+export interface ResultContext extends QueueContext {
+  /**
+   * Sets the job's `progress` to a JSON value of at most 1024 bytes. It does not wait: the latest value is stored about
+   * twice a second. Throws `INVALID_ARGUMENT` for any other value.
+   */
+  readonly reportProgress: (progress: unknown) => void
+}
+
+/** How a run stores results. */
+export interface ResultOptions {
+  /** How long a result is kept after its job has ended, in ms, up to 366 days. Default 86 400 000. */
+  readonly retentionMs?: number
+  /** Maximum size of a result as JSON, in bytes, up to 65 536. A job with a larger one completes without it. Default 16 384. */
+  readonly bytesMax?: number
 }
 
 /** Processes a record. The record is done when the handler returns or its promise resolves. */
@@ -92,6 +110,8 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
    * job fails with `JOB_EXPIRED`. Default: no limit.
    */
   readonly ttlMs?: number
+  /** Stores what the handler returns and the progress that it reports, for `admin.queues.getJob` and `waitForResult`. Default false. */
+  readonly results?: boolean | ResultOptions
   /**
    * This run starts at most `max` attempts within any period of `intervalMs`. Other workers have their own limits, and
    * receive the records that this one may not start. Default: no limit.
@@ -99,7 +119,7 @@ export interface QueueRunOptions<K = unknown, V = unknown> {
   readonly rateLimit?: { readonly max: number; readonly intervalMs: number }
 }
 
-const runNames = ['signal', 'concurrency', 'rateLimit', 'ttlMs', ...failureNames]
+const runNames = ['signal', 'concurrency', 'rateLimit', 'ttlMs', 'results', ...failureNames]
 
 /** Hints for the option names of BullMQ and SQS. */
 const hints: Readonly<Record<string, string>> = {
@@ -111,6 +131,7 @@ const hints: Readonly<Record<string, string>> = {
   lockDuration: 'use client.queue(topic, { lockMs })',
   visibilityTimeout: 'use client.queue(topic, { lockMs })',
   group: 'use client.queue(topic, { group })',
+  removeOnComplete: 'use results: { retentionMs }',
   priorities: 'use client.queue(topic, { priorities })',
 }
 
@@ -145,12 +166,26 @@ export function checkQueueRun<K, V>(
   checkNames('retry', retry, [...retryNames, 'topic'], hints)
   checkCount('concurrency', concurrency)
   checkCount('ttlMs', options.ttlMs)
+  checkResults(options.results ?? false)
   if (rateLimit !== undefined) checkRateLimit(rateLimit)
   checkFailureOptions(options, ignored)
   // A long delay becomes the due time of a scheduled record, so a queue also needs a real upper limit.
   const { initialMs, maxMs } = retry.backoff ?? { initialMs: 0, maxMs: 0 }
   if (!Number.isFinite(maxMs) || maxMs < initialMs)
     rejectOption('retry.backoff must be { initialMs, maxMs }, two numbers with initialMs <= maxMs')
+}
+
+function checkResults(results: boolean | ResultOptions): void {
+  if (typeof results === 'boolean') return
+  checkIsObject(results, 'results: true, or results: { retentionMs: 3_600_000 }')
+  const limits = { retentionMs: jobRetentionMsMax, bytesMax: resultBytesMax }
+  checkNames('results', results, Object.keys(limits), hints)
+  for (const name of ['retentionMs', 'bytesMax'] as const) {
+    const value = results[name]
+    checkCount(`results.${name}`, value)
+    if (value !== undefined && value > limits[name])
+      rejectOption(`results.${name} is ${value}, it must be at most ${limits[name]}`)
+  }
 }
 
 function checkRateLimit(rateLimit: Partial<NonNullable<QueueRunOptions['rateLimit']>>): void {

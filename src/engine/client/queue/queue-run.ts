@@ -343,9 +343,8 @@ export class QueueRun<K, V> {
     const { processor, fetcher } = this.#levelOf(job)
     let decision = returnUncounted
     this.#running.add(job)
-    if (job.reportsStart) fetcher.reportStart(job)
     try {
-      decision = await processor.process(job)
+      decision = await processor.process(job, fetcher)
     } finally {
       this.#running.delete(job)
       this.#recent.count += 1

@@ -12,9 +12,12 @@ import { JobProcessor } from './job-processor.ts'
 import { withPriority } from './priorities.ts'
 import {
   checkQueueRun,
+  type QueuedRecord,
   type QueueHandler,
   type QueueOptions,
   type QueueRunOptions,
+  type ResultContext,
+  type ResultOptions,
 } from './queue-options.ts'
 import { type QueueLevel, QueueRun } from './queue-run.ts'
 import { QueueTopics } from './queue-topics.ts'
@@ -60,7 +63,16 @@ export class Queue<K, V> {
    * with `HANDLER_FAILED` if `onFailure` returns `stop`, with `GROUP_ID_NOT_FOUND` if a consumer group has the same ID,
    * and if a topic or ACL is missing. If the cluster is not yet reachable, it logs a warning and waits.
    */
-  async run(handler: QueueHandler<K, V>, options: QueueRunOptions<K, V> = {}): Promise<void> {
+  run(
+    handler: (record: QueuedRecord<K, V>, context: ResultContext) => unknown,
+    options: QueueRunOptions<K, V> & { readonly results: true | ResultOptions },
+  ): Promise<void>
+  run(handler: QueueHandler<K, V>, options?: QueueRunOptions<K, V>): Promise<void>
+  async run(
+    given: (record: QueuedRecord<K, V>, context: ResultContext) => unknown,
+    options: QueueRunOptions<K, V> = {},
+  ): Promise<void> {
+    const handler = given as QueueHandler<K, V> // only a run with `results` is given one that needs more
     checkQueueRun(handler, options, this.#cluster.ignored)
     if (this.#isClosed) throw new SluiceError('CLOSED', 'the queue is closed')
     const { signal } = options

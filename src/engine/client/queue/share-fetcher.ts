@@ -62,6 +62,8 @@ const inflatedBytesMax = 16 * bytesMax
 /** Time for the leader to take ownership of the share state and persist it, in addition to its wait for records. */
 const responseTimeoutMs = 9000
 const leaveMs = 2000
+/** The job reports in one request. Further acknowledgements wait for the next. */
+const reportBytesMax = 262_144
 /**
  * A worker with capacity for one record requests one from every leader, starts the first to arrive and returns the
  * others. Partitions skipped in this way are fetched this much earlier next time, or the nearest leader would always
@@ -115,14 +117,15 @@ export class ShareFetcher<K, V> {
   }
 
   /** Queues the acknowledgement of a record. The worker no longer holds the record afterwards. */
-  acknowledge(job: Job<K, V>, { type, waitMs }: AckDecision): void {
+  acknowledge(job: Job<K, V>, { type, waitMs, report }: AckDecision): void {
     const partition = this.#partitions.get(job.source.key)
     const { offset } = job.record
     if (partition === undefined) return
     if (partition.held.get(offset) === job) partition.held.delete(offset)
     if (type === 'return') partition.isSkipped = true
     const ack = { first: offset, last: offset, deliveryCount: job.deliveryCount, type }
-    partition.addAck(waitMs === undefined ? ack : { ...ack, waitMs })
+    const timed = waitMs === undefined ? ack : { ...ack, waitMs }
+    partition.addAck(report === undefined ? timed : { ...timed, report })
     this.pollSoon()
   }
 
@@ -132,6 +135,15 @@ export class ShareFetcher<K, V> {
       .get(source.key)
       ?.addAck({ first: offset, last: offset, deliveryCount, type: 'start' })
     this.pollSoon()
+  }
+
+  /** Resolves once the leader has stored `job.report`, or once the job should no longer start. */
+  async announce(job: Job<K, V>, signal: AbortSignal): Promise<void> {
+    const { key } = job.source
+    this.#partitions.get(key)?.renew(job.acquiredAtMs)
+    this.pollSoon()
+    const isDone = (): boolean => job.isReported || job.isAborted() || !this.#partitions.has(key)
+    await this.changed.until(isDone, { signal })
   }
 
   /** Renews the locks of the records that were acquired at or before `acquiredAtMs`. */
@@ -359,7 +371,7 @@ export class ShareFetcher<K, V> {
     this.#acknowledging.add(leader)
     for (const partition of targets) partition.isAcknowledging = true
     const sent = targets.map((partition) => {
-      const acks = partition.takeAcks()
+      const acks = partition.takeAcks(reportBytesMax / targets.length)
       return { partition, acks, span: this.#tracing.acknowledging(partition.source, acks) }
     })
     const partitions = sent.map(({ partition, acks }) => entryOf(partition, acks))
@@ -373,7 +385,7 @@ export class ShareFetcher<K, V> {
       const response = responses.get(partition.source.key)
       const error = outcome.ok ? response?.acknowledgeError : outcome
       partition.isAcknowledging = false
-      if (error === undefined) this.#deps.lost(partition.onAcknowledged(acks, response?.lost ?? []))
+      if (error === undefined) this.#deps.lost(partition.onAcknowledged(acks, response ?? {}))
       else this.#failed(partition, acks, error)
     }
     this.#acknowledging.delete(leader)

@@ -3,8 +3,10 @@
  * to the leader.
  */
 import { type Offset } from '../../../base/id.ts'
+import { type JobReport, reportBytes } from '../../../core/api/jobs.ts'
 import { type Acknowledgement, type OffsetRange } from '../../../core/api/share-groups.ts'
 import { retryBackoffMs } from '../../../core/client/retry-policy.ts'
+import { SluiceError } from '../errors.ts'
 import { type Job, type JobSource } from './job.ts'
 
 type PendingAcknowledgement = { -readonly [Field in keyof Acknowledgement]: Acknowledgement[Field] }
@@ -47,35 +49,69 @@ export class SharedPartition<K, V> {
   renew(acquiredAtMs: number): void {
     for (const job of this.held.values()) {
       if (job.acquiredAtMs > acquiredAtMs) continue
-      this.#renewsUntilMs = acquiredAtMs
+      this.#renewsUntilMs = Math.max(this.#renewsUntilMs ?? acquiredAtMs, acquiredAtMs)
       return
     }
   }
 
-  /** Takes the acknowledgements for a request. The caller must then call `onAcknowledged` or `failed`. */
-  takeAcks(): readonly Acknowledgement[] {
-    const acks = this.#acks
+  /**
+   * Takes the acknowledgements for a request, with reports of about `bytesMax` at most. The caller must then call
+   * `onAcknowledged` or `failed`.
+   */
+  takeAcks(bytesMax: number): readonly Acknowledgement[] {
+    let bytes = 0
+    const end = this.#acks.findIndex(
+      ({ report }) => report !== undefined && (bytes += reportBytes(report)) > bytesMax,
+    )
+    const acks = this.#acks.splice(0, end < 0 ? this.#acks.length : end + 1)
     const untilMs = this.#renewsUntilMs
-    this.#acks = []
     this.#renewsUntilMs = undefined
     if (untilMs === undefined) return acks
-    for (const [at, { acquiredAtMs, deliveryCount }] of this.held)
-      if (acquiredAtMs <= untilMs)
-        append(acks, { first: at, last: at, type: 'renew', deliveryCount })
+    // Renewals have their own allowance, so that a stream of results does not hold back progress.
+    bytes = 0
+    for (const [at, job] of this.held) {
+      if (job.acquiredAtMs > untilMs) continue
+      const renewal = {
+        first: at,
+        last: at,
+        type: 'renew',
+        deliveryCount: job.deliveryCount,
+      } as const
+      const report = bytes < bytesMax ? job.report : undefined
+      append(acks, report === undefined ? renewal : { ...renewal, report })
+      if (report === undefined) continue
+      bytes += reportBytes(report)
+      job.report = undefined
+    }
     return acks
   }
 
   /**
    * Called when the leader has accepted the acknowledgements. Drops and returns the records whose locks it could not
-   * renew.
+   * renew. A discarded record is aborted, but stays held until its handler ends.
    */
   onAcknowledged(
     acks: readonly Acknowledgement[],
-    lost: readonly OffsetRange[],
+    { lost = [], discarded = [] }: Partial<Record<'lost' | 'discarded', readonly OffsetRange[]>>,
   ): readonly Job<K, V>[] {
     this.onResponse()
+    for (const job of this.#reportedBy(acks).keys()) job.isReported = true
     if (lost.length === 0) return []
-    const gone = [...this.held.values()].filter(({ record: { offset }, deliveryCount }) => {
+    const cancelled = new Set(
+      discarded.length === 0
+        ? []
+        : [...this.held.values()].filter(({ record: { offset } }) =>
+            discarded.some(({ first, last }) => first <= offset && offset <= last),
+          ),
+    )
+    for (const job of cancelled)
+      if (!job.isAborted()) job.abort(new SluiceError('JOB_CANCELLED', 'the job was cancelled'))
+    const gone = [...this.held.values()].filter((job) => {
+      if (cancelled.has(job)) return false
+      const {
+        record: { offset },
+        deliveryCount,
+      } = job
       const covers = ({ first, last }: OffsetRange): boolean => first <= offset && offset <= last
       const matching = lost.some(covers)
         ? acks.filter((ack) => covers(ack) && ack.type !== 'start')
@@ -108,6 +144,17 @@ export class SharedPartition<K, V> {
     const kept = acks.filter(({ type }) => type !== 'renew')
     this.#acks = [...kept, ...this.#acks]
     if (kept.length < acks.length) this.renew(at.nowMs)
+    for (const [job, report] of this.#reportedBy(acks)) job.report ??= report
+  }
+
+  /** The held records whose renewals have a report. */
+  #reportedBy(acks: readonly Acknowledgement[]): ReadonlyMap<Job<K, V>, JobReport> {
+    const reports = new Map<Job<K, V>, JobReport>()
+    for (const { type, first, report } of acks) {
+      const job = type === 'renew' && report !== undefined ? this.held.get(first) : undefined
+      if (job !== undefined && report !== undefined) reports.set(job, report)
+    }
+    return reports
   }
 }
 
@@ -116,7 +163,8 @@ function append(acks: PendingAcknowledgement[], ack: Acknowledgement): void {
   const isSame =
     previous?.type === ack.type &&
     previous.deliveryCount === ack.deliveryCount &&
-    previous.waitMs === ack.waitMs
+    previous.waitMs === ack.waitMs &&
+    (previous.report ?? ack.report) === undefined
   if (isSame && previous.last + 1 === ack.first) previous.last = ack.last
   else acks.push({ ...ack })
 }

@@ -58,6 +58,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'create-topics topics.name': 'create on the cluster allows any name, as in Kafka',
   'change-scheduled topic': 'authorized for each record by the leader of __scheduled',
   'describe-share-offsets topics': 'the response is filtered',
+  'share-fetch partitions.acknowledgements.report.job.topicId': 'only the report is dropped',
 }
 
 /** Builds a value with every field set. Resource fields are `open`, except the one at `hiddenPath`. */
@@ -214,6 +215,14 @@ test.each(paths)('every resource that a %s request names is authorized', async (
   }
   expect(wrong).toEqual([])
   expect(count).toBeGreaterThan(50)
+})
+
+test('a report about a job of a topic that the caller may not read is dropped', async () => {
+  const { send, handled } = await broker()
+  const field = 'partitions.acknowledgements.report.job.topicId'
+  await send('local', 'User:ann', 'share-fetch', sample(apis['share-fetch'].request, field))
+  expect(handled.join()).toContain(ids.open)
+  expect(handled.join()).not.toContain(ids.hidden)
 })
 
 test('a streams group does not show the topics of its topology to a caller who may not describe them', () => {

@@ -1,0 +1,25 @@
+/** Shows a job in JSON, with every field present. */
+import { type JobInfo } from '../../engine/client/admin/job-types.ts'
+import { jsonBytes } from './json-record.ts'
+
+export function jobJson(job: JobInfo): object {
+  const { id, topic, state, attempts } = job
+  return {
+    id,
+    topic,
+    state,
+    attempts,
+    partition: job.partition ?? null,
+    offset: job.offset ?? null,
+    timestampMs: job.timestampMs ?? null,
+    nextAttemptAtMs: job.nextAttemptAtMs ?? null,
+    finishedAtMs: job.finishedAtMs ?? null,
+    lastError: job.lastError ?? null,
+    progress: job.progress ?? null,
+    result: job.result ?? null,
+    resultError: job.resultError ?? null,
+    key: jsonBytes(job.key),
+    value: jsonBytes(job.value),
+    valueBytes: job.valueBytes ?? null,
+  }
+}

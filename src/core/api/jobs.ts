@@ -1,0 +1,141 @@
+/**
+ * The state of a queue's individual jobs. Most of it follows from a share group's delivery state. Workers report the
+ * rest with their acknowledgements, and the partition leader stores it with that state (`core/coordinator/share`).
+ */
+import {
+  copiedBytes,
+  count,
+  enumOf,
+  list,
+  nonEmptyList,
+  offset,
+  optional,
+  partition,
+  shape,
+  text,
+  topicId,
+  trueOrAbsent,
+  type Value,
+} from './shape.ts'
+
+/** Size limits of what a worker reports about one job. */
+export const resultBytesMax = 65_536
+export const progressBytesMax = 1024
+export const jobErrorLengthMax = 1024
+export const jobRetentionMsMax = 366 * 86_400_000
+/** Maximum jobs in one response. */
+export const jobCountMax = 2000
+
+/** A job is `unknown` once it has left its partition and the share coordinator no longer knows how. */
+const jobState = enumOf(
+  ['waiting', 'running', 'retrying', 'completed', 'dead', 'cancelled', 'unknown'],
+  'unknown',
+)
+export type StoredJobState = Value<typeof jobState>
+
+/** What a member says about the one record of an acknowledgement. On a `discard`, it marks a cancellation. */
+export const jobReport = shape({
+  /** For a record of a retry topic: the job that it retries. `originId` is the topic ID within the job's ID. */
+  job: optional(shape({ topicId, partition, offset, originId: text })),
+  /** The job's attempts so far. Default: the record's delivery count. */
+  attempts: optional(count),
+  /** Why the attempt failed. */
+  failure: optional(text),
+  /** With `accept`: the job is not complete, but continues in the retry topic after this delay. */
+  delayMs: optional(count),
+  /** JSON. */
+  progress: optional(copiedBytes),
+  /** JSON. */
+  result: optional(copiedBytes),
+  /** Why the handler's result is missing. */
+  resultError: optional(text),
+  /** How long the job's status is kept. */
+  retentionMs: optional(count),
+})
+export type JobReport = Value<typeof jobReport>
+
+const jobChange = shape({
+  /** The record's offset in the partition that is saved. */
+  offset,
+  /** `moved` is a move to the retry topic, and `updated` any other change of an unfinished job. */
+  event: enumOf(['updated', 'moved', 'completed', 'dead', 'cancelled']),
+  /** For `cancelled`: the state that the record had. Absent if it had left the partition. */
+  cancelledIn: optional(jobState),
+  report: jobReport,
+})
+export type JobChange = Value<typeof jobChange>
+
+/** What has happened to the jobs of a partition since its last save. */
+export const jobChanges = shape({
+  changes: list(jobChange),
+  /** The leader had no room for changes below this offset. */
+  droppedEnd: count,
+  /** Jobs below this offset were purged. */
+  purgedEnd: count,
+})
+export type JobChanges = Value<typeof jobChanges>
+
+const jobDescription = shape({
+  partition,
+  offset,
+  /** The topic ID within the ID of the job at this position. */
+  originId: text,
+  state: jobState,
+  attempts: count,
+  /** The state follows from the group's position alone, so the offset may hold no job at all. */
+  isInferred: optional(trueOrAbsent),
+  /** The group has no delivery state for the partition. It may not exist. */
+  isUnread: optional(trueOrAbsent),
+  lastError: optional(text),
+  /** In ms since the Unix epoch, like `finishedAtMs`. */
+  nextAttemptAtMs: optional(count),
+  finishedAtMs: optional(count),
+  progress: optional(copiedBytes),
+  /** Omitted from a listing. */
+  result: optional(copiedBytes),
+  resultError: optional(text),
+  /** The state in which a cancelled job was cancelled. */
+  cancelledIn: optional(jobState),
+  /** The unfinished record of a retry topic that a worker has acquired for this job. */
+  retry: optional(shape({ topicId, partition, offset })),
+})
+export type JobDescription = Value<typeof jobDescription>
+
+/** Both the request of a client, which any broker takes, and its forwarded form, `read-jobs`. */
+export const describeJobs = {
+  request: shape({
+    groupId: text,
+    topicId,
+    jobs: list(shape({ partition, offset })),
+    /** Lists the jobs in one state instead, between these offsets of each partition. */
+    listing: optional(
+      shape({
+        state: jobState,
+        countMax: count,
+        partitions: nonEmptyList(shape({ partition, startOffset: offset, endOffset: offset })),
+      }),
+    ),
+  }),
+  /** For `jobs`, the results of a non-empty prefix. The caller sends another request for the rest. */
+  response: shape({ jobs: list(jobDescription) }),
+}
+export type DescribeJobsRequest = Value<typeof describeJobs.request>
+export type DescribeJobsResponse = Value<typeof describeJobs.response>
+
+/** What a report takes in a request, with an allowance for its small fields. */
+export function reportBytes({ failure, progress, result, resultError }: JobReport): number {
+  const textLength = (failure?.length ?? 0) + (resultError?.length ?? 0)
+  return 192 + 3 * textLength + (progress?.length ?? 0) + (result?.length ?? 0)
+}
+
+/** Whether a report is within the size limits. */
+export function isValidReport(report: JobReport): boolean {
+  const { failure = '', resultError = '', progress, result, retentionMs = 0 } = report
+  return (
+    Math.max(failure.length, resultError.length) <= jobErrorLengthMax &&
+    (progress?.length ?? 0) <= progressBytesMax &&
+    (result?.length ?? 0) <= resultBytesMax &&
+    retentionMs <= jobRetentionMsMax &&
+    (report.attempts ?? 0) <= 0xffffffff
+  )
+}

@@ -1,0 +1,274 @@
+/**
+ * Decides the job records that accompany a save, a reset or a sweep of share states. They are appended in the same
+ * batch as the states, so a job's status never disagrees with its delivery state.
+ *
+ * Invariants:
+ * - A job's outcome is set once. Changes may be repeated, and those of different partitions arrive in any order.
+ * - A status is deleted only together with its window, or with a window that starts above it.
+ */
+import { type JobChange, type JobChanges } from '../../api/jobs.ts'
+import { type SaveShareStateRequest, type ShareStart } from '../../api/share-groups.ts'
+import { type PartitionId, partitionKey } from '../../replica/fetch-session.ts'
+import { decodeJobBackup } from './job-backup.ts'
+import { JobReader, type JobSource } from './job-reader.ts'
+import {
+  type JobPosition,
+  type JobRecord,
+  type JobStatus,
+  type JobWindow,
+  noBytes,
+  type StatusRecord,
+} from './job-records.ts'
+import { type GroupJobs, isPinned, jobKey, type JobTable, statusBytes } from './job-table.ts'
+
+export interface JobContext {
+  readonly wallMs: number
+  /** The memory for the statuses of one `__share_group_state` partition. */
+  readonly bytesMax: () => number
+  readonly newGeneration: () => string
+}
+
+/** The retention of a status whose worker sets none. It matches the default `retention.ms`. */
+const defaultRetentionMs = 7 * 86_400_000
+/** No scheduled record is due later than this. */
+const delayMsMax = 2 ** 45
+/** An eviction frees memory down to this share of the limit, so that it runs rarely. */
+const evictionTargetRatio = 0.9
+/** The most statuses that one decision deletes. */
+const deletionsPerRoundMax = 20_000
+
+/** Collects the records of one decision. Later changes in it see the earlier ones. */
+class JobDraft {
+  readonly #table: JobTable
+  readonly #records = new Map<string, JobRecord>()
+
+  constructor(table: JobTable) {
+    this.#table = table
+  }
+
+  records(): readonly JobRecord[] {
+    return [...this.#records.values()]
+  }
+
+  windowOf(groupId: string, id: PartitionId): JobWindow | undefined {
+    const drafted = this.#records.get(`w${partitionKey(id)} ${groupId}`)
+    return drafted?.type === 'job-window' ? drafted.window : this.#table.windowOf(groupId, id)
+  }
+
+  setWindow(groupId: string, { topicId, partition }: PartitionId, window?: JobWindow): void {
+    const record = { type: 'job-window', groupId, topicId, partition } as const
+    this.#records.set(`w${partitionKey(record)} ${groupId}`, {
+      ...record,
+      ...(window && { window }),
+    })
+  }
+
+  statusOf(groupId: string, position: JobPosition): JobStatus | undefined {
+    const drafted = this.#records.get(`s${jobKey(position)} ${groupId}`)
+    return drafted?.type === 'job-status' ? drafted.status : this.#table.statusOf(groupId, position)
+  }
+
+  setStatus(
+    groupId: string,
+    { topicId, partition, offset }: JobPosition,
+    status?: JobStatus,
+  ): void {
+    const record = { type: 'job-status', groupId, topicId, partition, offset } as const
+    this.#records.set(`s${jobKey(record)} ${groupId}`, { ...record, ...(status && { status }) })
+  }
+
+  /** Deletes a stored status, unless this decision has changed it. */
+  forget(record: Required<StatusRecord>): void {
+    const { groupId } = record
+    if (this.#records.has(`s${jobKey(record)} ${groupId}`)) return
+    this.setStatus(groupId, record)
+    const window = this.#table.isCurrent(record) ? this.windowOf(groupId, record) : undefined
+    if (window !== undefined && window.knownFrom <= record.offset)
+      this.setWindow(groupId, record, { ...window, knownFrom: record.offset + 1 })
+  }
+}
+
+/** The records for the parts of a request that the state machine stores. Call it before those are replayed. */
+export function planJobSave(
+  source: JobSource,
+  { groupId, partitions }: SaveShareStateRequest,
+  context: JobContext,
+): readonly JobRecord[] {
+  const table = source.jobs
+  const hasNoNews = (save: (typeof partitions)[number]): boolean =>
+    save.jobs === undefined && table.windowOf(groupId, save) !== undefined
+  if (partitions.every(hasNoNews)) return []
+  const saves = partitions.filter((save) => {
+    const { claimId, sequence = Infinity } =
+      source.statesOf(groupId).get(partitionKey(save))?.value ?? {}
+    return save.claimId === claimId && claimId !== '' && save.sequence > sequence
+  })
+  const draft = new JobDraft(table)
+  const reader = new JobReader(source, groupId, context.wallMs)
+  for (const save of saves) {
+    // Jobs that were delivered before the first window may have ended in any way.
+    const window = table.windowOf(groupId, save) ?? {
+      generation: context.newGeneration(),
+      knownFrom: reader.shareOf(save)?.endOffset ?? 0,
+      purgedEnd: 0,
+    }
+    const next = advanced(window, save.jobs)
+    if (next !== table.windowOf(groupId, save)) draft.setWindow(groupId, save, next)
+  }
+  // Like other shared limits, a group may pin memory while it has pinned less than is left.
+  const pinnedBytes = table.groups.get(groupId)?.pinnedBytes ?? 0
+  const mayPin = pinnedBytes < context.bytesMax() - table.pinnedBytes
+  for (const { topicId, partition, jobs } of saves)
+    for (const change of jobs?.changes ?? []) {
+      const at = { topicId, partition, offset: change.offset }
+      const job = change.report.job ?? at
+      const generation = draft.windowOf(groupId, job)?.generation
+      if (generation === undefined) continue
+      const before = draft.statusOf(groupId, job) ?? { ...emptyStatus, generation }
+      const retryState = mayPin ? () => reader.retryStateOf(job, before) : () => undefined
+      const after = changed(before, change, { at, wallMs: context.wallMs, retryState })
+      if (after !== undefined) draft.setStatus(groupId, job, after)
+    }
+  if (table.bytes > context.bytesMax())
+    evict(table, draft, evictionTargetRatio * context.bytesMax())
+  return draft.records()
+}
+
+/** The records for a reset or deletion of these partitions, which voids their statuses or restores those of a backup. */
+export function planJobReset(
+  table: JobTable,
+  groupId: string,
+  starts: readonly Pick<ShareStart, 'topicId' | 'partition' | 'jobs'>[],
+  context: JobContext | undefined,
+): readonly JobRecord[] {
+  const draft = new JobDraft(table)
+  for (const start of starts) {
+    const backup = context && start.jobs && decodeJobBackup(start.jobs)
+    if (context === undefined || backup === undefined) {
+      if (draft.windowOf(groupId, start) !== undefined) draft.setWindow(groupId, start)
+      continue
+    }
+    const generation = context.newGeneration()
+    draft.setWindow(groupId, start, { ...backup.window, generation })
+    for (const { offset, status } of backup.statuses)
+      draft.setStatus(groupId, { ...start, offset }, { ...status, generation })
+  }
+  if (context !== undefined && table.bytes > context.bytesMax())
+    evict(table, draft, evictionTargetRatio * context.bytesMax())
+  return draft.records()
+}
+
+/** Deletes expired and void statuses, and the windows of share states that no longer exist. */
+export function planJobSweep(source: JobSource, wallMs: number): readonly JobRecord[] {
+  const table = source.jobs
+  const draft = new JobDraft(table)
+  let count = 0
+  for (const [groupId, { statuses, windows }] of table.groups) {
+    for (const record of statuses.values()) {
+      const isLive = record.status.expiresAtMs > wallMs && table.isCurrent(record)
+      if (!isLive && count++ < deletionsPerRoundMax) draft.forget(record)
+    }
+    for (const [key, record] of windows)
+      if (!source.statesOf(groupId).has(key)) draft.setWindow(groupId, record)
+  }
+  return draft.records()
+}
+
+function advanced(window: JobWindow, jobs: JobChanges | undefined): JobWindow {
+  const knownFrom = Math.max(window.knownFrom, jobs?.droppedEnd ?? 0)
+  const purgedEnd = Math.max(window.purgedEnd, jobs?.purgedEnd ?? 0)
+  const isSame = knownFrom === window.knownFrom && purgedEnd === window.purgedEnd
+  return isSame ? window : { ...window, knownFrom, purgedEnd }
+}
+
+const emptyStatus: JobStatus = {
+  generation: '',
+  outcome: 'unfinished',
+  cancelledIn: 'waiting',
+  attempts: 0,
+  changedAtMs: 0,
+  expiresAtMs: 0,
+  retryAtMs: 0,
+  retry: undefined,
+  lastError: '',
+  resultError: '',
+  progress: noBytes,
+  result: noBytes,
+}
+
+interface ChangeContext {
+  /** The record that was acknowledged. */
+  readonly at: JobPosition
+  readonly wallMs: number
+  /** The job's state in the retry topic, if it may be cancelled there. */
+  readonly retryState: () => 'running' | 'retrying' | undefined
+}
+
+/** Returns the status after a change, or undefined if the change has no effect. */
+function changed(
+  before: JobStatus,
+  change: JobChange,
+  context: ChangeContext,
+): JobStatus | undefined {
+  const { event, report } = change
+  const { wallMs } = context
+  const { attempts = 0, retentionMs = defaultRetentionMs } = report
+  const isOfRetry = report.job !== undefined
+  const dueAtMs = wallMs + Math.min(report.delayMs ?? 0, delayMsMax)
+  const retry =
+    event === 'moved'
+      ? { retryAtMs: dueAtMs, retry: undefined }
+      : isOfRetry && { retryAtMs: event === 'updated' ? wallMs : 0, retry: context.at }
+  if (before.outcome === 'cancelled') {
+    // The job may have been on its way to the retry topic, where it must still be recognized.
+    const expiresAtMs = Math.max(before.expiresAtMs, dueAtMs + defaultRetentionMs)
+    return retry === false ? undefined : { ...before, ...retry, expiresAtMs }
+  }
+  const isOutdated = (event === 'updated' || event === 'moved') && attempts < before.attempts
+  if (before.outcome !== 'unfinished' || isOutdated) return undefined
+  const status: JobStatus = {
+    ...before,
+    ...retry,
+    attempts,
+    changedAtMs: wallMs,
+    lastError: report.failure ?? before.lastError,
+    progress: report.progress ?? before.progress,
+    // An unfinished job outlives a short retention for results.
+    expiresAtMs: Math.max(dueAtMs, before.retryAtMs) + defaultRetentionMs,
+  }
+  if (event === 'updated' || event === 'moved') return status
+  if (event === 'cancelled') {
+    const cancelledIn = change.cancelledIn ?? context.retryState()
+    if (cancelledIn !== 'waiting' && cancelledIn !== 'running' && cancelledIn !== 'retrying')
+      return undefined
+    return { ...status, outcome: event, cancelledIn, attempts: Math.max(attempts, before.attempts) }
+  }
+  const { result = noBytes, resultError = '' } = report
+  return { ...status, outcome: event, result, resultError, expiresAtMs: wallMs + retentionMs }
+}
+
+/** Deletes the oldest statuses of the groups that use the most memory, so that a busy group spares the others. */
+function evict(table: JobTable, draft: JobDraft, targetBytes: number): void {
+  const groups = [...table.groups.values()].sort((left, right) => left.bytes - right.bytes)
+  let [leftBytes, count] = [targetBytes, 0]
+  for (const [index, group] of groups.entries()) {
+    const shareBytes = leftBytes / (groups.length - index)
+    const evicted = oldestOf(table, group, group.bytes - shareBytes)
+    for (const record of evicted) if (count++ < deletionsPerRoundMax) draft.forget(record)
+    leftBytes -= Math.min(group.bytes, shareBytes)
+  }
+}
+
+function* oldestOf(
+  table: JobTable,
+  group: Readonly<GroupJobs>,
+  bytes: number,
+): Generator<Required<StatusRecord>> {
+  let leftBytes = bytes
+  for (const record of group.statuses.values()) {
+    if (leftBytes <= 0) return
+    if (isPinned(record.status) && table.isCurrent(record)) continue
+    leftBytes -= statusBytes(record.status)
+    yield record
+  }
+}

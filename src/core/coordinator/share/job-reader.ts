@@ -1,0 +1,224 @@
+/**
+ * Derives the state of a group's jobs from its delivery states and its job statuses. A job that has left its partition
+ * is reported as completed only if a status says so, or if it would have a status had it ended in any other way.
+ */
+import { offset, type Offset, type TopicId } from '../../../base/id.ts'
+import {
+  type DescribeJobsRequest,
+  jobCountMax,
+  type JobDescription,
+  type StoredJobState,
+} from '../../api/jobs.ts'
+import { type PartitionId, partitionKey } from '../../replica/fetch-session.ts'
+import { decodeShare, type SavedRange, type SavedShare } from '../../replica/share/saved-share.ts'
+import { type JobPosition, type JobStatus } from './job-records.ts'
+import { type JobTable } from './job-table.ts'
+import { type StoredRecord } from './share-state-machine.ts'
+
+/** The part of the share coordinator's state machine that jobs depend on. */
+export interface JobSource {
+  readonly jobs: JobTable
+  /** By `partitionKey`. */
+  readonly statesOf: (groupId: string) => ReadonlyMap<string, StoredRecord>
+}
+
+type Listing = NonNullable<DescribeJobsRequest['listing']>
+type Bounds = NonNullable<Listing['partitions']>[number]
+type Progress = Omit<JobDescription, 'partition' | 'offset' | 'originId'>
+
+const responseBytesMax = 4 * 1024 * 1024
+const unknown: Progress = { state: 'unknown', attempts: 0 }
+
+/** Reads one group at one instant. */
+export class JobReader {
+  readonly #source: JobSource
+  readonly #groupId: string
+  readonly #wallMs: number
+  readonly #shares = new Map<string, SavedShare | undefined>()
+
+  constructor(source: JobSource, groupId: string, wallMs: number) {
+    this.#source = source
+    this.#groupId = groupId
+    this.#wallMs = wallMs
+  }
+
+  /** Leaves `originId` to the caller, who has the metadata. */
+  read({ topicId, jobs, listing }: DescribeJobsRequest): readonly JobDescription[] {
+    const positions = listing ? this.#list(topicId, listing) : jobs.slice(0, jobCountMax)
+    const descriptions: JobDescription[] = []
+    let bytes = 0
+    for (const { partition, offset: at } of positions) {
+      const { result, ...progress } = this.#describe({ topicId, partition, offset: at })
+      const shown = listing === undefined ? result : undefined
+      const position = { partition, offset: at, originId: '' }
+      descriptions.push({ ...position, ...progress, ...(shown && { result: shown }) })
+      bytes += (shown?.length ?? 0) + (progress.progress?.length ?? 0)
+      bytes += progress.lastError?.length ?? 0
+      if (bytes >= responseBytesMax) break
+    }
+    return descriptions
+  }
+
+  /** The state of a job that has left its partition for the retry topic. Undefined for any other, or if it is lost. */
+  retryStateOf(position: JobPosition, status: JobStatus): 'running' | 'retrying' | undefined {
+    if (status.outcome !== 'unfinished' || status.retryAtMs === 0) return undefined
+    if (status.retry === undefined) {
+      const purgedEnd = this.#source.jobs.windowOf(this.#groupId, position)?.purgedEnd ?? 0
+      return position.offset < purgedEnd ? undefined : 'retrying'
+    }
+    const range = this.#rangeAt(status.retry)
+    return range && (range.phase === 'held' ? 'running' : 'retrying')
+  }
+
+  shareOf(id: PartitionId): SavedShare | undefined {
+    const key = partitionKey(id)
+    if (!this.#shares.has(key)) {
+      const stored = this.#source.statesOf(this.#groupId).get(key)
+      this.#shares.set(key, stored && decodeShare(stored.value.state))
+    }
+    return this.#shares.get(key)
+  }
+
+  #describe(position: JobPosition): Progress {
+    const { jobs } = this.#source
+    const stored = jobs.statusOf(this.#groupId, position)
+    const status = stored !== undefined && stored.expiresAtMs > this.#wallMs ? stored : undefined
+    if (status !== undefined && status.outcome !== 'unfinished') {
+      const { outcome: state, attempts, changedAtMs: finishedAtMs, cancelledIn } = status
+      const cancellation = state === 'cancelled' && { cancelledIn, ...this.#openRetry(status) }
+      return { state, attempts, finishedAtMs, ...cancellation, ...contentsOf(status) }
+    }
+    const share = this.shareOf(position)
+    const waiting = { state: 'waiting', attempts: 0, isInferred: true } as const
+    if (share === undefined) return { ...waiting, isUnread: true }
+    if (position.offset >= share.endOffset) return waiting
+    const range = this.#rangeAt(position)
+    if (range !== undefined) return { ...progressOf(range, share), ...contentsOf(status) }
+    if (status !== undefined) return this.#describeRetry(position, status)
+    const window = jobs.windowOf(this.#groupId, position)
+    const isKnown =
+      window !== undefined && position.offset >= Math.max(window.knownFrom, window.purgedEnd)
+    if (!isKnown || stored !== undefined) return unknown
+    return { state: 'completed', attempts: 1, isInferred: true }
+  }
+
+  #describeRetry(position: JobPosition, status: JobStatus): Progress {
+    const state = this.retryStateOf(position, status)
+    if (state === undefined) return unknown
+    const { retry, attempts, retryAtMs } = status
+    const [range, share] = retry === undefined ? [] : [this.#rangeAt(retry), this.shareOf(retry)]
+    const { nextAttemptAtMs } =
+      range && share ? progressOf(range, share) : { nextAttemptAtMs: retryAtMs }
+    return {
+      state,
+      attempts,
+      ...(nextAttemptAtMs !== undefined && { nextAttemptAtMs }),
+      ...this.#openRetry(status),
+      ...contentsOf(status),
+    }
+  }
+
+  #openRetry({ retry }: JobStatus): Pick<JobDescription, 'retry'> {
+    return retry !== undefined && this.#rangeAt(retry) !== undefined ? { retry } : {}
+  }
+
+  /** A discarded record counts as having left its partition, although its handler may still be running. */
+  #rangeAt(position: JobPosition): SavedRange | undefined {
+    const open = this.shareOf(position)?.open ?? []
+    let [low, high] = [0, open.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((open[middle]?.last ?? Infinity) < position.offset) low = middle + 1
+      else high = middle
+    }
+    const range = open[low]
+    const isOpen =
+      range !== undefined && range.first <= position.offset && range.isDiscarded !== true
+    return isOpen ? range : undefined
+  }
+
+  /** Takes the partitions' jobs in turn: unfinished ones from the oldest on, finished ones from the newest. */
+  #list(topicId: TopicId, { state, countMax, partitions = [] }: Listing): readonly JobPosition[] {
+    const withStatus = new Map<number, number[]>()
+    for (const one of this.#source.jobs.groups.get(this.#groupId)?.statuses.values() ?? []) {
+      if (one.topicId !== topicId) continue
+      const offsets = withStatus.get(one.partition) ?? []
+      offsets.push(one.offset)
+      withStatus.set(one.partition, offsets)
+    }
+    const distinct = new Map(partitions.map((bounds) => [bounds.partition, bounds]))
+    let sources = Array.from(distinct.values(), (bounds) =>
+      this.#jobsIn(state, { topicId, ...bounds }, withStatus.get(bounds.partition) ?? []),
+    )
+    const found: JobPosition[] = []
+    const wantedCount = Math.min(countMax, jobCountMax)
+    while (sources.length > 0 && found.length < wantedCount)
+      sources = sources.filter((source) => {
+        const next = found.length < wantedCount ? source.next() : undefined
+        return next?.done === false && found.push(next.value) > 0
+      })
+    return found
+  }
+
+  *#jobsIn(
+    state: StoredJobState,
+    bounds: Bounds & PartitionId,
+    withStatus: readonly number[],
+  ): Generator<JobPosition, void> {
+    const { topicId, partition } = bounds
+    const seen = new Set<Offset>()
+    for (const at of this.#candidates(state, bounds, withStatus)) {
+      const position = { topicId, partition, offset: offset(at) }
+      if (seen.has(position.offset) || this.#describe(position).state !== state) continue
+      seen.add(position.offset)
+      yield position
+    }
+  }
+
+  /** Yields few offsets beyond those in the state, because open ranges and gaps between them can hold millions. */
+  *#candidates(
+    state: StoredJobState,
+    bounds: Bounds & PartitionId,
+    withStatus: readonly number[],
+  ): Generator<number, void> {
+    const share = this.shareOf(bounds)
+    const { startOffset, endOffset } = bounds
+    const cursor = share?.endOffset ?? 0
+    if (state === 'completed') {
+      const { knownFrom = Infinity, purgedEnd = 0 } =
+        this.#source.jobs.windowOf(this.#groupId, bounds) ?? {}
+      const floor = Math.max(startOffset, knownFrom, purgedEnd)
+      let at = Math.min(cursor, endOffset) - 1
+      for (const { first, last } of (share?.open ?? []).toReversed()) {
+        for (; at > last && at >= floor; at--) yield at
+        at = Math.min(at, first - 1)
+      }
+      for (; at >= floor; at--) yield at
+    }
+    for (const range of share?.open ?? [])
+      if (share !== undefined && progressOf(range, share).state === state)
+        for (let at = Math.max(range.first, startOffset); at <= range.last; at++) yield at
+    if (state === 'waiting')
+      for (let at = Math.max(cursor, startOffset); at < endOffset; at++) yield at
+    else yield* state === 'running' || state === 'retrying' ? withStatus : withStatus.toReversed()
+  }
+}
+
+function progressOf({ phase, deliveryCount, waitMs }: SavedRange, share: SavedShare): Progress {
+  const attempts = deliveryCount
+  if (phase === 'held') return { state: 'running', attempts, isInferred: true }
+  if (phase !== 'free') return { state: 'dead', attempts }
+  if (attempts === 0) return { state: 'waiting', attempts, isInferred: true }
+  return { state: 'retrying', attempts, nextAttemptAtMs: share.savedAtMs + waitMs }
+}
+
+function contentsOf(status: JobStatus | undefined): Partial<Progress> {
+  if (status === undefined) return {}
+  const { lastError, resultError, progress, result } = status
+  return {
+    ...(lastError !== '' && { lastError }),
+    ...(resultError !== '' && { resultError }),
+    ...(progress.length > 0 && { progress }),
+    ...(result.length > 0 && { result }),
+  }
+}
