@@ -1,9 +1,16 @@
-/** The intended differences from Kafka's responses. See `kafka-known-differences.ts`. */
-import { type DifferenceEntry } from './kafka-unresolved-differences.ts'
+/**
+ * The differences between Kafka's responses and Sluice's. The compatibility page shows these entries, and the
+ * differential test fails on any other difference: see `kafka-known-differences.ts`.
+ */
 
-interface AcceptedDifference extends DifferenceEntry {
+interface AcceptedDifference {
+  /** What Kafka and Sluice each do. */
+  readonly difference: string
   /** Why Sluice is safer or more capable on purpose, or why Kafka's response is a bug. No other reason counts. */
   readonly reason: string
+  readonly consequence: string
+  /** Each matches `API input field: Kafka's value -> Sluice's value`. */
+  readonly signatures: readonly RegExp[]
 }
 
 export const acceptedDifferences: readonly AcceptedDifference[] = [
@@ -12,7 +19,11 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
       'For some invalid fields, such as an unknown isolation level or config operation, Kafka returns `UNKNOWN_SERVER_ERROR`. Sluice returns a specific error or serves the request.',
     reason: 'Kafka’s response is an uncaught exception.',
     consequence: 'None for valid requests.',
-    signatures: [/^\w+ \S+=\S+ \S*rrorCode: -1 -> /, /^\w+ \S+=\S+ \S+: error -1 -> /],
+    signatures: [
+      /^\w+ \S+=\S+ \S*rrorCode: -1 -> /,
+      /^\w+ \S+=\S+ \S+: error -1 -> /,
+      /^Fetch maxBytes=negative responses\.partitions\.records: present -> absent$/,
+    ],
   },
   {
     difference:
@@ -33,7 +44,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
       'A producer’s first batch in a partition must have sequence 0, unless the partition may have forgotten the producer. Kafka accepts any sequence.',
     reason: 'A gap means that an earlier batch was lost or reordered.',
     consequence: 'The producer gets `OUT_OF_ORDER_SEQUENCE_NUMBER` and resends in order.',
-    signatures: [/^Produce sequence-\w+ \S+errorCode: 0 -> 45$/],
+    signatures: [/^Produce (sequence-\w+|\S+index=next) \S+errorCode: 0 -> 45$/],
   },
   {
     difference:
@@ -95,7 +106,10 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
       'WriteTxnMarkers aborts an open transaction in all of its partitions, through its coordinator, and fails if the partition has no such transaction. Kafka appends a marker to the named partitions unconditionally.',
     reason: 'A marker in only one partition breaks atomicity if the producer then commits.',
     consequence: '`kafka-transactions.sh abort` fences a producer that is still running.',
-    signatures: [/^WriteTxnMarkers \S+ \S+errorCode: 0 -> \d+$/],
+    signatures: [
+      /^WriteTxnMarkers \S+ \S+errorCode: 0 -> \d+$/,
+      /^WriteTxnMarkers markers\.\w+Epoch=\w+ \S+errorCode: (47|52) -> 48$/,
+    ],
   },
   {
     difference:
@@ -113,5 +127,202 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     reason: 'Kafka’s response is an uncaught exception.',
     consequence: 'None for valid requests.',
     signatures: [/^Metadata topics\.(name=null|topicId=zero) /],
+  },
+  {
+    difference:
+      'A share group member gets its partitions in its first heartbeat, and all members have the group’s epoch. Kafka initializes the partitions first, which takes another epoch, and keeps a target assignment.',
+    reason:
+      'Every member gets all partitions, and a partition is initialized by its first fetch, so no member waits for an assignment.',
+    consequence:
+      'Epochs are lower, and `share.assignment.interval.ms` has no effect. DeleteShareGroupOffsets succeeds for a topic without offsets, which Kafka reports as unknown.',
+    signatures: [
+      /^ShareGroup(Heartbeat|Describe) \S+ \S*(member|group|assignment)Epoch: N -> N[-+]\d+$/,
+      /^DescribeConfigs \S+ results\.configs\[share\.assignment\.interval\.ms\]\.(value|configSource|synonyms\S+): /,
+      /^DeleteShareGroupOffsets \S+ responses\.errorCode: 3 -> 0$/,
+    ],
+  },
+  {
+    difference:
+      'DeleteShareGroupOffsets has a result for each topic. Kafka returns none if the group has never had offsets.',
+    reason:
+      'Kafka leaves the request’s topics unanswered, and so reports success for a topic that does not exist.',
+    consequence: 'A misspelled topic gets `UNKNOWN_TOPIC_OR_PARTITION`.',
+    signatures: [/^DeleteShareGroupOffsets \S+ responses: absent -> (error 3|present)$/],
+  },
+  {
+    difference:
+      'ShareFetch omits the batches in which it acquired no record, and merges adjacent ranges that have the same delivery count. Kafka sends the batches in between too.',
+    reason: 'Redelivering a few records does not resend those that were acknowledged.',
+    consequence: 'The same records are acquired, in a smaller response.',
+    signatures: [
+      /^ShareFetch \S+ responses\.partitions\.(records|acquiredRecords): present -> absent$/,
+      /^ShareFetch \S+ responses\.partitions\.acquiredRecords\.lastOffset: \d+ -> \d+$/,
+    ],
+  },
+  {
+    difference:
+      'If a member acknowledges records that it holds together with others, the former take effect, and the error is `INVALID_RECORD_STATE`. Kafka applies none, and returns `INVALID_REQUEST` for offsets that it has not delivered.',
+    reason: 'One expired lock does not cause finished records to be delivered again.',
+    consequence: 'After this error, only the records that the member did not hold are redelivered.',
+    signatures: [/^Share(Acknowledge|Fetch) \S+Offset=\w+ \S+rrorCode: 42 -> 121$/],
+  },
+  {
+    difference:
+      'A member of a group that does not exist gets `UNKNOWN_MEMBER_ID` for a heartbeat, or for OffsetCommit 9 or later. Kafka returns `GROUP_ID_NOT_FOUND`.',
+    reason: 'Kafka’s consumer treats that error as fatal, although it only has to rejoin.',
+    consequence:
+      'A consumer whose group was deleted while it was disconnected rejoins instead of failing.',
+    signatures: [
+      /^(Consumer|Share|Streams)GroupHeartbeat \S+ errorCode: 69 -> 25$/,
+      /^OffsetCommit \S+ topics\.partitions\.errorCode: 69 -> 25$/,
+    ],
+  },
+  {
+    difference:
+      'A static member of a consumer group can join again with the member ID that it already has. Kafka returns `UNRELEASED_INSTANCE_ID`.',
+    reason:
+      'The member is retrying after a lost response, or was fenced. No other process is using its instance ID.',
+    consequence: 'The member rejoins instead of failing.',
+    signatures: [/^ConsumerGroupHeartbeat \S+ errorCode: 111 -> 0$/],
+  },
+  {
+    difference:
+      'A streams group member that sends its rebalance timeout and its tasks gets its assignment even if that is unchanged. Kafka sends only changes.',
+    reason:
+      'A member sends these fields after it has missed a response, which may have had its assignment. Kafka does the same for consumer groups.',
+    consequence: 'None for Kafka Streams.',
+    signatures: [
+      /^StreamsGroupHeartbeat rebalanceTimeoutMs=\w+ (active|standby|warmup)Tasks: null -> (entries|\[\])$/,
+    ],
+  },
+  {
+    difference:
+      'A joining member can update a streams group’s topology, if the group has no other member or the tasks stay the same. Kafka 4.3 returns `INVALID_REQUEST`.',
+    reason: 'Sluice implements this part of KIP-1071.',
+    consequence: 'An application can add a state store and keep its group.',
+    signatures: [/^StreamsGroupHeartbeat topology\.\S+ errorCode: 42 -> 0$/],
+  },
+  {
+    difference:
+      'A member cannot commit an offset for a partition that another member of its consumer group owns. Kafka accepts any partition from a member with the current epoch.',
+    reason:
+      'The commit would overwrite the owner’s progress, so that records are skipped or repeated.',
+    consequence:
+      'That partition gets `STALE_MEMBER_EPOCH`, or `ILLEGAL_GENERATION` below version 9.',
+    signatures: [/^OffsetCommit \S+ topics\.partitions\.errorCode: 0 -> 113$/],
+  },
+  {
+    difference: 'The empty group ID is invalid. Kafka stores offsets for it.',
+    reason:
+      'All programs that omit their group ID would overwrite each other’s offsets. Kafka deprecated it in KIP-289.',
+    consequence: 'A program that commits without a group ID gets `INVALID_GROUP_ID`.',
+    signatures: [
+      /^Offset(Fetch|Commit) \S*groupId=empty \S*errorCode: \d+ -> 24$/,
+      /^DescribeGroups groups\[\]=empty groups\.(groupState: "Empty" -> "Dead"|errorCode: 0 -> 69)$/,
+    ],
+  },
+  {
+    difference:
+      'A transactional write with an empty transactional ID is rejected. Kafka accepts it if the partition is already in the producer’s transaction.',
+    reason:
+      'Otherwise a client could write into a transaction without being authorized for its transactional ID.',
+    consequence: 'None for valid requests.',
+    signatures: [/^(Produce|TxnOffsetCommit) transactionalId=empty \S+errorCode: 0 -> 42$/],
+  },
+  {
+    difference:
+      'TxnOffsetCommit rejects a negative offset with `OFFSET_OUT_OF_RANGE`. Kafka stores it.',
+    reason:
+      'The transaction would commit its output and erase the position of its input, which breaks exactly-once processing.',
+    consequence: 'Reset a group with OffsetCommit, outside of a transaction.',
+    signatures: [/^TxnOffsetCommit \S+committedOffset=negative \S+errorCode: \d+ -> 1$/],
+  },
+  {
+    difference:
+      'DescribeProducers returns the broker’s time of the producer’s last append. Kafka returns the timestamp that the producer put in its records.',
+    reason:
+      'Sluice expires producers by the broker’s clock, so a producer of records with old timestamps keeps its protection from duplicates.',
+    consequence: '`kafka-transactions.sh` shows how long the producer has really been idle.',
+    signatures: [/^DescribeProducers \S+ \S+lastTimestamp: "base\+\d+" -> "now"$/],
+  },
+  {
+    difference:
+      'ListTransactions with a duration filter lists only transactions that are still running. Kafka also lists completed ones, and IDs that never began one.',
+    reason:
+      'The filter is defined to find transactions that have been running for longer than the duration (KIP-994).',
+    consequence: 'Omit the filter to list idle transactional IDs.',
+    signatures: [/^ListTransactions durationFilter=\w+ transactionStates: present -> absent$/],
+  },
+  {
+    difference:
+      'Every partition of a Fetch returns its first batch even if that exceeds the partition’s size limit, as long as the response has room. Kafka does so only for the first partition with records.',
+    reason: 'Partitions with large batches are read in parallel instead of one per fetch.',
+    consequence:
+      'A response can be larger than the sum of the partitions’ limits. The response’s limit holds as in Kafka.',
+    signatures: [
+      /^Fetch \S+partitionMaxBytes=\w+ responses\.partitions\.records: absent -> present$/,
+    ],
+  },
+  {
+    difference:
+      'CreateAcls rejects an ACL that no request could match: a host name instead of an address, a `Group:` principal, or a user or delegation token resource. Kafka stores it.',
+    reason: 'An operator would rely on a DENY that has no effect.',
+    consequence: 'Use IP addresses and `User:` principals.',
+    signatures: [/^CreateAcls creations\.host=(empty|unknown) results\.errorCode: 0 -> 42$/],
+  },
+  {
+    difference:
+      'AlterClientQuotas rejects the removal of an unknown quota, and changes nothing for an entity that is listed twice. Kafka reports success for the first, and applies a change while it reports an error for the second.',
+    reason:
+      'Kafka’s response does not say what happened: a misspelled quota stays in force, and a rejected one takes effect.',
+    consequence: 'None for valid requests.',
+    signatures: [
+      /^AlterClientQuotas entries\.ops\.key=(empty|unknown) entries\.errorCode: 0 -> 42$/,
+    ],
+  },
+  {
+    difference: '`retention.bytes` below -1 is rejected. Kafka treats it as unlimited.',
+    reason: 'A stray minus sign would turn off the limit, and let the topic fill the disk.',
+    consequence: 'Use -1 for no limit.',
+    signatures: [/^(Incremental)?AlterConfigs retention\.bytes=-5 responses\.errorCode: 0 -> 40$/],
+  },
+  {
+    difference:
+      'Config values are matched without regard to case, `compression.type=none` means `uncompressed`, and segments can be smaller than 1 MiB. Kafka rejects these.',
+    reason:
+      'The meaning is unambiguous, and small segments let retention and compaction act on small topics.',
+    consequence: 'Such a config may have to be changed before it is copied to Kafka.',
+    signatures: [
+      /^(Incremental)?AlterConfigs (segment\.bytes=1048575|compression\.type=none|cleanup\.policy=Compact|message\.timestamp\.type=createtime) responses\.errorCode: 40 -> 0$/,
+    ],
+  },
+  {
+    difference:
+      'DescribeConfigs returns a broker’s effective `log.retention.ms`. Kafka returns null unless it was set in milliseconds.',
+    reason:
+      'Sluice keeps one value, whether it was set in hours, minutes or milliseconds, so a tool need not combine the three.',
+    consequence: 'None.',
+    signatures: [
+      /^DescribeConfigs \S+ results\.configs\[log\.retention\.ms\]\.value: null -> "604800000"$/,
+    ],
+  },
+  {
+    difference:
+      'A node’s own `min.insync.replicas` is not among a topic’s synonyms. The first controller copies it to the cluster’s config.',
+    reason:
+      'The controller and every leader must agree on the value, or an election could lose committed records.',
+    consequence: 'Change it for the cluster, not in a node’s file.',
+    signatures: [
+      /^DescribeConfigs \S+ results\.configs\[min\.insync\.replicas\]\.synonyms\[min\.insync\.replicas#\d\](\.source: 4 -> 5|: present -> absent)$/,
+    ],
+  },
+  {
+    difference:
+      'The assignment intervals of consumer and streams groups, and the initial rebalance delay of streams groups, are 0 by default.',
+    reason: 'A new member gets its partitions at once.',
+    consequence: 'See [Defaults that differ](#defaults-that-differ).',
+    signatures: [
+      /^DescribeConfigs \S+ \S+synonyms\[group\.(consumer|streams)\.(assignment\.interval|initial\.rebalance\.delay)\.ms#1\]\.value: "[13]000" -> "0"$/,
+    ],
   },
 ]

@@ -3,8 +3,6 @@
  * Kafka 4.3 in `test/golden/config`, and requires an explanation for every difference, in `kafka-differences.ts` or
  * `kafka-ignored-settings.ts`.
  */
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { type Setting } from '../../src/core/config/define.ts'
 import { classifyKafkaKey, kafkaAliases } from '../../src/core/config/kafka-keys.ts'
 import { fromKafka } from '../../src/core/config/kafka-names.ts'
@@ -19,7 +17,8 @@ import {
 } from '../../src/core/config/settings/topic-settings.ts'
 import { printSettingValue } from '../../src/core/config/value.ts'
 import { settingOf } from '../../src/core/controller/config/check.ts'
-import { kafkaApis } from '../../src/core/wire/apis/table.ts'
+import { acceptedDifferences } from './kafka-accepted-differences.ts'
+import { apiTable, featureTable, goldenRows } from './kafka-api-table.ts'
 import {
   defaultNotes,
   kips,
@@ -34,8 +33,7 @@ import {
   topicRules,
   tuningRules,
 } from './kafka-ignored-settings.ts'
-import { knownDifferences } from './kafka-known-differences.ts'
-import { code, type Page, referencePage, root, table, undescribed } from './page.ts'
+import { code, type Page, referencePage, table, undescribed } from './page.ts'
 
 type Row = readonly string[]
 
@@ -64,6 +62,9 @@ export function compatibilityPage(): Page {
     table(['Key', 'API', 'Sluice versions', 'Kafka 4.3 versions', 'Note'], served),
     '### APIs that are not served',
     table(['Key', 'API', 'Consequence'], missing),
+    '### Feature levels',
+    'A new cluster has the highest levels. Sluice does not serve the levels at which Kafka turns a feature off, or those of older Kafka releases.',
+    table(['Feature', 'Sluice levels', 'Kafka 4.3 levels'], featureRows()),
     '## Settings',
     'A Kafka `server.properties` starts a Sluice node. [Configuration](configuration.md) lists the settings that have an effect. Every other broker, topic or group setting of Kafka 4.3 is listed below.',
     '### Defaults that differ',
@@ -82,50 +83,39 @@ export function compatibilityPage(): Page {
 }
 
 function responseDifferences(): readonly string[] {
-  const accepted = knownDifferences.filter(({ status }) => status === 'accepted')
-  const unresolved = knownDifferences.filter(({ status }) => status === 'unresolved')
   return [
     '## Differences in responses',
-    '`npm run interop -- differential` sends the same requests to Kafka 4.3 and to Sluice, in every served version of every API, and fails on any difference that is not listed here. `test/interop/differential/README.md` in the repository says what it does not cover.',
-    '### Intended',
+    '`npm run interop -- differential` sends the same requests to Kafka 4.3 and to Sluice, in every served version of every API, and fails on any difference that is not listed here or under [APIs](#apis). Each is either intended or a bug in Kafka. `test/interop/differential/README.md` in the repository says what it does not cover.',
     table(
       ['Difference', 'Reason', 'Consequence'],
-      accepted.map(({ difference, reason = '', consequence }) => [difference, reason, consequence]),
-    ),
-    '### Unresolved',
-    'These differences are not intended. Do not rely on Sluice’s response, which may change to match Kafka’s.',
-    table(
-      ['Difference', 'Consequence'],
-      unresolved.map(({ difference, consequence }) => [difference, consequence]),
+      acceptedDifferences.map(({ difference, reason, consequence }) => [
+        difference,
+        reason,
+        consequence,
+      ]),
     ),
   ]
-}
-
-/** Reads a golden file and splits each line into words. */
-function goldenRows(name: string): readonly Row[] {
-  return readFileSync(join(root, 'test/golden/config', `${name}-of-kafka-4.3.txt`), 'utf8')
-    .split('\n')
-    .filter((line) => line !== '' && !line.startsWith('#'))
-    .map((line) => line.split(' '))
 }
 
 function apiRows(): { readonly served: readonly Row[]; readonly missing: readonly Row[] } {
   const served: Row[] = []
   const missing: Row[] = []
-  for (const [key = '', name = '', versions = ''] of goldenRows('apis')) {
-    const api = kafkaApis.find(({ schema }) => schema.key === Number(key))
-    if (api === undefined)
+  for (const { key, name, inKafka, served: versions } of apiTable) {
+    if (versions === undefined)
       missing.push([key, name, missingApis.find(([pattern]) => pattern.test(name))?.[1] ?? ''])
-    else
-      served.push([
-        key,
-        name,
-        api.versions ?? api.schema.versions,
-        versions,
-        versionNotes[name] ?? '',
-      ])
+    else served.push([key, name, versions, inKafka, versionNotes[name] ?? ''])
   }
   return { served, missing }
+}
+
+function featureRows(): readonly Row[] {
+  const range = (levels?: { readonly min: number; readonly max: number }): string =>
+    [...new Set([levels?.min, levels?.max])].join('-')
+  return featureTable.map(({ name, inKafka, served }) => [
+    code(name),
+    range(served),
+    range(inKafka),
+  ])
 }
 
 /**

@@ -43,7 +43,6 @@ export const defaultNotes: Readonly<Record<string, string>> = {
   'leader.imbalance.check.interval.ms':
     'Leadership returns to the preferred replica soon after a restart.',
   'log.cleaner.io.max.bytes.per.second': 'Compaction is throttled.',
-  'message.max.bytes': '12 bytes less. A mirror topic gets the limit of its source.',
   'min.insync.replicas': '2 for a replication factor of 3 or more, otherwise 1.',
   'remote.log.manager.task.interval.ms': 'Uploads start sooner.',
   'replica.fetch.response.max.bytes': 'Followers fetch in smaller responses.',
@@ -146,15 +145,10 @@ export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - An administrative request with a timeout of 0 or less is executed with a timeout of 30 s. Kafka returns \`REQUEST_TIMED_OUT\` for a change.
 - A broker at \`max.connections\` closes new connections. Kafka leaves them waiting. [Connection limits](../operations/quotas.md#connection-limits) do not apply to controller listeners.
 - A starting broker accepts connections, and closes each at its first request after ApiVersions and authentication.
-- OffsetCommit and OffsetFetch reject an empty group ID with \`INVALID_GROUP_ID\`.
-- An incremental Fetch response omits a partition without records or an error, even if the request added it or its log start offset has moved.
-- A static member that leads a classic group and returns with JoinGroup below version 9 is told that it leads. Member IDs start with the client ID, also for static members.
-- An EndTxn v5 request that is repeated with the opposite result gets \`PRODUCER_FENCED\` instead of \`INVALID_TXN_STATE\`.
 - FindCoordinator does not look up share coordinators, which only Kafka’s brokers need.
-- ApiVersions accepts any client software name and version.
-- CreateAcls rejects a \`Group:\` principal, a host name instead of an address, and user and delegation token resources.
-- A classic group that is deleted and joined again can continue its generations. Kafka restarts at 1.
-- ListOffsets for the max timestamp can return another record than Kafka does after DeleteRecords. ListTransactions with a duration filter of 0 can omit a transaction that Kafka lists. The differential test still reports both as unlisted.
+- After DeleteRecords, ListOffsets for the max timestamp returns a record that still exists. Kafka can return a deleted one.
+- A share session belongs to its connection, so that no other client can advance or close it. ShareAcknowledge on another connection gets \`SHARE_SESSION_NOT_FOUND\`.
+- A config reads back as the value that Sluice applies. A retention of 9223372036854775807 reads back as -1, and a \`flush.messages\` other than 1 as 9223372036854775807.
 - An automatically created topic is in the first Metadata response.
 - Metadata responses name the responding broker as the controller, since every broker forwards administrative requests.
 - DescribeConfigs returns Sluice’s own descriptions of settings.`

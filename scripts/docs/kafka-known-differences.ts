@@ -1,17 +1,32 @@
 /**
- * Every known difference between Kafka's responses and Sluice's. The compatibility page shows these entries, and the
- * differential test (`test/interop/differential`) fails on a difference that none of them matches, and on a signature
- * that no longer occurs.
+ * The signatures that the differential test (`test/interop/differential`) expects. It fails on a difference that none
+ * of them matches, and on a signature that no longer occurs. Both sources are printed on the compatibility page.
  */
 import { acceptedDifferences } from './kafka-accepted-differences.ts'
-import { type DifferenceEntry, unresolvedDifferences } from './kafka-unresolved-differences.ts'
+import { apiTable, featureTable } from './kafka-api-table.ts'
 
-export interface KnownDifference extends DifferenceEntry {
-  readonly reason?: string
-  readonly status: 'accepted' | 'unresolved'
+/** Matches ApiVersions differences whose field and values are exactly one of `texts`. */
+function inApiVersions(texts: readonly string[]): RegExp {
+  const escaped = texts.map((text) => text.replaceAll(/[.[\]]/g, String.raw`\$&`))
+  return new RegExp(String.raw`^ApiVersions \S+ (${escaped.join('|')})$`)
 }
 
-export const knownDifferences: readonly KnownDifference[] = [
-  ...acceptedDifferences.map((entry) => ({ ...entry, status: 'accepted' as const })),
-  ...unresolvedDifferences.map((entry) => ({ ...entry, status: 'unresolved' as const })),
+const highest = (versions: string): string => versions.split('-').at(-1) ?? ''
+
+const unserved = [
+  ...apiTable.map(({ key, inKafka, served }) =>
+    served === undefined
+      ? `apiKeys[${key}]: present -> absent`
+      : `apiKeys[${key}].maxVersion: ${highest(inKafka)} -> ${highest(served)}`,
+  ),
+  ...featureTable.flatMap(({ name, inKafka, served }) => [
+    `supportedFeatures[${name}].minVersion: ${inKafka.min} -> ${served?.min ?? ''}`,
+    // Below version 4, Kafka omits the features whose lowest level is 0.
+    ...(inKafka.min === 0 ? [`supportedFeatures[${name}]: absent -> present`] : []),
+  ]),
+]
+
+export const knownSignatures: readonly RegExp[] = [
+  inApiVersions(unserved),
+  ...acceptedDifferences.flatMap(({ signatures }) => signatures),
 ]

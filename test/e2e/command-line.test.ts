@@ -254,12 +254,12 @@ test('brokers and the quorum are described', async () => {
 
 test('a feature is raised, and lowered only by a downgrade', async () => {
   const transactions = { name: 'transaction.version', min: 1, max: 2 }
+  expect((await cli('features', 'downgrade', 'transaction.version=1')).status).toBe(0)
   expect(await json('features', 'upgrade')).toMatchObject({ 'transaction.version': 2 })
   const raised: unknown = expect.objectContaining({ ...transactions, level: 2 })
   expect(await json('features', 'describe')).toContainEqual(raised)
   const rejected = await cli('features', 'upgrade', 'transaction.version=1')
   expect(rejected).toMatchObject({ status: 1, stdout: '' })
-  expect((await cli('features', 'downgrade', 'transaction.version=1')).status).toBe(0)
 })
 
 test('settings can be set and unset, and report their source', async () => {

@@ -5,7 +5,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { validateAcl } from '../../src/core/controller/security/validate-acl.ts'
-import { validateTopicName } from '../../src/core/controller/topics/limits.ts'
+import { validateTopicName } from '../../src/core/api/topic-name.ts'
 import { parseNames, rejectUnmatchable } from '../../src/core/mirror/names.ts'
 import {
   type Acl,

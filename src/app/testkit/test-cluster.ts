@@ -27,6 +27,7 @@ import { type RealPorts } from './real-ports.ts'
 import type { BackupSource, TestBackup } from './test-backup.ts'
 import { type TestTime } from './test-time.ts'
 import { VirtualTime } from './virtual-time.ts'
+import { asNodeUser } from './node-user.ts'
 
 /** The poll interval of the wait methods, in cluster time. */
 const pollIntervalMs = 5
@@ -87,7 +88,8 @@ export class TestCluster {
         const store = this.#isStoreOnDisk && {
           openObjectStore: async () => openObjectStore(storeAddressOf(node.settings)),
         }
-        const ports = { ...simulated, clock, compressor: this.#compressor, ...store }
+        const transport = asNodeUser(simulated.transport, node.settings)
+        const ports = { ...simulated, clock, transport, compressor: this.#compressor, ...store }
         return realPorts?.portsFor(node, process, ports) ?? ports
       },
       onLog: ({ node, level, event, fields }) => {

@@ -9,6 +9,7 @@ import {
   count,
   error,
   flag,
+  kafkaOnly,
   list,
   trueOrAbsent,
   nodeId,
@@ -194,6 +195,8 @@ export const describedMember = shape({
   topicNames: list(text),
   topicPattern: optional(text),
   assignment: list(topicPartitionList),
+  /** The assignment together with the partitions that the member has yet to revoke, if there are any. */
+  owned: kafkaOnly(list(topicPartitionList)),
   /** The partitions that the member will own once the group is stable. Equal to `assignment` in a classic group. */
   target: list(topicPartitionList),
   /** The opaque metadata and assignment. Present only for members that use the classic protocol. */

@@ -2,6 +2,7 @@
 import {
   count,
   error,
+  kafkaOnly,
   list,
   offset,
   optional,
@@ -22,6 +23,8 @@ export const activeProducer = shape({
   idleMs: count,
   /** First offset of the producer's open transaction. `read_committed` consumers cannot read past it. */
   transactionStart: optional(offset),
+  /** The coordinator epoch of the producer's last marker, if known. */
+  coordinatorEpoch: kafkaOnly(count),
 })
 export type ActiveProducer = Value<typeof activeProducer>
 

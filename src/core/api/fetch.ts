@@ -6,6 +6,7 @@ import {
   count,
   epoch,
   error,
+  integer,
   kafkaOnly,
   list,
   nodeId,
@@ -44,6 +45,8 @@ export const partitionFetch = shape({
   isSuspect: optional(trueOrAbsent),
   /** The leader must serve this partition itself, because the consumer has just failed to read from a follower. */
   isLeaderOnly: optional(trueOrAbsent),
+  /** The log start offset that the consumer knows, or -1. If it is outdated, the partition is reported without records. */
+  knownStartOffset: kafkaOnly(integer),
 })
 export type PartitionFetch = Value<typeof partitionFetch>
 

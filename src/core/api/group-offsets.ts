@@ -71,12 +71,16 @@ export const commitOffsets = {
     commitNumber: optional(count),
     /** Retention of these offsets, which only old Kafka clients send. If absent, the coordinator's settings apply. */
     retentionMs: kafkaOnly(count),
+    /** The request's version predates member epochs (KIP-848), so its client expects the errors of classic groups. */
+    predatesMemberEpochs: kafkaOnly(trueOrAbsent),
     partitions: list(
       shape({
         topicId,
         partition,
         /** If absent, the committed offset is deleted, and the group starts in this partition as a new group would. */
         offset: optional(offset),
+        /** What a Kafka client committed in place of an offset. It reads the value back. */
+        negativeOffset: kafkaOnly(integer),
         leaderEpoch: optional(epoch),
         isFromStart: kafkaOnly(trueOrAbsent),
         metadata: text,
@@ -96,6 +100,8 @@ export const fetchedOffset = shape({
   error: optional(error),
   /** Absent if the group has no committed offset. */
   committed: optional(committedOffset),
+  /** A Kafka client's commit of a negative offset, if the group has no committed offset. */
+  negative: kafkaOnly(shape({ offset: integer, leaderEpoch: optional(epoch), metadata: text })),
 })
 export type FetchedOffset = Value<typeof fetchedOffset>
 
@@ -108,6 +114,8 @@ export const fetchOffsets = {
     partitions: either(literal('all'), list(shape({ topicId, partition }))),
     /** Returns UNSTABLE_OFFSET_COMMIT for offsets with a pending transactional commit (KIP-447). */
     isStableRequired: flag,
+    /** `all` includes the partitions that have only a negative offset. */
+    listsNegative: kafkaOnly(trueOrAbsent),
   }),
   /** In request order, or sorted by topic and partition for `all`. */
   response: shape({ partitions: list(fetchedOffset) }),
@@ -117,7 +125,12 @@ export type FetchOffsetsResponse = Value<typeof fetchOffsets.response>
 
 export const deleteOffsets = {
   /** Deletes the offsets of topics that no member subscribes to. */
-  request: shape({ groupId: text, partitions: list(shape({ topicId, partition })) }),
+  request: shape({
+    groupId: text,
+    partitions: list(shape({ topicId, partition })),
+    /** A group that had only these offsets stays listed until the next check for expired offsets, as in Kafka. */
+    keepsGroup: kafkaOnly(trueOrAbsent),
+  }),
   /** In request order. A topic that a member subscribes to fails with GROUP_SUBSCRIBED_TO_TOPIC. */
   response: shape({ partitions: list(shape({ topicId, partition, error: optional(error) })) }),
 }

@@ -8,11 +8,13 @@ import {
   count,
   dictionary,
   flag,
+  kafkaOnly,
   list,
   optional,
   partition,
   shape,
   text,
+  trueOrAbsent,
   type Value,
   integer,
   enumOf,
@@ -113,6 +115,8 @@ export const streamsGroupHeartbeat = {
     standbyCount: optional(count),
     /** Requests that all other members shut down. */
     isShutdown: optional(flag),
+    /** As in Kafka, owned tasks must exist in the topology, and a member that rejoins causes no new assignment. */
+    isKafkaClient: kafkaOnly(trueOrAbsent),
     /** Maximum time that the coordinator may delay the response, as in consumer groups. */
     waitMsMax: optional(count),
     /** Sequence number of the heartbeat, as in consumer groups. */

@@ -7,6 +7,7 @@ import {
   count,
   error,
   flag,
+  kafkaOnly,
   list,
   trueOrAbsent,
   nodeId,
@@ -119,6 +120,8 @@ export const describedTransaction = shape({
   timeoutMs: count,
   /** Present only while the transaction is in progress. */
   startedAtMs: optional(integer),
+  /** When the last transaction began, if it is complete. */
+  lastStartedAtMs: kafkaOnly(integer),
   topics: list(topicWithPartitions),
 })
 export type DescribedTransaction = Value<typeof describedTransaction>

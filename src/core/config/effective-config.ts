@@ -17,7 +17,7 @@ import {
   parseListenerKey,
 } from './settings/listener-settings.ts'
 import { topicMarkerSetting } from './settings/remote-settings.ts'
-import { settings, type SettingKey, type Settings } from './settings.ts'
+import { givenKeys, settings, type SettingKey, type Settings } from './settings.ts'
 import {
   ignoredNodeSetting,
   ignoredTopicSettings,
@@ -225,17 +225,7 @@ export function describeNodeConfig(
 ): readonly EffectiveConfig[] {
   const known = Object.keys(settings)
     .filter(isSettingKey)
-    .map((key) => {
-      const setting = settings[key]
-      const synonyms = nodeValues(layers, node, key)
-      return effective(
-        synonyms.map(({ value, ...where }) => ({
-          ...where,
-          value: displaySettingValue(setting, value),
-        })),
-        setting,
-      )
-    })
+    .map((key) => effective(nodeSynonyms(layers, node, key), settings[key]))
   const ofBroker = layers.configs.get(brokerResource(node.nodeId)) ?? {}
   const ofCluster = layers.configs.get(clusterResource) ?? {}
   const ignored = Object.entries({ ...ofCluster, ...ofBroker })
@@ -247,6 +237,18 @@ export function describeNodeConfig(
       return effective([{ key, value, source }], setting ?? ignoredNodeSetting)
     })
   return [...known, ...ignored]
+}
+
+/** The values of a node setting from all sources, in order of precedence. */
+export function nodeSynonyms(
+  layers: ConfigLayers,
+  node: NodeConfigContext,
+  key: SettingKey,
+): readonly ConfigSynonym[] {
+  return nodeValues(layers, node, key).map(({ value, ...where }) => ({
+    ...where,
+    value: displaySettingValue(settings[key], value),
+  }))
 }
 
 function effective(
@@ -289,8 +291,10 @@ function nodeValues(
   add(layers.configs.get(clusterResource)?.[key], 'cluster')
   const defaultValue = settings[key].default
   const value = ofNode[key]
-  if (key !== minIsrKey && printSettingValue(value) !== printSettingValue(defaultValue))
-    values.push({ key, value, source: 'static' })
+  const isSet =
+    ofNode[givenKeys]?.has(key) === true ||
+    printSettingValue(value) !== printSettingValue(defaultValue)
+  if (key !== minIsrKey && isSet) values.push({ key, value, source: 'static' })
   values.push({ key, value: defaultValue, source: 'default' })
   return values
 }

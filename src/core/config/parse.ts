@@ -17,7 +17,13 @@ import {
 } from './settings/listener-settings.ts'
 import { nearestWord } from './nearest.ts'
 import { protocolNamed, validateInterBrokerProtocol } from './security-protocol.ts'
-import { type ListenerSettingKey, type SettingKey, type Settings, settings } from './settings.ts'
+import {
+  givenKeys,
+  type ListenerSettingKey,
+  type SettingKey,
+  type Settings,
+  settings,
+} from './settings.ts'
 import { encryptionKeyLengthMin } from './settings/backup-settings.ts'
 import { rackAwareSelector } from './settings/replication-settings.ts'
 import { isSettingKey } from './settings/topic-settings.ts'
@@ -116,7 +122,8 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
     ...selectorWarnings(values),
     ...encryptionKeyWarnings(values),
   ]
-  return { ok: true, settings: values, sourced, warnings }
+  const keys = new Set(sourced.filter(({ source }) => source !== 'default').map(({ key }) => key))
+  return { ok: true, settings: { ...values, [givenKeys]: keys }, sourced, warnings }
 }
 
 /** A value that has its setting's type, but not its format. */

@@ -47,9 +47,13 @@ export const settings = {
 /** The key of a per-listener override, with the listener name in lower case: `listener.name.client.ssl.client.auth`. */
 export type ListenerSettingKey = `listener.name.${string}`
 
+/** The key of the set of settings that the operator has set, even if to their defaults. */
+export const givenKeys = Symbol('givenKeys')
+
 /** The typed values of all node settings, including per-listener overrides. */
 export type Settings = ValuesOf<typeof settings> & {
   readonly [key: ListenerSettingKey]: SettingValue | undefined
+  readonly [givenKeys]?: ReadonlySet<string>
 }
 
 export type SettingKey = keyof typeof settings

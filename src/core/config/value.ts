@@ -44,7 +44,7 @@ export function parseStoredValue(setting: Setting, text: string): ParsedSettingV
         : { ok: false, expected: `an integer ${range(setting)}` }
     }
     case 'number':
-      return /^-?\d+(\.\d+)?$/.test(trimmed) && isWithin(Number(trimmed), setting)
+      return isDecimal(trimmed) && isWithin(Number(trimmed), setting)
         ? { ok: true, value: Number(trimmed) }
         : { ok: false, expected: `a number ${range(setting)}` }
     case 'boolean':
@@ -95,8 +95,16 @@ function hasUnbalancedQuote(text: string): boolean {
   return /^["'“”‘’`]|["“”`]$/.test(text)
 }
 
+/** Accepts Java's notations, such as `.5` and `1e-2`, if the value prints without an exponent, as older builds need. */
+function isDecimal(text: string): boolean {
+  if (/^-?\d+(\.\d+)?$/.test(text)) return true
+  return (
+    /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/i.test(text) && /^-?[\d.]+$/.test(String(Number(text)))
+  )
+}
+
 function parseInteger(text: string): number | undefined {
-  return /^-?\d{1,16}$/.test(text) ? Number(text) : undefined
+  return /^[-+]?\d{1,16}$/.test(text) ? Number(text) : undefined
 }
 
 /**

@@ -86,6 +86,8 @@ interface TrackedProducer {
   isSequenceUnknown: boolean
   /** The highest coordinator epoch in the producer's markers. A data batch of another producer epoch resets it. */
   coordinatorEpoch?: number
+  /** The value before that reset. It is only reported. */
+  formerCoordinatorEpoch?: number | undefined
   seenAtMs: number
   ranges: readonly SequenceRange[]
 }
@@ -175,7 +177,8 @@ export class ProducerState {
   /** Returns the producers for DescribeProducers, which operators use to find hanging transactions. */
   describe(nowMs: number): readonly ActiveProducer[] {
     const starts = new Map(this.transactions.open().map((open) => [open.producerId, open.first]))
-    return [...this.#producers].map(([id, { epoch, seenAtMs, ranges }]) => {
+    return [...this.#producers].map(([id, { epoch, seenAtMs, ranges, ...known }]) => {
+      const coordinatorEpoch = known.coordinatorEpoch ?? known.formerCoordinatorEpoch
       const last = ranges.at(-1)
       const transactionStart = starts.get(id)
       return {
@@ -184,6 +187,7 @@ export class ProducerState {
         ...(last && { lastSequence: sequencePlus(last.firstSequence, last.recordCount - 1) }),
         idleMs: Math.max(0, Math.round(nowMs - seenAtMs)),
         ...(transactionStart !== undefined && { transactionStart }),
+        ...(coordinatorEpoch !== undefined && { coordinatorEpoch }),
       }
     })
   }
@@ -275,6 +279,7 @@ export class ProducerState {
       this.#producers.set(id, {
         epoch,
         isSequenceUnknown: false,
+        formerCoordinatorEpoch: known?.coordinatorEpoch ?? known?.formerCoordinatorEpoch,
         seenAtMs: nowMs,
         ranges: [range],
       })

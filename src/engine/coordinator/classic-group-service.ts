@@ -29,7 +29,7 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 import { DelayedRequests } from './delayed-requests.ts'
 
-/** A member ID is the client ID, a dash and a UUID, and must fit in a Kafka protocol string. */
+/** A member ID is the instance ID or the client ID, a dash and a UUID, and must fit in a Kafka protocol string. */
 const memberIdPrefixBytesMax = stringBytesMax - 64
 
 export interface ClassicGroupServiceDeps {
@@ -92,7 +92,7 @@ export class ClassicGroupService {
     request: JoinGroupRequest,
     context: RequestContext,
   ): Promise<Outcome<JoinGroupResponse>> {
-    const newMemberId = `${truncateUtf8(context.clientId, memberIdPrefixBytesMax)}-${this.#deps.ports.entropy.uuid()}`
+    const newMemberId = `${truncateUtf8(request.instanceId ?? context.clientId, memberIdPrefixBytesMax)}-${this.#deps.ports.entropy.uuid()}`
     const { clientId, peer: host, principal } = context
     const denial = this.#deps
       .topics()

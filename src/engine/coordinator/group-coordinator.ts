@@ -32,7 +32,6 @@ import {
 import {
   committedPositions,
   type CommittedPosition,
-  decideDeleteOffsets,
   decideFetchOffsets,
   type TransactionEnd,
 } from '../../core/coordinator/group/offsets.ts'
@@ -153,7 +152,7 @@ export class GroupCoordinator {
     'fetch-offsets': async (request, context) =>
       this.#decide(request, context, (view) => decideFetchOffsets(view, request)),
     'delete-offsets': async (request, context) =>
-      this.#decide(request, context, (view) => decideDeleteOffsets(view, request)),
+      this.#withService(request, async (service) => service.deleteOffsets(request, context)),
     'describe-groups': async ({ groupIds }, context) =>
       this.#decideEach(groupIds, context, decideDescribeGroups, unknownGroup),
     'delete-groups': async ({ groupIds }, context) =>

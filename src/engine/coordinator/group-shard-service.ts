@@ -24,6 +24,8 @@ import { type Outcome, reject, type Rejection } from '../../core/api/error-code.
 import {
   type CommitOffsetsRequest,
   type CommitOffsetsResponse,
+  type DeleteOffsetsRequest,
+  type DeleteOffsetsResponse,
 } from '../../core/api/group-offsets.ts'
 import {
   type StreamsGroupHeartbeatRequest,
@@ -52,6 +54,7 @@ import {
 import {
   decideCommitOffsets,
   decideCompleteTransaction,
+  decideDeleteOffsets,
   decideExpireOffsets,
   rejectStaleEnd,
   type TransactionEnd,
@@ -61,7 +64,11 @@ import {
   offsetsOnMirrorTopics,
 } from '../../core/coordinator/group/mirror-offsets.ts'
 import { type GroupRecord } from '../../core/coordinator/group/records.ts'
-import { type GroupDecision, type GroupsView, hasGroup } from '../../core/coordinator/group/view.ts'
+import {
+  type GroupDecision,
+  type GroupsView,
+  hasMembers,
+} from '../../core/coordinator/group/view.ts'
 import { decided } from '../../core/state-machine/state-machine.ts'
 import { type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
 import { ClassicGroupService, coordinatorMoved } from './classic-group-service.ts'
@@ -188,13 +195,27 @@ export class GroupShardService {
           return decided([], fencedMirrorCommit(request))
         if (transaction === undefined) return decideCommitOffsets(view, request)
         const { producerId, producerEpoch, transactionalId } = transaction
-        if (!this.#endedTransactions.hasEnded(producerId, producerEpoch))
-          return decideCommitOffsets(view, request, coordinatorEpoch)
-        return reject('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
+        if (this.#endedTransactions.hasEnded(producerId, producerEpoch))
+          return reject('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
+        const decision = decideCommitOffsets(view, request, coordinatorEpoch)
+        if (decision.ok && request.predatesMemberEpochs) this.#keepListed(request.groupId)
+        return decision
       },
       deadlineAtMs,
       principal,
     )
+  }
+
+  async deleteOffsets(
+    request: DeleteOffsetsRequest,
+    { deadlineAtMs, principal }: RequestContext,
+  ): Promise<Outcome<DeleteOffsetsResponse>> {
+    const decide = (view: GroupsView): GroupDecision<DeleteOffsetsResponse> => {
+      const decision = decideDeleteOffsets(view, request)
+      if (decision.ok && request.keepsGroup) this.#keepListed(request.groupId)
+      return decision
+    }
+    return this.execute(decide, deadlineAtMs, principal)
   }
 
   /** Reads the offsets on a mirror's topics, and fences the mirror's commits that are still in flight. */
@@ -332,7 +353,8 @@ export class GroupShardService {
         ports.clock.nowMs() + commitTimeoutMs,
       )
       if (!outcome.ok) return 'failed'
-      if (!hasGroup(this.#view(this.#groups), groupId)) this.#classic.deactivate(groupId)
+      if (!this.#groups.has(groupId) && !hasMembers(this.#view(this.#groups), groupId))
+        this.#classic.deactivate(groupId)
       const { expiredCount, dueInMs } = outcome.value
       if (expiredCount > 0) {
         const why = 'it had no members for offsets.retention.minutes, or the topics were deleted'
@@ -343,9 +365,23 @@ export class GroupShardService {
     })
   }
 
+  /** For Kafka's clients, a group exists without members and offsets until the next check for expired offsets. */
+  #keepListed(groupId: string): void {
+    if (this.#groups.group(groupId) !== undefined) return
+    this.#classic.activate(groupId, undefined).isListed = true
+    this.#expiry.markChanged(groupId)
+  }
+
   #decide<T>(decide: (view: GroupsView) => GroupDecision<T>): GroupDecision<T> {
     const decision = decide(this.#view(this.#groups))
-    if (decision.ok) for (const { groupId } of decision.records) this.#expiry.markChanged(groupId)
+    if (!decision.ok) return decision
+    for (const { type, groupId, value } of decision.records) {
+      this.#expiry.markChanged(groupId)
+      // The next group with this ID starts at generation 1.
+      const isDeleted = type === 'classic-group' && value === undefined
+      if (isDeleted && this.#classic.active.get(groupId)?.state() === 'Empty')
+        this.#classic.deactivate(groupId)
+    }
     return decision
   }
 

@@ -1,5 +1,5 @@
 /** Runs sequences on Sluice, compares them with Kafka's recorded exchanges, and shrinks a sequence that differs. */
-import { knownDifferences } from '../../../scripts/docs/kafka-known-differences.ts'
+import { knownSignatures } from '../../../scripts/docs/kafka-known-differences.ts'
 import { type RunningCluster, type Product, startCluster } from './clusters.ts'
 import { compareSequence, type Comparison, type Difference } from './compare.ts'
 import { groupBy, range } from './message.ts'
@@ -14,12 +14,12 @@ export interface Result extends Comparison {
   readonly sequence: Sequence
 }
 
-const patterns = knownDifferences.flatMap(({ signatures }) => signatures)
 const matched = new Map<string, readonly RegExp[]>()
 
 /** Returns the patterns of the known differences that match. */
 export function patternsOf({ signature }: Difference): readonly RegExp[] {
-  const found = matched.get(signature) ?? patterns.filter((pattern) => pattern.test(signature))
+  const found =
+    matched.get(signature) ?? knownSignatures.filter((pattern) => pattern.test(signature))
   matched.set(signature, found)
   return found
 }

@@ -86,6 +86,8 @@ function haveDiverged(kafka: Exchange, sluice: Exchange, fields: readonly string
   // The responses agree but the effects do not, as the compatibility page says: Sluice aborts the whole transaction,
   // and resolves a pattern at once.
   const hasOtherEffect = api === 'WriteTxnMarkers' || input === 'subscribedTopicRegex=unknown'
+  // Kafka applies the first of two entries for an entity, although it reports an error.
+  if (api === 'AlterClientQuotas' && input === 'entries=duplicate') return true
   return hasOtherEffect && isAccepted(response) !== 'none'
 }
 

@@ -1,10 +1,7 @@
 /** Summarizes a campaign: its coverage, and how its differences compare with the list of known ones. */
-import {
-  type KnownDifference,
-  knownDifferences,
-} from '../../../scripts/docs/kafka-known-differences.ts'
+import { acceptedDifferences } from '../../../scripts/docs/kafka-accepted-differences.ts'
+import { knownSignatures } from '../../../scripts/docs/kafka-known-differences.ts'
 import { patternsOf, type Result, unlistedOf } from './campaign.ts'
-import { type Difference } from './compare.ts'
 import { groupBy, isSuccess, servedApis } from './message.ts'
 import { nameOf } from './sequence.ts'
 
@@ -21,9 +18,7 @@ export function uncovered(results: readonly Result[]): string[] {
 /** Returns the patterns of known differences that did not occur. */
 export function stalePatterns(results: readonly Result[]): string[] {
   const seen = new Set(results.flatMap(({ differences }) => differences.flatMap(patternsOf)))
-  return knownDifferences.flatMap(({ signatures }) =>
-    signatures.filter((pattern) => !seen.has(pattern)).map(String),
-  )
+  return knownSignatures.filter((pattern) => !seen.has(pattern)).map(String)
 }
 
 /** Returns a line for each unlisted signature, with its count, its versions and the earliest example. */
@@ -76,15 +71,11 @@ export function coverageLines(results: readonly Result[]): string[] {
 }
 
 export function summaryLine(results: readonly Result[]): string {
-  const differences = results.flatMap((result) => result.differences)
-  const describe = (status: KnownDifference['status']): string => {
-    const entries = knownDifferences.filter((entry) => entry.status === status)
-    const patterns = new Set(entries.flatMap(({ signatures }) => signatures))
-    const isOwn = (difference: Difference): boolean =>
-      patternsOf(difference).some((pattern) => patterns.has(pattern))
-    return `${entries.length} ${status} (in ${new Set(differences.filter(isOwn).map(({ kafka }) => kafka)).size} responses)`
-  }
-  return `Compared ${comparedCount(results)} requests. Differences: ${describe('accepted')}, ${describe('unresolved')}, ${unlistedLines(results).length} unlisted.`
+  const listed = results
+    .flatMap(({ differences }) => differences)
+    .filter((one) => patternsOf(one).length > 0)
+  const responseCount = new Set(listed.map(({ kafka }) => kafka)).size
+  return `Compared ${comparedCount(results)} requests. Differences: ${acceptedDifferences.length} accepted (in ${responseCount} responses), ${unlistedLines(results).length} unlisted.`
 }
 
 function comparedCount(results: readonly Result[]): number {

@@ -121,8 +121,13 @@ export const fetchOffsets: Guard<'fetch-offsets'> = (access, request) => {
   }
 }
 
-export const deleteOffsets: Guard<'delete-offsets'> = (access, request) =>
-  deleteGroup(access, request) ?? readTopics(access, request)
+export const deleteOffsets: Guard<'delete-offsets'> = (access, request) => {
+  const denial = deleteGroup(access, request)
+  if (denial !== undefined) return denial
+  const part = readTopics(access, request)
+  // An error of the group takes precedence, so the request is handled even if no partition is left.
+  return part && { request: { ...request, partitions: [] }, ...part }
+}
 
 export const deleteGroups: Guard<'delete-groups'> = (access, { groupIds }) => {
   const split = splitAllowed(
@@ -183,11 +188,9 @@ function withoutHidden(access: Access, group: DescribedGroup): DescribedGroup {
   if (group.type === 'classic') return group
   const { topology, ...withoutTopology } = group
   const hidden = group.members
-    .flatMap(({ topicNames, assignment, target }) => [
+    .flatMap(({ topicNames, assignment, owned = assignment, target }) => [
       ...topicNames.map((name) => access.denial('describe', { type: 'topic', name })),
-      ...[...assignment, ...target].map(({ topicId }) =>
-        access.denialByTopicId('describe', topicId),
-      ),
+      ...[...owned, ...target].map(({ topicId }) => access.denialByTopicId('describe', topicId)),
     ])
     .concat(topologyDenial(access, topology))
     .find((denial) => denial?.code === 'TOPIC_AUTHORIZATION_FAILED')

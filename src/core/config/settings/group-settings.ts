@@ -9,6 +9,7 @@ import {
   type NodeConfigContext,
   dynamicSetting,
   type EffectiveConfig,
+  nodeSynonyms,
   topicResource,
 } from '../effective-config.ts'
 import { coordinatorSettings } from './coordinator-settings.ts'
@@ -155,10 +156,16 @@ export function describeGroupConfig(
     const given = overrides[key]
     if (given === undefined && !(key in kafka43Settings)) return []
     const value = printSettingValue(defaultOf({ layers, node, overrides }, key, setting))
-    const defaultValue = { key, value, source: 'default' } as const
-    const effective =
-      given === undefined ? defaultValue : ({ key, value: given, source: 'group' } as const)
-    const synonyms = given === undefined ? [defaultValue] : [effective, defaultValue]
+    const nodeKey = `group.${key}`
+    // -1 stands for the setting of consumer groups.
+    const inherited = isSettingKey(nodeKey)
+      ? nodeSynonyms(layers, node, nodeKey).map((one) =>
+          one.value === '-1' ? { ...one, value } : one,
+        )
+      : [{ key, value, source: 'default' } as const]
+    const own = given === undefined ? [] : [{ key, value: given, source: 'group' } as const]
+    const synonyms = [...own, ...inherited]
+    const effective = { key, value: given ?? value, source: synonyms[0]?.source ?? 'default' }
     return { ...effective, isReadOnly: false, doc: setting.doc, synonyms }
   })
 }

@@ -34,7 +34,7 @@ export const logSettings = {
     true,
     'Whether topics can be deleted. The value on the active controller applies.',
   ),
-  'message.max.bytes': int('topic', mib, 'Maximum size of a record batch, in bytes.', {
+  'message.max.bytes': int('topic', mib + 12, 'Maximum size of a record batch, in bytes.', {
     min: 1024,
     max: 64 * mib,
   }),

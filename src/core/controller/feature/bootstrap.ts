@@ -1,12 +1,12 @@
 /** Decides the bootstrap records of a cluster, which its first active controller writes (KIP-584, KIP-966). */
 import { clusterResource } from '../../config/effective-config.ts'
-import { metadataVersionFeature, metadataVersionMax } from '../../metadata/features.ts'
+import { metadataVersionFeature, supportedFeatures } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 
 /**
- * Writes `metadata.version`, then `min.insync.replicas` (the one setting from this node's file that must be the same on
+ * Writes each feature's highest level, then `min.insync.replicas` (the one setting from this node's file that must be the same on
  * all nodes; see `core/config/effective-config.ts`), then the operator's `initialRecords`. Produces no records if the
  * cluster is already bootstrapped.
  */
@@ -15,14 +15,14 @@ export function decideBootstrap(
   initialRecords: readonly MetadataRecord[],
 ): Decision<{ readonly isFirst: boolean }> {
   if (view.image.features.has(metadataVersionFeature)) return decided([], { isFirst: false })
-  const level: MetadataRecord = {
+  const levels = supportedFeatures.map(({ name, max: level }): MetadataRecord => ({
     type: 'feature-level',
-    name: metadataVersionFeature,
-    level: metadataVersionMax,
-  }
+    name,
+    level,
+  }))
   const key = 'min.insync.replicas'
   const minIsr = view.viewer.settings[key]
   const configs: readonly MetadataRecord[] =
     minIsr === -1 ? [] : [{ type: 'config', resource: clusterResource, key, value: `${minIsr}` }]
-  return decided([level, ...configs, ...initialRecords], { isFirst: true })
+  return decided([...levels, ...configs, ...initialRecords], { isFirst: true })
 }

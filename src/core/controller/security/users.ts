@@ -22,10 +22,11 @@ export function decideDescribeUsers(
 ): Decision<DescribeUsersResponse> {
   const requested = names ?? [...image.users.keys()].toSorted()
   const seen = new Set<string>()
+  const repeated = new Set(requested.filter((name) => seen.size === seen.add(name).size))
   const users = requested.map((name): UserDescription => {
     const credentials = image.users.get(name)
-    if (seen.has(name)) return failed(name, 'DUPLICATE_RESOURCE', `the request lists ${name} twice`)
-    seen.add(name)
+    if (repeated.has(name))
+      return failed(name, 'DUPLICATE_RESOURCE', `the request lists ${name} twice`)
     if (credentials === undefined)
       return failed(name, 'RESOURCE_NOT_FOUND', `there is no user ${name}`)
     const mechanisms = scramMechanisms.flatMap((mechanism) => {
@@ -79,15 +80,14 @@ function validateChange(
       code: 'UNACCEPTABLE_CREDENTIAL',
       message: `a user name must have 1 to ${stringBytesMax} bytes of UTF-8`,
     }
+  if (credential === undefined && image.users.get(name)?.[mechanism] === undefined)
+    return { code: 'RESOURCE_NOT_FOUND', message: `${name} has no ${mechanism} credential` }
   if (userChanges.filter((change) => change.mechanism === mechanism).length > 1)
     return {
       code: 'DUPLICATE_RESOURCE',
       message: `the request changes ${mechanism} of ${name} twice`,
     }
-  if (credential === undefined) {
-    if (image.users.get(name)?.[mechanism] !== undefined) return undefined
-    return { code: 'RESOURCE_NOT_FOUND', message: `${name} has no ${mechanism} credential` }
-  }
+  if (credential === undefined) return undefined
   const { iterations } = credential
   if (iterations >= iterationsMin && iterations <= iterationsMax) return undefined
   return {

@@ -13,7 +13,7 @@ import {
 } from '../../security/acl.ts'
 import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { normalizeAddress } from '../../security/address.ts'
-import { validateTopicName } from '../topics/limits.ts'
+import { validateTopicName } from '../../api/topic-name.ts'
 
 /** The operations that apply to each resource type, as in Kafka's `AclEntry`. */
 const operations: Readonly<Record<ResourceType, readonly AclOperation[]>> = {

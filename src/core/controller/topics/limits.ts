@@ -1,5 +1,4 @@
-/** Validates topic names and partition counts. */
-import { topicNamePattern } from '../../../base/topic-pattern.ts'
+/** Validates partition counts. */
 import { reject, type Rejection } from '../../api/error-code.ts'
 
 const topicPartitionCountMax = 100_000
@@ -8,17 +7,6 @@ const topicPartitionCountMax = 100_000
  * Limits the new partitions of one request. They become one batch of the metadata log, about a megabyte at this limit.
  */
 const requestPartitionCountMax = 10_000
-
-const reservedNames: readonly string[] = ['.', '..', '__cluster_metadata']
-
-/** Returns a rejection, or undefined if the name is valid. */
-export function validateTopicName(name: string): Rejection | undefined {
-  if (topicNamePattern.test(name) && !reservedNames.includes(name)) return undefined
-  return reject(
-    'INVALID_TOPIC_EXCEPTION',
-    `${JSON.stringify(name.slice(0, 300))} is not a valid topic name. Use 1 to 249 of the characters A-Z, a-z, 0-9, ".", "_" and "-", other than ${reservedNames.map((word) => `"${word}"`).join(', ')}.`,
-  )
-}
 
 /** Checks the total partition count of one topic. */
 export function validatePartitionCount(count: number): Rejection | undefined {

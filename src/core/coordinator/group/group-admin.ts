@@ -17,9 +17,13 @@ import { preferredAssignor } from './consumer/consumer-draft.ts'
 import { type ConsumerGroup, consumerGroupState } from './consumer/consumer-group.ts'
 import { describeStreams } from '../streams/describe.ts'
 import { streamsGroupState } from '../streams/streams-group.ts'
-import { type PersistedClassicGroup, type Group } from './group-state-machine.ts'
+import {
+  type PersistedClassicGroup,
+  type Group,
+  type PartitionOffset,
+} from './group-state-machine.ts'
 import { type GroupRecord, type StoredClassicGroup } from './records.ts'
-import { noPartitions, toList } from './topic-partitions.ts'
+import { noPartitions, toList, union } from './topic-partitions.ts'
 import { type GroupDecision, type GroupsView, hasGroup, hasMembers } from './view.ts'
 import { describeShareGroup, listedShareGroup } from '../share/share-decisions.ts'
 
@@ -97,6 +101,7 @@ function describeConsumer(group: ConsumerGroup): Details {
       isClassic: classic !== undefined,
       topicNames: member.topicNames,
       assignment: toList(member.assigned),
+      ...(member.revoking.size > 0 && { owned: toList(union(member.assigned, member.revoking)) }),
       target: toList(group.targets.get(member.id) ?? noPartitions),
     }
   })
@@ -135,15 +140,31 @@ export function decideDeleteGroups(
       const message = `Group ${groupId} has members: stop them first.`
       return { groupId, error: { code: 'NON_EMPTY_GROUP', message } as const }
     }
-    if (!view.groups.has(groupId)) return { groupId, error: notFound(groupId) }
-    for (const { topic, partition } of view.groups.offsets(groupId)) {
-      records.push({ type: 'offset', groupId, topic, partition })
+    if (!hasGroup(view, groupId)) return { groupId, error: notFound(groupId) }
+    for (const { type, topic, partition } of commitsOf(view.groups, groupId)) {
+      records.push({ type, groupId, topic, partition })
     }
     const group = view.groups.group(groupId)
     if (group !== undefined) records.push(...groupTombstones(group))
+    else if (view.classic.has(groupId)) records.push({ type: 'classic-group', groupId })
     return { groupId }
   })
   return decided(records, { groups })
+}
+
+/** A commit of either kind, with what its deletion or expiry needs. */
+interface Commit extends Pick<
+  PartitionOffset,
+  'topic' | 'partition' | 'committedAtMs' | 'expiresAtMs' | 'topicId'
+> {
+  readonly type: 'offset' | 'negative-offset'
+}
+
+/** Yields a group's committed offsets and negative offsets. */
+export function* commitsOf(groups: GroupsView['groups'], groupId: string): Generator<Commit> {
+  for (const stored of groups.offsets(groupId)) yield { type: 'offset', ...stored }
+  for (const { type, topic, partition, value } of groups.negativeOffsets(groupId))
+    if (value !== undefined) yield { type, topic, partition, ...value }
 }
 
 function notFound(groupId: string): ItemError {

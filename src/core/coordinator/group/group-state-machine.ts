@@ -10,6 +10,7 @@ import { isStreamsRecord } from '../streams/records.ts'
 import { newStreamsGroup, replayStreams, type StreamsGroup } from '../streams/streams-group.ts'
 import {
   type GroupRecord,
+  type NegativeOffsetRecord,
   type PendingOffsetRecord,
   type StoredClassicGroup,
   type StoredOffset,
@@ -41,11 +42,14 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
   readonly #offsets = new Map<string, GroupOffsets>()
   /** Offsets that open transactions will commit, by producer ID. */
   readonly #pending = new Map<number, Map<string, PendingOffsetRecord>>()
+  /** By group ID and `offsetKey`. */
+  readonly #negative = new Map<string, Map<string, NegativeOffsetRecord>>()
   readonly #revisions: Record<RevisedState, number> = { offsets: 0, shareGroups: 0 }
 
   replay(record: GroupRecord): void {
     if (record.type === 'offset') this.#replayOffset(record)
-    else if (record.type === 'pending-offset') this.#replayPending(record)
+    else if (record.type === 'pending-offset') replayInto(this.#pending, record.producerId, record)
+    else if (record.type === 'negative-offset') replayInto(this.#negative, record.groupId, record)
     else this.#replayGroup(record)
   }
 
@@ -61,12 +65,12 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
 
   /** Whether the ID has a group or committed offsets. */
   has(groupId: string): boolean {
-    return this.#groups.has(groupId) || this.#offsets.has(groupId)
+    return this.#groups.has(groupId) || this.#offsets.has(groupId) || this.#negative.has(groupId)
   }
 
   /** Returns every ID that has a group or committed offsets. */
   ids(): ReadonlySet<string> {
-    return new Set([...this.#groups.keys(), ...this.#offsets.keys()])
+    return new Set([...this.#groups.keys(), ...this.#offsets.keys(), ...this.#negative.keys()])
   }
 
   offset(groupId: string, topic: string, partition: PartitionIndex): StoredOffset | undefined {
@@ -77,6 +81,18 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
     for (const [topic, partitions] of this.#offsets.get(groupId) ?? []) {
       for (const [partition, stored] of partitions) yield { topic, partition, ...stored }
     }
+  }
+
+  negativeOffset(
+    groupId: string,
+    topic: string,
+    partition: PartitionIndex,
+  ): NegativeOffsetRecord['value'] {
+    return this.#negative.get(groupId)?.get(offsetKey({ groupId, topic, partition }))?.value
+  }
+
+  negativeOffsets(groupId: string): readonly NegativeOffsetRecord[] {
+    return [...(this.#negative.get(groupId)?.values() ?? [])]
   }
 
   /** Returns the offsets that the producer's open transaction will commit. */
@@ -97,15 +113,6 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
     if (this.#pending.size === 0) return false
     const key = offsetKey({ groupId, topic, partition })
     return [...this.#pending.values()].some((records) => records.has(key))
-  }
-
-  #replayPending(record: PendingOffsetRecord): void {
-    const { producerId, value } = record
-    const records = this.#pending.get(producerId) ?? new Map<string, PendingOffsetRecord>()
-    if (value === undefined) records.delete(offsetKey(record))
-    else records.set(offsetKey(record), record)
-    if (records.size === 0) this.#pending.delete(producerId)
-    else this.#pending.set(producerId, records)
   }
 
   #replayGroup(record: GroupMetadataRecord): void {
@@ -135,7 +142,23 @@ export class GroupStateMachine implements StateMachine<GroupRecord> {
   }
 }
 
-type GroupMetadataRecord = Exclude<GroupRecord, { readonly type: 'offset' | 'pending-offset' }>
+type GroupMetadataRecord = Exclude<
+  GroupRecord,
+  { readonly type: 'offset' | 'pending-offset' | 'negative-offset' }
+>
+
+/** Adds a record to its owner's entries, or applies its tombstone. An owner without entries is removed. */
+function replayInto<K, R extends PendingOffsetRecord | NegativeOffsetRecord>(
+  byOwner: Map<K, Map<string, R>>,
+  owner: K,
+  record: R,
+): void {
+  const records = byOwner.get(owner) ?? new Map<string, R>()
+  if (record.value === undefined) records.delete(offsetKey(record))
+  else records.set(offsetKey(record), record)
+  if (records.size === 0) byOwner.delete(owner)
+  else byOwner.set(owner, records)
+}
 
 /**
  * Applies a record to a group. One batch may delete a group and create one of another type with the same ID. A

@@ -15,18 +15,23 @@ import {
   type FetchedOffset,
   type FetchOffsetsRequest,
   type FetchOffsetsResponse,
-  type GroupMemberIdentity,
 } from '../../api/group-offsets.ts'
 import { rejectStaleMarker } from '../../api/stale-marker.ts'
 import { decided } from '../../state-machine/state-machine.ts'
-import { type ConsumerGroup, ownerOf } from './consumer/consumer-group.ts'
-import { type StreamsGroup } from '../streams/streams-group.ts'
+import { ownerOf } from './consumer/consumer-group.ts'
+import { sourceTopicsOf } from '../streams/plan-topology.ts'
 import { consumerProtocolType, readSubscribedTopics } from './classic/consumer-protocol.ts'
-import { validateMember, unknownMember } from './consumer/consumer-heartbeat.ts'
-import { groupTombstones } from './group-admin.ts'
+import { commitsOf, groupTombstones } from './group-admin.ts'
+import { validateCommitter, validateMemberClaim } from './member-claims.ts'
 import { acceptsMirroredOffset } from './mirror-offsets.ts'
-import { type GroupRecord, type StoredOffset } from './records.ts'
-import { type GroupDecision, type GroupsView, hasMembers, hasStoredMembers } from './view.ts'
+import { type GroupRecord, type NegativeOffsetRecord, type StoredOffset } from './records.ts'
+import {
+  type GroupDecision,
+  type GroupsView,
+  hasGroup,
+  hasMembers,
+  hasStoredMembers,
+} from './view.ts'
 import { rejectShareGroupId } from '../share/share-decisions.ts'
 
 /** How long offsets of an unknown topic are kept, in case this broker's metadata is stale. */
@@ -66,6 +71,16 @@ export function decideCommitOffsets(
         return { topicId, partition, error: { code: 'INVALID_REQUEST', message } as const }
       }
       records.push(...offsetTombstones(view, groupId, topic.name, partition))
+      if (item.negativeOffset !== undefined) {
+        const value = {
+          offset: item.negativeOffset,
+          leaderEpoch,
+          metadata,
+          committedAtMs: view.timeMs,
+          topicId,
+        }
+        records.push({ type: 'negative-offset', groupId, topic: topic.name, partition, value })
+      }
       return { topicId, partition }
     }
     if (request.onlyForward === true && isBehind(view, request, item)) return { topicId, partition }
@@ -228,56 +243,6 @@ function unknownTopic(topicId: string): ItemError {
 }
 
 /**
- * Rejects a caller that may not commit for the group. A transactional producer need not identify a member, because
- * requests from old clients have no field for it.
- */
-function validateCommitter(
-  { groups, classic, nowMs }: GroupsView,
-  { groupId, member: claim, transaction }: CommitOffsetsRequest,
-): Rejection | undefined {
-  const isTransactional = transaction !== undefined
-  if (claim === undefined && isTransactional) return undefined
-  const active = classic.get(groupId)
-  if (active !== undefined) return active.validateCommit(claim, isTransactional, nowMs)
-  const group = groups.group(groupId)
-  if (group?.type === 'consumer' || group?.type === 'streams')
-    return validateMemberClaim(group, claim)
-  if (claim === undefined) return undefined
-  return reject('UNKNOWN_MEMBER_ID', `Group ${groupId} has no member ${claim.memberId}.`)
-}
-
-/**
- * Rejects a caller that is not a member or has the wrong member epoch. A caller that identifies no member is rejected
- * unless the group is empty.
- */
-function validateMemberClaim(
-  group: ConsumerGroup | StreamsGroup,
-  claim: GroupMemberIdentity | undefined,
-): Rejection | undefined {
-  if (claim === undefined) {
-    if (group.members.size === 0) return undefined
-    return reject(
-      'UNKNOWN_MEMBER_ID',
-      `Group ${group.id} is active, so only its members can commit offsets. Stop them first.`,
-    )
-  }
-  const { memberId, memberEpoch } = claim
-  const member = group.members.get(memberId)
-  const memberError =
-    group.type === 'consumer'
-      ? validateMember(group, claim)
-      : member === undefined
-        ? unknownMember(group.id, memberId)
-        : undefined
-  if (memberError !== undefined || member?.epoch === memberEpoch) return memberError
-  const isClassic = member !== undefined && 'classic' in member && member.classic !== undefined
-  return reject(
-    isClassic ? 'ILLEGAL_GENERATION' : 'STALE_MEMBER_EPOCH',
-    `Member ${memberId} is at epoch ${member?.epoch ?? 0}, not ${memberEpoch}.`,
-  )
-}
-
-/**
  * Handles an offset fetch. The response is delayed until the offsets in it are committed to the log, so a failover
  * cannot roll back an offset that a client has seen.
  */
@@ -302,11 +267,21 @@ export function decideFetchOffsets(
             return { topicId, partition, error: unstable }
           const stored = view.groups.offset(groupId, topic.name, partition)
           if (stored === undefined || (stored.topicId ?? topicId) !== topicId) {
-            return { topicId, partition }
+            const negative = view.groups.negativeOffset(groupId, topic.name, partition)
+            return { topicId, partition, ...negativeOf(topicId, negative) }
           }
           return { topicId, partition, committed: committedOf(stored) }
         })
   return decided([], { partitions })
+}
+
+function negativeOf(
+  topicId: TopicId,
+  stored: NegativeOffsetRecord['value'],
+): Pick<FetchedOffset, 'negative'> {
+  if (stored?.topicId !== topicId) return {}
+  const { offset, leaderEpoch, metadata } = stored
+  return { negative: { offset, metadata, ...(leaderEpoch !== undefined && { leaderEpoch }) } }
 }
 
 const unstable: ItemError = {
@@ -316,7 +291,7 @@ const unstable: ItemError = {
 
 function allOffsets(
   { groups, topics }: GroupsView,
-  { groupId, isStableRequired }: FetchOffsetsRequest,
+  { groupId, isStableRequired, listsNegative }: FetchOffsetsRequest,
 ): FetchedOffset[] {
   const committed = [...groups.offsets(groupId)].flatMap(({ topic, partition, ...stored }) => {
     const topicId = topics.byName(topic)?.id
@@ -329,9 +304,19 @@ function allOffsets(
     const topicId = topics.byName(topic)?.id
     return topicId === undefined ? [] : [{ topic, found: { topicId, partition, error: unstable } }]
   })
+  const negative = (listsNegative ? groups.negativeOffsets(groupId) : []).flatMap(
+    ({ topic, partition, value }) => {
+      const topicId = topics.byName(topic)?.id
+      if (topicId === undefined || value?.topicId !== topicId) return []
+      if (groups.offset(groupId, topic, partition)?.topicId === topicId) return []
+      if (isStableRequired && groups.isPending(groupId, topic, partition)) return []
+      return [{ topic, found: { topicId, partition, ...negativeOf(topicId, value) } }]
+    },
+  )
   const all: { readonly topic: string; readonly found: FetchedOffset }[] = [
     ...committed,
     ...unstableOffsets,
+    ...negative,
   ]
   all.sort((left, right) => {
     if (left.topic === right.topic) return left.found.partition - right.found.partition
@@ -392,7 +377,7 @@ export function decideDeleteOffsets(
   view: GroupsView,
   { groupId, partitions: items }: DeleteOffsetsRequest,
 ): GroupDecision<DeleteOffsetsResponse> {
-  if (!view.groups.has(groupId)) {
+  if (!hasGroup(view, groupId)) {
     return reject('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
   }
   const read = subscribedTopicIds(view, groupId)
@@ -421,6 +406,10 @@ function subscribedTopicIds(view: GroupsView, groupId: string): ReadonlySet<stri
   const group = view.groups.group(groupId)
   if (group?.type === 'consumer') return new Set(view.topics.partitionCounts(group).keys())
   if (!hasMembers(view, groupId)) return new Set()
+  if (group?.type === 'streams') {
+    const names = group.topology?.subtopologies.flatMap((part) => sourceTopicsOf(part, view.topics))
+    return new Set(names?.flatMap((name) => view.topics.byName(name)?.id ?? []))
+  }
   const stored = group?.type === 'classic' ? group : undefined
   const classic = view.classic.get(groupId)?.snapshot() ?? stored
   if (classic?.protocolType !== consumerProtocolType) return undefined
@@ -439,8 +428,12 @@ function offsetTombstones(
   topic: string,
   partition: PartitionIndex,
 ): readonly GroupRecord[] {
-  if (groups.offset(groupId, topic, partition) === undefined) return []
-  return [{ type: 'offset', groupId, topic, partition }]
+  const records: GroupRecord[] = []
+  if (groups.offset(groupId, topic, partition) !== undefined)
+    records.push({ type: 'offset', groupId, topic, partition })
+  if (groups.negativeOffset(groupId, topic, partition) !== undefined)
+    records.push({ type: 'negative-offset', groupId, topic, partition })
+  return records
 }
 
 /**
@@ -465,9 +458,10 @@ export function decideExpireOffsets(
   const records: GroupRecord[] = []
   let dueInMs = Infinity
   let count = 0
-  for (const stored of groups.offsets(groupId)) {
+  for (const { type, ...stored } of commitsOf(groups, groupId)) {
     const { topic, partition, committedAtMs, expiresAtMs } = stored
-    const ageMs = ageOf(JSON.stringify([groupId, topic, partition]), committedAtMs)
+    const key = [groupId, topic, partition, ...(type === 'offset' ? [] : [type])]
+    const ageMs = ageOf(JSON.stringify(key), committedAtMs)
     const unusedMs = Math.min(ageMs, emptyMs)
     const expiresInMs =
       expiresAtMs === undefined
@@ -476,7 +470,7 @@ export function decideExpireOffsets(
     const isOrphan = stored.topicId !== undefined && topics.byName(topic)?.id !== stored.topicId
     const remainingMs = Math.min(expiresInMs, isOrphan ? unknownTopicGraceMs - unusedMs : Infinity)
     count += 1
-    if (remainingMs <= 0) records.push({ type: 'offset', groupId, topic, partition })
+    if (remainingMs <= 0) records.push({ type, groupId, topic, partition })
     else dueInMs = Math.min(dueInMs, remainingMs)
   }
   const expiredCount = records.length

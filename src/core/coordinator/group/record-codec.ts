@@ -15,7 +15,13 @@ import { groupRecords } from '../../wire/schemas/group-records.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { isStreamsRecord, type StreamsRecord } from '../streams/records.ts'
 import { streamsRecordCodec } from '../streams/record-codec.ts'
-import { type MemberProgress, memberStateNumbers, memberStates } from './member-progress.ts'
+import {
+  type MemberProgress,
+  memberStateNumbers,
+  memberStates,
+  ownedSinceOf,
+  storedEpochsOf,
+} from './member-progress.ts'
 import { type GroupRecord, type StoredClassicGroup, type StoredOffset } from './records.ts'
 import { isShareRecord, type ShareRecord, shareRecordCodec } from '../share/share-group.ts'
 
@@ -30,8 +36,8 @@ const sluiceOffsetFields = {
 
 /**
  * Kafka's record types, plus type 1000 for a pending transactional offset, which Kafka stores in a transactional batch
- * instead. Kafka's tools and older Sluice builds skip the tagged fields from 1000 up, and Kafka's tools also skip type
- * 1000.
+ * instead, and type 1001 for a negative offset. Kafka's tools and older Sluice builds skip the tagged fields from 1000
+ * up and the types that they do not know.
  */
 const schemas = {
   ...groupRecords,
@@ -67,6 +73,7 @@ const schemas = {
       },
     },
   },
+  'negative-offset': { ...groupRecords['offset-commit'], type: 1001 },
 } as const satisfies RecordSchemas
 
 type KafkaRecord = CoordinatorRecord<typeof schemas>
@@ -122,6 +129,13 @@ function toKafka(record: Exclude<GroupRecord, StreamsRecord | ShareRecord>): New
       const type = 'pending-offset'
       if (value === undefined) return { type, key }
       return { type, key, value: { ...offsetToKafka(value), producerEpoch, coordinatorEpoch } }
+    }
+    case 'negative-offset': {
+      const { type, topic, partition, value } = record
+      const key = { group: groupId, topic, partition }
+      if (value === undefined) return { type, key }
+      const { committedAtMs: commitTimestamp, leaderEpoch = -1, ...fields } = value
+      return { type, key, value: { ...fields, leaderEpoch, commitTimestamp } }
     }
     case 'classic-group': {
       const { value } = record
@@ -192,8 +206,8 @@ function memberToKafka(
         memberEpoch,
         previousMemberEpoch: previousEpoch,
         state: memberStateNumbers[state],
-        assignedPartitions: partitionsToKafka(assigned),
-        partitionsPendingRevocation: partitionsToKafka(revoking),
+        assignedPartitions: partitionsToKafka(assigned, record.value),
+        partitionsPendingRevocation: partitionsToKafka(revoking, record.value),
       }
       return { type, key, value }
     }
@@ -239,8 +253,12 @@ function classicToKafka(group: StoredClassicGroup) {
   }
 }
 
-function partitionsToKafka(partitions: TopicPartitions) {
-  return [...partitions].map(([id, indexes]) => ({ topicId: id, partitions: indexes }))
+function partitionsToKafka(partitions: TopicPartitions, owner?: MemberProgress) {
+  return [...partitions].map(([id, indexes]) => ({
+    topicId: id,
+    partitions: indexes,
+    ...(owner && storedEpochsOf(owner, id, indexes)),
+  }))
 }
 
 function fromKafka(record: KafkaRecord): GroupRecord | undefined {
@@ -263,6 +281,8 @@ function fromKafka(record: KafkaRecord): GroupRecord | undefined {
       }
       return { ...offsetFromKafka(offsetCommit), type: 'pending-offset', ...producer }
     }
+    case 'negative-offset':
+      return negativeOffsetFromKafka(record)
     case 'group-metadata': {
       const { value } = record
       const groupId = record.key.group
@@ -324,6 +344,22 @@ function offsetFromKafka(
     ...(commitNumber >= 0 && { source: { memberId, commitNumber } }),
   }
   return { ...tombstone, value }
+}
+
+function negativeOffsetFromKafka({ type, key, value }: Kafka<'negative-offset'>): GroupRecord {
+  const tombstone = {
+    type,
+    groupId: key.group,
+    topic: key.topic,
+    partition: partitionIndex(key.partition),
+  }
+  if (value === undefined) return tombstone
+  const { leaderEpoch, metadata, commitTimestamp: committedAtMs } = value
+  const stored = { offset: value.offset, metadata, committedAtMs, topicId: topicId(value.topicId) }
+  return {
+    ...tombstone,
+    value: { ...stored, ...(leaderEpoch >= 0 && { leaderEpoch: epoch(leaderEpoch) }) },
+  }
 }
 
 function classicFromKafka(
@@ -397,6 +433,13 @@ function memberFromKafka(
         state: memberStates[value.state] ?? 'unreleased',
         assigned: partitionsFromKafka(value.assignedPartitions),
         revoking: partitionsFromKafka(value.partitionsPendingRevocation),
+        ...ownedSinceOf(
+          value.memberEpoch,
+          [...value.assignedPartitions, ...value.partitionsPendingRevocation].map((each) => [
+            each.topicId,
+            each,
+          ]),
+        ),
       }
       return { type: 'member-progress', groupId, memberId, value: progress }
     }

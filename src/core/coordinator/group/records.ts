@@ -124,6 +124,22 @@ export type GroupRecord =
       readonly value?: StoredOffset
     }
   | PendingOffsetRecord
+  | NegativeOffsetRecord
+
+/**
+ * A Kafka client's commit of a negative offset, which means that the group has no position. It is kept only so that
+ * OffsetFetch returns it, and only counts while the partition has no committed offset.
+ */
+export interface NegativeOffsetRecord {
+  readonly type: 'negative-offset'
+  readonly groupId: string
+  readonly topic: string
+  readonly partition: PartitionIndex
+  readonly value?: Pick<StoredOffset, 'leaderEpoch' | 'metadata' | 'committedAtMs'> & {
+    readonly offset: number
+    readonly topicId: TopicId
+  }
+}
 
 /** An offset that takes effect when its producer's transaction commits. */
 export interface PendingOffsetRecord {

@@ -28,11 +28,9 @@ export interface GroupsView {
 /** The records to append and the response to send. */
 export type GroupDecision<T> = Decision<GroupRecord, T>
 
-/**
- * Whether the group exists. A deleted classic group may linger in `classic` until it is rejoined or dropped, so that
- * map alone does not decide.
- */
+/** Whether the group exists. A join of an unknown member also leaves an entry in `classic`, so that map alone does not decide. */
 export function hasGroup(view: GroupsView, groupId: string): boolean {
+  if (view.classic.get(groupId)?.isListed === true) return true
   return view.groups.has(groupId) || hasMembers(view, groupId)
 }
 

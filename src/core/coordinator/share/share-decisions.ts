@@ -17,6 +17,7 @@ import {
 } from '../../api/share-groups.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { type Caller, unknownMember } from '../group/consumer/consumer-heartbeat.ts'
+import { nextGroupEpoch } from '../group/member-progress.ts'
 import { type SubscriptionResolver } from '../group/subscription-resolver.ts'
 import { type GroupDecision, type GroupsView, hasGroup } from '../group/view.ts'
 import {
@@ -45,7 +46,8 @@ export function decideShareGroupHeartbeat(
     const records = shareMemberRemovalRecords(view, group, memberId)
     return decided(records, { memberId, memberEpoch, heartbeatIntervalMs })
   }
-  const { topicNames = before?.topicNames ?? [], rackId = before?.rackId } = request
+  const { rackId = before?.rackId } = request
+  const topicNames = [...new Set(request.topicNames ?? before?.topicNames)]
   const isUnchanged =
     before?.topicNames.join('\n') === topicNames.join('\n') && before.rackId === rackId
   const value = { rackId, clientId, host, topicNames }
@@ -53,7 +55,7 @@ export function decideShareGroupHeartbeat(
     ? undefined
     : ({ type: 'share-member', groupId, memberId, value } as const)
   const records = withEpochBump(view, group, change)
-  const epoch = group.epoch + (records.length > 0 ? 1 : 0)
+  const epoch = records.length > 0 ? nextGroupEpoch(group.epoch) : group.epoch
   // A member that resends its subscription has missed a response.
   const sendsAssignment = memberEpoch !== epoch || request.topicNames !== undefined
   const assignment = sendsAssignment && { assignment: assignmentOf(view.topics, topicNames) }
@@ -97,7 +99,7 @@ function withEpochBump(
 ): readonly ShareRecord[] {
   const topicsHash = topics.hashOf((change && replayShare(group, change)) ?? group)
   if (change === undefined && topicsHash === group.topicsHash) return []
-  const value = { epoch: group.epoch + 1, topicsHash }
+  const value = { epoch: nextGroupEpoch(group.epoch), topicsHash }
   return [...(change ? [change] : []), { type: 'share-group', groupId: group.id, value }]
 }
 

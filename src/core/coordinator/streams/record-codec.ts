@@ -9,7 +9,13 @@ import {
 } from '../../wire/records.ts'
 import { streamsGroupRecords as schemas } from '../../wire/schemas/streams-group-records.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
-import { memberStateNumbers, memberStates, type MemberProgress } from '../group/member-progress.ts'
+import {
+  memberStateNumbers,
+  memberStates,
+  type MemberProgress,
+  ownedSinceOf,
+  storedEpochsOf,
+} from '../group/member-progress.ts'
 import { union } from '../group/topic-partitions.ts'
 import {
   type StreamsGroupMetadata,
@@ -94,7 +100,8 @@ function metadataToKafka({ clientTags, host, ...metadata }: StreamsMemberMetadat
   }
 }
 
-function tasksToKafka(tasks: TopicPartitions) {
+/** Only active tasks have assignment epochs, because only their offsets are committed. */
+function tasksToKafka(tasks: TopicPartitions, owner?: MemberProgress) {
   const listOf = (listedRole: TaskRole) => {
     const bySubtopology = new Map<string, number[]>()
     for (const { role, subtopologyId, partition } of tasksIn(tasks)) {
@@ -104,19 +111,23 @@ function tasksToKafka(tasks: TopicPartitions) {
     return [...bySubtopology].map(([subtopologyId, partitions]) => ({ subtopologyId, partitions }))
   }
   return {
-    activeTasks: listOf('active'),
+    activeTasks: listOf('active').map((list) => ({
+      ...list,
+      ...(owner && storedEpochsOf(owner, roleKey('active', list.subtopologyId), list.partitions)),
+    })),
     standbyTasks: listOf('standby'),
     warmupTasks: listOf('warmup'),
   }
 }
 
-function progressToKafka({ epoch, previousEpoch, state, assigned, revoking }: MemberProgress) {
-  const pendingRevocation = tasksToKafka(revoking)
+function progressToKafka(progress: MemberProgress) {
+  const { epoch, previousEpoch, state, assigned, revoking } = progress
+  const pendingRevocation = tasksToKafka(revoking, progress)
   return {
     memberEpoch: epoch,
     previousMemberEpoch: previousEpoch,
     state: memberStateNumbers[state],
-    ...tasksToKafka(assigned),
+    ...tasksToKafka(assigned, progress),
     activeTasksPendingRevocation: pendingRevocation.activeTasks,
     standbyTasksPendingRevocation: pendingRevocation.standbyTasks,
     warmupTasksPendingRevocation: pendingRevocation.warmupTasks,
@@ -226,5 +237,12 @@ function progressFromKafka(
       standbyTasks: value.standbyTasksPendingRevocation,
       warmupTasks: value.warmupTasksPendingRevocation,
     }),
+    ...ownedSinceOf(
+      value.memberEpoch,
+      [...value.activeTasks, ...value.activeTasksPendingRevocation].map((list) => [
+        roleKey('active', list.subtopologyId),
+        list,
+      ]),
+    ),
   }
 }

@@ -8,6 +8,7 @@ import {
   type StreamsGroupHeartbeatRequest,
   type StreamsGroupHeartbeatResponse,
   type StreamsStatus,
+  type TaskSets,
   type TopologySpec,
 } from '../../api/streams-groups.ts'
 import { heartbeatIntervalMsOf } from '../../config/settings/group-settings.ts'
@@ -99,8 +100,11 @@ function applyHeartbeat(
     draft.requestStandbys(request.standbyCount ?? 0)
   if (draft.group.members.size === 0) draft.startInitialDelay()
   draft.setMember(memberId, updatedMetadata(before, request, caller))
-  if (before !== undefined && memberEpoch === joiningEpoch) draft.resetMember(memberId)
+  if (before !== undefined && memberEpoch === joiningEpoch)
+    draft.resetMember(memberId, { reassigns: request.isKafkaClient !== true })
   const plan = draft.plan()
+  const unknownTask = request.isKafkaClient && rejectUnknownTasks(request.owned, plan)
+  if (unknownTask !== undefined) return unknownTask
   draft.advance(memberId, owned, plan)
   const member = draft.group.members.get(memberId)
   const assigned = member?.assigned ?? noPartitions
@@ -132,6 +136,23 @@ function validateRequest(request: StreamsGroupHeartbeatRequest): Rejection | und
   if (topology === undefined) return invalid('A joining member must send its topology.')
   if (owned === undefined || fromTaskSets(owned).size === 0) return undefined
   return invalid('A joining member must not own tasks. Revoke them first.')
+}
+
+function rejectUnknownTasks(
+  owned: TaskSets | undefined,
+  { sources }: TopologyPlan,
+): Rejection | undefined {
+  if (owned === undefined || sources.length === 0) return undefined
+  const taskCounts = new Map(sources.map(({ id, taskCount }) => [id, taskCount]))
+  const unknown = [...owned.active, ...owned.standby, ...owned.warmup].find(
+    ({ subtopologyId, partitions }) => {
+      const taskCount = taskCounts.get(subtopologyId)
+      return taskCount === undefined || partitions.some((partition) => partition >= taskCount)
+    },
+  )
+  if (unknown === undefined) return undefined
+  const message = `The member reports a task of subtopology “${unknown.subtopologyId}” that the topology does not have. Restart the member.`
+  return reject('INVALID_REQUEST', message)
 }
 
 function validateMembership(

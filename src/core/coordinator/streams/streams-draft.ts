@@ -9,7 +9,11 @@ import { type TopicPartitions } from '../assignor/assignor.ts'
 import { assignmentDelayMs } from '../group/assignment-delay.ts'
 import { joiningProgress } from '../group/consumer/consumer-group.ts'
 import { isSameProgress, reconcile } from '../group/reconcile.ts'
-import { type MemberProgress } from '../group/member-progress.ts'
+import {
+  type MemberProgress,
+  nextGroupEpoch,
+  withAssignmentEpochs,
+} from '../group/member-progress.ts'
 import { areSamePartitions, noPartitions } from '../group/topic-partitions.ts'
 import { type GroupsView } from '../group/view.ts'
 import { planTopology, type TopologyPlan } from './plan-topology.ts'
@@ -76,21 +80,22 @@ export class StreamsDraft {
    */
   startInitialDelay(): void {
     if (this.config['streams.initial.rebalance.delay.ms'] === 0) return
-    this.#needsEpochBump = true
-    this.maybeBumpEpoch(this.plan())
+    this.#recordAssignmentEpoch(Math.max(1, this.#group.assignmentEpoch))
   }
 
   /** Adds a member or updates its metadata. */
   setMember(memberId: string, value: StreamsMemberMetadata): void {
     const before = this.#group.members.get(memberId)
     if (before !== undefined && isSameMetadata(before, value)) return
-    this.#needsEpochBump ||= before?.processId !== value.processId
+    // The host includes the port, which changes with each connection.
+    this.#needsEpochBump ||=
+      before === undefined || !isSameMetadata({ ...before, host: value.host }, value)
     this.#add({ type: 'streams-member', groupId: this.#group.id, memberId, value })
   }
 
   /** Releases the tasks of a member that rejoins at epoch 0, since it no longer owns them. */
-  resetMember(memberId: string): void {
-    this.#needsEpochBump = true
+  resetMember(memberId: string, { reassigns }: { readonly reassigns: boolean }): void {
+    this.#needsEpochBump ||= reassigns
     this.#setProgress(memberId, joiningProgress)
   }
 
@@ -119,10 +124,14 @@ export class StreamsDraft {
       validatedTopologyEpoch === this.#group.validatedTopologyEpoch
     if (isUnchanged && !this.#needsEpochBump && !this.#hasCaughtUpWarmup()) return
     const inputs = { topicsHash, validatedTopologyEpoch, standbyCount, requestedStandbyCount }
-    this.#add({ type: 'streams-group', groupId, value: { epoch: epoch + 1, ...inputs } })
+    this.#add({
+      type: 'streams-group',
+      groupId,
+      value: { epoch: nextGroupEpoch(epoch), ...inputs },
+    })
     this.#needsEpochBump = false
     // An empty group needs no assignment. Its offset retention period starts now.
-    if (members.size === 0) this.#recordAssignmentEpoch()
+    if (members.size === 0) this.#recordAssignmentEpoch(Math.max(1, this.#group.assignmentEpoch))
   }
 
   /** Bumps the group epoch and computes the target assignment if needed, then reconciles the member by one step. */
@@ -134,7 +143,8 @@ export class StreamsDraft {
     const member = this.#group.members.get(memberId)
     if (member === undefined) return
     const progress = reconcile(streamsTarget(this.#group, member), member, owned)
-    if (!isSameProgress(progress, member)) this.#setProgress(memberId, progress)
+    if (!isSameProgress(progress, member))
+      this.#setProgress(memberId, withAssignmentEpochs(member, progress))
   }
 
   /** Whether a member has reported that one of its warm-up tasks has caught up. */
@@ -177,14 +187,14 @@ export class StreamsDraft {
     this.#recordAssignmentEpoch()
   }
 
-  #recordAssignmentEpoch(): void {
-    const value = { epoch: this.#group.epoch, assignedAtMs: this.#view.timeMs }
+  #recordAssignmentEpoch(epoch = this.#group.epoch): void {
+    const value = { epoch, assignedAtMs: this.#view.timeMs }
     this.#add({ type: 'streams-target', groupId: this.#group.id, value })
   }
 
   #setProgress(memberId: string, value: MemberProgress): void {
-    const { epoch, previousEpoch, state, assigned, revoking } = value
-    const progress = { epoch, previousEpoch, state, assigned, revoking }
+    const { epoch, previousEpoch, state, assigned, revoking, ownedSince } = value
+    const progress = { epoch, previousEpoch, state, assigned, revoking, ownedSince }
     this.#add({
       type: 'streams-member-progress',
       groupId: this.#group.id,

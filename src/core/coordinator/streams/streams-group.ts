@@ -94,9 +94,9 @@ export function replayStreams(
     case 'streams-member': {
       const { memberId, value } = record
       if (value === undefined) return withMember(group, memberId, undefined)
-      const { epoch, previousEpoch, state, assigned, revoking } =
+      const { epoch, previousEpoch, state, assigned, revoking, ownedSince } =
         group.members.get(memberId) ?? joiningProgress
-      const progress = { epoch, previousEpoch, state, assigned, revoking }
+      const progress = { epoch, previousEpoch, state, assigned, revoking, ownedSince }
       return withMember(group, memberId, { id: memberId, ...value, ...progress })
     }
     case 'streams-member-progress': {
@@ -104,7 +104,11 @@ export function replayStreams(
       const before = group.members.get(memberId)
       if (before === undefined && value === undefined) return group
       const known = before ?? { id: memberId, ...unknownMetadata }
-      return withMember(group, memberId, { ...known, ...(value ?? joiningProgress) })
+      return withMember(group, memberId, {
+        ...known,
+        ...(value ?? joiningProgress),
+        ownedSince: value?.ownedSince,
+      })
     }
   }
 }

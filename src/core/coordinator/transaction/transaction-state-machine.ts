@@ -122,9 +122,15 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
       const value = current === undefined ? { ...aborted, ...replaced } : aborted
       return decided([{ transactionalId, value }], 'aborting')
     }
-    return known.producerEpoch + 1 >= producerEpochMax
+    // The end of its last transaction may have bumped the epoch already, without the producer learning of it.
+    const isBumped =
+      known.hasNewEpoch &&
+      current?.producerId === known.producerId &&
+      current.producerEpoch + 1 === known.producerEpoch
+    const producerEpoch = known.producerEpoch + (isBumped ? 0 : 1)
+    return producerEpoch >= producerEpochMax
       ? grant({ producerId: newProducerId, producerEpoch: 0 }, known.producerId)
-      : grant({ producerId: known.producerId, producerEpoch: known.producerEpoch + 1 })
+      : grant({ producerId: known.producerId, producerEpoch })
   }
 
   /** Handles AddPartitionsToTxn. The first partitions added begin the transaction. */
@@ -176,7 +182,6 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
       const value = prepareEnd(known, { isCommit, epoch, newProducerId, nowMs })
       return decided([{ transactionalId, value }], nextIdentityOf(value))
     }
-    if (known.state === 'empty' && !isCommit) return decided([], identityOf(known))
     const isDone = known.state === (isCommit ? 'complete-commit' : 'complete-abort')
     const isPrepared = known.state === (isCommit ? 'prepare-commit' : 'prepare-abort')
     if (!known.raisesEpoch && isDone) return decided([], identityOf(known))
@@ -293,7 +298,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
       timeoutMs,
       topics,
       ...identityOf(known),
-      ...(isActive(known) && { startedAtMs }),
+      ...(isActive(known) ? { startedAtMs } : startedAtMs >= 0 && { lastStartedAtMs: startedAtMs }),
     }
   }
 
@@ -328,7 +333,10 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
     const states = request.isCommit
       ? ['prepare-commit', 'complete-commit']
       : ['prepare-abort', 'complete-abort']
-    return states.includes(known.state) ? decided([], nextIdentityOf(known)) : undefined
+    if (states.includes(known.state)) return decided([], nextIdentityOf(known))
+    if (request.acceptsEarlierAbort !== true || known.state === 'ongoing') return undefined
+    const message = `The transaction of “${request.transactionalId}” has already ended with the opposite result: it is ${known.state}.`
+    return reject('INVALID_TXN_STATE', message)
   }
 
   /** Accepts an abort of a transaction that the coordinator has already aborted, and returns the new epoch. */
@@ -373,6 +381,7 @@ function prepareEnd(
     producerEpoch,
     raisesEpoch: epoch === 'next',
     hasNewEpoch: epoch !== 'same',
+    startedAtMs: isOpen(known) ? known.startedAtMs : nowMs,
     updatedAtMs: nowMs,
     ...(epoch === 'next' && { resumableFrom: identityOf(known) }),
     ...(isExhausted && { nextProducerId: newProducerId ?? -1 }),

@@ -59,7 +59,9 @@ export function isEnding({ state }: Transaction): boolean {
  * completed transaction that still lists its partitions, because the next one may have begun in them.
  */
 export function isOpen(transaction: Transaction): boolean {
-  return !isEnding(transaction) && transaction.topics.length > 0
+  return (
+    transaction.state === 'ongoing' || (!isEnding(transaction) && transaction.topics.length > 0)
+  )
 }
 
 /** Returns the union of both lists, or undefined if `added` contains no new partition. */

@@ -4,16 +4,21 @@
  */
 import { apiVersionsApi } from '../schemas/cluster.ts'
 import { fixedFeatures, toKafkaLevel } from './feature-levels.ts'
-import { kafkaApi } from './plan.ts'
+import { errorNumber, kafkaApi } from './plan.ts'
 
 /** The first version that includes feature levels. */
 const featuresFrom = 3
 
+/** The form of a client's software name and version (KIP-511). */
+const softwarePattern = /^(?![.-])[a-z\d.-]+(?<![.-])$/i
+
 export const apiVersions = kafkaApi(apiVersionsApi, {
   needs: [],
-  plan: (_request, { served, version }) => {
+  plan: ({ clientSoftwareName, clientSoftwareVersion }, { served, version }) => {
     const response = { errorCode: 0, apiKeys: served }
     if (version < featuresFrom) return { response }
+    if (!softwarePattern.test(clientSoftwareName) || !softwarePattern.test(clientSoftwareVersion))
+      return { response: { errorCode: errorNumber('INVALID_REQUEST'), apiKeys: [] } }
     return {
       operation: 'describe-features',
       request: {},

@@ -6,7 +6,7 @@ import { type ItemError, type Outcome, reject, type Rejection } from '../../api/
 import { type ConfigResource, type DescribeConfigsResponse } from '../../api/cluster-admin.ts'
 import { type Read, type Written } from '../schema.ts'
 import { alterClientQuotasApi, describeClientQuotasApi } from '../schemas/configs.ts'
-import { mapItems } from './item-mapping.ts'
+import { mapDistinctItems } from './item-mapping.ts'
 import { errorFields, kafkaApi } from './plan.ts'
 
 type Entity = Read<typeof alterClientQuotasApi.request>['entries'][number]['entity']
@@ -97,6 +97,7 @@ function matchesFilter(resource: ConfigResource, { components, strict }: Filter)
 function validateFilter({ components }: Filter): Rejection | undefined {
   const named = components.map(({ entityType }) => entityType)
   for (const { entityType, matchType, match } of components) {
+    if (entityType === '') return reject('INVALID_REQUEST', 'the entity type must not be empty')
     if (!isKnown(entityType))
       return reject('UNSUPPORTED_VERSION', `unknown quota entity type ${entityType}`)
     if (named.indexOf(entityType) !== named.lastIndexOf(entityType))
@@ -119,7 +120,9 @@ function isKnown(type: string): type is ComponentType {
 export const alterClientQuotas = kafkaApi(alterClientQuotasApi, {
   needs: ['alter-configs'],
   plan: ({ entries, validateOnly }) => {
-    const mapping = mapItems(entries, ({ entity, ops }) => {
+    const nameOf = ({ entity }: { readonly entity: Entity }): string =>
+      `entity ${JSON.stringify(inOrder(entity))}`
+    const mapping = mapDistinctItems(entries, nameOf, ({ entity, ops }) => {
       const resource = resourceOf(entity)
       if ('code' in resource) return resource
       const seen = new Set<string>()

@@ -14,15 +14,28 @@ import { describeClusterApi, describeTopicPartitionsApi, metadataApi } from '../
 import { authorizedOperations } from './authorized-operations.ts'
 import { errorFields, errorNumber, kafkaApi, noTopicId, topLevelErrorOf } from './plan.ts'
 
+/** Versions 10 and 11 have the field for a topic ID, but Kafka rejects its use. */
+const topicIdsFrom = 12
+
 export const metadata = kafkaApi(metadataApi, {
   needs: ['metadata'],
   versions: '0-12',
   plan(request, { version, topics, nodeId }) {
     const { topics: named } = request
     const wantsAll = named === null || (version === 0 && named.length === 0)
-    // Some clients leave the name empty instead of null when they give an ID.
+    if (version < topicIdsFrom && named?.some(({ topicId }) => topicId !== noTopicId) === true) {
+      const errorCode = errorNumber('INVALID_REQUEST')
+      const rejected = named.map(({ name, topicId }) => ({
+        errorCode,
+        name: name ?? '',
+        topicId,
+        partitions: [],
+      }))
+      return { response: { brokers: [], topics: rejected, errorCode: 0 } }
+    }
+    // An ID takes precedence over a name.
     const requested = (named ?? []).map(({ name, topicId }) => ({
-      name: name === '' && topicId !== noTopicId ? null : name,
+      name: topicId === noTopicId ? name : null,
       topicId,
     }))
     const ids = requested.flatMap(({ name, topicId }) => (name === null ? [topicId] : []))
@@ -104,10 +117,13 @@ export const describeTopicPartitions = kafkaApi(describeTopicPartitionsApi, {
       createsNothing: true,
     },
     next: (outcome) => {
-      const error = topLevelErrorOf(outcome)
-      if (!outcome.ok) {
+      const isCursorValid =
+        cursor === null ||
+        (cursor.partitionIndex >= 0 &&
+          (topics.length === 0 || topics.some(({ name }) => name === cursor.topicName)))
+      if (!outcome.ok || !isCursorValid) {
         const rejected = topics.map(({ name }) => ({
-          errorCode: errorNumber(error?.code),
+          errorCode: errorNumber(topLevelErrorOf(outcome)?.code ?? 'INVALID_REQUEST'),
           name,
           topicId: noTopicId,
           partitions: [],
@@ -119,7 +135,7 @@ export const describeTopicPartitions = kafkaApi(describeTopicPartitionsApi, {
       const described: ReturnType<typeof detailedFields>[] = []
       for (const topic of outcome.value.topics) {
         if (cursor !== null && topic.name < cursor.topicName) continue
-        const from = topic.name === cursor?.topicName ? Math.max(0, cursor.partitionIndex) : 0
+        const from = topic.name === cursor?.topicName ? cursor.partitionIndex : 0
         if (remainingCount === 0) {
           return {
             response: {
@@ -149,12 +165,12 @@ export const describeTopicPartitions = kafkaApi(describeTopicPartitionsApi, {
   }),
 })
 
-/** Returns the caller's authorized operations on a topic, or nothing if the topic has an error. */
+/** Returns the caller's authorized operations on a topic, even if it does not exist, unless it may not describe it. */
 function operationsOn(
   names: TopicNames,
   { name, error }: TopicDescription,
 ): { readonly topicAuthorizedOperations?: number } {
-  if (error !== undefined) return {}
+  if (error?.code === 'TOPIC_AUTHORIZATION_FAILED') return {}
   return { topicAuthorizedOperations: authorizedOperations(names, { type: 'topic', name }) }
 }
 

@@ -57,12 +57,15 @@ const types = { boolean: 1, text: 2, choice: 2, int: 3, long: 5, number: 6, list
 
 /** Returns Kafka's type code for a Sluice setting, or 0 if the setting is unknown. */
 export function typeOf(type: ResourceType, key: string): number {
+  if (type === 'broker' && (key === 'broker.id' || key === 'log.retention.hours')) return types.int
   const setting = settingOf(type, key)
   if (setting === undefined) return 0
   if (key === 'flush' || key === 'log.flush') return types.long
   if (isSecret(setting)) return types.secret
   if (isList(type, key)) return types.list
-  return setting.type === 'int' && setting.max > 2 ** 31 ? types.long : types[setting.type]
+  return setting.type === 'int' && setting.max > 2 ** 31 && type !== 'group'
+    ? types.long
+    : types[setting.type]
 }
 
 /** Returns true if the setting is a list, and therefore supports the APPEND and SUBTRACT operations. */

@@ -7,6 +7,7 @@ import {
   type ConfigResource,
   type DescribeConfigsResponse,
 } from '../../api/cluster-admin.ts'
+import { validateTopicName } from '../../api/topic-name.ts'
 import { fromKafka } from '../../config/kafka-names.ts'
 import { type Written } from '../schema.ts'
 import {
@@ -18,6 +19,7 @@ import {
 import { hidden } from '../../config/value.ts'
 import { mapDistinctItems, mapItems } from './item-mapping.ts'
 import { isList, isShown, toKafka, typeOf } from './config-names.ts'
+import { kafkaEntries } from './described-configs.ts'
 import { errorFields, errorNumber, kafkaApi, type Step } from './plan.ts'
 
 interface NamedResource {
@@ -29,6 +31,7 @@ type ConfigChange = AlterConfigsRequest['resources'][number]['changes'][number]
 
 const topicType = 2
 const brokerType = 4
+const loggerType = 8
 const groupType = 32
 
 /**
@@ -36,7 +39,7 @@ const groupType = 32
  * fails.
  */
 const withoutSettings = new Map([
-  [8, 'broker loggers'],
+  [loggerType, 'broker loggers'],
   [16, 'client metrics'],
 ])
 
@@ -54,10 +57,16 @@ const sources: Readonly<Record<ConfigEntry['source'], number>> = {
   group: 8,
 }
 
+const emptyName: ItemError = {
+  code: 'INVALID_REQUEST',
+  message: 'the resource name must not be empty',
+}
+
 /** Kafka represents cluster-wide defaults as a broker resource with an empty name. */
 function resourceOf({ resourceType, resourceName }: NamedResource): ConfigResource | ItemError {
   if (resourceType === topicType) return { type: 'topic', name: resourceName }
-  if (resourceType === groupType) return { type: 'group', name: resourceName }
+  if (resourceType === groupType)
+    return resourceName === '' ? emptyName : { type: 'group', name: resourceName }
   if (resourceType === brokerType) {
     return { type: resourceName === '' ? 'cluster' : 'broker', name: resourceName }
   }
@@ -69,7 +78,12 @@ function resourceOf({ resourceType, resourceName }: NamedResource): ConfigResour
 export const describeConfigs = kafkaApi(describeConfigsApi, {
   needs: ['describe-configs'],
   plan: ({ resources, includeSynonyms, includeDocumentation }) => {
-    const mapping = mapItems(resources, resourceOf)
+    const mapping = mapItems(
+      resources,
+      (named): ConfigResource | ItemError =>
+        (named.resourceType === topicType ? validateTopicName(named.resourceName) : undefined) ??
+        resourceOf(named),
+    )
     return {
       operation: 'describe-configs',
       request: { resources: mapping.entries },
@@ -82,7 +96,10 @@ export const describeConfigs = kafkaApi(describeConfigsApi, {
               ...errorFields(withoutSettings.has(resourceType) ? undefined : error),
               resourceType,
               resourceName,
-              configs: (described?.entries ?? [])
+              configs: (described === undefined || error !== undefined
+                ? []
+                : kafkaEntries(described.resource.type, described.entries)
+              )
                 .filter(
                   (entry) => isShown(entry) || configurationKeys?.includes(entry.key) === true,
                 )
@@ -172,6 +189,7 @@ function alter(
   const mapping = mapDistinctItems(resources, nameOf, (altered): AlteredEntry | ItemError => {
     const resource = resourceOf(altered)
     if ('code' in resource) return resource
+    if (resource.type === 'topic' && resource.name === '') return emptyName
     const ambiguous = rejectAmbiguous(altered.configs)
     if (ambiguous !== undefined) return ambiguous
     const nonListKey = altered.listKeys?.find((name) => !isList(resource.type, name))
@@ -181,19 +199,26 @@ function alter(
       message: `${nonListKey} is not a list: it can only be set or removed`,
     }
   })
-  const respond = (outcome: Outcome<AlterConfigsResponse>): Step<AlterResponse> => ({
-    response: {
-      responses: mapping.mapResults(
+  const respond = (outcome: Outcome<AlterConfigsResponse>): Step<AlterResponse> => {
+    const errors = new Map(
+      mapping.mapResults(
         outcome,
         ({ resources: altered }) => altered,
-        ({ resourceType, resourceName }, error) => ({
-          ...errorFields(error),
-          resourceType,
-          resourceName,
-        }),
+        (resource, error) => [nameOf(resource), error] as const,
       ),
-    },
-  })
+    )
+    const responses = resources.map(({ resourceType, resourceName }) => {
+      const error = errors.get(nameOf({ resourceType, resourceName }))
+      // A Kafka broker validates its own configs before the controller does, and has another code for them.
+      const isOfBroker = resourceType === brokerType && error?.code === 'INVALID_CONFIG'
+      return {
+        ...errorFields(isOfBroker ? { ...error, code: 'INVALID_REQUEST' } : error),
+        resourceType,
+        resourceName,
+      }
+    })
+    return { response: { responses } }
+  }
   const apply = (current: DescribeConfigsResponse['resources']): Step<AlterResponse> => ({
     operation: 'alter-configs',
     request: {
@@ -313,7 +338,12 @@ export const listConfigResources = kafkaApi(listConfigResourcesApi, {
         const named = [
           ...groups.map((resourceName) => ({ resourceName, resourceType: groupType })),
           ...topics.map(({ name }) => ({ resourceName: name, resourceType: topicType })),
-          ...brokers.map(({ id }) => ({ resourceName: String(id), resourceType: brokerType })),
+          ...brokers.flatMap(({ id }) =>
+            [brokerType, loggerType].map((resourceType) => ({
+              resourceName: String(id),
+              resourceType,
+            })),
+          ),
         ]
         const configResources = named.filter(({ resourceType }) => isRequested(resourceType))
         return { response: { errorCode: 0, configResources } }

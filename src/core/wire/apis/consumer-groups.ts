@@ -1,12 +1,17 @@
 /** ConsumerGroupHeartbeat: the single membership API of consumer groups with server-side assignment (KIP-848). */
 import { topicId } from '../../../base/id.ts'
+import { joiningEpoch } from '../../api/consumer-groups.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
+import { type Read, type Written } from '../schema.ts'
 import { consumerGroupHeartbeatApi } from '../schemas/groups.ts'
 import { heartbeatErrorNumber } from './coordinator-error.ts'
-import { kafkaApi, toPartitionIndex } from './plan.ts'
+import { kafkaApi, type Step, toPartitionIndex } from './plan.ts'
 
 export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
   needs: ['consumer-group-heartbeat'],
-  plan: (request) => {
+  plan: (request, { version }) => {
+    const rejection = validateHeartbeat(request, version)
+    if (rejection !== undefined) return failure(rejection)
     const { groupId, memberId, memberEpoch, instanceId, rackId, rebalanceTimeoutMs } = request
     const { subscribedTopicNames, subscribedTopicRegex, serverAssignor, topicPartitions } = request
     const owned = topicPartitions?.map((topic) => ({
@@ -28,13 +33,7 @@ export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
         ...(owned !== undefined && { owned }),
       },
       next: (outcome) => {
-        if (!outcome.ok) {
-          const error = {
-            errorCode: heartbeatErrorNumber(outcome.code),
-            errorMessage: outcome.message,
-          }
-          return { response: { ...error, memberEpoch: 0, heartbeatIntervalMs: 0 } }
-        }
+        if (!outcome.ok) return failure(outcome)
         const { assignment, ...fields } = outcome.value
         const assignmentField = assignment !== undefined && {
           assignment: { topicPartitions: assignment },
@@ -51,6 +50,42 @@ export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
     }
   },
 })
+
+/** From this version on, a joining member generates its own ID (KIP-1082). */
+const ownMemberIdFrom = 1
+
+function validateHeartbeat(
+  request: Read<typeof consumerGroupHeartbeatApi.request>,
+  version: number,
+): Rejection | undefined {
+  const { groupId, memberId, rackId, memberEpoch, topicPartitions, serverAssignor } = request
+  const empty = rejectEmpty({
+    groupId,
+    rackId,
+    memberId: version < ownMemberIdFrom ? null : memberId,
+  })
+  if (empty !== undefined) return empty
+  if (memberEpoch === joiningEpoch && topicPartitions === null)
+    return reject('INVALID_REQUEST', 'A joining member must send an empty list of partitions.')
+  if (serverAssignor !== '') return undefined
+  return reject('UNSUPPORTED_ASSIGNOR', 'The assignor must not be empty: name one, or send null.')
+}
+
+function failure({
+  code,
+  message,
+}: Rejection): Step<Written<typeof consumerGroupHeartbeatApi.response>> {
+  const error = { errorCode: heartbeatErrorNumber(code), errorMessage: message }
+  return { response: { ...error, memberEpoch: 0, heartbeatIntervalMs: 0 } }
+}
+
+/** Rejects a heartbeat, for a group of any type, in which one of these fields is the empty string. */
+export function rejectEmpty(
+  fields: Readonly<Record<string, string | null>>,
+): Rejection | undefined {
+  const name = Object.keys(fields).find((each) => fields[each] === '')
+  return name === undefined ? undefined : reject('INVALID_REQUEST', `${name} must not be empty.`)
+}
 
 /** A member that has left gets no heartbeat interval, in groups of any type. */
 export function intervalAfterLeaving({ memberEpoch }: { readonly memberEpoch: number }): {

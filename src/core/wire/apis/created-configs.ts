@@ -2,6 +2,7 @@
  * Builds the topic configs in a CreateTopics response (KIP-525). The responding broker's metadata may not have the new
  * topics yet, so the configs are derived from the request and from the broker's own settings.
  */
+import { ownEntry } from '../../../base/own-entry.ts'
 import {
   type ConfigEntry,
   type CreateTopicsResponse,
@@ -9,13 +10,18 @@ import {
   type NewTopic,
 } from '../../api/cluster-admin.ts'
 import { type Outcome } from '../../api/error-code.ts'
-import { clusterResource, minInsyncReplicas, topicResource } from '../../config/effective-config.ts'
-import { topicSettingKeys, topicSettings } from '../../config/settings/topic-settings.ts'
+import { minInsyncReplicas } from '../../config/effective-config.ts'
+import {
+  ignoredTopicSettings,
+  topicSettingKeys,
+  topicSettings,
+} from '../../config/settings/topic-settings.ts'
 import { type Written } from '../schema.ts'
 import { type createTopicsApi } from '../schemas/topics.ts'
 import { byName, entryFields } from './configs.ts'
 import { errorNumber } from './plan.ts'
 import { isShown } from './config-names.ts'
+import { kafkaEntries } from './described-configs.ts'
 
 type CreatedTopic = CreateTopicsResponse['topics'][number]
 type ConfigFields = Pick<
@@ -36,21 +42,29 @@ export function createdConfigs(
   if (found === undefined || found.error !== undefined)
     return { configs: null, topicConfigErrorCode: errorNumber('TOPIC_AUTHORIZATION_FAILED') }
   const effective = new Map(found.entries.map((entry) => [entry.key, entry]))
-  const configs = topicSettingKeys.flatMap((key) => {
+  const entries = topicSettingKeys.flatMap((key) => {
     const nodeEntry = effective.get(topicSettings[key])
     if (nodeEntry === undefined) return []
     const value = overrides[key]
-    const entry: ConfigEntry =
-      value === undefined ? { ...nodeEntry, key } : { ...nodeEntry, key, value, source: 'topic' }
-    if (!isShown(entry)) return []
-    if (key !== 'min.insync.replicas') return entryFields('topic', entry)
-    const clusterDefault = nodeEntry.source === 'cluster' && { [key]: nodeEntry.value }
-    const layers = new Map([
-      [topicResource(name), overrides],
-      [clusterResource, { ...clusterDefault }],
-    ])
-    const count = minInsyncReplicas({ configs: layers }, { name, replicaCount: replicationFactor })
-    return entryFields('topic', { ...entry, value: String(count) })
+    const { isReadOnly, doc } = nodeEntry
+    const given =
+      value === undefined
+        ? { value: nodeEntry.value, source: nodeEntry.source }
+        : { value, source: 'topic' as const }
+    const entry: ConfigEntry = { key, isReadOnly, doc, ...given }
+    if (key !== 'min.insync.replicas' || entry.value !== '-1') return entry
+    const count = minInsyncReplicas(
+      { configs: new Map() },
+      { name, replicaCount: replicationFactor },
+    )
+    return { ...entry, value: String(count) }
   })
-  return { configs: configs.toSorted(byName) }
+  const others = Object.entries(overrides).flatMap(([key, value]) => {
+    const setting = ownEntry(ignoredTopicSettings, key)
+    return setting === undefined
+      ? []
+      : { key, value, source: 'topic' as const, isReadOnly: false, doc: setting.doc }
+  })
+  const configs = kafkaEntries('topic', [...entries, ...others]).filter(isShown)
+  return { configs: configs.map((entry) => entryFields('topic', entry)).toSorted(byName) }
 }

@@ -3,7 +3,7 @@ import { offset } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
 import { type DeleteRecordsRequest } from '../../api/delete-records.ts'
 import { deleteRecordsApi } from '../schemas/log.ts'
-import { mapPartitions } from './partition-mapping.ts'
+import { mapPartitions, withPartitions } from './partition-mapping.ts'
 import { errorNumber, kafkaApi, noTopicId } from './plan.ts'
 
 type Deletion = DeleteRecordsRequest['partitions'][number]
@@ -13,7 +13,7 @@ export const deleteRecords = kafkaApi(deleteRecordsApi, {
   plan: ({ topics: named, timeoutMs }, { topics }) => {
     const mapping = mapPartitions(
       topics,
-      named.map((topic) => ({ ...topic, topicId: noTopicId })),
+      withPartitions(named).map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition, { offset: end }): Deletion | ItemError => {
         if (end < -1) return { code: 'OFFSET_OUT_OF_RANGE', message: `there is no offset ${end}` }
         return { topicId, partition, before: end === -1 ? 'high-watermark' : offset(end) }

@@ -22,7 +22,10 @@ export const updateFeatures = kafkaApi(updateFeaturesApi, {
     const respond = (rejection?: Rejection): { readonly response: KafkaFeaturesResponse } => ({
       response: {
         ...errorFields(rejection),
-        results: featureUpdates.map(({ feature }) => ({ feature, ...errorFields(undefined) })),
+        results: (rejection === undefined ? featureUpdates : []).map(({ feature }) => ({
+          feature,
+          ...errorFields(undefined),
+        })),
       },
     })
     const rejection = rejectFixedChanges(featureUpdates)

@@ -16,6 +16,8 @@ export interface SessionPartition {
   readonly topic: string
   readonly topicId: string
   readonly request: FetchedTopic['partitions'][number]
+  /** The offsets in the last response that listed the partition: -1 before the first, and after an error. */
+  readonly reported: { highWatermark: number; logStartOffset: number }
 }
 
 /** The partitions to read for one request, like Kafka's `FetchContext`. */
@@ -89,7 +91,9 @@ export class FetchSessions {
       for (const partition of topic.partitions) session.partitions.delete(keyOf(topic, partition))
     }
     for (const requested of topics.flatMap(sessionPartitionsOf)) {
-      session.partitions.set(keyOf(requested, requested.request.partition), requested)
+      const key = keyOf(requested, requested.request.partition)
+      const { reported } = session.partitions.get(key) ?? requested
+      session.partitions.set(key, { ...requested, reported })
     }
     if (session.partitions.size > partitionCountMax) {
       this.#session = undefined
@@ -104,7 +108,12 @@ function sessionPartitionsOf({
   topicId,
   partitions,
 }: FetchedTopic): readonly SessionPartition[] {
-  return partitions.map((request) => ({ topic, topicId, request }))
+  return partitions.map((request) => ({
+    topic,
+    topicId,
+    request,
+    reported: { highWatermark: -1, logStartOffset: -1 },
+  }))
 }
 
 function keyOf(

@@ -69,13 +69,15 @@ export const describeGroups = kafkaApi(describeGroupsApi, {
       response: {
         groups: groupsOfType(groupIds, outcome, 'classic').map(({ groupId, group, error }) => {
           const isNotFound = error?.code === 'GROUP_ID_NOT_FOUND' && version < notFoundFrom
+          // During a rebalance, the protocol and the subscriptions are those of the generation that is ending.
+          const isStable = group?.state === 'Stable'
           return {
             errorCode: isNotFound ? 0 : coordinatorErrorNumber(error?.code),
             errorMessage: error?.message ?? null,
             groupId,
             groupState: group?.state ?? (error?.code === 'GROUP_ID_NOT_FOUND' ? 'Dead' : ''),
             protocolType: group?.protocolType ?? '',
-            protocolData: group?.assignor ?? '',
+            protocolData: isStable ? group.assignor : '',
             ...(includeAuthorizedOperations &&
               (isNotFound || group) &&
               operationsOn(topics, groupId)),
@@ -84,7 +86,7 @@ export const describeGroups = kafkaApi(describeGroupsApi, {
               groupInstanceId: member.instanceId ?? null,
               clientId: member.clientId,
               clientHost: clientHostOf(member),
-              memberMetadata: member.classic?.metadata ?? new Uint8Array(),
+              memberMetadata: (isStable ? member.classic?.metadata : undefined) ?? new Uint8Array(),
               memberAssignment: member.classic?.assignment ?? new Uint8Array(),
             })),
           }
@@ -147,7 +149,7 @@ export function memberFields(topics: TopicNames, member: DescribedMember): Membe
     clientHost: clientHostOf(member),
     subscribedTopicNames: member.topicNames,
     subscribedTopicRegex: member.topicPattern ?? '',
-    assignment: assignmentOf(member.assignment),
+    assignment: assignmentOf(member.owned ?? member.assignment),
     targetAssignment: assignmentOf(member.target),
     memberType: member.isClassic ? 0 : 1,
   }

@@ -13,7 +13,12 @@ import {
 import { type TopicNames } from '../../api/topic-names.ts'
 import { type Read, type Written } from '../schema.ts'
 import { offsetCommitApi, offsetDeleteApi, offsetFetchApi } from '../schemas/offsets.ts'
-import { type PartitionMapping, mapPartitions } from './partition-mapping.ts'
+import {
+  type PartitionMapping,
+  mapPartitions,
+  rejectMissingPartition,
+  withPartitions,
+} from './partition-mapping.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { groupByTopic } from './group-by-topic.ts'
 import {
@@ -31,33 +36,44 @@ const startOfLog = -2
 /** The first OffsetCommit version whose clients understand member epochs (KIP-848). */
 const memberEpochsFrom = 9
 
+/** The first version of OffsetCommit and OffsetFetch that identifies topics by ID. */
+const topicIdsFrom = 10
+
 export const offsetCommit = kafkaApi(offsetCommitApi, {
   needs: ['commit-offsets'],
   plan: (request, { topics, version }) => {
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: memberEpoch } = request
     const mapping = mapPartitions(
       topics,
-      request.topics,
-      (topicId, partition, { committedOffset, committedLeaderEpoch, committedMetadata }) => ({
-        topicId,
-        partition,
-        // KafkaJS resets a group by committing -1 (latest) or -2 (earliest). Consumers treat both as no offset, but
-        // KafkaJS reads the value back to distinguish them. -1 is what a missing offset returns anyway, so only -2 is
-        // stored.
-        ...(committedOffset >= 0 && { offset: offset(committedOffset) }),
-        ...(committedOffset === startOfLog && { offset: offset(0), isFromStart: true as const }),
-        ...(committedLeaderEpoch >= 0 && { leaderEpoch: epoch(committedLeaderEpoch) }),
-        metadata: committedMetadata ?? '',
-      }),
+      withPartitions(request.topics).map((topic) => ({
+        ...topic,
+        name: version < topicIdsFrom ? topic.name : null,
+      })),
+      (topicId, partition, { committedOffset, committedLeaderEpoch, committedMetadata }) =>
+        rejectMissingPartition(topics, topicId, partition) ?? {
+          topicId,
+          partition,
+          // KafkaJS resets a group by committing -1 (latest) or -2 (earliest). Consumers treat both as no offset, but
+          // KafkaJS reads the value back to distinguish them.
+          ...(committedOffset >= 0
+            ? { offset: offset(committedOffset) }
+            : committedOffset === startOfLog
+              ? { offset: offset(0), isFromStart: true as const }
+              : { negativeOffset: committedOffset }),
+          ...(committedLeaderEpoch >= 0 && { leaderEpoch: epoch(committedLeaderEpoch) }),
+          metadata: committedMetadata ?? '',
+        },
       ({ partitionIndex }) => partitionIndex,
     )
     const instance = groupInstanceId !== null && { instanceId: groupInstanceId }
+    const isMember = memberEpoch >= 0 || memberId !== '' || groupInstanceId !== null
     return {
       operation: 'commit-offsets',
       request: {
         groupId,
         // Admin tools and manually assigned consumers commit without a generation.
-        ...(memberEpoch >= 0 && { member: { memberId, memberEpoch, ...instance } }),
+        ...(isMember && { member: { memberId, memberEpoch, ...instance } }),
+        ...(version < memberEpochsFrom && { predatesMemberEpochs: true }),
         ...(request.retentionTimeMs >= 0 && { retentionMs: request.retentionTimeMs }),
         partitions: mapping.entries,
       },
@@ -73,7 +89,7 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
               ),
             }))
             .map(({ topic: { name, topicId }, results }) => ({
-              name,
+              name: name ?? '',
               topicId,
               partitions: results,
             })),
@@ -102,13 +118,13 @@ export const offsetFetch = kafkaApi(offsetFetchApi, {
         const rejected = groups.map((group) => ({ groupId: group.groupId, errorCode, topics: [] }))
         return { response: { topics: [], groups: rejected } }
       }
-      return fetchEach(groups, { isStableRequired: requireStable, topics }, (results) => ({
+      return fetchEach(groups, { isStableRequired: requireStable, topics, version }, (results) => ({
         response: { topics: [], groups: results.map(withoutTopicsOnError) },
       }))
     }
     const listed = named?.map((topic) => ({ ...topic, topicId: noTopicId })) ?? null
     const group = { groupId, memberId: null, memberEpoch: -1, topics: listed }
-    return fetchEach([group], { isStableRequired: requireStable, topics }, ([result]) => ({
+    return fetchEach([group], { isStableRequired: requireStable, topics, version }, ([result]) => ({
       response: {
         errorCode: result?.errorCode ?? 0,
         topics:
@@ -127,6 +143,7 @@ function withoutTopicsOnError(group: GroupResponse): GroupResponse {
 interface FetchOptions {
   readonly isStableRequired: boolean
   readonly topics: TopicNames
+  readonly version: number
 }
 
 /** Each read waits for the followers to confirm the coordinator, and concurrent reads share that round trip. */
@@ -158,15 +175,15 @@ function fetchOne(
   onResult: (result: GroupResponse) => void,
 ): ConcurrentOperations['fetch-offsets'] {
   const { groupId, memberId, memberEpoch } = group
-  const mapping = group.topics === null ? undefined : mapTopics(options.topics, group.topics)
-  const isMember = memberId !== null && memberEpoch >= 0
+  const mapping = group.topics === null ? undefined : mapTopics(options, group.topics)
   return {
     operation: 'fetch-offsets',
     request: {
       groupId,
-      ...(isMember && { member: { memberId, memberEpoch } }),
+      ...(memberId !== null && { member: { memberId, memberEpoch } }),
       partitions: mapping?.entries ?? 'all',
       isStableRequired: options.isStableRequired,
+      listsNegative: true,
     },
     onOutcome: (outcome) => {
       const errorCode = coordinatorErrorOf(outcome)
@@ -179,7 +196,9 @@ function fetchOne(
   }
 }
 
-type RequestedTopic = NonNullable<GroupRequest['topics']>[number] & {
+interface RequestedTopic {
+  readonly name: string | null
+  readonly topicId: string
   readonly partitions: readonly number[]
 }
 type OffsetMapping = PartitionMapping<
@@ -187,10 +206,17 @@ type OffsetMapping = PartitionMapping<
   Exclude<FetchOffsetsRequest['partitions'], 'all'>[number]
 >
 
-function mapTopics(names: TopicNames, topics: NonNullable<GroupRequest['topics']>): OffsetMapping {
+function mapTopics(
+  { topics: names, version }: FetchOptions,
+  topics: NonNullable<GroupRequest['topics']>,
+): OffsetMapping {
   return mapPartitions(
     names,
-    topics.map((topic): RequestedTopic => ({ ...topic, partitions: topic.partitionIndexes })),
+    topics.map(({ name, topicId, partitionIndexes: partitions }): RequestedTopic => ({
+      name: version < topicIdsFrom ? name : null,
+      topicId,
+      partitions,
+    })),
     (topicId, partition) => ({ topicId, partition }),
     (partition) => partition,
   )
@@ -202,9 +228,13 @@ function requestedOffsets(
 ): GroupResponse['topics'] {
   return mapping
     .mapResults(outcome, (partition, error, result: FetchedOffset | undefined) =>
-      offsetFields(partition, error, result?.committed),
+      offsetFields(partition, error, result),
     )
-    .map(({ topic: { name, topicId }, results }) => ({ name, topicId, partitions: results }))
+    .map(({ topic: { name, topicId }, results }) => ({
+      name: name ?? '',
+      topicId,
+      partitions: results,
+    }))
 }
 
 /** Converts the result of a request for all of a group's offsets. */
@@ -214,8 +244,8 @@ function allOffsets(
 ): GroupResponse['topics'] {
   if (!outcome.ok) return []
   const found = outcome.value.partitions.map((result) => ({ ...result, topic: result.topicId }))
-  return groupByTopic(found, ({ partition, error, committed }) =>
-    offsetFields(partition, error, committed),
+  return groupByTopic(found, (result) =>
+    offsetFields(result.partition, result.error, result),
   ).flatMap(({ topic: topicId, partitions }) => {
     const name = names.nameOf(topicId)
     return name === undefined ? [] : { name, topicId, partitions }
@@ -225,11 +255,13 @@ function allOffsets(
 function offsetFields(
   partitionIndex: number,
   error: ItemError | undefined,
-  committed: FetchedOffset['committed'],
+  result: FetchedOffset | undefined,
 ): GroupResponse['topics'][number]['partitions'][number] {
+  const committed = result?.committed ?? result?.negative
   return {
     partitionIndex,
-    committedOffset: committed?.isFromStart === true ? startOfLog : (committed?.offset ?? -1),
+    committedOffset:
+      result?.committed?.isFromStart === true ? startOfLog : (committed?.offset ?? -1),
     committedLeaderEpoch: committed?.leaderEpoch ?? -1,
     metadata: committed?.metadata ?? '',
     // An unknown topic is reported as having no committed offset. An error here would make clients leave their group.
@@ -243,13 +275,14 @@ export const offsetDelete = kafkaApi(offsetDeleteApi, {
   plan: ({ groupId, topics: named }, { topics }) => {
     const mapping = mapPartitions(
       topics,
-      named.map((topic) => ({ ...topic, topicId: noTopicId })),
-      (topicId, partition) => ({ topicId, partition }),
+      withPartitions(named).map((topic) => ({ ...topic, topicId: noTopicId })),
+      (topicId, partition) =>
+        rejectMissingPartition(topics, topicId, partition) ?? { topicId, partition },
       ({ partitionIndex }) => partitionIndex,
     )
     return {
       operation: 'delete-offsets',
-      request: { groupId, partitions: mapping.entries },
+      request: { groupId, partitions: mapping.entries, keepsGroup: true },
       next: (outcome) => {
         if (topLevelErrorOf(outcome) !== undefined) {
           return { response: { errorCode: coordinatorErrorOf(outcome), topics: [] } }

@@ -1,6 +1,8 @@
 /** ListOffsets: looks up offsets by timestamp. Kafka encodes special positions as negative timestamps. */
 import { epoch } from '../../../base/id.ts'
+import { type ItemError } from '../../api/error-code.ts'
 import { type OffsetQuestion } from '../../api/list-offsets.ts'
+import { type Read } from '../schema.ts'
 import { listOffsetsApi } from '../schemas/log.ts'
 import { mapPartitions } from './partition-mapping.ts'
 import { errorNumber, kafkaApi, noTopicId } from './plan.ts'
@@ -15,23 +17,31 @@ const special = new Map<number, OffsetQuestion>([
   [earliestLocal, { type: 'earliest' }],
 ])
 
+const repeated: ItemError = {
+  code: 'INVALID_REQUEST',
+  message: 'the request lists the partition twice',
+}
+
 export const listOffsets = kafkaApi(listOffsetsApi, {
   needs: ['list-offsets'],
   versions: '1-8',
   plan(request, { topics }) {
     const mapping = mapPartitions(
       topics,
-      request.topics.map((topic) => ({ ...topic, topicId: noTopicId })),
-      (topicId, partition, { timestamp, currentLeaderEpoch }) => ({
-        topicId,
-        partition,
-        question: special.get(timestamp) ?? {
-          type: 'at-time' as const,
-          timestampMs: Math.max(0, timestamp),
-        },
-        ...(timestamp === earliestLocal && { isLocal: true as const }),
-        ...(currentLeaderEpoch >= 0 && { leaderEpoch: epoch(currentLeaderEpoch) }),
-      }),
+      distinctPartitions(request.topics),
+      (topicId, partition, { timestamp, currentLeaderEpoch, isRepeated }) =>
+        isRepeated
+          ? repeated
+          : {
+              topicId,
+              partition,
+              question: special.get(timestamp) ?? {
+                type: 'at-time' as const,
+                timestampMs: Math.max(0, timestamp),
+              },
+              ...(timestamp === earliestLocal && { isLocal: true as const }),
+              ...(currentLeaderEpoch >= 0 && { leaderEpoch: epoch(currentLeaderEpoch) }),
+            },
       ({ partitionIndex }) => partitionIndex,
     )
     return {
@@ -58,3 +68,27 @@ export const listOffsets = kafkaApi(listOffsetsApi, {
     }
   },
 })
+
+type RequestedTopics = Read<typeof listOffsetsApi.request>['topics']
+type RequestedPartition = RequestedTopics[number]['partitions'][number] & {
+  readonly isRepeated: boolean
+}
+
+/** Lists each topic and partition once, and leaves out topics without partitions. */
+function distinctPartitions(topics: RequestedTopics) {
+  const byName = new Map<string, Map<number, RequestedPartition>>()
+  for (const { name, partitions } of topics)
+    for (const partition of partitions) {
+      const known = byName.get(name) ?? new Map<number, RequestedPartition>()
+      byName.set(name, known)
+      known.set(partition.partitionIndex, {
+        ...partition,
+        isRepeated: known.has(partition.partitionIndex),
+      })
+    }
+  return [...byName].map(([name, known]) => ({
+    name,
+    topicId: noTopicId,
+    partitions: [...known.values()],
+  }))
+}

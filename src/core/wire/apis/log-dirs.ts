@@ -37,6 +37,9 @@ export const describeLogDirs = kafkaApi(describeLogDirsApi, {
   }),
 })
 
+/** Kafka's LOG_DIR_NOT_FOUND. Sluice's own clients get INVALID_REQUEST. */
+const logDirNotFound = 57
+
 export const alterReplicaLogDirs = kafkaApi(alterReplicaLogDirsApi, {
   needs: ['alter-replica-log-dirs'],
   plan: ({ dirs }) => {
@@ -45,7 +48,9 @@ export const alterReplicaLogDirs = kafkaApi(alterReplicaLogDirsApi, {
         partitions.map((index) => ({ path, topic: name, index })),
       ),
     )
-    const requested = mapItems(items, ({ path, topic, index }) => {
+    // The last entry for a partition counts.
+    const distinct = new Map(items.map((item) => [`${item.index}/${item.topic}`, item]))
+    const requested = mapItems([...distinct.values()], ({ path, topic, index }) => {
       const partition = toPartitionIndex(index)
       if (partition !== undefined) return { path, topic, partition }
       const message = `there is no partition ${topic}-${index}`
@@ -58,7 +63,12 @@ export const alterReplicaLogDirs = kafkaApi(alterReplicaLogDirsApi, {
         const moved = requested.mapResults(
           outcome,
           ({ moves }) => moves,
-          ({ topic, index }, error) => ({ topic, index, errorCode: errorNumber(error?.code) }),
+          ({ topic, index }, error) => ({
+            topic,
+            index,
+            errorCode:
+              error?.code === 'INVALID_REQUEST' ? logDirNotFound : errorNumber(error?.code),
+          }),
         )
         const results = groupByTopic(moved, ({ index, errorCode }) => ({
           partitionIndex: index,

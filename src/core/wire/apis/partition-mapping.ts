@@ -94,8 +94,33 @@ export function errorForClient(
   error: ItemError,
 ): ItemError {
   const isTopicIdError = error.code === 'UNKNOWN_TOPIC_ID' || error.code === 'INCONSISTENT_TOPIC_ID'
-  if (!isTopicIdError || topicId !== noTopicId) return error
-  return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `topic ${name ?? ''} no longer exists` }
+  if (!isTopicIdError || name === null || topicId !== noTopicId) return error
+  return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `topic ${name} no longer exists` }
+}
+
+/**
+ * Returns an error if the topic has no such partition. Kafka reports it before any error of the whole request. A topic
+ * that the caller may not describe is left to the authorizer.
+ */
+export function rejectMissingPartition(
+  names: TopicNames,
+  id: TopicId,
+  partition: PartitionIndex,
+): ItemError | undefined {
+  const name = names.nameOf(id) ?? ''
+  if (partition < names.partitionCountOf(name)) return undefined
+  if (names.rejectionTo?.('describe', { type: 'topic', name }) !== undefined) return undefined
+  return {
+    code: 'UNKNOWN_TOPIC_OR_PARTITION',
+    message: `there is no partition ${name}-${partition}`,
+  }
+}
+
+/** Leaves out the topics without partitions, as most of Kafka's responses do. */
+export function withPartitions<T extends Pick<NamedTopic, 'partitions'>>(
+  topics: readonly T[],
+): readonly T[] {
+  return topics.filter(({ partitions }) => partitions.length > 0)
 }
 
 function isEntry<E extends object>(entry: E): entry is Exclude<E, ItemError> {
@@ -110,10 +135,10 @@ export function unknownTopic(
   names: TopicNames,
   { name, topicId }: Omit<NamedTopic<never>, 'partitions'>,
 ): ItemError {
-  if (topicId !== noTopicId && (name === null || name === ''))
+  if (name === null || (name === '' && topicId !== noTopicId))
     return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the ID ${topicId}` }
-  const message = `there is no topic ${name ?? ''}`
-  const rejection = names.rejectionTo?.('describe', { type: 'topic', name: name ?? '' })
+  const message = `there is no topic ${name}`
+  const rejection = names.rejectionTo?.('describe', { type: 'topic', name })
   if (rejection !== undefined) names.onDenied?.(rejection)
   return rejection ?? { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
 }

@@ -1,15 +1,17 @@
 /** Produce. Record batches are passed to the log as the bytes that arrived. */
 import { type Writable } from '../../../base/writable.ts'
-import { type ItemError } from '../../api/error-code.ts'
+import { type ErrorCode, type ItemError } from '../../api/error-code.ts'
 import {
   type Acks,
   type PartitionProduce,
   type PartitionProduced,
   type ProduceRequest,
 } from '../../api/produce.ts'
+import { batchHeaderBytes, isTransactional } from '../../record/batch-header.ts'
+import { type Read } from '../schema.ts'
 import { produceApi } from '../schemas/log.ts'
 import { LeaderHints } from './leader-hints.ts'
-import { mapPartitions } from './partition-mapping.ts'
+import { mapPartitions, rejectMissingPartition } from './partition-mapping.ts'
 import { errorFields, kafkaApi } from './plan.ts'
 
 const acksByNumber = new Map<number, Acks>([
@@ -21,6 +23,17 @@ const acksByNumber = new Map<number, Acks>([
 /** The first version in which the first write to a partition implicitly adds it to the transaction (KIP-890). */
 const addsPartitionsFrom = 12
 
+/** The first version whose clients understand TRANSACTION_ABORTABLE. */
+const abortableFrom = 11
+/** The first version that identifies topics by ID. */
+const topicIdsFrom = 13
+
+/** The rejections beside which Kafka reports the log start offset. */
+const appendCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  ...(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'INVALID_PRODUCER_EPOCH'] as const),
+  ...(['INVALID_TIMESTAMP', 'NOT_ENOUGH_REPLICAS'] as const),
+])
+
 export const produce = kafkaApi(produceApi, {
   needs: ['produce'],
   versions: '3-13',
@@ -31,17 +44,15 @@ export const produce = kafkaApi(produceApi, {
     const acks = acksByNumber.get(request.acks)
     const mapping = mapPartitions(
       topics,
-      request.topicData.map(({ name, topicId, partitionData }) => ({
-        name,
-        topicId,
-        partitions: partitionData,
-      })),
+      topicsOf(request, version),
       (topicId, partition, { records }): PartitionProduce | ItemError => {
         if (acks === undefined) {
-          return {
-            code: 'INVALID_REQUIRED_ACKS',
-            message: `acks must be 0, 1 or -1, not ${request.acks}`,
-          }
+          return (
+            rejectMissingPartition(topics, topicId, partition) ?? {
+              code: 'INVALID_REQUIRED_ACKS',
+              message: `acks must be 0, 1 or -1, not ${request.acks}`,
+            }
+          )
         }
         if (records === null) return { code: 'INVALID_RECORD', message: 'there are no records' }
         return { topicId, partition, records }
@@ -58,16 +69,19 @@ export const produce = kafkaApi(produceApi, {
       timeoutMs: request.timeoutMs > 0 ? request.timeoutMs : undefined,
       next: (outcome) => {
         let errorCount = 0
-        const responses = mapping.mapResults(outcome, ({ index }, error, result) => {
+        const responses = mapping.mapResults(outcome, ({ index, records }, error, result) => {
           if (error !== undefined) errorCount += 1
-          return partitionResponseOf(index, error, result)
+          const kafkaError =
+            error &&
+            toKafkaError(error, { transactionalId: request.transactionalId, records, version })
+          return partitionResponseOf(index, kafkaError, result)
         })
         if (acks === 0) return { end: errorCount === 0 ? 'silent' : 'close' }
         const hints = errorCount === 0 ? undefined : new LeaderHints(context)
         return {
           response: {
             responses: responses.map(({ topic, results }) => ({
-              name: topic.name,
+              name: topic.name ?? '',
               topicId: topic.topicId,
               partitionResponses:
                 hints === undefined
@@ -90,9 +104,7 @@ function partitionResponseOf(
   error: ItemError | undefined,
   result: PartitionProduced | undefined,
 ) {
-  const { errorCode, errorMessage } = errorFields(
-    error?.code === 'PRODUCER_FENCED' ? { ...error, code: 'INVALID_PRODUCER_EPOCH' } : error,
-  )
+  const { errorCode, errorMessage } = errorFields(error)
   const appended = error === undefined ? result : undefined
   return {
     index,
@@ -100,7 +112,43 @@ function partitionResponseOf(
     errorMessage,
     baseOffset: appended?.baseOffset ?? -1,
     logAppendTimeMs: result?.logAppendTimeMs ?? -1,
-    logStartOffset: appended?.logStartOffset ?? -1,
+    logStartOffset:
+      (error === undefined || isAppendError(result) ? result?.logStartOffset : undefined) ?? -1,
     recordErrors: result?.wrongRecords?.map((batchIndex) => ({ batchIndex })) ?? [],
   }
+}
+
+function topicsOf({ topicData }: Read<typeof produceApi.request>, version: number) {
+  return topicData
+    .filter(({ partitionData }) => partitionData.length > 0)
+    .map(({ name, topicId, partitionData: partitions }) => ({
+      name: version < topicIdsFrom ? name : null,
+      topicId,
+      partitions,
+    }))
+}
+
+function isAppendError(result: PartitionProduced | undefined): boolean {
+  return (
+    result?.error !== undefined &&
+    (appendCodes.has(result.error.code) || result.wrongRecords !== undefined)
+  )
+}
+
+function toKafkaError(
+  { code, message }: ItemError,
+  write: {
+    readonly transactionalId: string | null
+    readonly records: Uint8Array | null
+    readonly version: number
+  },
+): ItemError {
+  const { transactionalId, records, version } = write
+  if (code === 'PRODUCER_FENCED') return { code: 'INVALID_PRODUCER_EPOCH', message }
+  if (records === null || records.length < batchHeaderBytes || !isTransactional(records, 0))
+    return { code, message }
+  if (code === 'INVALID_REQUEST' && transactionalId === null)
+    return { code: 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED', message }
+  const isAbortable = code === 'INVALID_TXN_STATE' && version >= abortableFrom
+  return { code: isAbortable ? 'TRANSACTION_ABORTABLE' : code, message }
 }

@@ -11,6 +11,8 @@ export const initProducerId = kafkaApi(initProducerIdApi, {
   needs: ['init-producer-id'],
   versions: '0-5',
   plan: ({ transactionalId, transactionTimeoutMs, producerId, producerEpoch }, { version }) => {
+    if ((producerId === -1) !== (producerEpoch === -1))
+      return { response: { errorCode: errorNumber('INVALID_REQUEST'), producerEpoch: -1 } }
     const current = producerId < 0 || producerEpoch < 0 ? undefined : { producerId, producerEpoch }
     return {
       operation: 'init-producer-id',

@@ -15,7 +15,9 @@ export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsA
     const items = topics.flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partitionIndex: index, replicas }) => ({ topic, index, replicas })),
     )
-    const mapping = mapItems(items, ({ topic, index, replicas }) => {
+    // The last entry for a partition counts, and all of its entries get that result.
+    const distinct = new Map(items.map((item) => [`${item.index}/${item.topic}`, item]))
+    const mapping = mapItems([...distinct.values()], ({ topic, index, replicas }) => {
       const partition = toPartitionIndex(index)
       if (partition === undefined) {
         const message = `there is no partition ${topic}-${index}`
@@ -32,16 +34,20 @@ export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsA
       request: { partitions: mapping.entries, ...(!mayChange && { keepsReplicaCount: true }) },
       ...adminTimeout(timeoutMs),
       next: (outcome) => {
-        const results = mapping.mapResults(
-          outcome,
-          ({ partitions }) => partitions,
-          ({ topic, index }, error) => ({ topic, index, ...errorFields(error) }),
+        const errors = new Map(
+          mapping.mapResults(
+            outcome,
+            ({ partitions }) => partitions,
+            ({ topic, index }, error) => [`${index}/${topic}`, error] as const,
+          ),
         )
-        const responses = groupByTopic(results, ({ index, errorCode, errorMessage }) => ({
-          partitionIndex: index,
-          errorCode,
-          errorMessage,
-        })).map(({ topic, partitions }) => ({ name: topic, partitions }))
+        const responses = topics.map(({ name, partitions }) => ({
+          name,
+          partitions: partitions.map(({ partitionIndex }) => ({
+            partitionIndex,
+            ...errorFields(errors.get(`${partitionIndex}/${name}`)),
+          })),
+        }))
         const topLevelError = errorFields(outcome.ok ? undefined : outcome)
         return {
           response: { allowReplicationFactorChange: mayChange, ...topLevelError, responses },

@@ -141,7 +141,9 @@ function planShareRequest<P>(
       groupId: request.groupId ?? '',
       memberId: request.memberId ?? '',
       ...limits,
-      ...(partitions.length < items.length && { waitMsMax: 0 }),
+      ...((partitions.length < items.length || partitions.some((each) => 'invalid' in each)) && {
+        waitMsMax: 0,
+      }),
       ...(request.shareSessionEpoch === closingEpoch && { isLeaving: true }),
       partitions,
     },
@@ -157,7 +159,12 @@ function planShareRequest<P>(
       )
       const results = items.flatMap(({ requestPartition, entry }) => {
         const error = 'code' in entry ? entry : outcome.ok ? undefined : outcome
-        return resultOf(requestPartition, error ?? byKey.get(partitionKey(requestPartition)))
+        const invalid = 'code' in entry ? undefined : entry.invalid
+        return resultOf(
+          requestPartition,
+          error ?? byKey.get(partitionKey(requestPartition)),
+          invalid,
+        )
       })
       return respond(errorFields(undefined), lockMs, results)
     },
@@ -172,6 +179,8 @@ function partitionsOf(
   { groupId, memberId, shareSessionEpoch, topics }: AcknowledgeMessage,
   { surroundings: context, limits, forgotten = [] }: Parameters<typeof planShareRequest>[1],
 ): readonly RequestPartition[] | SessionError {
+  if ((groupId ?? '') === '' || (memberId ?? '') === '')
+    return { errorCode: 42, errorMessage: 'The group ID and the member ID must not be empty.' }
   const named = topics.flatMap(({ topicId, partitions }) =>
     partitions.map(({ partitionIndex, acknowledgementBatches: batches }) => {
       return { topicId, partitionIndex, batches }
@@ -217,7 +226,7 @@ function partitionsOf(
 function entryOf(
   requestPartition: RequestPartition,
   { topics }: PlanContext,
-): SharePartitionFetch | ItemError {
+): (SharePartitionFetch & { readonly invalid?: ErrorFields }) | ItemError {
   const partition = toPartitionIndex(requestPartition.partitionIndex)
   if (topics.nameOf(requestPartition.topicId) === undefined)
     return {
@@ -229,23 +238,42 @@ function entryOf(
       code: 'UNKNOWN_TOPIC_OR_PARTITION',
       message: `there is no partition ${requestPartition.partitionIndex}`,
     }
-  const acknowledgements: Acknowledgement[] = []
-  if (!requestPartition.batches.every((batch) => addAcknowledgements(acknowledgements, batch))) {
-    const message =
-      'An acknowledgement must have one type from 0 to 4, or one for each of its offsets.'
-    return { code: 'INVALID_REQUEST', message }
-  }
+  const acknowledgements = acknowledgementsOf(requestPartition.batches)
   const topicId = topicIdOf(requestPartition.topicId)
   return {
     topicId,
     partition,
-    acknowledgements,
+    acknowledgements: 'errorCode' in acknowledgements ? [] : acknowledgements,
+    ...('errorCode' in acknowledgements && { invalid: acknowledgements }),
     ...(!requestPartition.isFetched && { wantsNothing: true }),
   }
 }
 
 /** Indexed by Kafka's acknowledge type. 0 (gap) marks an offset without a record, and is treated as accepted. */
 const types = ['accept', 'accept', 'release', 'reject', 'renew'] as const
+
+/** Converts a partition's batches. If one is invalid, none is applied, but the partition is still fetched. */
+function acknowledgementsOf(batches: readonly Batch[]): readonly Acknowledgement[] | ErrorFields {
+  const invalid = (message: string): ErrorFields =>
+    errorFields({ code: 'INVALID_REQUEST', message })
+  const acknowledgements: Acknowledgement[] = []
+  let isRepeated = false
+  let lastOffset = -1
+  for (const batch of batches) {
+    if (!addAcknowledgements(acknowledgements, batch))
+      return invalid(
+        'An acknowledgement must have one type from 0 to 4, or one for each of its offsets.',
+      )
+    if (batch.firstOffset < lastOffset)
+      return invalid('Acknowledgements must be in offset order, and must not overlap.')
+    // Kafka notices an overlap of one offset only when it finds the record acknowledged.
+    isRepeated ||= batch.firstOffset === lastOffset
+    ;({ lastOffset } = batch)
+  }
+  return isRepeated
+    ? { ...invalidRecordState, errorMessage: 'A record is acknowledged twice.' }
+    : acknowledgements
+}
 
 /** Appends one acknowledgement for each run of equal types in a batch. Returns false if the batch is invalid. */
 function addAcknowledgements(acknowledgements: Acknowledgement[], batch: Batch): boolean {
@@ -273,8 +301,9 @@ const invalidRecordState = {
 function resultOf(
   { topicId: topic, partitionIndex, batches, isFetched }: RequestPartition,
   update: SharePartitionFetched | ItemError | undefined,
+  invalid: ErrorFields | undefined,
 ): readonly PartitionResult[] {
-  if (update === undefined && isFetched) return []
+  if (update === undefined && invalid === undefined && isFetched) return []
   const isError = update !== undefined && 'code' in update
   const {
     error,
@@ -287,7 +316,8 @@ function resultOf(
     : (update ?? {})
   const isAcknowledgeError = error?.code === 'INVALID_REQUEST'
   const fetched = leaderErrorFields(isFetched && !isAcknowledgeError ? error : undefined)
-  const acknowledgeFields = leaderErrorFields(batches.length > 0 ? acknowledgeError : undefined)
+  const acknowledgeFields =
+    invalid ?? leaderErrorFields(batches.length > 0 ? acknowledgeError : undefined)
   const acknowledged =
     acknowledgeFields.errorCode === 0 && lost.length > 0 ? invalidRecordState : acknowledgeFields
   return [{ topic, partitionIndex, fetched, acknowledged, acquired, records }]

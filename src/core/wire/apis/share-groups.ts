@@ -13,7 +13,7 @@ import {
   shareGroupHeartbeatApi,
 } from '../schemas/share-groups.ts'
 import { mapPartitions, unknownTopic } from './partition-mapping.ts'
-import { intervalAfterLeaving } from './consumer-groups.ts'
+import { intervalAfterLeaving, rejectEmpty } from './consumer-groups.ts'
 import { coordinatorErrorNumber } from './coordinator-error.ts'
 import { groupsOfType } from './described-groups.ts'
 import { memberFields, operationsOn } from './group-admin.ts'
@@ -26,23 +26,29 @@ function groupErrorFields(error: ItemError | undefined): ReturnType<typeof error
 
 export const shareGroupHeartbeat = kafkaApi(shareGroupHeartbeatApi, {
   needs: ['share-group-heartbeat'],
-  plan: ({ rackId, subscribedTopicNames: topicNames, ...member }) => ({
-    operation: 'share-group-heartbeat',
-    request: {
-      ...member,
-      ...(rackId !== null && { rackId }),
-      ...(topicNames !== null && { topicNames }),
-    },
-    next: (outcome) => {
-      if (!outcome.ok)
+  plan: ({ rackId, subscribedTopicNames: topicNames, ...member }) => {
+    const failure = (error: ItemError) => ({
+      response: { ...groupErrorFields(error), memberEpoch: 0, heartbeatIntervalMs: 0 },
+    })
+    const rejection = rejectEmpty({ groupId: member.groupId, memberId: member.memberId, rackId })
+    if (rejection !== undefined) return failure(rejection)
+    return {
+      operation: 'share-group-heartbeat',
+      request: {
+        ...member,
+        ...(rackId !== null && { rackId }),
+        ...(topicNames !== null && { topicNames }),
+      },
+      next: (outcome) => {
+        if (!outcome.ok) return failure(outcome)
+        const { assignment: topicPartitions, ...fields } = outcome.value
+        const assignment = topicPartitions === undefined ? null : { topicPartitions }
         return {
-          response: { ...groupErrorFields(outcome), memberEpoch: 0, heartbeatIntervalMs: 0 },
+          response: { errorCode: 0, ...fields, ...intervalAfterLeaving(fields), assignment },
         }
-      const { assignment: topicPartitions, ...fields } = outcome.value
-      const assignment = topicPartitions === undefined ? null : { topicPartitions }
-      return { response: { errorCode: 0, ...fields, ...intervalAfterLeaving(fields), assignment } }
-    },
-  }),
+      },
+    }
+  },
 })
 
 export const shareGroupDescribe = kafkaApi(shareGroupDescribeApi, {
@@ -110,15 +116,14 @@ function offsetsOf(
     all.map((progress) => [`${progress.partition}/${progress.topic}`, progress]),
   )
   const selected =
-    requested?.map(({ topicName, partitions }) => ({ topic: topicName, partitions })) ??
-    groupByTopic(all, ({ partition }) => partition)
+    requested === null ? groupByTopic(all, ({ partition }) => partition) : mergedByTopic(requested)
   const topics = selected.map(({ topic, partitions }) => {
     const error = names.rejectionTo?.('describe', { type: 'topic', name: topic })
     if (error !== undefined) names.onDenied?.(error)
     return {
       topicName: topic,
       topicId: (error ? undefined : names.idOf(topic)) ?? noTopicId,
-      partitions: partitions.map((partitionIndex) => {
+      partitions: [...new Set(partitions)].map((partitionIndex) => {
         const found: Partial<ShareProgress> =
           progressByPartition.get(`${partitionIndex}/${topic}`) ?? {}
         const { startOffset = -1, leaderEpoch = 0, lag = -1 } = found
@@ -129,12 +134,27 @@ function offsetsOf(
   return { groupId, topics, ...errorFields(undefined) }
 }
 
+/** Merges the entries of a topic that a request lists more than once. */
+function mergedByTopic<P>(
+  topics: readonly { readonly topicName: string; readonly partitions: readonly P[] }[],
+): readonly { readonly topic: string; readonly partitions: readonly P[] }[] {
+  const named = topics.map(({ topicName: topic, partitions }) => ({ topic, partitions }))
+  return groupByTopic(named, ({ partitions }) => partitions).map(({ topic, partitions }) => ({
+    topic,
+    partitions: partitions.flat(),
+  }))
+}
+
 export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
   needs: ['alter-share-offsets'],
   plan: ({ groupId, topics }, { topics: names }) => {
     const requested = mapPartitions(
       names,
-      topics.map(({ topicName: name, partitions }) => ({ name, topicId: noTopicId, partitions })),
+      mergedByTopic(topics).map(({ topic: name, partitions }) => ({
+        name,
+        topicId: noTopicId,
+        partitions,
+      })),
       (topicId, partition, { startOffset }) =>
         startOffset < 0
           ? ({ code: 'INVALID_REQUEST', message: `there is no offset ${startOffset}` } as const)

@@ -4,7 +4,13 @@
  */
 import { type TopicNames } from '../../api/topic-names.ts'
 import { partitionIndex } from '../../../base/id.ts'
-import { type DescribedGroup, type DescribedMember } from '../../api/consumer-groups.ts'
+import {
+  type DescribedGroup,
+  type DescribedMember,
+  joiningEpoch,
+  staticLeavingEpoch,
+} from '../../api/consumer-groups.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type DescribedStreamsMember,
   streamsStatuses,
@@ -16,10 +22,10 @@ import {
 import { operationsOn } from './group-admin.ts'
 import { type Read, type Written } from '../schema.ts'
 import { streamsGroupDescribeApi, streamsGroupHeartbeatApi } from '../schemas/streams-groups.ts'
-import { intervalAfterLeaving } from './consumer-groups.ts'
+import { intervalAfterLeaving, rejectEmpty } from './consumer-groups.ts'
 import { coordinatorErrorNumber, heartbeatErrorNumber } from './coordinator-error.ts'
 import { clientHostOf, groupsOfType } from './described-groups.ts'
-import { kafkaApi, toPartitionIndex } from './plan.ts'
+import { kafkaApi, type Step, toPartitionIndex } from './plan.ts'
 import { topicToWire, topologyFromWire } from './streams-topology.ts'
 
 type HeartbeatMessage = Read<typeof streamsGroupHeartbeatApi.request>
@@ -30,66 +36,104 @@ const taskOffsetIntervalMs = 60_000
 
 export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
   needs: ['streams-group-heartbeat'],
-  plan: (request, { topics }) => ({
-    operation: 'streams-group-heartbeat',
-    request: {
-      groupId: request.groupId,
-      memberId: request.memberId,
-      memberEpoch: request.memberEpoch,
-      ...(request.instanceId !== null && { instanceId: request.instanceId }),
-      ...(request.rackId !== null && { rackId: request.rackId }),
-      ...(request.rebalanceTimeoutMs >= 0 && { rebalanceTimeoutMs: request.rebalanceTimeoutMs }),
-      ...(request.topology !== null && { topology: topologyFromWire(request.topology) }),
-      ...ownedIn(request),
-      ...(request.processId !== null && { processId: request.processId }),
-      ...(request.userEndpoint !== null && { endpoint: request.userEndpoint }),
-      ...(request.clientTags !== null && { clientTags: tagsIn(request.clientTags) }),
-      ...(request.taskOffsets !== null && { taskOffsets: offsetsIn(request.taskOffsets) }),
-      ...(request.taskEndOffsets !== null && { taskEndOffsets: offsetsIn(request.taskEndOffsets) }),
-      ...(request.shutdownApplication && { isShutdown: true }),
-    },
-    next: (outcome) => {
-      const { endpointInformationEpoch } = request
-      if (!outcome.ok) {
-        const error = {
-          errorCode: heartbeatErrorNumber(outcome.code),
-          errorMessage: outcome.message,
+  plan: (request, { topics }) => {
+    const rejection = validateHeartbeat(request)
+    if (rejection !== undefined) return failure(rejection)
+    return {
+      operation: 'streams-group-heartbeat',
+      request: {
+        groupId: request.groupId,
+        memberId: request.memberId,
+        memberEpoch: request.memberEpoch,
+        ...(request.instanceId !== null && { instanceId: request.instanceId }),
+        ...(request.rackId !== null && { rackId: request.rackId }),
+        ...(request.rebalanceTimeoutMs >= 0 && { rebalanceTimeoutMs: request.rebalanceTimeoutMs }),
+        ...(request.topology !== null && { topology: topologyFromWire(request.topology) }),
+        ...ownedIn(request),
+        isKafkaClient: true,
+        ...(request.processId !== null && { processId: request.processId }),
+        ...(request.userEndpoint !== null && { endpoint: request.userEndpoint }),
+        ...(request.clientTags !== null && { clientTags: tagsIn(request.clientTags) }),
+        ...(request.taskOffsets !== null && { taskOffsets: offsetsIn(request.taskOffsets) }),
+        ...(request.taskEndOffsets !== null && {
+          taskEndOffsets: offsetsIn(request.taskEndOffsets),
+        }),
+        ...(request.shutdownApplication && { isShutdown: true }),
+      },
+      next: (outcome) => {
+        const { endpointInformationEpoch } = request
+        if (!outcome.ok) return failure(outcome)
+        const { assignment, statuses, recoveryLagMax, ...fields } = outcome.value
+        const status = statuses.map(({ type, detail }) => {
+          return { statusCode: streamsStatuses.indexOf(type), statusDetail: detail }
+        })
+        const response = {
+          errorCode: 0,
+          ...fields,
+          ...intervalAfterLeaving(fields),
+          acceptableRecoveryLag: recoveryLagMax,
+          taskOffsetIntervalMs,
+          status,
+          endpointInformationEpoch: 0,
+          ...(assignment && tasksOut(assignment)),
         }
-        const defaults = { acceptableRecoveryLag: 0, taskOffsetIntervalMs: 0, status: [] }
-        const member = { memberId: '', memberEpoch: 0, heartbeatIntervalMs: 0 }
-        return { response: { ...error, ...member, ...defaults, endpointInformationEpoch: 0 } }
-      }
-      const { assignment, statuses, recoveryLagMax, ...fields } = outcome.value
-      const status = statuses.map(({ type, detail }) => {
-        return { statusCode: streamsStatuses.indexOf(type), statusDetail: detail }
-      })
-      const response = {
-        errorCode: 0,
-        ...fields,
-        ...intervalAfterLeaving(fields),
-        acceptableRecoveryLag: recoveryLagMax,
-        taskOffsetIntervalMs,
-        status,
-        endpointInformationEpoch,
-        ...(assignment && tasksOut(assignment)),
-      }
-      // A member that serves interactive queries sends its endpoint when it joins. Afterwards it is recognized by this
-      // epoch, which other members leave at -1.
-      const needsEndpoints = request.userEndpoint !== null || endpointInformationEpoch > 0
-      if (!needsEndpoints || fields.memberEpoch <= 0) return { response }
-      return {
-        operation: 'describe-groups',
-        request: { groupIds: [request.groupId] },
-        next: (found) => {
-          const group = found.ok ? found.value.groups[0] : undefined
-          const partitionsByUserEndpoint = group === undefined ? null : endpointsIn(group, topics)
-          const epoch = { endpointInformationEpoch: fields.memberEpoch }
-          return { response: { ...response, ...epoch, partitionsByUserEndpoint } }
-        },
-      }
-    },
-  }),
+        // Epoch 0 means that no member has an endpoint. A member at that epoch looks again when its tasks change.
+        const needsEndpoints =
+          request.userEndpoint !== null ||
+          endpointInformationEpoch !== 0 ||
+          assignment !== undefined
+        if (!needsEndpoints || fields.memberEpoch <= 0) return { response }
+        return {
+          operation: 'describe-groups',
+          request: { groupIds: [request.groupId] },
+          next: (found) => {
+            const group = found.ok ? found.value.groups[0] : undefined
+            const endpoints = group === undefined ? null : endpointsIn(group, topics)
+            const epoch = endpoints?.length === 0 ? 0 : fields.memberEpoch
+            if (epoch === 0 && endpointInformationEpoch === 0) return { response }
+            return {
+              response: {
+                ...response,
+                endpointInformationEpoch: epoch,
+                partitionsByUserEndpoint: endpoints,
+              },
+            }
+          },
+        }
+      },
+    }
+  },
 })
+
+function validateHeartbeat(request: HeartbeatMessage): Rejection | undefined {
+  const { groupId, memberId, instanceId, rackId, memberEpoch, topology } = request
+  const invalid = (message: string): Rejection => reject('INVALID_REQUEST', message)
+  const empty = rejectEmpty({ groupId, memberId, instanceId, rackId })
+  if (empty !== undefined) return empty
+  const lists = [request.activeTasks, request.standbyTasks, request.warmupTasks]
+  const isJoining = memberEpoch === joiningEpoch
+  if (lists.includes(null) && (isJoining || lists.some((list) => list !== null)))
+    return invalid('Send the active, standby and warm-up tasks together, and always when joining.')
+  if (
+    lists.some((list) => (list ?? []).some(({ partitions }) => partitions.some((each) => each < 0)))
+  )
+    return invalid('The partition of a task must not be negative.')
+  if (memberEpoch === staticLeavingEpoch && instanceId === null)
+    return invalid('Only a static member can leave temporarily: the instance ID is missing.')
+  return isJoining || topology === null
+    ? undefined
+    : invalid('Only a joining member may send its topology.')
+}
+
+function failure({
+  code,
+  message,
+}: Rejection): Step<Written<typeof streamsGroupHeartbeatApi.response>> {
+  const error = { errorCode: heartbeatErrorNumber(code), errorMessage: message }
+  const defaults = { acceptableRecoveryLag: 0, taskOffsetIntervalMs: 0, status: [] }
+  const member = { memberId: '', memberEpoch: 0, heartbeatIntervalMs: 0 }
+  return { response: { ...error, ...member, ...defaults, endpointInformationEpoch: 0 } }
+}
 
 export const streamsGroupDescribe = kafkaApi(streamsGroupDescribeApi, {
   needs: ['describe-groups'],

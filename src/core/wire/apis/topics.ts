@@ -43,8 +43,18 @@ const quotaErrorsFrom = { createTopics: 6, deleteTopics: 5, createPartitions: 3 
 
 export const createTopics = kafkaApi(createTopicsApi, {
   needs: ['create-topics', 'describe-configs'],
-  plan: ({ topics, validateOnly, timeoutMs }, { version, nodeId: self }) => {
-    const mapping = mapDistinctItems(topics, ({ name }) => `topic ${name}`, newTopicOf)
+  plan: ({ topics, validateOnly, timeoutMs }, { version, nodeId: self, topics: names }) => {
+    const mapping = mapDistinctItems(
+      topics,
+      ({ name }) => `topic ${name}`,
+      (topic) => {
+        const entry = newTopicOf(topic)
+        const { name } = topic
+        const isHidden = names.rejectionTo?.('describe', { type: 'topic', name }) !== undefined
+        if (!('code' in entry) || isHidden || names.idOf(name) === undefined) return entry
+        return { code: 'TOPIC_ALREADY_EXISTS', message: `topic ${name} already exists` } as const
+      },
+    )
     const byName = new Map(mapping.entries.map((entry) => [entry.name, entry]))
     const respond = (
       outcome: Outcome<CreateTopicsResponse>,
@@ -239,13 +249,26 @@ export const electLeaders = kafkaApi(electLeadersApi, {
         if (!outcome.ok) {
           return { response: { errorCode: errorNumber(outcome.code), replicaElectionResults: [] } }
         }
-        const elected = groupByTopic(outcome.value.partitions, ({ partition, error }) => ({
-          partitionId: partition,
-          ...errorFields(error),
-        }))
-        const replicaElectionResults = elected.map(({ topic, partitions: partitionResult }) => ({
+        const elected = outcome.value.partitions
+        const errors = new Map(
+          elected
+            .toReversed()
+            .map(({ topic, partition, error }) => [`${partition}/${topic}`, error]),
+        )
+        const listed =
+          topicPartitions ?? groupByTopic(elected, ({ partition }): number => partition)
+        const replicaElectionResults = listed.map(({ topic, partitions: indexes }) => ({
           topic,
-          partitionResult,
+          partitionResult: indexes.map((partitionId) => {
+            const missing = {
+              code: 'UNKNOWN_TOPIC_OR_PARTITION',
+              message: `there is no partition ${topic}-${partitionId}`,
+            } as const
+            return {
+              partitionId,
+              ...errorFields(partitionId < 0 ? missing : errors.get(`${partitionId}/${topic}`)),
+            }
+          }),
         }))
         return { response: { errorCode: 0, replicaElectionResults } }
       },

@@ -14,6 +14,7 @@ import {
 import { mapPartitions } from './partition-mapping.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { errorFields, errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './plan.ts'
+import { validateTopicName } from '../../api/topic-name.ts'
 
 /** Converts a state to Kafka's spelling: `prepare-commit` becomes `PrepareCommit`. */
 function nameOf(state: TransactionState): string {
@@ -66,7 +67,10 @@ export const describeTransactions = kafkaApi(describeTransactionsApi, {
             transactionalId,
             transactionState: transaction === undefined ? '' : nameOf(transaction.state),
             transactionTimeoutMs: transaction?.timeoutMs ?? 0,
-            transactionStartTimeMs: transaction === undefined ? 0 : (transaction.startedAtMs ?? -1),
+            transactionStartTimeMs:
+              transaction === undefined
+                ? 0
+                : (transaction.startedAtMs ?? transaction.lastStartedAtMs ?? -1),
             producerId: transaction?.producerId ?? 0,
             producerEpoch: transaction?.producerEpoch ?? 0,
             topics: transaction?.topics ?? [],
@@ -104,11 +108,18 @@ export const describeProducers = kafkaApi(describeProducersApi, {
                 producerEpoch: producer.producerEpoch,
                 lastSequence: producer.lastSequence ?? -1,
                 lastTimestamp: wallMs() - producer.idleMs,
-                coordinatorEpoch: -1, // Not known.
+                coordinatorEpoch: producer.coordinatorEpoch ?? -1,
                 currentTxnStartOffset: producer.transactionStart ?? -1,
               })),
             }))
-            .map(({ topic, results }) => ({ name: topic.name, partitions: results })),
+            .map(({ topic: { name }, results }) => {
+              const invalid = validateTopicName(name)
+              const partitions = results.map((each) => ({
+                ...each,
+                ...(invalid && errorFields(invalid)),
+              }))
+              return { name, partitions }
+            }),
         },
       }),
     }
@@ -146,16 +157,18 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
         if (partition < 0) return errorNumber('UNKNOWN_TOPIC_OR_PARTITION')
         return errorNumber(failed.get(`${marker.producerId} ${partition} ${topic}`))
       }
-      const results = markers.map((marker) => ({
-        producerId: marker.producerId,
-        topics: marker.topics.map(({ name, partitionIndexes }) => ({
-          name,
-          partitions: partitionIndexes.map((partitionIndex) => ({
-            partitionIndex,
-            errorCode: errorOf(marker, name, partitionIndex),
+      const results = markers
+        .filter(({ topics }) => topics.some(({ partitionIndexes }) => partitionIndexes.length > 0))
+        .map((marker) => ({
+          producerId: marker.producerId,
+          topics: marker.topics.map(({ name, partitionIndexes }) => ({
+            name,
+            partitions: partitionIndexes.map((partitionIndex) => ({
+              partitionIndex,
+              errorCode: errorOf(marker, name, partitionIndex),
+            })),
           })),
-        })),
-      }))
+        }))
       return { response: { markers: results } }
     },
   }),

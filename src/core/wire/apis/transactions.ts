@@ -3,16 +3,16 @@
  * v4, a producer keeps its epoch across transactions (KIP-890).
  */
 import { epoch, offset } from '../../../base/id.ts'
-import { type CommitOffsetsRequest } from '../../api/group-offsets.ts'
+import { type CommitOffsetsRequest, type CommitOffsetsResponse } from '../../api/group-offsets.ts'
 import { type TopicWithPartitions } from '../../api/transactions.ts'
-import { type ErrorCode, type ItemError } from '../../api/error-code.ts'
+import { type ErrorCode, type ItemError, type Outcome } from '../../api/error-code.ts'
 import {
   addOffsetsToTxnApi,
   addPartitionsToTxnApi,
   endTxnApi,
   txnOffsetCommitApi,
 } from '../schemas/transactions.ts'
-import { mapPartitions } from './partition-mapping.ts'
+import { mapPartitions, rejectMissingPartition, withPartitions } from './partition-mapping.ts'
 import { coordinatorErrorNumber, producerErrorOf } from './coordinator-error.ts'
 import { errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './plan.ts'
 
@@ -115,21 +115,35 @@ export const txnOffsetCommit = kafkaApi(txnOffsetCommitApi, {
     const { transactionalId, producerId, producerEpoch, groupId, memberId, generationId } = request
     const requested = mapPartitions(
       topics,
-      request.topics.map((topic) => ({ ...topic, topicId: noTopicId })),
+      withPartitions(request.topics).map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition, committed): CommitOffsetsRequest['partitions'][number] | ItemError => {
         const { committedOffset, committedLeaderEpoch, committedMetadata } = committed
         if (committedOffset < 0)
           return { code: 'OFFSET_OUT_OF_RANGE', message: `there is no offset ${committedOffset}` }
-        return {
-          topicId,
-          partition,
-          offset: offset(committedOffset),
-          metadata: committedMetadata ?? '',
-          ...(committedLeaderEpoch >= 0 && { leaderEpoch: epoch(committedLeaderEpoch) }),
-        }
+        return (
+          rejectMissingPartition(topics, topicId, partition) ?? {
+            topicId,
+            partition,
+            offset: offset(committedOffset),
+            metadata: committedMetadata ?? '',
+            ...(committedLeaderEpoch >= 0 && { leaderEpoch: epoch(committedLeaderEpoch) }),
+          }
+        )
       },
       ({ partitionIndex }) => partitionIndex,
     )
+    const respond = (outcome: Outcome<CommitOffsetsResponse>) => ({
+      response: {
+        topics: requested
+          .mapResults(outcome, ({ partitionIndex }, error) => ({
+            partitionIndex,
+            errorCode: commitErrorNumber(error?.code, version),
+          }))
+          .map(({ topic, results }) => ({ name: topic.name, partitions: results })),
+      },
+    })
+    // The operation would add the group to the transaction, and so begin one.
+    if (requested.entries.length === 0) return respond({ ok: true, value: { partitions: [] } })
     const instanceId = request.groupInstanceId
     return {
       operation: 'commit-offsets',
@@ -148,21 +162,16 @@ export const txnOffsetCommit = kafkaApi(txnOffsetCommitApi, {
           producerEpoch,
           ...(version < addsGroupBefore && { addsGroup: true }),
         },
+        predatesMemberEpochs: true,
         partitions: requested.entries,
       },
-      next: (outcome) => ({
-        response: {
-          topics: requested
-            .mapResults(outcome, ({ partitionIndex }, error) => ({
-              partitionIndex,
-              errorCode: commitErrorNumber(error?.code, version),
-            }))
-            .map(({ topic, results }) => ({ name: topic.name, partitions: results })),
-        },
-      }),
+      next: respond,
     }
   },
 })
+
+/** The first version whose clients understand TRANSACTION_ABORTABLE. */
+const abortableFrom = 4
 
 /** The first version whose clients understand COORDINATOR_LOAD_IN_PROGRESS. */
 const loadingFrom = 2
@@ -171,6 +180,8 @@ function commitErrorNumber(code: ErrorCode | undefined, version: number): number
   switch (code) {
     case 'PRODUCER_FENCED':
       return errorNumber('INVALID_PRODUCER_EPOCH')
+    case 'INVALID_TXN_STATE':
+      return errorNumber(version < abortableFrom ? code : 'TRANSACTION_ABORTABLE')
     case 'STALE_MEMBER_EPOCH':
       return errorNumber('ILLEGAL_GENERATION')
     case 'COORDINATOR_LOAD_IN_PROGRESS':

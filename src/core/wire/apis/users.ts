@@ -20,7 +20,8 @@ export const describeUserScramCredentials = kafkaApi(describeUserScramCredential
     request: users === null || users.length === 0 ? {} : { names: users.map(({ name }) => name) },
     next: (outcome) => {
       if (!outcome.ok) return { response: { ...errorFields(outcome), results: [] } }
-      const results = outcome.value.users.map(({ name, error, mechanisms }) => ({
+      const distinct = new Map(outcome.value.users.map((user) => [user.name, user]))
+      const results = [...distinct.values()].map(({ name, error, mechanisms }) => ({
         user: name,
         ...errorFields(error),
         credentialInfos: mechanisms.map(({ mechanism, iterations }) => ({

@@ -20,7 +20,10 @@ const voterNotFound = 127
 
 export const addRaftVoter = kafkaApi(addRaftVoterApi, {
   needs: ['add-voter', 'describe-quorum', 'metadata'],
-  plan: (request) => checkCluster('add-voter', request),
+  plan: (request) =>
+    request.listeners.length === 0
+      ? failure({ code: 'INVALID_REQUEST', message: 'The new voter must have a listener.' })
+      : checkCluster('add-voter', request),
 })
 
 export const removeRaftVoter = kafkaApi(removeRaftVoterApi, {

@@ -171,7 +171,9 @@ function planRead(
   if (upTo <= entry.fetchOffset) {
     // An open transaction blocks these records, but the response still reports the high watermark.
     const isHeldBack = hosted.state.highWatermark() > entry.fetchOffset
-    return isHeldBack ? { entry, hosted } : undefined
+    const hasMoved =
+      entry.knownStartOffset !== undefined && entry.knownStartOffset !== hosted.firstOffset()
+    return isHeldBack || hasMoved ? { entry, hosted } : undefined
   }
   if (request.isolation === 'uncommitted') return { entry, hosted, upTo }
   const undecided = hosted.producers.firstUndecidedFrom(entry.fetchOffset)

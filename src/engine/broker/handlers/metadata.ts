@@ -16,7 +16,7 @@ import {
   type MetadataImage,
   type TopicImage,
 } from '../../../core/metadata/image/image.ts'
-import { validateTopicName } from '../../../core/controller/topics/limits.ts'
+import { validateTopicName } from '../../../core/api/topic-name.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { createTopics, topicsToCreate } from './auto-create.ts'

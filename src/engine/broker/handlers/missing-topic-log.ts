@@ -4,7 +4,7 @@
  */
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { validateTopicName } from '../../../core/controller/topics/limits.ts'
+import { validateTopicName } from '../../../core/api/topic-name.ts'
 import { type Ports } from '../../ports/ports.ts'
 
 /** The minimum time between two lines about the same topic. */

@@ -190,7 +190,8 @@ class ProduceCall {
 
   #reject(entry: Entry, { code, message }: ItemError, wrongRecords?: readonly number[]): void {
     const { topicId, partition } = entry
-    const offsets = { baseOffset: offset(0), logStartOffset: offset(0) }
+    const logStartOffset = this.#deps.partitions.find(entry)?.firstOffset() ?? offset(0)
+    const offsets = { baseOffset: offset(0), logStartOffset }
     const response = { topicId, partition, error: { code, message }, ...offsets }
     this.#respond(entry, wrongRecords === undefined ? response : { ...response, wrongRecords })
   }

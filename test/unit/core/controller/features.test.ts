@@ -25,14 +25,14 @@ function levelOf(harness: ControllerHarness, name: string): number | undefined {
   return describeFeatures(harness.image()).find((feature) => feature.name === name)?.level
 }
 
-test('a feature starts at its first level, and only an explicit downgrade lowers it', () => {
+test('a feature starts at its highest level, and only an explicit downgrade lowers it', () => {
   const harness = new ControllerHarness()
   harness.startBrokers(1)
-  expect(levelOf(harness, 'transaction.version')).toBe(1)
-  expect(update(harness, 'transaction.version', 2)).toBe('ok')
+  expect(levelOf(harness, 'transaction.version')).toBe(2)
   expect(update(harness, 'transaction.version', 1)).toMatch(/is at level 2: only a downgrade/)
   expect(update(harness, 'transaction.version', 1, true)).toBe('ok')
   expect(levelOf(harness, 'transaction.version')).toBe(1)
+  expect(update(harness, 'transaction.version', 2)).toBe('ok')
 })
 
 test('a broker that does not support a finalized level cannot register', () => {
@@ -118,6 +118,7 @@ test.each<{
   const harness = new ControllerHarness()
   harness.startBrokers(1)
   update(harness, 'metadata.version', 2, true)
+  update(harness, 'transaction.version', 1, true)
   for (const [id, features] of given.brokers ?? []) harness.register(id, { features })
   harness.controllers = given.controllers ?? []
   expect(update(harness, 'metadata.version', 3)).toMatch(given.expected)
@@ -128,6 +129,7 @@ test('at level 1 the error does not suggest decommissioning an old broker, which
   const harness = new ControllerHarness()
   harness.startBrokers(1)
   update(harness, 'metadata.version', 1, true)
+  update(harness, 'transaction.version', 1, true)
   harness.register(4, { features: [] })
   expect(update(harness, 'metadata.version', 2)).toMatch(
     /broker 4, .*\nRun the same version .* on those nodes\.$/,

@@ -4,6 +4,7 @@ import { clusterId, incarnationId, nodeId, offset, topicId } from '../../../../s
 import { partitionIndex, epoch } from '../../../../src/base/id.ts'
 import { type RegisterBrokerRequest } from '../../../../src/core/api/register-broker.ts'
 import { ControllerHarness, idOf } from '../../../golden/controller/controller-harness.ts'
+import { supportedFeatures } from '../../../../src/core/metadata/features.ts'
 
 function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerRequest {
   return {
@@ -11,7 +12,7 @@ function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerReque
     clusterId: clusterId(idOf('cluster')),
     incarnationId: incarnationId(idOf('life')),
     endpoints: [{ listener: 'CLIENT', host: 'h', port: 1 }],
-    features: [{ name: 'metadata.version', min: 1, max: 6 }],
+    features: supportedFeatures,
     directories: [
       {
         directoryId: idOf('dir') as never,
@@ -28,7 +29,7 @@ function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerReque
 test('the broker epoch is the offset of the registration, and a retry gets the same epoch', () => {
   const harness = new ControllerHarness()
   const first = harness.request('register-broker', requestOf({}))
-  expect(first).toEqual({ ok: true, value: { brokerEpoch: 1 } })
+  expect(first).toEqual({ ok: true, value: { brokerEpoch: 2 } })
   const retry = harness.request('register-broker', requestOf({}))
   expect(retry).toEqual(first)
   expect(harness.records()).toEqual([])

@@ -3,6 +3,7 @@
  * nothing.
  */
 import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type ConsumerGroupHeartbeatRequest } from '../../../../src/core/api/consumer-groups.ts'
 import { type GroupMemberIdentity } from '../../../../src/core/api/group-offsets.ts'
@@ -13,6 +14,7 @@ import {
   decideCommitOffsets,
   decideDeleteOffsets,
 } from '../../../../src/core/coordinator/group/offsets.ts'
+import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import { consumerSubscription } from '../../../../src/core/wire/schemas/consumer-protocol.ts'
 import { encodeVersioned } from '../../../../src/core/wire/versioned.ts'
 import { CoordinatorFixture, topicIdOf } from './coordinator-fixture.ts'
@@ -27,8 +29,8 @@ function twoMembers(): { readonly fixture: CoordinatorFixture; readonly epoch: n
   heartbeat(fixture, { ...joining, memberId: 'second' })
   const topicId = topicIdOf('a')
   const owned = [{ topicId, partitions: [partitionIndex(0)] }]
-  heartbeat(fixture, { groupId: 'g', memberId: 'first', memberEpoch: 1, owned })
-  const epoch = heartbeat(fixture, { groupId: 'g', memberId: 'second', memberEpoch: 2 })
+  heartbeat(fixture, { groupId: 'g', memberId: 'first', memberEpoch: 2, owned })
+  const epoch = heartbeat(fixture, { groupId: 'g', memberId: 'second', memberEpoch: 3 })
   return { fixture, epoch }
 }
 
@@ -71,6 +73,27 @@ test('only the owner of a partition, at its current epoch, can commit its offset
   expect([...fixture.groups.offsets('g')]).toEqual([])
   expect(commit(fixture, 1, second)).toBeUndefined()
   expect([...fixture.groups.offsets('g')]).toMatchObject([{ partition: 1, offset: 7 }])
+})
+
+test('a commit at an earlier epoch is accepted only for partitions that the member has owned since, also after a failover', () => {
+  const { fixture, epoch } = twoMembers()
+  const successor = new CoordinatorFixture()
+  successor.setTopic('a', 2)
+  for (const record of fixture.records)
+    successor.groups.replay(
+      present(groupRecordCodec.decode(groupRecordCodec.encode(record)), 'a record'),
+    )
+  for (const coordinator of [fixture, successor]) {
+    const at = (memberEpoch: number, partition: number): string | undefined =>
+      commit(coordinator, partition, { memberId: 'first', memberEpoch })
+    expect(at(epoch - 1, 0)).toBeUndefined()
+    expect([at(epoch - 2, 0), at(epoch + 1, 0), at(epoch - 1, 1)]).toEqual(
+      Array(3).fill('STALE_MEMBER_EPOCH'),
+    )
+    // A member that rejoins has lost its partitions, even if it gets them back.
+    heartbeat(coordinator, { ...joining, memberId: 'first', instanceId: 'i' })
+    expect(at(epoch - 1, 0)).toBe('STALE_MEMBER_EPOCH')
+  }
 })
 
 const storedOffset = {

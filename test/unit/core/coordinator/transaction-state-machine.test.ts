@@ -323,7 +323,7 @@ test('a record without the tagged fields lets a producer recover from a timeout'
   expect(coordinator.init(8, { producerId: 7, producerEpoch: 1 })).toBe('PRODUCER_FENCED')
   expect(coordinator.init(8, { producerId: 7, producerEpoch: 2 })).toEqual({
     producerId: 7,
-    producerEpoch: 4,
+    producerEpoch: 3,
   })
 })
 

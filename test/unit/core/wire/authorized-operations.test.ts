@@ -37,7 +37,7 @@ test('authorized operations are returned only if the client requests them', () =
   }
   const responseFor = (isRequested: boolean): unknown => {
     const metadataRequest = {
-      topics: [{ name: 't' }],
+      topics: [{ name: 't', topicId: 'A'.repeat(22) }],
       includeTopicAuthorizedOperations: isRequested,
     }
     return runPlan(metadata, metadataRequest, { ok: true, value }, { topics: names }).at(-1)

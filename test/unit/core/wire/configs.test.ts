@@ -65,7 +65,6 @@ const kafkaSettings: Readonly<Record<string, readonly [number | undefined, strin
 /** Defaults that deliberately differ from Kafka's. */
 const sluiceDefaults = {
   'flush.messages': '1', // Records are fsynced before they are acknowledged.
-  'max.message.bytes': '1048576',
   'min.insync.replicas': '2', // With three replicas.
 }
 
@@ -150,8 +149,8 @@ test('synonyms list the overridden values under Kafka’s names', () => {
 test.each([
   ['min.insync.replicas', {}, '2'],
   ['min.insync.replicas', { 'cluster/': { 'min.insync.replicas': '1' } }, '1'],
-  ['min.insync.replicas', { 'topic/t': { 'min.insync.replicas': '7' } }, '3'],
-])('the effective %s with %j is %s', (name, configs, value) => {
+  ['min.insync.replicas', { 'topic/t': { 'min.insync.replicas': '7' } }, '7'],
+])('%s with %j reads back as %s', (name, configs, value) => {
   expect(described(configs, { keys: [name] })[0]?.value).toBe(value)
 })
 

@@ -72,10 +72,13 @@ function errorsIn(step: unknown): readonly number[] {
 
 test.each(rows.map(([what, api, ...rest]) => [api.schema.name, what, api, ...rest] as const))(
   '%s with %s rejects that item and executes the others',
-  (...[, , api, request, code = 'INVALID_REQUEST']) => {
-    const [sent, step] = runPlan(api, request, reject(executed, ''), { topics })
+  (...[, what, api, request, code = 'INVALID_REQUEST']) => {
+    const known = api === createTopics ? { ...topics, idOf: () => undefined } : topics
+    const [sent, step] = runPlan(api, request, reject(executed, ''), { topics: known })
     expect(JSON.stringify(sent)).not.toContain('bad')
-    expect(errorsIn(step)).toEqual([errorNumbers[code], errorNumbers[executed]])
+    // Only the config APIs repeat a repeated item in their response.
+    const rejected = Array<number>(what === 'a resource twice' ? 2 : 1).fill(errorNumbers[code])
+    expect(errorsIn(step)).toEqual([...rejected, errorNumbers[executed]])
   },
 )
 
@@ -103,7 +106,7 @@ test('Metadata finds a topic by ID if its name is empty instead of null', () => 
     { name: '', topicId: id },
     { name: '', topicId: noTopicId },
   ]
-  const [sent] = runPlan(metadata, { topics: named }, reject(executed, ''), { topics })
+  const [sent] = runPlan(metadata, { topics: named }, reject(executed, ''), { topics, version: 12 })
   expect(sent).toMatchObject({ topics: ['bad', ''] })
 })
 

@@ -5,8 +5,10 @@ import {
   type FetchOffsetsRequest,
 } from '../../../../src/core/api/group-offsets.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
+import { decideDeleteGroups } from '../../../../src/core/coordinator/group/group-admin.ts'
 import {
   decideCommitOffsets,
+  decideExpireOffsets,
   decideFetchOffsets,
 } from '../../../../src/core/coordinator/group/offsets.ts'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
@@ -17,13 +19,14 @@ import { completeAll, runPlan } from './run-plan.ts'
 const topics = {
   idOf: (name: string) => (name === 'a' ? topicIdOf('a') : undefined),
   nameOf: () => 'a',
+  partitionCountOf: () => 1,
 }
 const unusedOutcome = reject('NOT_READY', '')
 
 /** Returns the coordinator after a commit whose records were encoded, decoded and replayed. */
 function committed(committedOffset: number, retentionTimeMs: number): CoordinatorFixture {
   const partitions = [
-    { partitionIndex: 0, committedOffset, committedLeaderEpoch: -1, committedMetadata: null },
+    { partitionIndex: 0, committedOffset, committedLeaderEpoch: -1, committedMetadata: 'note' },
   ]
   const request = {
     groupId: 'g',
@@ -49,6 +52,7 @@ test.each([
   [0, 0],
   [-1, -1], // KafkaJS: reset to latest.
   [-2, -2], // KafkaJS: reset to earliest.
+  [-5, -5],
 ])('committing offset %i reads back as %i', (offset, read) => {
   const fixture = committed(offset, -1)
   const request = {
@@ -62,8 +66,19 @@ test.each([
     decideFetchOffsets(view, operation as FetchOffsetsRequest),
   )
   expect(runPlan(offsetFetch, request, found, { topics })[1]).toMatchObject({
-    response: { topics: [{ partitions: [{ committedOffset: read, errorCode: 0 }] }] },
+    response: {
+      topics: [{ partitions: [{ committedOffset: read, metadata: 'note', errorCode: 0 }] }],
+    },
   })
+})
+
+test('a negative offset is no position, and is deleted with its group or when it expires', () => {
+  const [deleted, expired] = [committed(-1, -1), committed(-1, -1)]
+  expect([...deleted.groups.offsets('g')]).toEqual([])
+  expect(deleted.groups.has('g')).toBe(true)
+  deleted.execute((view) => decideDeleteGroups(view, { groupIds: ['g'] }))
+  expired.execute((view) => decideExpireOffsets(view, 'g', () => Infinity))
+  expect([deleted, expired].map(({ groups }) => groups.has('g'))).toEqual([false, false])
 })
 
 test('the retention time in an old OffsetCommit version sets the offset’s expiry', () => {

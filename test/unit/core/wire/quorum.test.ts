@@ -12,7 +12,11 @@ test('DescribeQuorum returns the voters, the observers and the voters’ endpoin
   const voters = [{ ...replica, nodeId: 1, endpoint }]
   const observers = [{ ...replica, nodeId: 2 }]
   const value = { leaderId: 1, epoch: 3, highWatermark: 9, voters, observers }
-  const [, response] = runPlan(describeQuorum, { topics: [] }, { ok: true, value })
+  const [, response] = runPlan(
+    describeQuorum,
+    { topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }] },
+    { ok: true, value },
+  )
   expect(response).toMatchObject({
     response: {
       errorCode: 0,
@@ -35,7 +39,13 @@ function errorOf(api: KafkaApi, fields: object, ofChange: Outcome<unknown>): unk
     metadata: { ok: true, value: { clusterId: 'here' } },
     'describe-quorum': { ok: true, value: { voters: [{ nodeId: 1, directoryId }] } },
   }
-  const request = { clusterId: null, voterId: 1, voterDirectoryId: directoryId, ...fields }
+  const request = {
+    clusterId: null,
+    voterId: 1,
+    voterDirectoryId: directoryId,
+    listeners: [{}],
+    ...fields,
+  }
   let step = api.plan(request as never, {} as never)
   while ('operation' in step) {
     const next: (outcome: never) => Step<unknown> = step.next

@@ -11,9 +11,7 @@
  * Invariants: no member learns of a generation before its membership is final, or of an assignment before it is
  * persisted. The generation never decreases.
  */
-import { equalBytes } from '../../../../base/bytes.ts'
 import {
-  type ClassicProtocol,
   type JoinGroupResponse,
   type LeaveGroupRequest,
   type LeaveGroupResponse,
@@ -24,6 +22,7 @@ import { type GroupState } from '../../../api/consumer-groups.ts'
 import { type Outcome, reject, type Rejection } from '../../../api/error-code.ts'
 import { type GroupMemberIdentity } from '../../../api/group-offsets.ts'
 import {
+  areSameProtocols,
   chooseProtocol,
   type ClassicMember,
   ClassicMembers,
@@ -62,6 +61,8 @@ const states: Readonly<Record<Phase, GroupState>> = {
 /** The counterpart of Kafka's `ClassicGroup`. */
 export class ClassicGroup {
   readonly id: string
+  /** The group exists even if it has no members and no records. */
+  isListed = false
   readonly #settings: GroupSettings
   readonly #members: ClassicMembers
   #phase: Phase = 'empty'
@@ -73,6 +74,8 @@ export class ClassicGroup {
   /** The latest end of the initial rebalance delay. Set only during the first rebalance of an empty group. */
   #initialDelayDeadlineMs: number | undefined
   #hasNewMember = false
+  /** The generation in which the group was downgraded. Its members may then be at older epochs. */
+  #downgradeGeneration: number | undefined
   #writeCount = 0
   readonly #writeCallbacks = new Map<
     number,
@@ -98,7 +101,9 @@ export class ClassicGroup {
     if (stored.members.length === 0) return
     this.#phase = 'stable'
     // Members of a downgraded consumer group have no assignment yet.
-    if (stored.members.some(({ assignment }) => assignment.length === 0)) this.rebalance(nowMs)
+    if (stored.members.every(({ assignment }) => assignment.length > 0)) return
+    this.#downgradeGeneration = stored.generation
+    this.rebalance(nowMs)
   }
 
   /** Kafka's name for the phase. */
@@ -145,6 +150,7 @@ export class ClassicGroup {
     const { request, ticket } = joining
     const { memberId, instanceId } = request
     const rejection = this.#validateJoin(joining)
+    this.isListed ||= memberId === '' && rejection?.code !== 'INVALID_SESSION_TIMEOUT'
     const holder = this.#members.staticMember(instanceId)
     const member = this.#members.get(memberId)
     const denial = this.#members.rejectUnauthorized(joining)
@@ -155,7 +161,8 @@ export class ClassicGroup {
       if (member !== undefined) this.leave({ groupId: this.id, members: [{ memberId }] }, nowMs)
       else if (this.#members.removePendingMember(memberId)) this.tick(nowMs)
     } else if (member !== undefined) this.#handleRejoin(member, joining, nowMs)
-    else if (holder !== undefined) this.#replace(holder, newMember(newMemberId, joining), nowMs)
+    else if (holder !== undefined)
+      this.#replace(holder, newMember(newMemberId, joining), request, nowMs)
     else if (memberId === '' && instanceId === undefined && request.isMemberIdRequired) {
       this.#members.addPendingMember(newMemberId, nowMs + request.sessionTimeoutMs)
       this.#joins.push([ticket, { ok: true, value: memberIdRequired(newMemberId) }])
@@ -188,8 +195,10 @@ export class ClassicGroup {
     const member = this.#members.get(claim.memberId)
     if (memberError !== undefined || member === undefined) return memberError
     member.sessionExpiresAtMs = nowMs + member.sessionTimeoutMs
-    // During a rebalance, tell the member to rejoin regardless of its generation.
-    return this.#phase === 'joining' ? this.#rebalanceInProgress() : this.#validateGeneration(claim)
+    const rejection = this.#validateGeneration(claim)
+    if (this.#phase !== 'joining') return rejection
+    const isDowngrading = this.#generation === this.#downgradeGeneration
+    return (isDowngrading ? undefined : rejection) ?? this.#rebalanceInProgress()
   }
 
   /**
@@ -340,7 +349,12 @@ export class ClassicGroup {
    * Replaces a static member that rejoined with a new member ID. A stable group does not rebalance unless its protocol
    * changes (KIP-345).
    */
-  #replace(holder: ClassicMember, member: ClassicMember, nowMs: number): void {
+  #replace(
+    holder: ClassicMember,
+    member: ClassicMember,
+    { canSkipAssignment }: JoinContext['request'],
+    nowMs: number,
+  ): void {
     const rejection = fencedInstanceId(holder.id, member)
     if (holder.join !== undefined) this.#joins.push([holder.join, rejection])
     this.#completeSync(holder, rejection, nowMs)
@@ -351,8 +365,14 @@ export class ClassicGroup {
     }
     this.#persistThen(this.snapshot(), (failure, storedAtMs) => {
       if (member.join === undefined || this.#phase !== 'stable') return
-      const isAssignmentSkipped = member.id === this.#members.leaderId
-      const value = { ...this.#joinResponseFor(member.id), isAssignmentSkipped }
+      // A leader that cannot be told to skip the assignment must not learn that it leads (KIP-814).
+      const asLeader = canSkipAssignment
+        ? { isAssignmentSkipped: true }
+        : { leaderId: holder.id, members: [] }
+      const value = {
+        ...this.#joinResponseFor(member.id),
+        ...(member.id === this.#members.leaderId && asLeader),
+      }
       this.#joins.push([member.join, failure ?? { ok: true, value }])
       member.join = undefined
       member.sessionExpiresAtMs = storedAtMs + member.sessionTimeoutMs
@@ -475,17 +495,4 @@ export class ClassicGroup {
     this.#writeCallbacks.set(id, onWritten)
     this.#writes.push({ id, group })
   }
-}
-
-function areSameProtocols(
-  left: readonly ClassicProtocol[],
-  right: readonly ClassicProtocol[],
-): boolean {
-  return (
-    left.length === right.length &&
-    left.every(({ name, metadata }, index) => {
-      const other = right[index]
-      return other?.name === name && equalBytes(metadata, other.metadata)
-    })
-  )
 }

@@ -2,6 +2,7 @@
  * The membership of a classic group: adding, replacing and removing members, electing the leader, selecting the
  * protocol, and validating member IDs. `classic-group.ts` drives the rebalance phases.
  */
+import { equalBytes } from '../../../../base/bytes.ts'
 import {
   type ClassicProtocol,
   type JoinGroupRequest,
@@ -303,4 +304,17 @@ export function memberIdRequired(memberId: string): JoinGroupResponse {
   } as const
   const emptyFields = { generation: -1, protocolType: '', protocol: '', leaderId: '', members: [] }
   return { memberId, error, ...emptyFields, isAssignmentSkipped: false }
+}
+
+export function areSameProtocols(
+  left: readonly ClassicProtocol[],
+  right: readonly ClassicProtocol[],
+): boolean {
+  return (
+    left.length === right.length &&
+    left.every(({ name, metadata }, index) => {
+      const other = right[index]
+      return other?.name === name && equalBytes(metadata, other.metadata)
+    })
+  )
 }

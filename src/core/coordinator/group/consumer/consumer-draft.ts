@@ -18,7 +18,7 @@ import {
   replayConsumer,
 } from './consumer-group.ts'
 import { isSameProgress, reconcile } from '../reconcile.ts'
-import { type MemberProgress } from '../member-progress.ts'
+import { type MemberProgress, nextGroupEpoch, withAssignmentEpochs } from '../member-progress.ts'
 import { type ConsumerRecord, type MemberMetadata } from '../records.ts'
 import { areSamePartitions, noPartitions } from '../topic-partitions.ts'
 import { type GroupConfig } from '../../../config/settings/group-settings.ts'
@@ -67,7 +67,9 @@ export class ConsumerDraft {
   setMember(memberId: string, metadata: MemberMetadata): void {
     const before = this.#group.members.get(memberId)
     if (before !== undefined && isSameMetadata(before, metadata)) return
-    if (before === undefined || !isSameSubscription(before, metadata)) this.#needsEpochBump = true
+    // A new member without a subscription changes no assignment.
+    const previous = before ?? { ...metadata, topicNames: [], topicPattern: undefined }
+    if (!isSameSubscription(previous, metadata)) this.#needsEpochBump = true
     this.#add({ type: 'member', groupId: this.#group.id, memberId, value: metadata })
   }
 
@@ -118,15 +120,17 @@ export class ConsumerDraft {
   maybeBumpEpoch(): void {
     const topicsHash = this.#topics.hashOf(this.#group)
     if (!this.#needsEpochBump && topicsHash === this.#group.topicsHash) return
-    const value = { epoch: this.#group.epoch + 1, topicsHash }
+    const value = { epoch: nextGroupEpoch(this.#group.epoch), topicsHash }
     this.#add({ type: 'consumer-group', groupId: this.#group.id, value })
     this.#needsEpochBump = false
     // An empty group needs no assignment. Its offset retention period starts now.
-    if (this.#group.members.size === 0) this.#recordAssignmentEpoch()
+    if (this.#group.members.size === 0)
+      this.#recordAssignmentEpoch(Math.max(1, this.#group.assignmentEpoch))
   }
 
   /** Bumps the group epoch and computes the target assignment if needed, then reconciles the member by one step. */
   advance(memberId: string, owned: TopicPartitions | undefined): void {
+    if (this.#group.epoch === 0 && !this.#needsEpochBump) this.setEpoch(1)
     this.maybeBumpEpoch()
     const isPending = this.#group.assignmentEpoch < this.#group.epoch
     if (isPending && assignmentDelayMs(this.#group, this.config, this.#timeMs) === 0) this.#assign()
@@ -134,7 +138,7 @@ export class ConsumerDraft {
     if (member === undefined) return
     const progress = reconcile(consumerTarget(this.#group, member), member, owned)
     if (progress !== member && !isSameProgress(progress, member)) {
-      this.setProgress(memberId, progress)
+      this.setProgress(memberId, withAssignmentEpochs(member, progress))
     }
   }
 
@@ -158,8 +162,8 @@ export class ConsumerDraft {
     this.#recordAssignmentEpoch()
   }
 
-  #recordAssignmentEpoch(): void {
-    const value = { epoch: this.#group.epoch, assignedAtMs: this.#timeMs }
+  #recordAssignmentEpoch(epoch = this.#group.epoch): void {
+    const value = { epoch, assignedAtMs: this.#timeMs }
     this.#add({ type: 'target', groupId: this.#group.id, value })
   }
 

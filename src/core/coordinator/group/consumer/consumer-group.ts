@@ -99,12 +99,13 @@ function replayMember(
   value: MemberMetadata | undefined,
 ): ConsumerGroup {
   const { members } = group
-  const { epoch, previousEpoch, state, assigned, revoking } =
+  const { epoch, previousEpoch, state, assigned, revoking, ownedSince } =
     members.get(memberId) ?? joiningProgress
   if (value === undefined) {
     return { ...replayProgress(group, memberId, undefined), members: members.delete(memberId) }
   }
-  const member = { id: memberId, ...value, epoch, previousEpoch, state, assigned, revoking }
+  const progress = { epoch, previousEpoch, state, assigned, revoking, ownedSince }
+  const member = { id: memberId, ...value, ...progress }
   return { ...group, members: members.set(memberId, member) }
 }
 
@@ -125,7 +126,11 @@ function replayProgress(
   for (const held of [progress.assigned, progress.revoking]) {
     for (const key of keysOf(held)) owners = owners.set(key, memberId)
   }
-  const member = { ...(before ?? { id: memberId, ...unknownMetadata }), ...progress }
+  const member = {
+    ...(before ?? { id: memberId, ...unknownMetadata }),
+    ...progress,
+    ownedSince: progress.ownedSince,
+  }
   return { ...group, owners, members: group.members.set(memberId, member) }
 }
 

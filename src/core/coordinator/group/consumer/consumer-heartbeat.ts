@@ -219,7 +219,8 @@ function updatedMetadata(
     rackId: request.rackId ?? before?.rackId,
     clientId,
     host,
-    topicNames: request.topicNames ?? before?.topicNames ?? [],
+    topicNames:
+      (request.topicNames && [...new Set(request.topicNames)]) ?? before?.topicNames ?? [],
     topicPattern: topicPattern === '' ? undefined : topicPattern,
     ...(principal !== undefined && (topicPattern ?? '') !== '' && { principal }),
     rebalanceTimeoutMs: request.rebalanceTimeoutMs ?? before?.rebalanceTimeoutMs ?? 0,

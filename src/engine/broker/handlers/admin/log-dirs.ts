@@ -158,15 +158,15 @@ function startMove(
   const topicId = metadata.current().topicIds.get(topic)
   const hosted = topicId === undefined ? undefined : partitions.find({ topicId, partition })
   const name = `${topic}-${partition}`
-  if (hosted === undefined) {
-    const message = `broker ${identity.nodeId} has no replica of ${name}`
-    return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
-  }
   const to = directories.all().find((directory) => directory.path === path)
   if (to === undefined) {
     const known = directories.all().map((directory) => directory.path)
     const message = `${path} is not an open log directory of broker ${identity.nodeId}: it has ${known.join(', ')}`
     return { code: 'INVALID_REQUEST', message }
+  }
+  if (hosted === undefined) {
+    const message = `broker ${identity.nodeId} has no replica of ${name}`
+    return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
   }
   if (to.state() !== 'online' || !hosted.isWritable()) {
     const where = to.state() === 'online' ? hosted.log.directory() : to

@@ -1,0 +1,40 @@
+/**
+ * Compares the APIs, versions and feature levels that Sluice serves with those of Kafka 4.3. The compatibility page
+ * prints these tables, and the differential test derives from them how ApiVersions may differ.
+ */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { supportedFeatures } from '../../src/core/metadata/features.ts'
+import { fixedFeatures, toKafkaLevel } from '../../src/core/wire/apis/feature-levels.ts'
+import { kafkaApis } from '../../src/core/wire/apis/table.ts'
+
+/** Reads a golden file and splits each line into words. */
+export function goldenRows(name: string): readonly (readonly string[])[] {
+  const dir = join(import.meta.dirname, '../../test/golden/config')
+  return readFileSync(join(dir, `${name}-of-kafka-4.3.txt`), 'utf8')
+    .split('\n')
+    .filter((line) => line !== '' && !line.startsWith('#'))
+    .map((line) => line.split(' '))
+}
+
+/** Every API of Kafka. `served` is absent if Sluice does not serve it. */
+export const apiTable = goldenRows('apis').map(([key = '', name = '', inKafka = '']) => {
+  const api = kafkaApis.find(({ schema }) => schema.key === Number(key))
+  return { key, name, inKafka, served: api && (api.versions ?? api.schema.versions) }
+})
+
+const levels = [
+  ...supportedFeatures.map(({ name, min, max }) => ({
+    name,
+    min: toKafkaLevel(name, min),
+    max: toKafkaLevel(name, max),
+  })),
+  ...fixedFeatures,
+]
+
+/** Every feature of Kafka, with the lowest and highest level that each of the two supports. */
+export const featureTable = goldenRows('features').map(([name = '', min = '', max = '']) => ({
+  name,
+  inKafka: { min: Number(min), max: Number(max) },
+  served: levels.find((each) => each.name === name),
+}))
