@@ -1,10 +1,12 @@
 /**
- * Regular expressions for topic names, in a subset of RE2: literals, `.`, character classes, `\d \w \s`, groups, `|`,
- * `* + ? {n,m}` and anchors. A pattern must match the entire name.
+ * Regular expressions for names, in RE2 syntax as in Kafka. A pattern must match the entire name.
  *
- * Patterns come from clients, so matching must not backtrack. The pattern is compiled to an NFA (Thompson's
- * construction), and matching takes time proportional to the pattern's size times the name's length.
+ * Patterns come from clients, so matching must not backtrack. re2js takes time proportional to the program's size times
+ * the name's length, and this file limits the size. It is the only one that imports re2js, and relies on the layout of
+ * its syntax tree and its programs, so the version is pinned.
  */
+import { RE2JS, RE2JSSyntaxException, RE2Set } from 're2js'
+import { hasLegacyMeaning, translateLegacyPattern } from './legacy-pattern.ts'
 
 /** The characters and the length of a topic name. */
 export const topicNamePattern = /^[A-Za-z0-9._-]{1,249}$/
@@ -14,280 +16,117 @@ export type ParsedPattern =
   | {
       readonly ok: true
       readonly matches: (name: string) => boolean
-      /** Returns true if the pattern matches at least one non-empty name that consists only of these characters. */
-      readonly canMatch: (alphabet: string) => boolean
+      /** Returns false if the pattern can match no non-empty name, or none that consists of the given characters. */
+      readonly canMatch: (alphabet?: string) => boolean
     }
   | { readonly ok: false; readonly message: string }
 
-/** Maximum length of a pattern. With its repetitions expanded, it may have at most `stateCountMax` states. */
 const patternLengthMax = 1000
-const stateCountMax = 5000
+/** The size of a pattern with its repetitions expanded, which is about that of its program. */
+const expandedSizeMax = 10_000
 
-/** Limits the work of compiling. A repeated empty group adds no states, so the limit on states does not stop it. */
-const buildStepCountMax = 10 * stateCountMax
-
-type CharTest = (code: number) => boolean
-
-/** The position in a name at which an anchor matches. */
-type Anchor = 'start' | 'end'
-
-/**
- * An NFA state. With `test`, it consumes one matching character and moves to `next`. Without `test`, it has epsilon
- * transitions to all of `next`. With `anchor`, those transitions apply only at that position.
- */
-interface PatternState {
-  readonly test?: CharTest
-  readonly anchor?: Anchor
-  readonly next: number[]
-}
-
-type PatternNode =
-  | { readonly type: 'char'; readonly test: CharTest }
-  | { readonly type: 'anchor'; readonly anchor: Anchor }
-  | { readonly type: 'sequence' | 'choice'; readonly parts: readonly PatternNode[] }
-  | {
-      readonly type: 'repeat'
-      readonly part: PatternNode
-      readonly min: number
-      readonly max: number
-    }
-
-class PatternError extends Error {}
+/** Group IDs and transactional IDs may contain a line break, which `.*` must select too. */
+const flags = RE2JS.DOTALL
 
 export function parseTopicPattern(pattern: string): ParsedPattern {
+  if (pattern.length > patternLengthMax)
+    return invalid(pattern, `it has more than ${patternLengthMax} characters`)
+  const problem = problemOf(pattern)
+  const isPlainRe2 = problem === undefined && !hasLegacyMeaning.test(pattern)
+  const legacy = isPlainRe2 ? undefined : translateLegacyPattern(pattern)
+  const source = legacy ?? (problem === undefined ? pattern : undefined)
+  if (source === undefined) return invalid(pattern, problem ?? '')
+  const compiled = RE2JS.compile(source, flags)
+  return {
+    ok: true,
+    matches: (name) => compiled.testExact(name),
+    canMatch: (alphabet) => canMatch(compiled.re2().prog as Program, alphabet),
+  }
+}
+
+function invalid(pattern: string, reason: string): ParsedPattern {
+  return { ok: false, message: `The pattern ${pattern.slice(0, 100)} is invalid: ${reason}.` }
+}
+
+interface SyntaxNode {
+  readonly op: number
+  readonly subs: readonly SyntaxNode[]
+  readonly runes: ArrayLike<number>
+  /** The counts of a repetition, and 0 otherwise. */
+  readonly min: number
+  readonly max: number
+}
+
+const literalOp = 2
+
+/** Parses without compiling, because 1,000 characters can expand to a million instructions. */
+function problemOf(pattern: string): string | undefined {
+  // RE2 folds a range one code point at a time, so a few wide ranges would take seconds.
+  if (/\(\?[msU-]*i/.test(pattern) && /[\u0100-\uffff]|\\x\{/.test(pattern))
+    return 'with the flag i, it must not contain \\x{…} or characters beyond Latin-1'
+  const set = new RE2Set(RE2Set.ANCHOR_BOTH, flags)
   try {
-    if (pattern.length > patternLengthMax) throw new PatternError('it is too long')
-    const nfa = new Nfa(new Parser(pattern).parse())
-    return {
-      ok: true,
-      matches: (name) => nfa.matches(name),
-      canMatch: (alphabet) => nfa.canMatch(alphabet),
-    }
+    set.add(pattern)
   } catch (cause) {
-    if (!(cause instanceof PatternError)) throw cause
-    return {
-      ok: false,
-      message: `The pattern ${pattern.slice(0, 100)} is invalid: ${cause.message}.`,
-    }
+    if (!(cause instanceof RE2JSSyntaxException)) throw cause
+    const place = cause.getPattern() ?? ''
+    const isPart = place !== '' && place !== pattern
+    return `${cause.getDescription()}${isPart ? ` at ${place.slice(0, 100)}` : ''}`
   }
+  if (sizeOf(set.regexps as readonly SyntaxNode[]) <= expandedSizeMax) return undefined
+  return `with its repetitions expanded, it has more than ${expandedSizeMax} elements`
 }
 
-class Nfa {
-  readonly #states: PatternState[] = []
-  readonly #start: number
-  readonly #end: number
-  #buildStepCount = 0
-
-  constructor(node: PatternNode) {
-    this.#end = this.#add({ next: [] })
-    this.#start = this.#build(node, this.#end)
-  }
-
-  matches(name: string): boolean {
-    const anchorsAt = (index: number) => ({ start: index === 0, end: index === name.length })
-    let current = this.#closure([this.#start], anchorsAt(0))
-    for (let index = 0; index < name.length && current.size > 0; index++) {
-      const code = name.charCodeAt(index)
-      const next: number[] = []
-      for (const at of current) {
-        const state = this.#states[at]
-        if (state?.test?.(code) === true) next.push(...state.next)
-      }
-      current = this.#closure(next, anchorsAt(index + 1))
-    }
-    return current.has(this.#end)
-  }
-
-  canMatch(alphabet: string): boolean {
-    const codes = Array.from({ length: alphabet.length }, (_, index) => alphabet.charCodeAt(index))
-    const visited = this.#closure([this.#start], { start: true, end: false })
-    const afterCharacter: number[] = []
-    // The states of a repetition share one test, so `[…]{2000}` is evaluated once.
-    const tests = new Set(this.#states.flatMap(({ test }) => test ?? []))
-    const passed = new Set([...tests].filter((test) => codes.some(test)))
-    for (const at of visited) {
-      const { test, anchor, next = [] } = this.#states[at] ?? {}
-      if (anchor !== undefined || (test !== undefined && !passed.has(test))) continue
-      if (test !== undefined) afterCharacter.push(...next)
-      for (const one of next) visited.add(one)
-    }
-    return this.#closure(afterCharacter, { start: false, end: true }).has(this.#end)
-  }
-
-  /**
-   * Returns the epsilon closure of `from`: all states that are reachable at this position without consuming a
-   * character.
-   */
-  #closure(from: readonly number[], isAt: Readonly<Record<Anchor, boolean>>): Set<number> {
-    const reached = new Set(from)
-    for (const at of reached) {
-      const state = this.#states[at]
-      if (state === undefined || state.test !== undefined) continue
-      if (state.anchor !== undefined && !isAt[state.anchor]) continue
-      for (const next of state.next) reached.add(next)
-    }
-    return reached
-  }
-
-  #add(state: PatternState): number {
-    if (this.#states.length >= stateCountMax)
-      throw new PatternError('its repetition counts are too large')
-    return this.#states.push(state) - 1
-  }
-
-  /** Adds the states for a node, which continue at `next`, and returns the entry state. */
-  #build(node: PatternNode, next: number): number {
-    if (++this.#buildStepCount > buildStepCountMax)
-      throw new PatternError('its repetition counts are too large')
-    switch (node.type) {
-      case 'char':
-        return this.#add({ test: node.test, next: [next] })
-      case 'anchor':
-        return this.#add({ anchor: node.anchor, next: [next] })
-      case 'sequence':
-        return node.parts.reduceRight((after, part) => this.#build(part, after), next)
-      case 'choice':
-        return this.#add({ next: node.parts.map((part) => this.#build(part, next)) })
-      case 'repeat':
-        return this.#buildRepeat(node, next)
-    }
-  }
-
-  #buildRepeat(node: PatternNode & { readonly type: 'repeat' }, next: number): number {
-    let first = next
-    if (node.max === Infinity) {
-      const loop: number[] = [next]
-      first = this.#add({ next: loop })
-      loop.push(this.#build(node.part, first))
-    } else {
-      for (let count = node.min; count < node.max; count++) {
-        first = this.#add({ next: [next, this.#build(node.part, first)] })
-      }
-    }
-    for (let count = 0; count < node.min; count++) first = this.#build(node.part, first)
-    return first
-  }
+function sizeOf(nodes: readonly SyntaxNode[]): number {
+  let size = 0
+  for (const { op, subs, runes, min, max } of nodes)
+    size += Math.max(1, min, max) * ((op === literalOp ? runes.length : 1) + sizeOf(subs))
+  return size
 }
 
-const digit: CharTest = (code) => code >= 0x30 && code <= 0x39
-const wordCharacter: CharTest = (code) =>
-  digit(code) || (code >= 0x41 && code <= 0x5a) || (code >= 0x61 && code <= 0x7a) || code === 0x5f
-const space: CharTest = (code) => code === 0x20 || (code >= 0x09 && code <= 0x0d)
-
-const escapes: Readonly<Record<string, CharTest>> = {
-  d: digit,
-  D: (code) => !digit(code),
-  w: wordCharacter,
-  W: (code) => !wordCharacter(code),
-  s: space,
-  S: (code) => !space(code),
+interface Instruction {
+  readonly op: number
+  readonly out: number
+  /** The other branch of an alternation, or the conditions of an assertion. */
+  readonly arg: number
+  readonly runes: ArrayLike<number>
+  readonly matchRune: (code: number) => boolean
 }
 
-class Parser {
-  readonly #text: string
-  #at = 0
+interface Program {
+  readonly start: number
+  readonly inst: readonly Instruction[]
+}
 
-  constructor(text: string) {
-    this.#text = text
-  }
+const ops = { alternative: 1, assertion: 4, fail: 5, match: 6, rune: 8, anyRune: 10 } as const
+const atStartOfText = 4
+const atEndOfText = 8
 
-  parse(): PatternNode {
-    const node = this.#choice(0)
-    if (this.#at < this.#text.length) throw new PatternError('a ) has no matching (')
-    return node
-  }
-
-  #choice(depth: number): PatternNode {
-    if (depth > 50) throw new PatternError('its groups are nested too deeply')
-    const parts = [this.#sequence(depth)]
-    while (this.#take('|')) parts.push(this.#sequence(depth))
-    return parts.length === 1 && parts[0] !== undefined ? parts[0] : { type: 'choice', parts }
-  }
-
-  #sequence(depth: number): PatternNode {
-    const parts: PatternNode[] = []
-    while (this.#at < this.#text.length && !'|)'.includes(this.#text.charAt(this.#at))) {
-      parts.push(this.#repeats(this.#atom(depth)))
+/** Searches the program for a path to a match. It assumes that word and line boundaries can hold anywhere. */
+function canMatch({ start, inst }: Program, alphabet: string | undefined): boolean {
+  const codes =
+    alphabet === undefined ? undefined : Array.from(alphabet, (one) => one.charCodeAt(0))
+  const consumes = (one: Instruction): boolean =>
+    one.op >= ops.anyRune || (codes?.some((code) => one.matchRune(code)) ?? one.runes.length > 0)
+  // A state is an instruction, and whether the path to it has consumed a character and has asserted the end.
+  const [hasConsumed, hasEnded] = [1, 2]
+  const states = new Set([start * 4])
+  for (const state of states) {
+    const one = inst[state >> 2]
+    let path = state & 3
+    if (one === undefined || one.op === ops.fail) continue
+    if (one.op === ops.match) {
+      if ((path & hasConsumed) !== 0) return true
+      continue
     }
-    return { type: 'sequence', parts }
+    if (one.op >= ops.rune) {
+      if ((path & hasEnded) !== 0 || !consumes(one)) continue
+      path |= hasConsumed
+    } else if (one.op === ops.assertion) {
+      if ((one.arg & atStartOfText) !== 0 && (path & hasConsumed) !== 0) continue
+      if ((one.arg & atEndOfText) !== 0) path |= hasEnded
+    } else if (one.op === ops.alternative) states.add(one.arg * 4 + path)
+    states.add(one.out * 4 + path)
   }
-
-  #repeats(part: PatternNode): PatternNode {
-    let node = part
-    for (;;) {
-      if (this.#take('*')) node = { type: 'repeat', part: node, min: 0, max: Infinity }
-      else if (this.#take('+')) node = { type: 'repeat', part: node, min: 1, max: Infinity }
-      else if (this.#take('?')) node = { type: 'repeat', part: node, min: 0, max: 1 }
-      else if (this.#text.charAt(this.#at) === '{') node = this.#counted(node)
-      else return node
-    }
-  }
-
-  #counted(part: PatternNode): PatternNode {
-    const counts = /^\{(\d{1,4})(,(\d{0,4}))?\}/.exec(this.#text.slice(this.#at, this.#at + 12))
-    if (counts === null) throw new PatternError('a { is not followed by a repetition count')
-    this.#at += counts[0].length
-    const min = Number(counts[1])
-    const upTo = counts[3] === '' ? Infinity : Number(counts[3])
-    const max = counts[2] === undefined ? min : upTo
-    if (max < min) throw new PatternError('a repetition has a minimum above its maximum')
-    return { type: 'repeat', part, min, max }
-  }
-
-  #atom(depth: number): PatternNode {
-    const character = this.#text.charAt(this.#at++)
-    if (character === '(') {
-      if (this.#take('?') && !this.#take(':')) throw new PatternError('a (? is not supported')
-      const node = this.#choice(depth + 1)
-      if (!this.#take(')')) throw new PatternError('a ( is not closed')
-      return node
-    }
-    if (character === '[') return { type: 'char', test: this.#characterClass() }
-    if (character === '^') return { type: 'anchor', anchor: 'start' }
-    if (character === '$') return { type: 'anchor', anchor: 'end' }
-    if (character === '.') return { type: 'char', test: () => true }
-    if (character === '\\') return { type: 'char', test: this.#escape() }
-    if ('*+?{'.includes(character)) throw new PatternError(`unexpected ${character}`)
-    const code = character.charCodeAt(0)
-    return { type: 'char', test: (other) => other === code }
-  }
-
-  #escape(): CharTest {
-    const character = this.#text.charAt(this.#at++)
-    const known = escapes[character]
-    if (known !== undefined) return known
-    if (character === '' || wordCharacter(character.charCodeAt(0))) {
-      throw new PatternError(`\\${character} is not supported`)
-    }
-    const code = character.charCodeAt(0)
-    return (other) => other === code
-  }
-
-  #characterClass(): CharTest {
-    const isNegated = this.#take('^')
-    const tests: CharTest[] = []
-    do {
-      if (this.#at >= this.#text.length) throw new PatternError('a [ is not closed')
-      if (this.#take('\\')) {
-        tests.push(this.#escape())
-        continue
-      }
-      const from = this.#text.charCodeAt(this.#at++)
-      let to = from
-      const isRange = this.#text.charAt(this.#at) === '-' && this.#text.charAt(this.#at + 1) !== ']'
-      if (isRange && this.#at + 1 < this.#text.length) {
-        to = this.#text.charCodeAt(this.#at + 1)
-        this.#at += 2
-        if (to < from) throw new PatternError('a character range is out of order')
-      }
-      tests.push((code) => code >= from && code <= to)
-    } while (!this.#take(']'))
-    return (code) => tests.some((test) => test(code)) !== isNegated
-  }
-
-  #take(character: string): boolean {
-    if (this.#text.charAt(this.#at) !== character) return false
-    this.#at += 1
-    return true
-  }
+  return false
 }

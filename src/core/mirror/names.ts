@@ -65,7 +65,7 @@ export function rejectUnmatchable(
 ): Rejection | undefined {
   const groupPattern = splitPatterns(selection.groups ?? '').find((pattern) => {
     const parsed = parseTopicPattern(pattern)
-    return parsed.ok && !parsed.canMatch(alphabetFor(pattern))
+    return parsed.ok && !parsed.canMatch()
   })
   if (groupPattern !== undefined)
     return reject(
@@ -83,17 +83,6 @@ export function rejectUnmatchable(
     'INVALID_REGULAR_EXPRESSION',
     `No topic can match ${topicPattern}: topic names contain only letters, digits, '.', '_' and '-', and patterns are separated by commas.`,
   )
-}
-
-/**
- * Returns an alphabet that represents all characters for this pattern. Every character class begins and ends in ASCII,
- * or at or next to one of the pattern's own characters.
- */
-function alphabetFor(pattern: string): string {
-  const codes = new Set(Array.from({ length: 128 }, (_, code) => code))
-  for (let index = 0; index < pattern.length; index++)
-    for (const step of [-1, 0, 1]) codes.add(pattern.charCodeAt(index) + step)
-  return String.fromCharCode(...codes)
 }
 
 /**
