@@ -35,6 +35,10 @@ const ofStrings: Readonly<Record<string, Samples>> = {
     invalid: ['', 'a:1', 'CLIENT://a', '1ST://a:1', 'CLIENT://::1:1'],
   },
   'log.dirs': { valid: ['/a,/b'], invalid: ['', ','] },
+  'max.connections.per.ip.overrides': {
+    valid: ['10.0.0.5:100, a.example:0', '[::1]:5', ''],
+    invalid: ['10.0.0.5', 'a:-1', 'a:1;b:2'],
+  },
   'mirror.secrets.allowed.paths': { valid: ['/a'], invalid: ['a'] },
   'mirror.secrets.allowlist.pattern': { valid: ['A_.*', ''], invalid: ['*', 'A_('] },
   'process.roles': { valid: ['broker, controller'], invalid: ['', 'broker,voter'] },
