@@ -5,6 +5,7 @@ export const scenarios = {
   raft: async () => (await import('./raft/run-raft-seed.ts')).runRaftSeed,
   storage: async () => (await import('./storage/run-storage-seed.ts')).runStorageSeed,
   cluster: async () => (await import('./cluster/run-cluster-seed.ts')).runClusterSeed,
+  addresses: async () => (await import('./network/run-addresses-seed.ts')).runAddressesSeed,
   counters: async () => (await import('./counters/run-counters-seed.ts')).runCountersSeed,
   groups: async () => (await import('./groups/run-groups-seed.ts')).runGroupsSeed,
   queues: async () => (await import('./queues/run-queues-seed.ts')).runQueuesSeed,

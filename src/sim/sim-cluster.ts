@@ -279,6 +279,8 @@ function settingsOf(planned: PlannedNode, shape: NodesShape): Settings {
   const { roles } = planned
   const voters = shape.nodes.filter((node) => node.roles.includes('controller'))
   const values = {
+    // The check sends requests, so it would change the history of every pinned seed. The `addresses` scenario enables it.
+    'broker.reachability.check.enable': 'false',
     ...shape.settings,
     ...(planned.rack !== undefined && { 'broker.rack': planned.rack }),
     'node.id': String(planned.id),

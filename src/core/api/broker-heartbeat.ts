@@ -44,6 +44,8 @@ const leaderlessLog = shape({
 })
 export type LeaderlessLog = Value<typeof leaderlessLog>
 
+const brokerList = shape({ brokerIds: list(nodeId) })
+
 export const brokerHeartbeat = {
   /**
    * A long poll. The broker sends the next heartbeat as soon as it has the previous response, or when its state
@@ -65,6 +67,8 @@ export const brokerHeartbeat = {
     movedReplicas: list(movedReplica),
     /** Replicas of partitions without a leader. Absent only in the heartbeats of older releases. */
     leaderless: optional(shape({ logs: list(leaderlessLog) })),
+    /** The brokers that this one has not reached since they registered. Absent if it does not check. */
+    unreached: optional(brokerList),
   }),
   /** The broker's current state according to the controller. */
   response: shape({
@@ -72,6 +76,8 @@ export const brokerHeartbeat = {
     isFenced: flag,
     /** The broker no longer leads any partition and may shut down. */
     mayShutdown: flag,
+    /** The brokers that have not reached this one since it registered. Absent if there are none. */
+    unreachedBy: optional(brokerList),
   }),
 }
 export type BrokerHeartbeatRequest = Value<typeof brokerHeartbeat.request>

@@ -20,6 +20,8 @@ export interface SoftState {
   readonly appliedOffsetOf: (id: NodeId) => Offset | undefined
   /** Whether the broker has been unfenced long enough to get its leaderships back. */
   readonly isStable: (id: NodeId) => boolean
+  /** The brokers that the broker's last heartbeat reported as not reached. Undefined if it does not report them. */
+  readonly unreachedOf?: (id: NodeId) => readonly NodeId[] | undefined
   readonly newTopicId: () => TopicId
   /** All controllers, including this one, as the quorum leader sees them. */
   readonly controllers: () => readonly ControllerReplica[]

@@ -5,7 +5,7 @@
  *     starting ──registered──▶ fenced ◀──────▶ running ──shutdown──▶ stopping ──▶ stopped
  *                                └── stale epoch or unknown broker: registers again
  */
-import { nodeId } from '../../base/id.ts'
+import { type NodeId, nodeId } from '../../base/id.ts'
 import {
   type BrokerHeartbeatRequest,
   type BrokerHeartbeatResponse,
@@ -23,11 +23,12 @@ import { Backoff } from '../runtime/backoff.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
 import { type NodeConnection } from './node-connection.ts'
+import { ReachabilityCheck } from './reachability-check.ts'
 import { type ReplicaManager } from './replica-manager.ts'
 import { type RegistrationState } from './registration-state.ts'
 
 export interface BrokerLifecycleDeps {
-  readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
+  readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry' | 'transport'>
   readonly settings: Settings
   readonly identity: BrokerIdentity
   readonly endpoints: readonly Endpoint[]
@@ -47,7 +48,7 @@ export interface RegistrationRejected {
   readonly message: string
 }
 
-/** The heartbeat interval while the broker waits to be unfenced or to shut down. */
+/** The heartbeat interval while the broker waits to be unfenced, to be reached or to shut down. */
 const fastHeartbeatMs = 100
 const retryBackoffMs = 50
 /** Longer than a quorum election takes. */
@@ -76,10 +77,16 @@ export class BrokerLifecycle {
   /** Why the last registration attempt failed. */
   #pendingReason: string | undefined
   readonly #heartbeatRejections: RejectionMonitor
+  /** Absent if `broker.reachability.check.enable` is off. */
+  readonly #reachability: ReachabilityCheck | undefined
+  /** The brokers that have not reached this registration. Undefined until it is unfenced, and it stays empty once it is. */
+  #unreachedBy: readonly NodeId[] | undefined
 
   constructor(deps: BrokerLifecycleDeps) {
     this.#deps = deps
     this.#heartbeatRejections = new RejectionMonitor(deps.ports, 'broker-heartbeat')
+    const isChecked = deps.settings['broker.reachability.check.enable']
+    this.#reachability = isChecked ? new ReachabilityCheck(deps) : undefined
   }
 
   /** Set if the controller permanently rejected the registration. */
@@ -87,16 +94,33 @@ export class BrokerLifecycle {
     return this.#rejected
   }
 
-  /** Why this broker is not registered yet, if known. */
+  /** Why this broker is not registered yet, if known, or which brokers cannot reach it although it is running. */
   pendingReason(): string | undefined {
-    return this.#pendingReason
+    if (!this.#isUnreached()) return this.#pendingReason
+    return `Not reached yet by broker ${this.#unreachedBy?.join(', ') ?? ''}. If this persists, check advertised.listeners, DNS and firewalls.`
   }
 
   /** Registers and sends heartbeats until `signal` aborts or the registration is permanently rejected. */
   async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([this.#keepRegistered(signal), this.#reachability?.run(signal)])
+  }
+
+  async #keepRegistered(signal: AbortSignal): Promise<void> {
     while (!signal.aborted && this.#rejected === undefined) {
+      this.#unreachedBy = undefined
       if (await this.#register(signal)) await this.#heartbeatLoop(signal)
     }
+  }
+
+  #isUnreached(): boolean {
+    return (
+      this.#deps.registrationState.state() === 'running' && (this.#unreachedBy?.length ?? 0) > 0
+    )
+  }
+
+  /** Whether a delayed response would hold nothing up. */
+  #isSettled(): boolean {
+    return this.#deps.registrationState.state() === 'running' && !this.#isUnreached()
   }
 
   /**
@@ -221,7 +245,7 @@ export class BrokerLifecycle {
         this.#isControllerSlow = true
       }
       if (response === 'silent') await this.#pause(retryBackoffMs, signal)
-      else if (registrationState.state() !== 'running' || !response.isCaughtUp) {
+      else if (!this.#isSettled() || !response.isCaughtUp) {
         await this.#pause(fastHeartbeatMs, signal, { isBehind: !response.isCaughtUp })
       }
     }
@@ -239,10 +263,11 @@ export class BrokerLifecycle {
     const { identity, registrationState, replicas, directories, settings } = this.#deps
     const brokerEpoch = registrationState.brokerEpoch()
     if (brokerEpoch === undefined) return 'gone'
-    const mayHold = registrationState.state() === 'running' && !this.#wantsShutdown && !isOverdue
+    const mayHold = this.#isSettled() && !this.#wantsShutdown && !isOverdue
     // Each response extends the session, so several must arrive per session timeout.
     const quarterMs = Math.floor(settings['broker.session.timeout.ms'] / 4)
     const holdMs = Math.min(settings['broker.heartbeat.interval.ms'], quarterMs)
+    const brokerIds = this.#reachability?.unreached().map(({ id }) => id)
     const request = {
       brokerId: identity.nodeId,
       brokerEpoch,
@@ -253,6 +278,7 @@ export class BrokerLifecycle {
       offlineDirectoryIds: directories.offlineIds(),
       movedReplicas: replicas.movedReplicas(),
       leaderless: { logs: replicas.leaderless.next() },
+      ...(brokerIds !== undefined && { unreached: { brokerIds } }),
     }
     const outcome = await this.#send(request, signal, isOverdue)
     if (typeof outcome === 'string') return outcome
@@ -318,11 +344,14 @@ export class BrokerLifecycle {
     if (isOverdue) return undefined
     // A new applied offset is also an update, because the controller waits for it before allowing a shutdown.
     const updates = [controllerChanged, directories.stateChanged, replicas.applied]
+    if (this.#reachability !== undefined) updates.push(this.#reachability.changed)
     return Notifier.any([this.#shutdownRequested, ...updates], { signal })
   }
 
   #handleResponse(response: BrokerHeartbeatResponse): void {
     const { registrationState } = this.#deps
+    if (!response.isFenced && this.#unreachedBy?.length !== 0)
+      this.#unreachedBy = response.unreachedBy?.brokerIds ?? []
     if (response.mayShutdown && this.#wantsShutdown && !this.#mayShutdown) {
       this.#mayShutdown = true
       registrationState.changed.notify()

@@ -30,9 +30,6 @@ import { ControllerTerm } from './controller-term.ts'
 /** A delayed heartbeat is completed this long before its deadline. */
 const responseMarginMs = 200
 
-/** A broker gets its leaderships back after it has been unfenced for this long. */
-const stableAfterMs = 2000
-
 /** How long a requested unclean election waits for brokers to report their logs. */
 const logReportsWaitMs = 2000
 const logReportsPauseMs = 20
@@ -196,7 +193,9 @@ export class ControllerRuntime {
         isAlive: (id) => heartbeats.isAlive(id, clock.nowMs()),
         wasRegistered: (id, incarnationId) => heartbeats.wasRegistered(id, incarnationId),
         appliedOffsetOf: (id) => heartbeats.appliedOffsetOf(id),
-        isStable: (id) => heartbeats.isStable(id, clock.nowMs(), stableAfterMs),
+        isStable: (id) =>
+          heartbeats.isStable(id, clock.nowMs(), settings['leader.imbalance.delay.ms']),
+        unreachedOf: (id) => heartbeats.unreachedOf(id),
         newTopicId: () => topicId(entropy.uuid()),
         controllers: () => controllersOf(quorum),
         logReports: {
@@ -306,7 +305,7 @@ function recordContact(
   if (broker?.epoch !== request.brokerEpoch) return
   const applied = 'metadataOffset' in request ? request.metadataOffset : undefined
   active.heartbeats.touch(broker, nowMs, applied)
-  if ('movedReplicas' in request) active.heartbeats.storeLogReports(request)
+  if ('movedReplicas' in request) active.heartbeats.storeReports(request)
 }
 
 function rememberIncarnation(active: ActiveTerm, request: Apis[ControllerApi]['request']): void {

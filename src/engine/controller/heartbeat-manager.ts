@@ -23,6 +23,8 @@ export interface BrokerSession {
   activeSinceMs: number | undefined
   /** The broker's log reports for leaderless partitions. */
   logs: Map<string, LeaderlessLog> | 'unsupported'
+  /** The brokers that it has not reached, if it reports them. */
+  unreached: readonly NodeId[] | undefined
 }
 
 const incarnationCountMax = 8
@@ -52,10 +54,11 @@ export class HeartbeatManager {
     if (appliedOffset !== undefined) session.appliedOffset = appliedOffset
   }
 
-  /** Stores a heartbeat's log reports. An empty list clears the earlier ones. */
-  storeLogReports({ brokerId, brokerEpoch, leaderless }: BrokerHeartbeatRequest): void {
+  /** Stores a heartbeat's reports. An empty list of logs clears the earlier ones. */
+  storeReports({ brokerId, brokerEpoch, leaderless, unreached }: BrokerHeartbeatRequest): void {
     const session = this.#sessions.get(brokerId)
     if (session?.epoch !== brokerEpoch) return
+    session.unreached = unreached?.brokerIds
     if (leaderless === undefined) {
       session.logs = 'unsupported'
       return
@@ -149,6 +152,11 @@ export class HeartbeatManager {
     return this.#sessions.get(id)?.appliedOffset
   }
 
+  /** See `SoftState.unreachedOf`. */
+  unreachedOf(id: NodeId): readonly NodeId[] | undefined {
+    return this.#sessions.get(id)?.unreached
+  }
+
   /** True if the broker has been unfenced for at least `forMs`. */
   isStable(id: NodeId, nowMs: number, forMs: number): boolean {
     const activeSinceMs = this.#sessions.get(id)?.activeSinceMs
@@ -171,6 +179,7 @@ export class HeartbeatManager {
       appliedOffset: undefined,
       activeSinceMs: undefined,
       logs: new Map(),
+      unreached: undefined,
     }
     this.#sessions.set(broker.id, session)
     return session

@@ -1,6 +1,7 @@
 /**
- * Delays the readiness of a restarted broker until its replicas have caught up. In a rolling update, the orchestrator
- * stops the next node as soon as this one is ready, and writes could be rejected with one more replica missing.
+ * Delays the readiness of a restarted broker until its replicas have caught up and its peers can reach it. In a rolling
+ * update, the orchestrator stops the next node as soon as this one is ready, and writes could stall with one more
+ * replica missing.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -24,14 +25,19 @@ export class CatchUpTracker {
     this.#isDone = false
   }
 
-  /** Explains why a serving broker is not ready yet. Once it has caught up, returns undefined until `reset`. */
-  whyNotCaughtUp(image: MetadataImage, broker: NodeId): string | undefined {
+  /**
+   * Explains why a serving broker is not ready yet. `unreached` says which peers cannot reach it. Once it has caught up,
+   * returns undefined until `reset`.
+   */
+  whyNotCaughtUp(image: MetadataImage, broker: NodeId, unreached?: string): string | undefined {
     if (this.#isDone) return undefined
     this.#sinceMs ??= this.#clock.nowMs()
     const count = countBehind(image, broker)
-    this.#isDone = count === 0 || this.#clock.nowMs() - this.#sinceMs >= catchUpMsMax
+    this.#isDone =
+      (count === 0 && unreached === undefined) ||
+      this.#clock.nowMs() - this.#sinceMs >= catchUpMsMax
     if (this.#isDone) return undefined
-    return `This broker is still catching up with the leaders of ${count} partitions.`
+    return unreached ?? `This broker is still catching up with the leaders of ${count} partitions.`
   }
 }
 

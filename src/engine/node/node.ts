@@ -230,8 +230,9 @@ export class Node {
   whyNotServing(): string | undefined {
     const { broker, quorum } = this.status()
     if (broker === undefined) return quorum.leaderId === undefined ? this.whyNotReady() : undefined
+    const unreached = this.#broker?.whyNotReady()
     if (broker.state === 'running')
-      return this.#catchUp.whyNotCaughtUp(this.#images.current(), this.#identity.nodeId)
+      return this.#catchUp.whyNotCaughtUp(this.#images.current(), this.#identity.nodeId, unreached)
     this.#catchUp.reset()
     return this.whyNotReady()
   }

@@ -37,6 +37,7 @@ export class StorageFault extends Error {
  * The request certainly had no effect:
  * - `refused`: no process is listening at the address.
  * - `unresolved`: the host name does not resolve.
+ * - `unreachable`: the connection did not open in time, or the host name got another address meanwhile.
  * - `untrusted`: only one side uses TLS, or a certificate is not trusted.
  * - `rejected`: the peer rejected the Hello.
  * - `overloaded`: the local send queue is full.
@@ -47,6 +48,7 @@ export class StorageFault extends Error {
 export type TransportFaultCode =
   | 'refused'
   | 'unresolved'
+  | 'unreachable'
   | 'untrusted'
   | 'rejected'
   | 'overloaded'
@@ -73,6 +75,7 @@ export function faultOutcome(fault: TransportFault): 'refused' | 'unknown' {
   switch (fault.code) {
     case 'refused':
     case 'unresolved':
+    case 'unreachable':
     case 'untrusted':
     case 'rejected':
     case 'overloaded':

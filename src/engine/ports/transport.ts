@@ -14,6 +14,21 @@ import { type SecurityProtocol } from '../../core/config/security-protocol.ts'
 import { type Authenticator } from './security/authenticator.ts'
 import { type RequestHandler } from './request-handler.ts'
 
+/** A connection that is not open after this long fails, as with Kafka's `socket.connection.setup.timeout.ms`. */
+export const connectTimeoutMs = 10_000
+
+/**
+ * How long a client that reconnects to a broker waits for the TCP handshake, which does not depend on the broker's load.
+ * The broker has probably stopped, and the client should turn to another. Every fifth attempt in a row gets the whole
+ * `connectTimeoutMs`, in case DNS or the network is just slow.
+ */
+export function reconnectTimeoutMs(failureCount: number): number {
+  return failureCount % 5 === 4 ? connectTimeoutMs : 400
+}
+
+/** While a connection is opening, its host name is resolved this often. If the address has changed, it fails at once. */
+export const resolveAgainMs = 500
+
 export interface RequestOptions {
   /** After this time the request rejects with `TransportFault('timeout')`. It may still have taken effect. */
   readonly timeoutMs: number
@@ -33,7 +48,7 @@ export interface ConnectOptions {
    */
   readonly listener?: string
   readonly hello: Hello
-  /** Determines how quickly an unresponsive peer is detected: within 5 s for brokers, and within 25 s for clients. */
+  /** Determines how quickly an unresponsive peer is detected: within 5 s for brokers, and within 13 s for clients. */
   readonly role: 'broker' | 'client'
 }
 
@@ -129,12 +144,14 @@ export interface ListenOptions {
   readonly connectionThrottleMs?: (address: string) => number
   /** Returns the current limits on connections. Absent on a controller listener. */
   readonly connectionLimits?: () => ConnectionLimits
-  /** Resolves topic names for Kafka clients. If absent, the listener does not serve the Kafka protocol. */
+  /** Resolves topic names for Kafka clients. Absent on a controller listener. */
   readonly topics?: TopicNames
   /** Like `topics`, but limited to the topics that the caller may know of. If absent, all are visible. */
   readonly topicsSeenBy?: (
     caller: Pick<RequestContext, 'principal' | 'peer' | 'clientId'>,
   ) => TopicNames
+  /** Replaces these options for the Kafka clients of a controller listener (KIP-919). */
+  readonly adminTools?: Pick<ListenOptions, 'apis' | 'handler' | 'topics' | 'topicsSeenBy'>
 }
 
 /** A bound listener. */

@@ -50,6 +50,8 @@ export interface ClusterShape extends NodesShape {
   readonly faultPauseMs: number
   /** Mean interval between wall clock jumps, in ms. If absent, clocks do not jump. */
   readonly clockPauseMs?: number
+  /** If set, a stopped node gets a new address, and each other host keeps the former one for up to this long. */
+  readonly dnsCacheMsMax?: number
   /** Duration of the fault phase, in ms. */
   readonly faultsMs: number
   /** If set, bits flip on one disk at this mean interval. The scrubber reads all records within `scrubMs`. */

@@ -23,6 +23,7 @@ export class FaultSchedule {
   readonly #counts = new Map<string, number>()
   readonly #faultyNode: ClusterNode | undefined
   readonly #rotRandom: Random
+  readonly #dnsRandom: Random
   readonly #clocks: ClockJumps
   /**
    * The incarnation of the faulty node, and since when it has run without faults. Only then is its scrubber on
@@ -40,6 +41,7 @@ export class FaultSchedule {
     this.#shape = shape
     this.#random = random
     this.#rotRandom = random.fork('rot')
+    this.#dnsRandom = random.fork('dns')
     this.#clocks = new ClockJumps(cluster, random.fork('clocks'))
     this.#faultyNode = cluster.nodes[random.below(cluster.nodes.length)]
     const { directories } = shape
@@ -201,10 +203,18 @@ export class FaultSchedule {
   #stop(nodes: readonly ClusterNode[], mode: 'kill' | 'power-loss'): void {
     for (const node of nodes) {
       this.#cluster.stop(node, mode)
+      this.#changeAddress(node)
       this.#afterRandomDelay(downMsMax, () => {
         this.#cluster.start(node)
       })
     }
+  }
+
+  #changeAddress({ host }: ClusterNode): void {
+    const { dnsCacheMsMax } = this.#shape
+    if (dnsCacheMsMax === undefined) return
+    this.#counts.set('address changes', (this.#counts.get('address changes') ?? 0) + 1)
+    this.#cluster.network.dns.changeAddress(host, () => this.#dnsRandom.below(dnsCacheMsMax))
   }
 
   #partition(node: ClusterNode, directions: readonly ('in' | 'out')[]): void {
@@ -247,6 +257,7 @@ export class FaultSchedule {
       this.#stopping.delete(node)
       if (node.incarnation !== incarnation) return
       this.#cluster.stop(node, 'kill')
+      this.#changeAddress(node)
       this.#afterRandomDelay(downMsMax, () => {
         this.#cluster.start(node)
         then()

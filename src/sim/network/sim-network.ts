@@ -9,10 +9,13 @@ import { StorageFault, TransportFault } from '../../engine/ports/fault.ts'
 import {
   type Channel,
   type ConnectOptions,
+  connectTimeoutMs,
   type Listener,
   type Listeners,
   type ListenOptions,
   type ProbeResult,
+  reconnectTimeoutMs,
+  resolveAgainMs,
   type Transport,
 } from '../../engine/ports/transport.ts'
 import {
@@ -21,6 +24,7 @@ import {
   type ServedRequest,
   SimConnection,
 } from './sim-connection.ts'
+import { SimDns } from './sim-dns.ts'
 import { SimLinks } from './sim-links.ts'
 import { type SimProcess } from '../runtime/sim-process.ts'
 import { type Timeline } from '../runtime/timeline.ts'
@@ -32,6 +36,7 @@ const idleCheckMs = 1
 
 export class SimNetwork {
   readonly links: SimLinks
+  readonly dns: SimDns
   /** Fraction of messages during which the connection is reset. */
   resetChance = 0
   /** The times at which servers noticed a broken client connection, by client host. */
@@ -53,6 +58,7 @@ export class SimNetwork {
     this.#scheduler = scheduler
     this.#random = scheduler.random.fork('network')
     this.links = new SimLinks(scheduler)
+    this.dns = new SimDns(scheduler)
     this.#connectionDeps = {
       links: this.links,
       shouldReset: () => this.resetChance > 0 && this.#random.chance(this.resetChance),
@@ -132,6 +138,7 @@ export class SimNetwork {
   ): Channel {
     let connection: SimConnection | undefined
     let isClosed = false
+    let failureCount = 0
     const helloResponse = (): SimConnection['helloResponse'] => connection?.helloResponse
     let peer: SimConnection['helloResponse']
     return {
@@ -140,7 +147,12 @@ export class SimNetwork {
         if (requestOptions.signal?.aborted === true)
           throw new TransportFault('cancelled', 'aborted before sending')
         peer = helloResponse() ?? peer
-        if (connection?.isUsable !== true) connection = this.#connect(from, options)
+        if (connection?.isUsable !== true) {
+          failureCount = helloResponse() === undefined ? failureCount + 1 : 0
+          const isReconnect = options.role === 'client' && peer !== undefined
+          const timeoutMs = isReconnect ? reconnectTimeoutMs(failureCount) : connectTimeoutMs
+          connection = this.#connect(from, options, timeoutMs)
+        }
         return connection.request(api, request, requestOptions)
       },
       peer: () => helloResponse() ?? peer,
@@ -161,6 +173,7 @@ export class SimNetwork {
   #connect(
     from: { readonly process: SimProcess; readonly host: string },
     options: ConnectOptions,
+    staleTimeoutMs: number,
   ): SimConnection {
     for (const old of this.#connections) if (!old.isUsable) this.#connections.delete(old)
     const connection = new SimConnection(this.#connectionDeps, from, options)
@@ -170,7 +183,12 @@ export class SimNetwork {
         this.#onSyn(from.process, connection, options, sendSyn)
       })
     }
-    sendSyn()
+    const staleMs = this.dns.staleMs(from.host, options.host)
+    if (staleMs === 0) sendSyn()
+    else
+      from.process.after(Math.min(staleMs + resolveAgainMs, staleTimeoutMs), () => {
+        connection.breakClient('unreachable', `the former address of ${options.host} is silent`)
+      })
     return connection
   }
 
@@ -220,6 +238,7 @@ export class SimNetwork {
       from.process.after(to.timeoutMs, () => {
         resolve('silent')
       })
+      if (this.dns.staleMs(from.host, to.host) > 0) return
       this.links.transmit({ from: from.host, to: to.host, lastAtMs: 0 }, () => {
         if (this.#hosts.get(to.host)?.isOn !== true) return
         const isBound = this.#listeners.get(keyOf(to.host, to.port))?.isAccepting === true

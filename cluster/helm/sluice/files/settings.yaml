@@ -31,6 +31,7 @@ rules:
   broker.processes.port.step: {"expected":"an integer from 0 to 10000","pattern":"^-?\\d{1,16}$","min":0,"max":10000}
   broker.processes: {"expected":"an integer from 1 to 64","pattern":"^-?\\d{1,16}$","min":1,"max":64}
   broker.rack: {"isString":true}
+  broker.reachability.check.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   broker.session.timeout.ms: {"expected":"an integer of at least 100","pattern":"^-?\\d{1,16}$","min":100,"max":9007199254740991,"allowsUnlimited":true}
   client.quota.callback.class: {}
   compression.gzip.level: {}
@@ -159,6 +160,7 @@ rules:
   kafka.metrics.reporters: {}
   leader.imbalance.check.interval.ms: {"expected":"an integer of at least 50","pattern":"^-?\\d{1,16}$","min":50,"max":9007199254740991,"allowsUnlimited":true}
   leader.imbalance.check.interval.seconds: {"expected":"an integer of at least 1","pattern":"^-?\\d{1,16}$","min":1,"max":9007199254740991,"allowsUnlimited":true}
+  leader.imbalance.delay.ms: {"expected":"an integer from 0 to 3600000","pattern":"^-?\\d{1,16}$","min":0,"max":3600000}
   leader.imbalance.per.broker.percentage: {"expected":"a number from 0 to 100","pattern":"^-?\\d+(\\.\\d+)?$","min":0,"max":100}
   leader.replication.throttled.rate: {"expected":"an integer of at least 1, or -1","pattern":"^-?\\d{1,16}$","min":1,"max":9007199254740991,"also":-1,"allowsUnlimited":true}
   leader.replication.throttled.replicas: {"expected":"a list of * or PARTITION:BROKER","pattern":"^(\\*|\\d{1,10}:\\d{1,10})$","isString":true,"isList":true}

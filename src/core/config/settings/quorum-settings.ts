@@ -82,6 +82,11 @@ export const quorumSettings = {
     'Maximum time that the controller holds a broker heartbeat before it responds, in ms. The open request shows that the broker is alive.',
     { min: 10 },
   ),
+  'broker.reachability.check.enable': boolean(
+    'static',
+    true,
+    'Whether a restarted broker gets its leaderships back, and reports ready, only after the other brokers have reached it at its advertised address.',
+  ),
   'controlled.shutdown.timeout.ms': int(
     'static',
     10_000,
@@ -97,6 +102,12 @@ export const quorumSettings = {
     1000,
     'Interval between checks for partitions that are not led by their preferred replica, in ms.',
     { min: 50 },
+  ),
+  'leader.imbalance.delay.ms': int(
+    'static',
+    2000,
+    'Time for which a broker must have been unfenced before leadership moves back to it, in ms. Where a restart changes its address, set this to the time for which clients cache DNS.',
+    { max: hour },
   ),
   'leader.imbalance.per.broker.percentage': number(
     'static',

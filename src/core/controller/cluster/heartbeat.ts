@@ -21,12 +21,13 @@ import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange } from '../replication/plan-change.ts'
 import { type SoftState } from '../soft-state.ts'
 import { fence, electForLeaderless, leaveIsrs } from './fencing.ts'
+import { peersNotReaching, type ReachabilityReports } from './reachability.ts'
 
 /** Returns the records of the broker's next state transition, if any, and its state afterwards. */
 export function decideHeartbeat(
   view: ClusterView,
   request: BrokerHeartbeatRequest,
-  context: Pick<SoftState, 'appliedOffsetOf'>,
+  context: ReachabilityReports,
 ): Decision<BrokerHeartbeatResponse> {
   const broker = view.image.brokers.get(request.brokerId)
   const rejection = rejectStaleBroker(broker, request)
@@ -41,7 +42,13 @@ export function decideHeartbeat(
   if (!request.wantsShutdown) stepFence(draft, broker, { ...request, isCaughtUp })
   electByReports(draft, request)
   const after = draft.view().image.brokers.get(broker.id) ?? broker
-  return decided(draft.records(), { isCaughtUp, isFenced: after.isFenced, mayShutdown })
+  const brokerIds = peersNotReaching(view.image, broker.id, context)
+  return decided(draft.records(), {
+    isCaughtUp,
+    isFenced: after.isFenced,
+    mayShutdown,
+    ...(brokerIds.length > 0 && { unreachedBy: { brokerIds } }),
+  })
 }
 
 /** Rejects a request that does not come from the broker's current registration. */

@@ -7,6 +7,7 @@ import { partitionIndex, type NodeId } from '../../../base/id.ts'
 import { type ElectLeadersRequest, type ElectLeadersResponse } from '../../api/cluster-admin.ts'
 import { type ErrorCode } from '../../api/error-code.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
+import { peersNotReaching, type ReachabilityReports } from '../cluster/reachability.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { isEligible, registrationAt, type ImagePartition } from '../replication/eligibility.ts'
@@ -97,7 +98,7 @@ function failed(
 /** Runs one step of the automatic rebalance. `movedCount` is 0 once no leadership can be moved. */
 export function decideRebalance(
   view: ClusterView,
-  context: Pick<SoftState, 'isStable'>,
+  context: Pick<SoftState, 'isStable'> & ReachabilityReports,
 ): Decision<{ readonly movedCount: number; readonly waitingCount: number }> {
   const misplaced = notLedByPreferred(view.image)
   if (misplaced.length === 0) return decided([], { movedCount: 0, waitingCount: 0 })
@@ -110,7 +111,10 @@ export function decideRebalance(
     (misplacedCounts.get(id) ?? 0) / (counts.get(id) ?? 1) > imbalanceMax
   const imbalanced = new Set([...counts.keys()].filter(isImbalanced))
   const due = misplaced.filter((target) => imbalanced.has(preferredOf(target)))
-  const stable = due.filter((target) => context.isStable(preferredOf(target)))
+  const isReady = (id: NodeId): boolean =>
+    context.isStable(id) && peersNotReaching(view.image, id, context).length === 0
+  const ready = new Set([...imbalanced].filter(isReady))
+  const stable = due.filter((target) => ready.has(preferredOf(target)))
   const moved = stable.slice(0, movedCountMax)
   const draft = new Draft(view)
   electAll(draft, moved, { wantsPreferred: true })

@@ -26,11 +26,14 @@ export interface ChannelCredentialsOptions {
   readonly unrefsSockets: boolean
   /** Absent for a plaintext connection. */
   readonly tls?: HandshakeOptions | undefined
+  /** Called when the TCP connection is established. */
+  readonly onConnected: () => void
 }
 
 export function createChannelCredentials({
   unrefsSockets,
   tls,
+  onConnected,
 }: ChannelCredentialsOptions): ChannelCredentials {
   const channelCredentials =
     tls === undefined
@@ -38,11 +41,12 @@ export function createChannelCredentials({
       : credentials.createFromSecureContext(tls.certificates.current().context)
   const internals = channelCredentials as unknown as CredentialsInternals
   const create = internals._createSecureConnector?.bind(channelCredentials)
-  if (create === undefined || (!unrefsSockets && tls === undefined)) return channelCredentials
+  if (create === undefined) return channelCredentials
   internals._createSecureConnector = (...args) => {
     const connector = create(...args)
     const connect = connector.connect.bind(connector)
     connector.connect = async (socket) => {
+      onConnected()
       if (unrefsSockets) unrefSocket(socket)
       if (tls === undefined) return connect(socket)
       const encrypted = await encrypt(socket, tls)

@@ -45,6 +45,7 @@ import {
 } from '../auth/sasl-messages.ts'
 import { helloResponseKey, helloKey, helloRejectionKey, sessionKey } from '../metadata-keys.ts'
 import { fastPathOptions, openCall } from '../fast-path/client-call.ts'
+import { ConnectWatch } from './connect-watch.ts'
 import { createChannelCredentials } from './channel-credentials.ts'
 import { breaksConnection, type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
 import { clientWindowOptions } from '../http2-internals.ts'
@@ -59,6 +60,8 @@ export interface GrpcConnectionOptions {
   readonly authenticator?: ClientAuthenticator | undefined
   /** A gRPC target with the addresses of the host, in the order to try them. By default, the host name is resolved. */
   readonly addresses?: string | undefined
+  /** A limit for the name lookup and the TCP handshake that is shorter than the connect timeout. */
+  readonly tcpTimeoutMs?: number | undefined
   /** Called once, when the connection fails or is closed. */
   readonly onClosed: (fault: TransportFault) => void
 }
@@ -68,6 +71,7 @@ export class Connection {
   readonly #options: GrpcConnectionOptions
   readonly #client: Client
   readonly #target: CallTarget
+  readonly #watch: ConnectWatch
   readonly #streams = new Map<ApiName, Pick<ClientStream<ApiName>, 'close'>>()
   /** APIs for which the peer has no streaming method. */
   readonly #unsupportedStreams = new Set<ApiName>()
@@ -98,7 +102,14 @@ export class Connection {
       suspectedTlsFailure = message
     }
     const tls = options.tls && { ...options.tls, host, port, onFailure, onPossibleFailure }
-    const credentials = createChannelCredentials({ unrefsSockets: role === 'client', tls })
+    const onConnected = (): void => {
+      this.#watch.onTcpConnected()
+    }
+    const credentials = createChannelCredentials({
+      unrefsSockets: role === 'client',
+      tls,
+      onConnected,
+    })
     this.#client = new Client(options.addresses ?? `dns:${address}`, credentials, {
       ...clientOptions(role),
       // The certificate is still checked against the host name.
@@ -107,6 +118,20 @@ export class Connection {
         'grpc.ssl_target_name_override': host,
       }),
     })
+    const onStuck = (fault: TransportFault): void => {
+      this.close(fault)
+    }
+    const channel = this.#client.getChannel()
+    const clock = backgroundOf(options.clock)
+    this.#watch = new ConnectWatch({
+      channel,
+      clock,
+      host,
+      port,
+      onStuck,
+      tcpTimeoutMs: options.tcpTimeoutMs,
+    })
+    this.#watch.start()
     const { authenticator } = options
     this.#gate =
       authenticator &&
@@ -124,11 +149,11 @@ export class Connection {
   }
 
   /**
-   * True if the server closed this authenticated connection while it was idle. On the next call grpc-js would silently
-   * open a new connection, which would be unauthenticated.
+   * True if the server closed this connection while it was idle. On the next call grpc-js would silently open a new
+   * one, which would be unauthenticated and go to the former address.
    */
   get isClosedByServer(): boolean {
-    if (this.#gate?.session === undefined) return false
+    if (this.#gate?.session === undefined) return this.#watch.isLost && this.isUnused
     return this.#client.getChannel().getConnectivityState(false) === connectivityState.IDLE
   }
 
@@ -218,6 +243,7 @@ export class Connection {
   close(fault: TransportFault): void {
     if (this.#fault !== undefined) return
     this.#fault = fault
+    this.#watch.stop()
     this.#options.onClosed(fault)
     for (const stream of this.#streams.values()) stream.close(fault)
     for (const call of this.#calls) call.cancel()
@@ -384,7 +410,7 @@ const second = 1000
 
 /**
  * The grpc-js options: a dedicated connection, no retries, and no DNS lookups other
- * than the host name. Keepalive pings detect a dead peer within 5 s between brokers, and within 25 s for clients.
+ * than the host name. Keepalive pings detect a dead peer within 5 s between brokers, and within 13 s for clients.
  */
 function clientOptions(role: ConnectOptions['role']): ChannelOptions {
   return {
@@ -396,7 +422,7 @@ function clientOptions(role: ConnectOptions['role']): ChannelOptions {
     'grpc.service_config_disable_resolution': 1,
     'grpc.max_receive_message_length': frameBytesMax,
     'grpc.max_send_message_length': -1,
-    'grpc.keepalive_time_ms': role === 'broker' ? 3 * second : 20 * second,
+    'grpc.keepalive_time_ms': role === 'broker' ? 3 * second : 8 * second,
     'grpc.keepalive_timeout_ms': role === 'broker' ? 2 * second : 5 * second,
     'grpc.primary_user_agent': 'sluice',
   }

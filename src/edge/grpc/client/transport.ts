@@ -11,12 +11,13 @@ import { type HelloAnswer } from '../../../core/api/hello.ts'
 import { type Clock } from '../../../engine/ports/clock.ts'
 import { TransportFault } from '../../../engine/ports/fault.ts'
 import type { LogLevel, Telemetry } from '../../../engine/ports/telemetry.ts'
-import type {
-  Channel,
-  ConnectOptions,
-  ProbeResult,
-  RequestOptions,
-  Transport,
+import {
+  type Channel,
+  type ConnectOptions,
+  type ProbeResult,
+  reconnectTimeoutMs,
+  type RequestOptions,
+  type Transport,
 } from '../../../engine/ports/transport.ts'
 import { type ClientTls } from '../../tls/client-handshake.ts'
 import { AddressRotation } from './address-rotation.ts'
@@ -104,6 +105,8 @@ class GrpcChannel implements Channel {
   readonly #rotation: AddressRotation | undefined
   #connection: Connection | undefined
   #peer: HelloAnswer | undefined
+  /** Connections in a row on which the peer never responded. */
+  #failureCount = 0
   #isClosed = false
 
   constructor(options: ConnectOptions, deps: ChannelDeps) {
@@ -158,7 +161,8 @@ class GrpcChannel implements Channel {
 
   #connect(): Connection {
     const { clock, telemetry, tlsFor, authenticatorFor, levelOf } = this.#deps
-    const { host, port } = this.#options
+    const { host, port, role } = this.#options
+    const isReconnect = role === 'client' && this.#peer !== undefined
     const connection = new Connection({
       connect: this.#options,
       clock,
@@ -166,10 +170,13 @@ class GrpcChannel implements Channel {
       tls: tlsFor?.(this.#options.listener),
       authenticator: authenticatorFor?.(this.#options.listener),
       addresses: this.#rotation?.take(),
+      tcpTimeoutMs: isReconnect ? reconnectTimeoutMs(this.#failureCount) : undefined,
       onClosed: (fault) => {
         const { code, message } = fault
-        if (code === 'timeout') this.#rotation?.advance()
+        if (code === 'timeout' || code === 'unreachable') this.#rotation?.advance()
         telemetry.log(levelOf(fault), 'connection-ended', { host, port, code, message })
+        if (connection.peer() !== undefined) this.#failureCount = 0
+        else if (code !== 'refused') this.#failureCount += 1
         this.#peer = connection.peer() ?? this.#peer
         if (this.#connection === connection) this.#connection = undefined
       },

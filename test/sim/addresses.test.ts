@@ -1,0 +1,8 @@
+/** Runs fixed seeds of the `addresses` scenario. */
+import { test } from 'vitest'
+import { runAddressesSeed } from '../../src/sim/network/run-addresses-seed.ts'
+import { expectSeeds } from './expect-seeds.ts'
+
+test('a cluster whose nodes change their addresses loses no record and converges', async () => {
+  await expectSeeds(runAddressesSeed, { firstSeed: 1, seedCount: 2 }, { 'address changes': 0 })
+})
