@@ -96,6 +96,11 @@ export const kips: readonly (readonly [string, string, string])[] = [
   ['801', 'StandardAuthorizer (ACLs)', 'Supported'],
   ['848', 'Consumer group protocol', 'Supported, also in one group with classic members'],
   ['890', 'Transaction verification and an epoch per transaction', 'Supported'],
+  [
+    '919',
+    'Admin tools with `--bootstrap-controller`',
+    'Supported. Topics are created and deleted only through brokers',
+  ],
   ['932, 1191, 1226', 'Share groups, their dead-letter topics and lag', 'Supported'],
   ['939', 'Two-phase commit', 'Not supported'],
   ['951', 'Leader hints in Produce, Fetch and share responses', 'Supported'],
@@ -136,11 +141,11 @@ export const testedClients: readonly (readonly [string, string, string])[] = [
 export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - JKS keystores and truststores are rejected. Convert them to PKCS12 or PEM.
 - Java plug-ins cannot be loaded: authorizers other than StandardAuthorizer, policies, config providers, principal builders and metric reporters. There is no JMX; use [\`/metrics\`](metrics.md).
-- Controller listeners do not speak Kafka’s protocol (KIP-919). Give tools \`--bootstrap-server\` instead of \`--bootstrap-controller\`.
 - By default the broker does not decompress a batch only to validate it. It checks the batch’s CRC and header, and trusts its max timestamp unless that is unset, before the first timestamp or too far in the future. A faulty producer can therefore store a compressed batch that consumers cannot decode, or whose records a lookup by time misses. Set \`sluice.record.validation=full\` on the topic or the cluster to check every record, as Kafka does. The records of uncompressed batches are always checked.
 - Batches with misnumbered record offsets, a wrong record length, the LogAppendTime attribute or a delete horizon are rejected. Kafka repairs or ignores some of these defects.
 - Sluice cannot open Kafka’s data directories. [Mirror the topics](../migration/from-kafka.md) instead.
 - A client with an untrusted certificate may see only a closed connection instead of a TLS alert. The node’s log gives the reason.
+- A pattern subscription is an RE2 expression of at most 1,000 characters. It never matches a topic whose name starts with two underscores, which Sluice reserves for internal topics: subscribe to such a topic by name. With the flag \`i\`, it may contain only Latin-1 characters. As in earlier releases, \`[\\.-_]\` is three characters instead of a range, and \`a{02}\` and \`a**\` are repetitions.
 - A member with a pattern subscription gets the matching topics in its first assignment, not one heartbeat later.
 - An administrative request with a timeout of 0 or less is executed with a timeout of 30 s. Kafka returns \`REQUEST_TIMED_OUT\` for a change.
 - A broker at \`max.connections\` closes new connections. Kafka leaves them waiting. [Connection limits](../operations/quotas.md#connection-limits) do not apply to controller listeners.

@@ -4,7 +4,8 @@ import { Admin } from '@platformatic/kafka'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
-import { apiVersionsApi } from '../../src/core/wire/schemas/cluster.ts'
+import { apiVersionsApi, describeClusterApi } from '../../src/core/wire/schemas/cluster.ts'
+import { incrementalAlterConfigsApi } from '../../src/core/wire/schemas/configs.ts'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
@@ -122,7 +123,7 @@ test('controller_mutation_rate throttles topic creation until the quota is remov
   expect((await client.admin.listTopics()).map(({ name }) => name)).toEqual(['first', 'third'])
 })
 
-test('max.connections.per.ip closes new connections, and admits them again when others close', async () => {
+test('max.connections.per.ip closes new connections until others close, or until it is raised at a controller', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const set = ['config', 'set', 'cluster', 'max.connections.per.ip=8', '--bootstrap', bootstrap]
@@ -131,14 +132,41 @@ test('max.connections.per.ip closes new connections, and admits them again when 
     stderr: expect.not.stringContaining('ignored') as unknown,
   })
   await using open = new AsyncDisposableStack()
-  const isServed = async (): Promise<boolean> => {
-    const client = open.use(await TestKafkaClient.connect(Number(bootstrap.split(':')[1])))
+  const isServed = async (stack: AsyncDisposableStack): Promise<boolean> => {
+    const client = stack.use(await TestKafkaClient.connect(Number(bootstrap.split(':')[1])))
     client.send(apiVersionsApi, 0, 1, {})
     const closed = once(client.socket, 'close').catch(() => undefined)
     return (await Promise.race([client.frame(), closed])) instanceof Uint8Array
   }
-  await expect.poll(isServed, { timeout: 30_000 }).toBe(false)
+  await expect.poll(async () => isServed(open), { timeout: 30_000 }).toBe(false)
   await open.disposeAsync()
   await using client = new Client({ bootstrap })
   expect(await client.admin.listTopics()).toEqual([])
+
+  // The controller's listener has no limit, so a tool with --bootstrap-controller can undo one that locks clients out.
+  const [voter] = (await client.admin.describeQuorum()).voters
+  const { host, port = 0 } = voter?.endpoint ?? {}
+  await using tool = await TestKafkaClient.connect(port)
+  const describe = async (endpointType: number): Promise<unknown> => {
+    const flags = { includeClusterAuthorizedOperations: false, includeFencedBrokers: false }
+    tool.send(describeClusterApi, 2, 1, { ...flags, endpointType })
+    return tool.read(describeClusterApi, 2)
+  }
+  expect(await describe(2)).toMatchObject({
+    controllerId: 1,
+    brokers: [{ brokerId: 1, host, port }],
+  })
+  expect(await describe(1)).toMatchObject({ errorCode: 114 })
+  await using others = new AsyncDisposableStack()
+  const limitTo = async (value: string): Promise<boolean> => {
+    const configs = [{ name: 'max.connections.per.ip', configOperation: 0, value }]
+    const resources = [{ resourceType: 4, resourceName: '', configs }]
+    tool.send(incrementalAlterConfigsApi, 1, 2, { resources, validateOnly: false })
+    expect(await tool.read(incrementalAlterConfigsApi, 1)).toMatchObject({
+      responses: [{ errorCode: 0 }],
+    })
+    return isServed(others)
+  }
+  await expect.poll(async () => limitTo('0'), { timeout: 30_000 }).toBe(false)
+  await expect.poll(async () => limitTo('1000'), { timeout: 30_000 }).toBe(true)
 })

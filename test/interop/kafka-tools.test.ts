@@ -57,7 +57,7 @@ const ofLines = '--entity-type topics --entity-name lines'
 /**
  * Each row is a command, without `kafka-` and `--bootstrap-server`, and its expected output. The prefix `!` means that
  * the command must fail. The prefix `~` retries it until the output matches, because brokers apply a metadata change at
- * different times.
+ * different times. After either, `C` selects `--bootstrap-controller`.
  */
 const rows: readonly (readonly [command: string, prints: RegExp])[] = [
   ['topics --create --topic lines --partitions 1 --config segment.jitter.ms=5', /Created topic/],
@@ -192,6 +192,20 @@ const rows: readonly (readonly [command: string, prints: RegExp])[] = [
   ['cluster cluster-id', /Cluster ID: \S{22}/],
   ['cluster list-endpoints --include-fenced-brokers', /3 +127.0.0.1/],
   ['! cluster unregister --id 9', /9/],
+  ['C cluster cluster-id', /Cluster ID: \S{22}/],
+  ['C cluster list-endpoints', /3 +127.0.0.1 +\d+ .*controller/],
+  ['C metadata-quorum describe --status', /LeaderId: +\d/],
+  ['C metadata-quorum describe --replication', /Follower/],
+  ['C features describe', /metadata.version.*FinalizedVersionLevel: 4.3-IV0/],
+  ['C features upgrade --feature transaction.version=2 --dry-run', /can be upgraded/],
+  ['C configs --alter --broker-defaults --add-config max.connections=900', /Completed/],
+  ['~ C configs --describe --broker-defaults', /max.connections=900/],
+  ['C configs --describe --broker 3 --all', /node.id=3/],
+  ['C configs --alter --broker-defaults --delete-config max.connections', /Completed/],
+  ['C acls --add --allow-principal User:kim --operation Read --topic direct', /Adding ACLs/],
+  ['C acls --list --topic direct', /User:kim/],
+  ['C acls --remove --allow-principal User:kim --operation Read --topic direct --force', /^/],
+  ['C reassign-partitions --list', /No partition reassignments/],
   ['metadata-quorum describe --status', /LeaderId: +\d/],
   ['metadata-quorum describe --replication --human-readable', /Follower/],
   ['features describe', /metadata.version.*FinalizedVersionLevel: 4.3-IV0/],
@@ -220,10 +234,20 @@ let client: Client
 let jvm: ChildProcessWithoutNullStreams
 let results: AsyncIterator<string, undefined>
 
+function configOf(nodeId: number): string {
+  return readFileSync(configFileOf(nodeDirOf(cluster.dir, nodeId)), 'utf8')
+}
+
 /** Runs a tool, and returns its exit status and its output. */
 async function run(command: string): Promise<{ readonly status: number; readonly text: string }> {
-  const [name = '', ...words] = command.replaceAll('@', `${cluster.dir}/`).split(' ')
-  const server = ['--bootstrap-server', cluster.bootstrap]
+  const [name = '', ...words] = command
+    .replace(/^C /, '')
+    .replaceAll('@', `${cluster.dir}/`)
+    .split(' ')
+  const controller = /CONTROLLER:\/\/([^,\s]+)/.exec(configOf(2))?.[1] ?? ''
+  const server = command.startsWith('C ')
+    ? ['--bootstrap-controller', controller]
+    : ['--bootstrap-server', cluster.bootstrap]
   // Only `cluster` expects `--bootstrap-server` after its subcommand.
   const args = name === 'cluster' ? [...words, ...server] : [...server, ...words]
   const main =
@@ -288,24 +312,31 @@ describe.skipIf(!isEnabled)(
       else expect(await run(command)).toEqual(expected)
     })
 
-    test('metadata-quorum removes a controller and adds it again', async () => {
-      const voters = async () => (await client.admin.describeQuorum()).voters
-      const voterIds = async () =>
-        (await voters()).map(({ nodeId }) => nodeId).toSorted((a, b) => a - b)
-      const directoryId = (await voters()).find(({ nodeId }) => nodeId === 3)?.directoryId
-      const config = readFileSync(configFileOf(nodeDirOf(cluster.dir, 3)), 'utf8')
-      writeFileSync(join(cluster.dir, 'node'), `${config}\ncontroller.listener.names=CONTROLLER\n`)
-      const add = 'metadata-quorum --command-config @node add-controller'
-      const remove = `metadata-quorum remove-controller -i 3 --controller-directory-id=${directoryId}`
-      const textOf = async (command: string): Promise<string> => (await run(command)).text
-      expect(await textOf(add)).toContain('DuplicateVoterException')
-      expect(await textOf(remove)).toContain('Removed')
-      expect(await voterIds()).toEqual([1, 2])
-      expect(await textOf(remove)).toContain('VoterNotFoundException')
-      await expect
-        .poll(async () => textOf(add), { timeout: 30_000 })
-        .toContain(`Added controller 3 with directory id ${directoryId}`)
-      expect(await voterIds()).toEqual([1, 2, 3])
-    }, 90_000)
+    test.each(['', 'C '])(
+      '%smetadata-quorum removes a controller and adds it again',
+      async (prefix) => {
+        const voters = async () => (await client.admin.describeQuorum()).voters
+        const voterIds = async () =>
+          (await voters()).map(({ nodeId }) => nodeId).toSorted((a, b) => a - b)
+        const directoryId = (await voters()).find(({ nodeId }) => nodeId === 3)?.directoryId
+        const config = configOf(3)
+        writeFileSync(
+          join(cluster.dir, 'node'),
+          `${config}\ncontroller.listener.names=CONTROLLER\n`,
+        )
+        const add = `${prefix}metadata-quorum --command-config @node add-controller`
+        const remove = `${prefix}metadata-quorum remove-controller -i 3 --controller-directory-id=${directoryId}`
+        const textOf = async (command: string): Promise<string> => (await run(command)).text
+        expect(await textOf(add)).toContain('DuplicateVoterException')
+        expect(await textOf(remove)).toContain('Removed')
+        expect(await voterIds()).toEqual([1, 2])
+        expect(await textOf(remove)).toContain('VoterNotFoundException')
+        await expect
+          .poll(async () => textOf(add), { timeout: 30_000 })
+          .toContain(`Added controller 3 with directory id ${directoryId}`)
+        expect(await voterIds()).toEqual([1, 2, 3])
+      },
+      90_000,
+    )
   },
 )

@@ -4,6 +4,7 @@
  */
 import type { Socket } from 'node:net'
 import { type TopicNames } from '../../core/api/topic-names.ts'
+import { controllerKafkaApis, kafkaApis } from '../../core/wire/apis/table.ts'
 import type { Timer } from '../../engine/ports/clock.ts'
 import { type ListenerService } from '../listener/dispatch.ts'
 import { principalOf } from '../tls/tls-acceptor.ts'
@@ -17,6 +18,7 @@ export interface KafkaServerOptions {
   readonly service: ListenerService
   readonly topics: TopicNames
   readonly memoryPool: MemoryPool
+  readonly role: 'broker' | 'controller'
 }
 
 export class KafkaServer {
@@ -28,7 +30,8 @@ export class KafkaServer {
 
   constructor(options: KafkaServerOptions) {
     this.#options = options
-    this.#served = new ServedApis(options.service.listen.apis, options.topics)
+    const table = options.role === 'broker' ? kafkaApis : controllerKafkaApis
+    this.#served = new ServedApis(options.service.listen.apis, options.topics, table)
     this.#rejections = new RejectionLog(options.service)
   }
 

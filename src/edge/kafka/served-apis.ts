@@ -48,11 +48,11 @@ export class ServedApis {
   readonly versions: readonly ServedVersions[]
   readonly #rows: ReadonlyMap<number, VersionRow>
 
-  constructor(operations: readonly ApiName[], topics: TopicNames) {
+  constructor(operations: readonly ApiName[], topics: TopicNames, table = kafkaApis) {
     this.topics = topics
-    const isServed = ({ needs }: VersionRow): boolean =>
+    const isServed = ({ needs }: KafkaApi): boolean =>
       needs.every((api) => operations.includes(api))
-    this.#rows = new Map([...rowsByKey].filter(([, row]) => isServed(row)))
+    this.#rows = new Map(table.filter(isServed).map((api) => [api.schema.key, rowOf(api)]))
     this.versions = [...this.#rows].map(([apiKey, { min, max, advertisedMinVersion }]) => ({
       apiKey,
       minVersion: advertisedMinVersion ?? min,

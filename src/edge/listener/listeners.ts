@@ -1,6 +1,6 @@
 /**
- * Implements the `Listeners` port on real sockets. Each listener has a gRPC server and, if it serves topics, a Kafka
- * protocol server. All listeners of a node share one memory pool.
+ * Implements the `Listeners` port on real sockets. Each listener has a gRPC server and a Kafka protocol server.
+ * All listeners of a node share one memory pool.
  */
 import { type Socket } from 'node:net'
 import { present } from '../../base/assert.ts'
@@ -15,6 +15,7 @@ import { KafkaServer } from '../kafka/kafka-server.ts'
 import { type ServerTls, peerOf } from '../tls/tls-acceptor.ts'
 import { bind, type BoundPort, type ConnectionHandlers } from './bind.ts'
 import { ConnectionQuotas } from './connection-quotas.ts'
+import { type ListenerService } from './dispatch.ts'
 import { MemoryPool } from './memory-pool.ts'
 import { connectionBytesMax, frameStallMsMax, pendingConnectionCountMax } from './limits.ts'
 import { RejectionLog } from './rejection-log.ts'
@@ -80,6 +81,14 @@ export class SocketListeners implements Listeners {
   }
 }
 
+function kafkaServerOf(service: ListenerService, memoryPool: MemoryPool): KafkaServer | undefined {
+  const { adminTools } = service.listen
+  const listen = { ...service.listen, ...adminTools }
+  const { topics } = listen
+  const role = adminTools === undefined ? 'broker' : 'controller'
+  return topics && new KafkaServer({ service: { ...service, listen }, topics, memoryPool, role })
+}
+
 interface ListenerDeps {
   readonly clock: Clock
   readonly port: BoundPort
@@ -103,7 +112,7 @@ class SocketListener implements Listener {
     options: SocketListenersOptions & SharedLimits,
   ): Promise<SocketListener> {
     const { clock, telemetry, memoryPool, itemBudget, connectionQuotas } = options
-    const { endpoint, topics, connectionLimits, protocol = 'PLAINTEXT' } = listen
+    const { endpoint, connectionLimits, protocol = 'PLAINTEXT' } = listen
     if (connectionLimits !== undefined) connectionQuotas.resolveHosts(connectionLimits())
     const rejections = new RejectionLog(options)
     const onRejected: ConnectionHandlers['onRejected'] = (peer, reason, kind) => {
@@ -120,7 +129,7 @@ class SocketListener implements Listener {
       if (listen.authenticator === undefined) pendingConnections.remove(peerOf(socket))
     }
     const grpc = new GrpcServer({ ...options, service })
-    const kafka = topics && new KafkaServer({ service, topics, memoryPool })
+    const kafka = kafkaServerOf(service, memoryPool)
     const port = await bind(endpoint, {
       tls: isEncrypted(protocol)
         ? present(options.serverTls?.(endpoint.listener), `TLS of ${endpoint.listener}`)

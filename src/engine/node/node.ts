@@ -152,6 +152,7 @@ export class Node {
         quorum: () => this.#quorum,
         controller: () => this.#controller,
         broker: () => this.#broker?.broker(),
+        isCaughtUp: () => this.#isCaughtUp(),
       },
     })
     this.#background = new Lifecycle(options.ports.telemetry, (name, cause) => {

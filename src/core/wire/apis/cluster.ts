@@ -12,6 +12,7 @@ import { isInternalTopic } from '../../api/internal-topics.ts'
 import { errorNumbers } from '../error-numbers.ts'
 import { describeClusterApi, describeTopicPartitionsApi, metadataApi } from '../schemas/cluster.ts'
 import { authorizedOperations } from './authorized-operations.ts'
+import { rejectEndpointType } from './endpoint-type.ts'
 import { errorFields, errorNumber, kafkaApi, noTopicId, topLevelErrorOf } from './plan.ts'
 
 /** Versions 10 and 11 have the field for a topic ID, but Kafka rejects its use. */
@@ -79,15 +80,12 @@ export const metadata = kafkaApi(metadataApi, {
 
 export const describeCluster = kafkaApi(describeClusterApi, {
   needs: ['metadata'],
-  plan: (request, { nodeId, topics }) => ({
+  plan: (request, { nodeId, topics, version }) => ({
     operation: 'metadata',
     request: { topics: 'none' },
     next: (outcome) => {
-      if (request.endpointType !== 1) {
-        const code = 'INVALID_REQUEST'
-        const message = 'controller endpoints are not exposed: use endpoint type 1 (brokers)'
-        return { response: { ...errorFields({ code, message }), clusterId: '', brokers: [] } }
-      }
+      const mismatch = rejectEndpointType(request.endpointType, 'broker', version)
+      if (mismatch !== undefined) return { response: { ...mismatch, clusterId: '', brokers: [] } }
       if (!outcome.ok) return { response: { ...errorFields(outcome), clusterId: '', brokers: [] } }
       const { brokers, clusterId } = outcome.value
       return {

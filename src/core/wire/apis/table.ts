@@ -13,6 +13,7 @@ import {
 import { alterClientQuotas, describeClientQuotas } from './client-quotas.ts'
 import { heartbeat, joinGroup, leaveGroup, syncGroup } from './classic-groups.ts'
 import { consumerGroupHeartbeat } from './consumer-groups.ts'
+import { describeControllers } from './controllers.ts'
 import { findCoordinator } from './coordinators.ts'
 import { deleteRecords } from './delete-records.ts'
 import { updateFeatures } from './features.ts'
@@ -52,6 +53,33 @@ import { alterUserScramCredentials, describeUserScramCredentials } from './users
 import { addRaftVoter, removeRaftVoter } from './voter-changes.ts'
 import { createPartitions, createTopics, deleteTopics, electLeaders } from './topics.ts'
 
+/** The APIs of controller listeners, for admin clients with `bootstrap.controllers` (KIP-919). */
+export const controllerKafkaApis: readonly KafkaApi[] = [
+  apiVersions,
+  saslHandshake,
+  saslAuthenticate,
+  describeControllers,
+  describeQuorum,
+  addRaftVoter,
+  removeRaftVoter,
+  unregisterBroker,
+  updateFeatures,
+  describeConfigs,
+  alterConfigs,
+  incrementalAlterConfigs,
+  electLeaders,
+  alterPartitionReassignments,
+  listPartitionReassignments,
+  describeClientQuotas,
+  alterClientQuotas,
+  describeAcls,
+  createAcls,
+  deleteAcls,
+  describeUserScramCredentials,
+  alterUserScramCredentials,
+]
+
+/** The APIs of broker listeners. */
 export const kafkaApis: readonly KafkaApi[] = [
   produce,
   fetch,

@@ -19,6 +19,8 @@ export interface RequestTargets {
   readonly quorum: () => Quorum | undefined
   readonly controller: () => ControllerRuntime | undefined
   readonly broker: () => Broker | undefined
+  /** Whether the node's metadata image has been current since it started. */
+  readonly isCaughtUp: () => boolean
 }
 
 /** A handler and the APIs that it serves. */
@@ -37,9 +39,10 @@ type Handlers = {
 
 const notReady = reject('NOT_READY', 'this node is starting or stopping')
 
-/** The service of controller listeners: the APIs of voters, the quorum leader and the active controller. */
-export function controllerService(targets: RequestTargets): ListenerService {
+/** The service of controller listeners: the APIs of voters, the quorum leader and the active controller, and any `others`. */
+export function controllerService(targets: RequestTargets, others: Handlers = {}): ListenerService {
   return serviceOf({
+    ...others,
     ...routeTo(apisHandledBy('voter', 'quorum-leader'), targets.quorum),
     ...routeTo(apisHandledBy('active-controller'), targets.controller),
   })

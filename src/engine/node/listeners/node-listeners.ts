@@ -13,6 +13,7 @@ import { type RequestHandler } from '../../ports/request-handler.ts'
 import { type Metric } from '../../ports/telemetry.ts'
 import { type Listener, type ListenOptions } from '../../ports/transport.ts'
 import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
+import { adminToolsService } from './admin-tools-handler.ts'
 import { authorized, topicNamesOf, topicsVisibleTo } from './authorized-handler.ts'
 import { ClientQuotas } from './client-quotas.ts'
 import { ConnectionCounters } from './connection-counters.ts'
@@ -27,7 +28,12 @@ import {
 } from './listener-plan.ts'
 import { type NodeAudit } from '../security/node-audit.ts'
 import { type NodeCounters } from '../node-counters.ts'
-import { type RequestTargets, brokerService, controllerService } from './node-handlers.ts'
+import {
+  type ListenerService,
+  type RequestTargets,
+  brokerService,
+  controllerService,
+} from './node-handlers.ts'
 import { type NodeSecurity } from '../security/node-security.ts'
 import { StartFailure } from '../start-failure.ts'
 
@@ -69,7 +75,7 @@ export class NodeListeners {
 
   /** Opens a listener. Throws `StartFailure` if its address cannot be bound. */
   async open(planned: PlannedListener): Promise<void> {
-    const { ports, settings, identity, images, security, audit, counters, targets } = this.#deps
+    const { ports, settings, identity, security, audit, counters, targets } = this.#deps
     const isBrokerListener = planned.role === 'broker'
     const service = isBrokerListener
       ? brokerService(targets, identity.nodeId)
@@ -81,12 +87,14 @@ export class NodeListeners {
       audit.wrap(authorized(handler, authorization, counters.recordDenial))
     const limited = (handler: RequestHandler): RequestHandler =>
       isBrokerListener ? this.#quotas.wrap(handler) : handler
+    const guarded = (handler: RequestHandler): RequestHandler =>
+      limited(counters.trackingArrivals(withRequestLimits(audited(handler))))
     const common = {
       endpoint,
       protocol,
       ...identity,
       ...service,
-      handler: limited(counters.trackingArrivals(withRequestLimits(audited(service.handler)))),
+      handler: guarded(service.handler),
       onResponse: counters.recordResponse,
       onConnectionEvent: connections.record,
       guard: (other: RequestHandler) =>
@@ -99,25 +107,9 @@ export class NodeListeners {
           maxReauthMsOf(settings, endpoint.listener, mechanism),
       }),
     }
-    const topics = topicNamesOf(images, endpoint.listener)
-    const viewer = { nodeId: identity.nodeId, settings }
-    const brokerListeners = planListeners(settings).filter(({ role }) => role === 'broker')
-    const limitScope = {
-      name: endpoint.listener,
-      isOnlyBrokerListener: brokerListeners.length === 1,
-    }
-    const brokerOptions = {
-      connectionLimits: () => connectionLimitsOf(images.current(), viewer, limitScope),
-      connectionThrottleMs: (address: string): number => this.#quotas.connectionDelayMs(address),
-      topics,
-      ...(authorization && {
-        topicsSeenBy: topicsVisibleTo(topics, authorization, (caller, rejection) => {
-          counters.recordDenial(rejection)
-          audit.lookupDenied(caller, rejection)
-        }),
-      }),
-    } satisfies Partial<ListenOptions>
-    const options = isBrokerListener ? { ...common, ...brokerOptions } : common
+    const options = isBrokerListener
+      ? { ...common, ...this.#lookups(endpoint), ...this.#connectionRules(endpoint) }
+      : { ...common, adminTools: { ...this.#lookups(endpoint), ...this.#adminTools(guarded) } }
     try {
       this.#open.push({ planned, connections, listener: await ports.listeners.listen(options) })
     } catch (cause) {
@@ -127,6 +119,42 @@ export class NodeListeners {
       throw new StartFailure('PORT_IN_USE', message, { cause })
     }
     audit.onListenerOpened(options)
+  }
+
+  #lookups({ listener }: Endpoint): Pick<ListenOptions, 'topics' | 'topicsSeenBy'> {
+    const { images, security, audit, counters } = this.#deps
+    const topics = topicNamesOf(images, listener)
+    if (security.authorization === undefined) return { topics }
+    const topicsSeenBy = topicsVisibleTo(topics, security.authorization, (caller, rejection) => {
+      counters.recordDenial(rejection)
+      audit.lookupDenied(caller, rejection)
+    })
+    return { topics, topicsSeenBy }
+  }
+
+  #connectionRules({
+    listener,
+  }: Endpoint): Pick<ListenOptions, 'connectionLimits' | 'connectionThrottleMs'> {
+    const { settings, identity, images } = this.#deps
+    const viewer = { nodeId: identity.nodeId, settings }
+    const brokerListeners = planListeners(settings).filter(({ role }) => role === 'broker')
+    const scope = { name: listener, isOnlyBrokerListener: brokerListeners.length === 1 }
+    return {
+      connectionLimits: () => connectionLimitsOf(images.current(), viewer, scope),
+      connectionThrottleMs: (address) => this.#quotas.connectionDelayMs(address),
+    }
+  }
+
+  #adminTools(guarded: (handler: RequestHandler) => RequestHandler): ListenerService {
+    const { settings, identity, images, targets } = this.#deps
+    const { apis, handler } = adminToolsService({
+      identity,
+      viewer: { nodeId: identity.nodeId, settings },
+      metadata: images,
+      targets,
+      endpoints: () => this.endpoints('controller'),
+    })
+    return { apis, handler: guarded(handler) }
   }
 
   /** Returns the advertised addresses with their bound ports, for all listeners or for those of one role. */

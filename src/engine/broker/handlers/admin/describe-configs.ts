@@ -19,10 +19,12 @@ import { describeGroupConfig } from '../../../../core/config/settings/group-sett
 import { originalReplicas } from '../../../../core/metadata/image/reassignment.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 
+type ConfigDeps = Pick<BrokerDeps, 'metadata' | 'viewer'>
+
 const noBrokerId = -1
 
 export function describeConfigs(
-  deps: BrokerDeps,
+  deps: ConfigDeps,
   request: DescribeConfigsRequest,
 ): Outcome<DescribeConfigsResponse> {
   const requested = [...request.resources, ...entitiesOf(deps, request)]
@@ -37,7 +39,7 @@ export function describeConfigs(
 
 /** Lists all entities with quotas, or only the client entities. An entity without a name is the default. */
 function entitiesOf(
-  { metadata }: BrokerDeps,
+  { metadata }: ConfigDeps,
   { allClients, allQuotas }: DescribeConfigsRequest,
 ): readonly ConfigResource[] {
   if (allClients !== true && allQuotas !== true) return []
@@ -45,9 +47,9 @@ function entitiesOf(
   return allQuotas === true ? entities : entities.filter(({ type }) => type === 'client')
 }
 
-function describe(deps: BrokerDeps, resource: ConfigResource): readonly ConfigEntry[] | ItemError {
+function describe(deps: ConfigDeps, resource: ConfigResource): readonly ConfigEntry[] | ItemError {
   const image = deps.metadata.current()
-  const { nodeId } = deps.identity
+  const { nodeId } = deps.viewer
   switch (resource.type) {
     case 'topic': {
       const { name } = resource

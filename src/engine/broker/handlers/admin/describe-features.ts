@@ -4,7 +4,9 @@ import { type DescribeFeaturesResponse } from '../../../../core/api/features.ts'
 import { describeFeatures as describe } from '../../../../core/metadata/features.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 
-export function describeFeatures(deps: BrokerDeps): Outcome<DescribeFeaturesResponse> {
+export function describeFeatures(
+  deps: Pick<BrokerDeps, 'metadata'>,
+): Outcome<DescribeFeaturesResponse> {
   const image = deps.metadata.current()
   return { ok: true, value: { metadataOffset: image.offset, features: describe(image) } }
 }
