@@ -18,6 +18,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/schemas/schema-registry.ts#passedOnCountMax',
     'engine/schemas/schema-registry.ts#queuedCountMax',
   ],
+  // `unit/edge/listener/connection-quotas.test.ts` uses and releases each of these ten times.
+  connections: ['max.connections', 'max.connections.per.ip', 'max.connections.per.ip.overrides'],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
     'core/access/authorizer.ts#topicCountMax',
@@ -55,6 +57,9 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   ],
   // The size of one request, response, batch, value or pass. Nothing is held afterwards.
   sizes: [
+    'base/legacy-pattern.ts#copiesMax',
+    'base/legacy-pattern.ts#sizeMax',
+    'base/topic-pattern.ts#expandedSizeMax',
     'app/sdk/readable-records.ts#missCountMax',
     'app/web/api/cluster.ts#eventCountMax',
     'app/web/api/cluster.ts#timelineCountMax',
@@ -65,7 +70,6 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'app/web/records/search-step.ts#bufferedCountMax',
     'app/web/records/shown-record.ts#decodedValueCountMax',
     'app/web/status/trailing-markers.ts#fetchCountMax',
-    'base/topic-pattern.ts#stateCountMax',
     'core/api/entry-limits.ts#adminEntryCountMax',
     'core/api/entry-limits.ts#idCountMax',
     'core/api/entry-limits.ts#protocolCountMax',

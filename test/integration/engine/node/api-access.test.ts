@@ -9,6 +9,7 @@ import { clusterId, nodeId, topicId } from '../../../../src/base/id.ts'
 import { Authorizer } from '../../../../src/core/access/authorizer.ts'
 import { guards } from '../../../../src/core/access/guards/table.ts'
 import { type ApiName, apis } from '../../../../src/core/api/apis.ts'
+import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { apiNames, apisOfBrokers } from '../../../../src/core/api/operations.ts'
 import { localNodePrincipal } from '../../../../src/core/api/request-context.ts'
 import { type Kind } from '../../../../src/core/api/shape.ts'
@@ -133,15 +134,17 @@ async function broker(current = image): Promise<{
   const authorizer = new Authorizer({ image: () => current, superUsers, allowsIfNoAcl: false })
   const authorization = { authorizer, isReady: () => true }
   const part = (): never => ({ handle, hasStarted: () => true }) as never
+  const defaults = parseSettings([])
+  if (!defaults.ok) throw new Error(defaults.message)
   const listeners = new NodeListeners({
     ports,
-    settings: { 'inter.broker.listener.name': 'CLIENT' } as never,
+    settings: defaults.settings,
     identity: { nodeId: nodeId(1), clusterId: clusterId(ids.open) },
     images: { current: () => current } as never,
     security: { authorization, authenticator: undefined },
     audit: new NodeAudit(ports, nodeId(1), authorization, () => false),
     counters: new NodeCounters(clock),
-    targets: { broker: part, controller: part, quorum: part },
+    targets: { broker: part, controller: part, quorum: part, isCaughtUp: () => true },
   })
   for (const [listener, role] of [
     ['CLIENT', 'broker'],
