@@ -58,8 +58,8 @@ export const transactionMutants: readonly Mutant[] = [
     ...defaults,
     name: "a new producer for a transactional ID gets its predecessor's epoch",
     file: stateMachine,
-    find: 'producerEpoch: known.producerEpoch + 1 })',
-    replacement: 'producerEpoch: known.producerEpoch })',
+    find: 'known.producerEpoch + (isBumped ? 0 : 1)',
+    replacement: 'known.producerEpoch + (isBumped ? 0 : 0)',
   },
   {
     ...defaults,
