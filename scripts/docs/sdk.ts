@@ -103,7 +103,7 @@ const options: TypeDocOptions & PluginOptions = {
   ],
   hidePageHeader: true,
   hideBreadcrumbs: true,
-  pageTitleTemplates: { member: '{rawName}' },
+  pageTitleTemplates: { member: '{name}' },
   useCodeBlocks: true,
   expandParameters: true,
   expandObjects: true,

@@ -71,9 +71,8 @@ export async function withMissingAcls<T>(
   try {
     return await work()
   } catch (cause) {
-    const { withMissingPermissions: withAllRights } =
-      await import('../../engine/client/cluster/permissions.ts')
-    throw await withAllRights(client.connection(), cause, used)
+    const { withMissingPermissions } = await import('../../engine/client/cluster/permissions.ts')
+    throw await withMissingPermissions(client.connection(), cause, used)
   }
 }
 

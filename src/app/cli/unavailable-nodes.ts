@@ -3,7 +3,7 @@
  * controller, without which metadata may be stale.
  */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
-import { type PartitionMove } from '../../engine/client/admin/reassignment-admin.ts'
+import { type NewReassignment } from '../../engine/client/admin/reassignment-admin.ts'
 import { type BrokerHealth, isFaulty } from '../doctor/leaderless-advice.ts'
 import { type Client } from '../sdk/client.ts'
 import { withClient } from './connect.ts'
@@ -82,7 +82,7 @@ export function areDown(ids: readonly number[]): string {
 export function noteBlockingBrokers(
   shell: Shell,
   cluster: MetadataResponse,
-  moves: readonly PartitionMove[],
+  moves: readonly NewReassignment[],
 ): void {
   const down = brokersDown(cluster)
   const topics = new Map(cluster.topics.map(({ name, partitions }) => [name, partitions]))

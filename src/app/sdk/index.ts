@@ -1,5 +1,15 @@
 /** The package's main entry point: every public export of the client SDK. */
 export { Client, type Logger, type SdkClientOptions as ClientOptions } from './client.ts'
+export {
+  type DeadLetterChoice,
+  type LaterRecord,
+  type MirrorChoice,
+  type MovedPartition,
+  type NamedPlace,
+  type PartitionMove,
+  type RetriedLetters,
+  type SluiceErrorFacts,
+} from './deprecated.ts'
 export { type TlsOptions } from './client-tls.ts'
 export { type RelatedTopic, type TopicDependents } from '../../core/ownership/topic-state.ts'
 export { type Admin } from '../../engine/client/admin/admin.ts'
@@ -37,7 +47,7 @@ export {
   SluiceError,
   type ClientErrorCode,
   type SluiceErrorCode,
-  type SluiceErrorFacts,
+  type SluiceErrorDetails,
 } from '../../engine/client/errors.ts'
 export {
   type GroupAdmin,
@@ -74,7 +84,7 @@ export {
 export { RetryAfterError } from '../../engine/client/handler/retry-after.ts'
 export {
   type MirrorAdmin,
-  type MirrorChoice,
+  type MirrorSelector,
   type NewMirror,
   type PromoteOptions,
 } from '../../engine/client/admin/mirror-admin.ts'
@@ -106,15 +116,15 @@ export {
 export {
   type CallOptions,
   type HeadersInput,
-  type LaterRecord,
+  type DelayedRecord,
   type ProducerOptions,
   type ProducerRecord,
   type ScheduledResult,
   type SendResult,
 } from '../../engine/client/records.ts'
 export {
-  type MovedPartition,
-  type PartitionMove,
+  type ReassignmentResult,
+  type NewReassignment,
   type Reassignment,
   type ReassignmentAdmin,
 } from '../../engine/client/admin/reassignment-admin.ts'
@@ -142,9 +152,9 @@ export {
 export {
   type DeadLetter,
   type DeadLetterAdmin,
-  type DeadLetterChoice,
+  type DeadLetterSelector,
   type DeadLetterList,
-  type RetriedLetters,
+  type DeadLetterRetryResult,
 } from '../../engine/client/admin/dead-letter-admin.ts'
 export {
   type PurgedQueue,
@@ -192,7 +202,7 @@ export {
   type TopicHandle,
   type TopicSerdes,
   type NamedTopic,
-  type NamedPlace,
+  type PartitionRef,
 } from '../../engine/client/topic-handle.ts'
 export {
   type AddedHeaders,

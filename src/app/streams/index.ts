@@ -66,6 +66,7 @@ export { type TaskMetrics } from '../../engine/streams/tasks/task-context.ts'
 export {
   type FailedRecord,
   type FailureAnswer,
+  type StreamsFailureAction,
   type StreamsEvent,
   type StreamsClient,
   type StreamsFailure,

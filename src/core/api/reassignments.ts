@@ -30,7 +30,8 @@ export type AlterReassignmentsResponse = Value<typeof alterReassignments.respons
 
 /** A reassignment in progress. */
 const reassignment = shape({
-  ...namedPartition.fields /** All current replicas, including those being added and removed. */,
+  ...namedPartition.fields,
+  /** All current replicas, including those being added and removed. */
   replicas: list(nodeId),
   addingReplicas: list(nodeId),
   removingReplicas: list(nodeId),

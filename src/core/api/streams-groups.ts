@@ -99,7 +99,8 @@ export type StreamsStatus = Value<typeof streamsStatus>
 export const streamsGroupHeartbeat = {
   /** Kafka's StreamsGroupHeartbeat. */
   request: shape({
-    ...memberHeartbeat.fields /** Present when the member joins. */,
+    ...memberHeartbeat.fields,
+    /** Present when the member joins. */
     topology: optional(topologySpec),
     /** All tasks that the member owns. Present and empty when it joins, and present whenever they have changed. */
     owned: optional(taskSets),

@@ -19,7 +19,7 @@ export type ClientErrorCode = keyof typeof clientCodes
 export type SluiceErrorCode = ErrorCode | ClientErrorCode
 
 /** Optional details of a `SluiceError`. */
-export interface SluiceErrorFacts {
+export interface SluiceErrorDetails {
   /** Default: determined by the code; `refused` for the SDK's own codes. */
   readonly outcome?: 'refused' | 'unknown'
   /** Default: determined by the code; for the SDK's own codes, true if the error is transient. */
@@ -39,7 +39,7 @@ export class SluiceError extends Error {
   /** `refused`: the operation had no effect. `unknown`: it may have taken effect, or still may. */
   readonly outcome: 'refused' | 'unknown'
 
-  constructor(code: SluiceErrorCode, message: string, details: SluiceErrorFacts = {}) {
+  constructor(code: SluiceErrorCode, message: string, details: SluiceErrorDetails = {}) {
     super(message, details.cause === undefined ? {} : { cause: details.cause })
     this.code = code
     this.isRetriable = details.isRetriable ?? isRetriableCode(code)

@@ -63,7 +63,7 @@ export interface ProducerRecord<K, V> {
 }
 
 /** A scheduled record: one with `deliverAtMs` or `delayMs`. */
-export type LaterRecord<K, V> = ProducerRecord<K, V> &
+export type DelayedRecord<K, V> = ProducerRecord<K, V> &
   ({ readonly deliverAtMs: number } | { readonly delayMs: number })
 
 /** The result of a send. */

@@ -89,7 +89,7 @@ export function nameOf(topic: NamedTopic): string {
 }
 
 /** A partition of a topic that is given by handle or by name. */
-export interface NamedPlace {
+export interface PartitionRef {
   /** Name or handle of the topic. */
   readonly topic: NamedTopic
   /** Index of the partition, starting at 0. */
@@ -97,7 +97,7 @@ export interface NamedPlace {
 }
 
 /** Resolves the topic name and validates the partition index. Throws `INVALID_ARGUMENT` for an invalid index. */
-export function topicPartitionFrom({ topic: given, partition }: NamedPlace): {
+export function topicPartitionFrom({ topic: given, partition }: PartitionRef): {
   readonly topic: string
   readonly partition: PartitionIndex
 } {

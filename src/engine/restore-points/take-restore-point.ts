@@ -159,7 +159,7 @@ async function imageAtLeast(deps: BackupDeps, offset: number): Promise<MetadataI
   throw new AttemptFailure('the metadata of this broker is behind that of other brokers')
 }
 
-/** A key that is too short leaves the credentials out, because records matter more than users. */
+/** Omits the credentials if the key is too short. Failing instead would leave the records without a backup too. */
 function encryptedCredentials(
   { viewer, ports }: BackupDeps,
   image: MetadataImage,

@@ -37,7 +37,10 @@ export interface StreamsFailure {
  * dead-letter topic, with the headers `dead-letter-reason`, `-operator`, `-topic`, `-partition`,
  * `-offset` and `-group`.
  */
-export type FailureAnswer = 'fail' | 'skip' | { readonly deadLetter: NamedTopic }
+export type StreamsFailureAction = 'fail' | 'skip' | { readonly deadLetter: NamedTopic }
+
+/** @deprecated Use `StreamsFailureAction`. */
+export type FailureAnswer = StreamsFailureAction
 
 /** A change in this process's task assignment. */
 export interface StreamsEvent {
@@ -103,7 +106,7 @@ export interface StreamsOptions {
    * How to handle failed records, or a function that decides for each one. Anything that an
    * operator did before it failed is not rolled back. Default: `fail`.
    */
-  readonly onError?: FailureAnswer | ((failure: StreamsFailure) => FailureAnswer)
+  readonly onError?: StreamsFailureAction | ((failure: StreamsFailure) => StreamsFailureAction)
 }
 
 /** The options that `StreamsApp` passes to a worker thread. */

@@ -2,7 +2,7 @@
 import { counted } from '../../../base/counted.ts'
 import { commandLine } from '../../../base/command-line.ts'
 import {
-  type DeadLetterChoice,
+  type DeadLetterSelector,
   type DeadLetterList,
 } from '../../../engine/client/admin/dead-letter-admin.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
@@ -145,7 +145,7 @@ async function planDeadLetterChange(
 async function listDeadLetters(
   access: ClusterAccess,
   topic: string,
-  choice: DeadLetterChoice,
+  choice: DeadLetterSelector,
 ): Promise<DeadLetterList> {
   const signal = AbortSignal.timeout(countTimeoutMs)
   try {

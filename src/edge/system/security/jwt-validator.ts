@@ -119,7 +119,10 @@ export class JwtValidator implements TokenValidator {
     return text
   }
 
-  /** Read for each fetch, so that a replaced truststore needs no restart. Node's own CAs may do if it is unusable. */
+  /**
+   * Read for each fetch, so that a replaced truststore needs no restart. If it is unusable, the fetch falls back to the
+   * CAs that Node.js trusts.
+   */
   #issuerCa(): string | undefined {
     try {
       return readIssuerCa(readJaasOptions(this.#settings['sasl.jaas.config']) ?? new Map())

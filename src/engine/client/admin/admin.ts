@@ -56,7 +56,7 @@ import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
 import { ScheduleAdmin } from './schedule-admin.ts'
 import { ScheduledAdmin, ScheduledClient } from './scheduled-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
-import { type NamedPlace, type NamedTopic, nameOf, topicPartitionFrom } from '../topic-handle.ts'
+import { type PartitionRef, type NamedTopic, nameOf, topicPartitionFrom } from '../topic-handle.ts'
 import { awaitTopic, retryUnknownTopic } from '../cluster/topic-lookup.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { deadlineOf, remainingMs, type Deadline } from '../cluster/deadline.ts'
@@ -302,7 +302,7 @@ export class Admin {
    * move. `INVALID_REQUEST`, `UNKNOWN_TOPIC_OR_PARTITION`, `KAFKA_STORAGE_ERROR`.
    */
   async moveReplica(
-    move: NamedPlace & { readonly broker: number; readonly path: string },
+    move: PartitionRef & { readonly broker: number; readonly path: string },
     options: CallOptions = {},
   ): Promise<void> {
     const moves = [{ ...topicPartitionFrom(move), path: move.path }]
@@ -417,7 +417,7 @@ export class Admin {
 
   /** Runs a preferred or `unclean` leader election for the given partitions (default: all). */
   async electLeaders(
-    partitions?: readonly NamedPlace[],
+    partitions?: readonly PartitionRef[],
     options: CallOptions & ElectLeadersOptions = {},
   ): Promise<readonly ElectedPartition[]> {
     const request = electionRequest(partitions?.map(topicPartitionFrom), options)

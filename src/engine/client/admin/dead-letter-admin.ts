@@ -7,7 +7,7 @@ import { type ScheduledEntry, scheduleIdOf } from '../../../core/api/scheduled.t
 import { producerDefaults } from '../../../core/config/client-defaults.ts'
 import { existingTopic } from '../cluster/request-any-broker.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
-import { type DeadLetterChoice, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
+import { type DeadLetterSelector, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
 import { readOriginal } from './dead-letter-original.ts'
 import { SluiceError } from '../errors.ts'
 import {
@@ -23,7 +23,7 @@ import { type ScheduledClient } from './scheduled-admin.ts'
 import { nameOf, type NamedTopic } from '../topic-handle.ts'
 import { deadlineOf, type Deadline } from '../cluster/deadline.ts'
 
-export { type DeadLetterChoice } from './dead-letter-selection.ts'
+export { type DeadLetterSelector } from './dead-letter-selection.ts'
 
 /** A dead-letter record. */
 export interface DeadLetter {
@@ -65,7 +65,7 @@ export interface DeadLetterList {
 }
 
 /** The result of `retry`. */
-export interface RetriedLetters {
+export interface DeadLetterRetryResult {
   /** Number of records that were retried. */
   readonly count: number
   /**
@@ -115,7 +115,7 @@ export class DeadLetterAdmin {
   /** Scans all dead-letter records of a topic, counts them by reason and returns up to `countMax` (default 100). */
   async list(
     topic: NamedTopic,
-    options: DeadLetterChoice & CallOptions = {},
+    options: DeadLetterSelector & CallOptions = {},
   ): Promise<DeadLetterList> {
     const isSelected = selectorOf('list', options)
     const snapshot = new ListSnapshot()
@@ -154,8 +154,8 @@ export class DeadLetterAdmin {
    */
   async retry(
     topic: NamedTopic,
-    options: DeadLetterChoice & CallOptions = {},
-  ): Promise<RetriedLetters> {
+    options: DeadLetterSelector & CallOptions = {},
+  ): Promise<DeadLetterRetryResult> {
     return this.#change(nameOf(topic), 'retry', options)
   }
 
@@ -163,15 +163,15 @@ export class DeadLetterAdmin {
    * Discards dead-letter records and resolves with their count. Records in a dead-letter topic remain in its log until
    * retention deletes them.
    */
-  async delete(topic: NamedTopic, options: DeadLetterChoice & CallOptions = {}): Promise<number> {
+  async delete(topic: NamedTopic, options: DeadLetterSelector & CallOptions = {}): Promise<number> {
     return (await this.#change(nameOf(topic), 'cancel', options)).count
   }
 
   async #change(
     name: string,
     action: 'retry' | 'cancel',
-    options: DeadLetterChoice & CallOptions,
-  ): Promise<RetriedLetters> {
+    options: DeadLetterSelector & CallOptions,
+  ): Promise<DeadLetterRetryResult> {
     const isSelected = selectorOf(action === 'retry' ? 'retry' : 'delete', options)
     const { countMax, signal, timeoutMs } = options
     const call = {

@@ -7,7 +7,7 @@ import { SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
 
 /** Selects dead-letter records of a topic. A record must match every field that is given; without one, all match. */
-export interface DeadLetterChoice {
+export interface DeadLetterSelector {
   /** Records whose reason contains this string. `retry` and `delete` reject an empty string. */
   readonly reason?: string | undefined
   /** Records with exactly this reason, as in `reasons` of a list. */
@@ -80,7 +80,7 @@ function positionOf({ id, atMs }: Candidate, topicId: string | undefined): [stri
 /** Checks the options of the method `action`, and returns the test that they describe. It ignores `countMax`. */
 export function selectorOf(
   action: 'list' | 'retry' | 'delete',
-  options: DeadLetterChoice,
+  options: DeadLetterSelector,
 ): (record: Candidate, topicId: string | undefined) => boolean {
   checkSelector(`deadLetters.${action}`, options, optionNames)
   const { reason, exactReason, ids, snapshot, countMax = Infinity } = options

@@ -48,13 +48,13 @@ export interface NewMirror {
 }
 
 /** Selects a mirror. */
-export interface MirrorChoice extends CallOptions {
+export interface MirrorSelector extends CallOptions {
   /** The mirror's bootstrap address or source cluster ID. Optional if there is only one mirror. */
   readonly from?: string
 }
 
 /** Options of `promote`. */
-export interface PromoteOptions extends MirrorChoice {
+export interface PromoteOptions extends MirrorSelector {
   /** Pattern of the topics to promote. Default: all, which ends the mirror. */
   readonly topics?: string
   /** Promotes immediately: records not yet mirrored are left behind, and open transactions are aborted. Default false. */
@@ -101,7 +101,7 @@ export class MirrorAdmin {
   }
 
   /** Describes one mirror. `RESOURCE_NOT_FOUND` if it does not exist. */
-  async describe(choice: MirrorChoice = {}): Promise<MirrorStatus> {
+  async describe(choice: MirrorSelector = {}): Promise<MirrorStatus> {
     return selectMirror(await this.list(choice), choice.from)
   }
 
@@ -160,7 +160,7 @@ export class MirrorAdmin {
    * Deletes the mirror topics that match a pattern and returns their names. The mirror recreates them from the source's
    * earliest offsets.
    */
-  async restart(topics: string, choice: MirrorChoice = {}): Promise<readonly string[]> {
+  async restart(topics: string, choice: MirrorSelector = {}): Promise<readonly string[]> {
     checkType('mirrors.restart', { topics }, 'string')
     checkSelector('mirrors.restart', choice, ['from'])
     const mirror = filterTopics(await this.describe(choice), topics)
@@ -172,7 +172,7 @@ export class MirrorAdmin {
    * Stops mirroring and deletes the stored source credentials. Mirror topics stay read-only, and `start` resumes from
    * their end offsets.
    */
-  async stop(choice: MirrorChoice = {}): Promise<void> {
+  async stop(choice: MirrorSelector = {}): Promise<void> {
     checkSelector('mirrors.stop', choice, ['from'])
     const { sourceId } = await this.describe(choice)
     // A mirror without topics is removed when it stops.

@@ -10,7 +10,7 @@ import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
-import { type NamedPlace, topicPartitionFrom } from '../topic-handle.ts'
+import { type PartitionRef, topicPartitionFrom } from '../topic-handle.ts'
 import { deadlineOf } from '../cluster/deadline.ts'
 
 /** A partition reassignment in progress. */
@@ -28,7 +28,7 @@ export interface Reassignment {
 }
 
 /** The target replicas of a partition. */
-export interface PartitionMove {
+export interface NewReassignment {
   /** Name of the topic. */
   readonly topic: string
   /** Index of the partition. */
@@ -38,7 +38,7 @@ export interface PartitionMove {
 }
 
 /** The result of starting or cancelling one partition's reassignment. It succeeded if `error` is absent. */
-export interface MovedPartition {
+export interface ReassignmentResult {
   /** Name of the topic. */
   readonly topic: string
   /** Index of the partition. */
@@ -69,9 +69,9 @@ export class ReassignmentAdmin {
    * await client.admin.reassignments.start([{ topic: 'orders', partition: 0, replicas: [4, 2, 3] }])
    */
   async start(
-    moves: readonly (NamedPlace & Pick<PartitionMove, 'replicas'>)[],
+    moves: readonly (PartitionRef & Pick<NewReassignment, 'replicas'>)[],
     options: CallOptions = {},
-  ): Promise<readonly MovedPartition[]> {
+  ): Promise<readonly ReassignmentResult[]> {
     checkSelector('reassignments.start', options)
     const partitions = moves.map((move) => ({
       ...topicPartitionFrom(move),
@@ -82,9 +82,9 @@ export class ReassignmentAdmin {
 
   /** Cancels reassignments and restores the original replicas. Per-partition `error`: `NO_REASSIGNMENT_IN_PROGRESS`. */
   async cancel(
-    partitions: readonly NamedPlace[],
+    partitions: readonly PartitionRef[],
     options: CallOptions = {},
-  ): Promise<readonly MovedPartition[]> {
+  ): Promise<readonly ReassignmentResult[]> {
     checkSelector('reassignments.cancel', options)
     return this.#alter(partitions.map(topicPartitionFrom), options)
   }
@@ -99,7 +99,7 @@ export class ReassignmentAdmin {
   async #alter(
     partitions: AlterReassignmentsRequest['partitions'],
     options: CallOptions,
-  ): Promise<readonly MovedPartition[]> {
+  ): Promise<readonly ReassignmentResult[]> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const request = { partitions }
     const response = await requestAnyBroker(this.#cluster, 'alter-reassignments', request, {

@@ -3,9 +3,9 @@
  * orders already exists" may be the effect of the first attempt. Such errors say so, and have the outcome `unknown`.
  */
 import { type ErrorCode, type ItemError } from '../../../core/api/error-code.ts'
-import { SluiceError, type SluiceErrorFacts } from '../errors.ts'
+import { SluiceError, type SluiceErrorDetails } from '../errors.ts'
 
-type UncertainItemError = ItemError & Pick<SluiceErrorFacts, 'outcome'>
+type UncertainItemError = ItemError & Pick<SluiceErrorDetails, 'outcome'>
 
 function withLostResponseNote(message: string): string {
   return `The response to an earlier attempt was lost, and that attempt may have succeeded. ${message}`

@@ -23,7 +23,7 @@ import {
   handlesOf,
   type Handles,
   type TopicHandle,
-  type NamedPlace,
+  type PartitionRef,
   topicPartitionFrom,
 } from '../topic-handle.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
@@ -203,18 +203,18 @@ export class Consumer {
    * Pauses the given partitions until `resume`. Without an argument, pauses the whole consumer, including partitions
    * assigned later.
    */
-  pause(partitions?: readonly NamedPlace[]): void {
+  pause(partitions?: readonly PartitionRef[]): void {
     this.#setPaused(partitions, true)
   }
 
   /** Resumes the given partitions, or all partitions. */
-  resume(partitions?: readonly NamedPlace[]): void {
+  resume(partitions?: readonly PartitionRef[]): void {
     this.#setPaused(partitions, false)
     this.#collector.fetcher.replan()
     this.#collector.fetcher.arrived.notify()
   }
 
-  #setPaused(partitions: readonly NamedPlace[] | undefined, isPaused: boolean): void {
+  #setPaused(partitions: readonly PartitionRef[] | undefined, isPaused: boolean): void {
     if (partitions === undefined) this.#isPaused = isPaused
     const readers =
       partitions?.map((topicPartition) => this.#reader(topicPartition)) ?? this.#collector.readers
@@ -222,17 +222,17 @@ export class Consumer {
   }
 
   /** Sets the position in an assigned partition. */
-  seek(topicPartition: NamedPlace, to: StartFrom): void {
+  seek(topicPartition: PartitionRef, to: StartFrom): void {
     this.#collector.fetcher.start(this.#reader(topicPartition), startSpecOf(to))
   }
 
   /** Returns the offset after the last delivered record, or undefined while the start offset is being resolved. */
-  position(topicPartition: NamedPlace): Offset | undefined {
+  position(topicPartition: PartitionRef): Offset | undefined {
     return this.#reader(topicPartition).position
   }
 
   /** Returns the lag between the position and the last known end offset, or undefined before the first fetch response. */
-  lag(topicPartition: NamedPlace): number | undefined {
+  lag(topicPartition: PartitionRef): number | undefined {
     const { highWatermark, position } = this.#reader(topicPartition)
     if (highWatermark === undefined || position === undefined) return undefined
     return Math.max(0, highWatermark - position)
@@ -378,7 +378,7 @@ export class Consumer {
     }
   }
 
-  #reader(given: NamedPlace): PartitionReader {
+  #reader(given: PartitionRef): PartitionReader {
     const topicPartition = topicPartitionFrom(given)
     const reader = this.#subscriptions
       .get(topicPartition.topic)

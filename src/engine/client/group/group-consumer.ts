@@ -26,7 +26,7 @@ import {
   type Handles,
   nameOf,
   type TopicHandle,
-  type NamedPlace,
+  type PartitionRef,
   topicPartitionFrom,
 } from '../topic-handle.ts'
 import { awaitTopic, awaitCluster } from '../cluster/topic-lookup.ts'
@@ -304,18 +304,18 @@ export class GroupConsumer {
    * Pauses the given partitions until `resume`; they stay assigned. Without an argument, pauses the whole consumer,
    * including partitions assigned later.
    */
-  pause(partitions?: readonly NamedPlace[]): void {
+  pause(partitions?: readonly PartitionRef[]): void {
     this.#setPaused(partitions, true)
   }
 
   /** Resumes the given partitions, or all partitions. */
-  resume(partitions?: readonly NamedPlace[]): void {
+  resume(partitions?: readonly PartitionRef[]): void {
     this.#setPaused(partitions, false)
     this.#session.reading.fetcher.replan()
     this.#session.reading.fetcher.arrived.notify()
   }
 
-  #setPaused(partitions: readonly NamedPlace[] | undefined, isPaused: boolean): void {
+  #setPaused(partitions: readonly PartitionRef[] | undefined, isPaused: boolean): void {
     if (partitions === undefined) this.#session.isPaused = isPaused
     const targets = partitions ?? this.assignment()
     for (const { reader } of targets.map((topicPartition) => this.#partition(topicPartition)))
@@ -323,7 +323,7 @@ export class GroupConsumer {
   }
 
   /** Sets the position in an assigned partition. It applies to the group once it is committed. */
-  seek(topicPartition: NamedPlace, to: StartFrom): void {
+  seek(topicPartition: PartitionRef, to: StartFrom): void {
     const partition = this.#partition(topicPartition)
     const question = startSpecOf(to)
     partition.resetTracking()
@@ -332,19 +332,19 @@ export class GroupConsumer {
   }
 
   /** Returns the offset after the last delivered record, or undefined while the start offset is being resolved. */
-  position(topicPartition: NamedPlace): Offset | undefined {
+  position(topicPartition: PartitionRef): Offset | undefined {
     return this.#partition(topicPartition).reader.position
   }
 
   /** Returns the committed offset, or undefined before the first commit. */
-  committed(topicPartition: NamedPlace): Offset | undefined {
+  committed(topicPartition: PartitionRef): Offset | undefined {
     return this.#partition(topicPartition).committed
   }
 
   /**
    * Returns the lag between the committed offset and the last known end offset, or undefined before the first response.
    */
-  lag(topicPartition: NamedPlace): number | undefined {
+  lag(topicPartition: PartitionRef): number | undefined {
     const { reader, committed } = this.#partition(topicPartition)
     const { highWatermark, position } = reader
     const from = committed ?? position
@@ -430,7 +430,7 @@ export class GroupConsumer {
     })
   }
 
-  #partition(given: NamedPlace): GroupPartition {
+  #partition(given: PartitionRef): GroupPartition {
     const topicPartition = topicPartitionFrom(given)
     const found = this.#find(topicPartition)
     if (found !== undefined) return found

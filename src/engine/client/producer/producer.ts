@@ -24,7 +24,7 @@ import { ProduceSender, type WriteGuard } from './produce-sender.ts'
 import {
   type CallOptions,
   type FullProducerOptions,
-  type LaterRecord,
+  type DelayedRecord,
   type NotInferred,
   type ProducerRecord,
   type ScheduledResult,
@@ -164,7 +164,7 @@ export class Producer {
    */
   send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
-    record: LaterRecord<NotInferred<K>, NotInferred<V>>,
+    record: DelayedRecord<NotInferred<K>, NotInferred<V>>,
     options?: CallOptions,
   ): Promise<ScheduledResult>
   send<K = Uint8Array | string, V = Uint8Array | string | undefined>(

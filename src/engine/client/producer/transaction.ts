@@ -13,7 +13,7 @@ import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type TransactionalOffsets } from '../group/transactional-offsets.ts'
 import {
   type CallOptions,
-  type LaterRecord,
+  type DelayedRecord,
   type NotInferred,
   type ProducerRecord,
   type ScheduledResult,
@@ -84,7 +84,7 @@ export class Transaction {
    */
   send<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
-    record: LaterRecord<NotInferred<K>, NotInferred<V>>,
+    record: DelayedRecord<NotInferred<K>, NotInferred<V>>,
     options?: CallOptions,
   ): Promise<ScheduledResult>
   send<K = Uint8Array | string, V = Uint8Array | string | undefined>(

@@ -29,7 +29,7 @@ export async function readToEnd(
   const inputs = partitions.map((read) => {
     const reader = new PartitionReader(read.topic, partitionIndex(read.partition))
     reading.fetcher.add(reader, earliest)
-    return { whole: read, input: new PartitionInput(reading, reader, read.schemas) }
+    return { read, input: new PartitionInput(reading, reader, read.schemas) }
   })
   const turns = new TimeSlicer(clock)
   let unfinished = inputs
@@ -37,8 +37,8 @@ export async function readToEnd(
     if (signal.aborted) throw cancelled('loading a global table', 'refused')
     const failure = reading.fetcher.takeFailure()
     if (failure !== undefined) throw failure
-    for (const { whole: read, input } of unfinished) await consumeBatch(input, read, turns)
-    unfinished = unfinished.filter(({ whole: read, input }) => {
+    for (const { read, input } of unfinished) await consumeBatch(input, read, turns)
+    unfinished = unfinished.filter(({ read, input }) => {
       input.reader.peek() // skips batches without records
       return (input.reader.position ?? -1) < read.endOffset
     })

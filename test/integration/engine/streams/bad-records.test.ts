@@ -5,7 +5,7 @@ import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-bu
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
-import { type FailureAnswer } from '../../../../src/engine/streams/streams-options.ts'
+import { type StreamsFailureAction } from '../../../../src/engine/streams/streams-options.ts'
 import { startCluster } from '../client/start-cluster.ts'
 
 const limitBytes = 20_000
@@ -59,7 +59,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
       const options = {
         applicationId: `app-${index}`,
         guarantee,
-        onError: index % 2 === 0 ? decision : (): FailureAnswer => decision,
+        onError: index % 2 === 0 ? decision : (): StreamsFailureAction => decision,
       }
       const run = async (): Promise<StreamsApp> => {
         const app = new StreamsApp(client, builder.build(), options)

@@ -9,7 +9,7 @@ import {
   type HostedBroker,
   processIndexOf,
 } from '../../../../core/metadata/hosts.ts'
-import { type PartitionMove } from '../../../../engine/client/admin/reassignment-admin.ts'
+import { type NewReassignment } from '../../../../engine/client/admin/reassignment-admin.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { noteBlockingBrokers } from '../../unavailable-nodes.ts'
 import { withClient } from '../../connect.ts'
@@ -191,7 +191,7 @@ async function setCordon(
 function reassignmentsOff(
   { topics }: MetadataResponse,
   ids: readonly number[],
-): readonly PartitionMove[] {
+): readonly NewReassignment[] {
   return topics.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap(({ partition, replicas, removingReplicas = [] }) =>
       removingReplicas.some((id) => ids.includes(id))

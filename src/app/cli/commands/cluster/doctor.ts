@@ -98,11 +98,10 @@ async function migrate(
 ): Promise<void> {
   const shell = Shell.of(command)
   const { sourceAccessOf } = await import('../../source-options.ts')
-  const { parseSelection: parseChoice, rejectUnmatchable: rejectImpossible } =
-    await import('../../../../core/mirror/names.ts')
+  const { parseSelection, rejectUnmatchable } = await import('../../../../core/mirror/names.ts')
   const { checkMigrate } = await import('../../../doctor/check-migrate.ts')
   const { gatherSource, gatherTarget } = await import('../../../doctor/gather-migrate.ts')
-  const chosen = rejectImpossible(options) ?? parseChoice({ ...options, groups: '.*' })
+  const chosen = rejectUnmatchable(options) ?? parseSelection({ ...options, groups: '.*' })
   if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
   const source = await gatherSource(sourceAccessOf(options, shell), chosen)
   if (source instanceof Error)

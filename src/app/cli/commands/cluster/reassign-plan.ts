@@ -8,7 +8,7 @@ import {
   type PlacedReplicas,
 } from '../../../../core/controller/placement/balance.ts'
 import { countHosts } from '../../../../core/metadata/hosts.ts'
-import { type PartitionMove } from '../../../../engine/client/admin/reassignment-admin.ts'
+import { type NewReassignment } from '../../../../engine/client/admin/reassignment-admin.ts'
 import { decodeLeniently, decodeText } from '../../../../base/encoding.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { areDown, brokersDown } from '../../unavailable-nodes.ts'
@@ -125,7 +125,7 @@ function nameOf({ topic, partition }: PlacedReplicas): string {
 export async function readPlan(
   path: string,
   note: (text: string) => void,
-): Promise<readonly PartitionMove[]> {
+): Promise<readonly NewReassignment[]> {
   const where = path === '-' ? 'stdin' : path
   const bytes = await (path === '-' ? buffer(process.stdin) : readFile(path)).catch(
     (cause: unknown) => {
@@ -169,7 +169,7 @@ function entriesIn(text: string, where: string): readonly unknown[] {
   throw invalidPlanError(where, 'It has no "partitions" array')
 }
 
-function moveOf(entry: unknown, index: number, where: string): PartitionMove {
+function moveOf(entry: unknown, index: number, where: string): NewReassignment {
   const name = `Entry ${index + 1} of "partitions"`
   if (!isObject(entry)) throw invalidPlanError(where, `${name} is not an object`)
   const wrong = (field: string, expected: string): CommandError =>

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command } from 'commander'
 import { commandLine } from '../../../../base/command-line.ts'
-import { type PartitionMove } from '../../../../engine/client/admin/reassignment-admin.ts'
+import { type NewReassignment } from '../../../../engine/client/admin/reassignment-admin.ts'
 import { type Client } from '../../../sdk/client.ts'
 import {
   areDown,
@@ -173,7 +173,7 @@ interface FailedReassignment {
 /** Starts the reassignments and returns those that were rejected. */
 export async function startReassignments(
   { admin }: Client,
-  moves: readonly PartitionMove[],
+  moves: readonly NewReassignment[],
 ): Promise<readonly FailedReassignment[]> {
   const failures: FailedReassignment[] = []
   for (let from = 0; from < moves.length; from += batchSizeMax) {
@@ -208,7 +208,7 @@ export async function waitForNextPoll(
 async function waitForReassignments(
   shell: Shell,
   { admin }: Client,
-  moves: readonly PartitionMove[],
+  moves: readonly NewReassignment[],
 ): Promise<void> {
   shell.catchInterrupt()
   const sinceMs = performance.now()

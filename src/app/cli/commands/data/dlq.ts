@@ -5,7 +5,7 @@ import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
 import { commandLine } from '../../../../base/command-line.ts'
 import { type Admin } from '../../../../engine/client/admin/admin.ts'
 import {
-  type DeadLetterChoice,
+  type DeadLetterSelector,
   type DeadLetterList,
 } from '../../../../engine/client/admin/dead-letter-admin.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
@@ -111,7 +111,7 @@ async function list(
 export async function readableDeadLetters(
   client: Client,
   topic: string,
-  choice: DeadLetterChoice,
+  choice: DeadLetterSelector,
 ): Promise<DeadLetterList> {
   const dead = await client.admin.deadLetters.list(topic, choice)
   return {

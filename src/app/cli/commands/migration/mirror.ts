@@ -4,7 +4,7 @@
  */
 import { type Command } from 'commander'
 import { literalSecretsOf } from '../../../../core/mirror/secret-references.ts'
-import { type MirrorChoice } from '../../../../engine/client/admin/mirror-admin.ts'
+import { type MirrorSelector } from '../../../../engine/client/admin/mirror-admin.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
 import { withClient } from '../../connect.ts'
@@ -196,6 +196,6 @@ async function stop(options: ChoiceOptions, command: Command): Promise<void> {
   )
 }
 
-function choiceOf({ from }: ChoiceOptions): MirrorChoice {
+function choiceOf({ from }: ChoiceOptions): MirrorSelector {
   return from === undefined ? {} : { from }
 }

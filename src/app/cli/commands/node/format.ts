@@ -153,11 +153,11 @@ async function formatWith(
 
 /** The cluster ID of the node's metadata directory, or undefined if the directory is not formatted. */
 async function formattedClusterId(settings: Settings): Promise<string | undefined> {
-  const [{ readClusterId: clusterAt, pathsOf }, { storagePorts }] = await Promise.all([
+  const [{ readClusterId, pathsOf }, { storagePorts }] = await Promise.all([
     import('../../../../engine/node/directories.ts'),
     import('../../../server/storage-ports.ts'),
   ])
-  return clusterAt(storagePorts().files, pathsOf(settings).metadata)
+  return readClusterId(storagePorts().files, pathsOf(settings).metadata)
 }
 
 async function formatDirectories(

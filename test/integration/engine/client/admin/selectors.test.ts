@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
-import { type DeadLetterChoice } from '../../../../../src/engine/client/admin/dead-letter-admin.ts'
+import { type DeadLetterSelector } from '../../../../../src/engine/client/admin/dead-letter-admin.ts'
 import { reasonOf } from '../../../../../src/engine/client/handler/dead-letter.ts'
 import { startCluster } from '../start-cluster.ts'
 
@@ -44,11 +44,11 @@ async function fail(topic: string, reasons: readonly string[]): Promise<void> {
   }
 }
 
-async function idsOf(topic: string, choice: DeadLetterChoice = {}): Promise<readonly string[]> {
+async function idsOf(topic: string, choice: DeadLetterSelector = {}): Promise<readonly string[]> {
   return (await admin.deadLetters.list(topic, choice)).letters.map(({ id }) => id).sort()
 }
 
-const choices: readonly (readonly [DeadLetterChoice, number])[] = [
+const choices: readonly (readonly [DeadLetterSelector, number])[] = [
   [{}, 5],
   [{ reason: 'order 1' }, 3],
   [{ exactReason: 'order 1' }, 2],
