@@ -1,19 +1,22 @@
 /**
  * `npm run docs`: writes the generated pages of `docs/reference` and the Helm chart's list of settings. With `--check` it writes nothing,
  * and fails if a page is stale.
- * Either way it fails if an entry has no description or a Markdown link is broken. Arguments select generators by name.
+ * Either way it fails if an entry has no description, a Markdown link is broken or a page is missing from the index.
+ * Arguments select generators by name.
  */
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { brokenLinks } from './docs/links.ts'
 import { type Page, root } from './docs/page.ts'
+import { unlistedPages } from './docs/site/sidebar.ts'
 
 const generators: Readonly<Record<string, () => Promise<readonly Page[]>>> = {
   configuration: async () => [(await import('./docs/configuration.ts')).configurationPage()],
   chart: async () => [(await import('./docs/chart-settings.ts')).chartSettingsPage()],
   cli: async () => (await import('./docs/cli.ts')).cliPages(),
   metrics: async () => [(await import('./docs/metrics.ts')).metricsPage()],
+  events: async () => [(await import('./docs/log-events/page.ts')).logEventsPage()],
   errors: async () => [(await import('./docs/errors.ts')).errorsPage()],
   kafka: async () => [(await import('./docs/kafka-compatibility.ts')).compatibilityPage()],
   sdk: async () => (await import('./docs/sdk.ts')).sdkPages(),
@@ -55,7 +58,7 @@ for (const [name, generate] of Object.entries(generators)) {
     else rmSync(join(root, path))
   }
 }
-if (isSelected('links')) problems.push(...brokenLinks(root))
+if (isSelected('links')) problems.push(...brokenLinks(root), ...unlistedPages(root))
 
 for (const problem of problems) process.stderr.write(`${problem}\n`)
 process.exitCode = problems.length === 0 ? 0 : 1

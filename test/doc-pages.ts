@@ -6,7 +6,9 @@
  */
 export const programPages = [
   'docs/getting-started.md',
+  'docs/guides/avro.md',
   'docs/guides/client-configuration.md',
+  'docs/guides/consumer-loops.md',
   'docs/guides/consuming.md',
   'docs/guides/dead-letter-queues.md',
   'docs/guides/error-handling.md',
@@ -14,24 +16,40 @@ export const programPages = [
   'docs/guides/job-status.md',
   'docs/guides/priorities.md',
   'docs/guides/producing.md',
+  'docs/guides/protobuf-json-schema.md',
   'docs/guides/queue-limits.md',
   'docs/guides/queue-ordering.md',
+  'docs/guides/rebalances.md',
   'docs/guides/repeating-jobs.md',
+  'docs/guides/schema-evolution.md',
   'docs/guides/time-to-live.md',
   'docs/guides/tracing.md',
   'docs/guides/transactions.md',
   'docs/guides/zod.md',
+  'docs/recipes/dependent-jobs.md',
+  'docs/recipes/request-reply.md',
+  'docs/recipes/zod-registry.md',
 ]
 
 /** Each block is a Vitest file, run by `integration/app/testkit/doc-examples.test.ts`. */
-export const vitestPages = ['docs/guides/testing.md', 'docs/guides/stream-processing.md']
+export const vitestPages = [
+  'docs/guides/skipped-time.md',
+  'docs/guides/stream-processing.md',
+  'docs/guides/streams-time.md',
+  'docs/guides/testing.md',
+  'docs/guides/virtual-time.md',
+]
 
-/** Each block is a complete program. Some of these pages are also run, by a test in `e2e/`. */
+/** Each block is a complete program, or a module that its first line names. Other tests run some of these pages. */
 export const typeCheckedPages = [
+  'docs/guides/client-security.md',
+  'docs/guides/debouncing.md',
+  'docs/guides/deduplication.md',
   'docs/guides/queues.md',
   'docs/guides/scheduled-records.md',
-  'docs/guides/deduplication.md',
   'docs/guides/schema-registry.md',
   'docs/migration/from-job-queues.md',
   'docs/migration/from-kafkajs.md',
+  'docs/recipes/graceful-shutdown.md',
+  'docs/tutorial.md',
 ]

@@ -9,8 +9,15 @@ const root = new URL('..', import.meta.url).pathname
 
 /** Returns the TypeScript blocks of a page, in order. */
 export function snippetsOf(page: string): readonly string[] {
+  return blocksOf(page, 'ts')
+}
+
+/** Returns the code blocks of a page that are in one language, in order. */
+export function blocksOf(page: string, language: string): readonly string[] {
   const text = readFileSync(join(root, page), 'utf8')
-  return [...text.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code = '']) => code)
+  return [...text.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)].flatMap(([, name, code = '']) =>
+    name === language ? code : [],
+  )
 }
 
 /** Returns the lines of the page's first shell block that contains the given text. */
@@ -20,14 +27,20 @@ export function shellLinesOf(page: string, containing: string): readonly string[
   return present(found, `a block of ${page} with ${containing}`).split('\n')
 }
 
-/** Writes each program to a temporary file, calls `run` with the paths, and then removes the files. */
+/**
+ * Writes each program to a temporary file, calls `run` with the paths, and then removes the files. A first line such as
+ * `// topics.ts` names the file, so that the others can import it.
+ */
 export async function asFiles<T>(
   programs: readonly string[],
   run: (paths: readonly string[]) => Promise<T>,
 ): Promise<T> {
   const directory = mkdtempSync(join(root, 'dist/snippet-'))
   const paths = programs.map((program, index) => {
-    const path = join(directory, `program-${index}.ts`)
+    const path = join(
+      directory,
+      /^\/\/ ([\w.-]+\.ts)\n/.exec(program)?.[1] ?? `program-${index}.ts`,
+    )
     writeFileSync(path, withSources(program))
     return path
   })
@@ -36,6 +49,14 @@ export async function asFiles<T>(
   } finally {
     rmSync(directory, { recursive: true })
   }
+}
+
+/** Imports the block of a page whose first line names this file. */
+export async function importSnippet<T>(page: string, file: string): Promise<T> {
+  return asFiles(snippetsOf(page), async (paths) => {
+    const path = paths.find((one) => one.endsWith(`/${file}`))
+    return import(present(path, `the block ${file} of ${page}`)) as Promise<T>
+  })
 }
 
 function withSources(program: string): string {

@@ -9,7 +9,7 @@ import { code, type Page, referencePage, root, table, undescribed } from './page
 
 const sources = ['core/api/error-code.ts', 'core/api/schema-errors.ts', 'engine/client/errors.ts']
 
-const introduction = `Every SDK call rejects with a \`SluiceError\`, and \`sluice --json\` prints the same \`code\`. Match on the code, never on the message.
+const introduction = `A failed SDK call rejects with a \`SluiceError\`, and \`sluice --json\` prints the same \`code\`. Match on the code, never on the message.
 [Error handling](../guides/error-handling.md) explains what the SDK retries automatically.
 
 - **Retriable** (\`isRetriable\`): the same request may succeed later.

@@ -37,10 +37,21 @@ function withoutCodeBlocks(markdown: string): string {
   return markdown.replaceAll(/^ *```[^]*?^ *```$/gm, '')
 }
 
+/** Replaces the target of each relative link. Code blocks and code spans are left alone. */
+export function replaceLinks(markdown: string, replace: (link: string) => string): string {
+  return markdown.replaceAll(
+    /^ *```[^]*?^ *```+$|`[^`\n]*`|(?<!\\)\]\((?![a-z]+:)([^)\s]+)\)/gm,
+    (match, link?: string) => (link === undefined ? match : `](${replace(link)})`),
+  )
+}
+
 function linksOf(markdown: string): readonly string[] {
-  const prose = withoutCodeBlocks(markdown).replaceAll(/`[^`\n]*`/g, 'code')
-  const links = Array.from(prose.matchAll(/(?<!\\)\]\(([^)\s]+)\)/g), ([, link = '']) => link)
-  return links.filter((link) => !/^[a-z]+:/.test(link))
+  const links: string[] = []
+  replaceLinks(markdown, (link) => {
+    links.push(link)
+    return link
+  })
+  return links
 }
 
 /**

@@ -97,8 +97,8 @@ test('the first steps of schema-registry.md and its program run as written', asy
 
 test.each([
   ['docs/operations/quotas.md', 'quota set'],
-  ['docs/operations/scaling.md', 'reassign plan'],
-  ['docs/operations/scaling.md', '--throttle 50MB'],
+  ['docs/operations/reassignment.md', 'reassign plan'],
+  ['docs/operations/reassignment.md', '--throttle 50MB'],
   ['docs/operations/troubleshooting.md', '--under-replicated'],
 ])('the block of %s with %s runs as written', async (page, text) => {
   await runLines(shellLinesOf(page, text))

@@ -16,7 +16,10 @@ export interface Postgres {
   readonly execute: (sql: string) => Promise<void>
 }
 
-export async function startPostgres({ dir, spawn }: Environment): Promise<Postgres> {
+export async function startPostgres({
+  dir,
+  spawn,
+}: Pick<Environment, 'dir' | 'spawn'>): Promise<Postgres> {
   if (!isInstalled('pg_config', '--bindir'))
     throw new Error('pg_config is not in PATH. Install the PostgreSQL server.')
   const bin = (await outputOf('pg_config', ['--bindir'])).trim()

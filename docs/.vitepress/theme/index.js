@@ -1,0 +1,11 @@
+/** VitePress's default theme, with the console's colors, the system's fonts and Mermaid diagrams. */
+import Theme from 'vitepress/theme-without-fonts'
+import Diagram from './Diagram.vue'
+import './style.css'
+
+export default {
+  extends: Theme,
+  enhanceApp({ app }) {
+    app.component('Diagram', Diagram)
+  },
+}

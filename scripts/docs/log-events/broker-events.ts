@@ -1,0 +1,253 @@
+/** The catalog of the events that brokers log about their partitions, disks, coordinators and background duties. */
+import { debug, error, info, type LogEvents, warn } from './entry.ts'
+
+export const replicationEvents: LogEvents = {
+  'follower-gone': warn(
+    'A follower appears to have crashed, so this leader removes it from the ISR early.',
+    'Check the broker in `brokerId`. It rejoins once it has caught up.',
+  ),
+  'leader-hands-over': warn(
+    'A leader resigned because no follower could fetch from it.',
+    "Check that the other brokers can reach this broker's advertised address.",
+  ),
+  'isr-asked': info(
+    'A leader requested an ISR change. It has the level `debug` if it was rejected or is one of many.',
+  ),
+  'isrs-asked': info('A leader requested ISR changes for many partitions at once.'),
+  'partition-role': debug('A replica became a leader or a follower.'),
+  'log-truncated': debug('A follower truncated records that the leader does not have.'),
+  'damaged-log-cut': debug('A follower truncated its corrupt log, to fetch it again.'),
+  'replica-fetch-failed': debug('A follower could not reach the leader.'),
+  'replica-fetch-refused': debug("The leader rejected a follower's fetch."),
+  'replica-fetch-unusable': debug('A follower could not use the records that it fetched.'),
+  'no-producer-ids': debug('The broker could not get a block of producer IDs from the controller.'),
+}
+
+export const storageEvents: LogEvents = {
+  'directory-space': warn(
+    "A directory's free space crossed a threshold. `level` is `low` or `full`, or `roomy` in the `info` event that ends the shortage.",
+    'See [Recover from a full disk](../operations/full-disk.md).',
+  ),
+  'ballast-released': warn(
+    'The disk is full, so the broker deleted its ballast file to gain space.',
+    'See [Recover from a full disk](../operations/full-disk.md).',
+  ),
+  'no-ballast': warn(
+    'The ballast file could not be created.',
+    "Check the disk's free space, and that the directory is writable.",
+  ),
+  'node-waits-for-room': error(
+    'The metadata directory cannot be opened, because its disk is full.',
+    '[Free some space](../operations/full-disk.md#if-the-broker-does-not-start). No restart is needed.',
+  ),
+  'broker-waits-for-room': error(
+    'A log directory cannot be opened, because its disk is full.',
+    '[Free some space](../operations/full-disk.md#if-the-broker-does-not-start). No restart is needed.',
+  ),
+  'directory-takes-no-writes': error(
+    'A write to a log directory failed, because its disk is full or failing.',
+    'With `willReopen: true`, [free some space](../operations/full-disk.md). Otherwise [replace the disk](../operations/replace-failed-disk.md).',
+  ),
+  'directory-not-opened': error(
+    'A log directory could not be opened. The broker runs without it.',
+    'Read `cause`. Mount or [replace the disk](../operations/replace-failed-disk.md#brokers-with-several-log-directories), and restart.',
+  ),
+  'directory-not-reopened': error(
+    'A directory that was full could not be reopened.',
+    'Free more space. For any other `cause`, check the disk and restart the node.',
+  ),
+  'directory-failure-not-marked': error(
+    'A failed directory could not be marked as failed, so the next start may not know of the failure.',
+    '[Replace the disk](../operations/replace-failed-disk.md) before you restart the node.',
+  ),
+  'log-directory-damaged': error(
+    "At startup, a directory's logs may lack acknowledged records. They cannot lead until they have caught up from an intact replica.",
+    'Keep the other replicas running until `sluice doctor` reports no problem. Check the disk, and that it honors fsync.',
+  ),
+  'log-damaged-in-journal': error(
+    "At startup, a log's latest records could not be recovered from the journal. The log ends before them until it has caught up.",
+    'Keep the other replicas running until `sluice doctor` reports no problem. Check the disk, and that it honors fsync.',
+  ),
+  'extent-damaged': error(
+    'A range of a log is corrupt. The replica is rebuilt from the leader.',
+    'Check the disk. See [Integrity checks](../operations/storage.md#integrity-checks).',
+  ),
+  'log-write-failed': error(
+    'An append or a truncation failed.',
+    'Read `cause`, and check the disk with `sluice logdirs list`.',
+  ),
+  'log-read-failed': warn(
+    'A read failed with an I/O error.',
+    'Read `cause`, and check the disk with `sluice logdirs list`.',
+  ),
+  'log-not-created': error(
+    'A new replica could not be created. The broker keeps trying.',
+    'Read `cause`, and check the disk with `sluice logdirs list`.',
+  ),
+  'log-not-found': error(
+    "A replica that may have a partition's latest records is in a directory that could not be opened.",
+    'Restart the node when that directory can be opened.',
+  ),
+  'log-not-dropped': warn(
+    'The files of a deleted or moved replica could not be removed.',
+    'Read `cause`, and check the disk with `sluice logdirs list`.',
+  ),
+  'log-not-compacted': warn(
+    'The compaction of a log failed.',
+    'Read `cause`, and check the disk with `sluice logdirs list`.',
+  ),
+  'log-move-failed': warn(
+    'A move between log directories failed.',
+    'Check both disks with `sluice logdirs list`, and repeat the move if it has ended.',
+  ),
+  'producers-not-loaded': warn(
+    "The state of a partition's idempotent producers could not be read.",
+    'Read `cause`, and check the disk with `sluice logdirs list`.',
+  ),
+  'stray-segments': warn(
+    'At startup, a directory has segment files that no log refers to.',
+    'Nothing after a crash. Otherwise stop the node and run `sluice log verify`.',
+  ),
+  'stray-files-removed': warn(
+    'The broker deleted segment files that no log refers to.',
+    'Nothing. See `stray-segments`.',
+  ),
+  'stray-log-removed': warn(
+    'The broker deleted the log of a partition that is not assigned to it.',
+    'Nothing, if the topic was deleted or reassigned while the broker was down. Otherwise run `sluice why broker ID`.',
+  ),
+  'directory-reopened': info('A directory that was full accepts writes again.'),
+  'broker-starts-again': info('A broker that waited for free space is starting.'),
+  'directory-scrubbed': info(
+    'The scrubber finished a directory. `damagedCount` counts the corrupt ranges.',
+  ),
+  'log-compacted': info('A log was compacted.'),
+  'log-move-started': info('A move between log directories started.'),
+  'log-moved': info('A move between log directories completed.'),
+  'log-start-moved': info('Retention deleted records.'),
+  'records-deleted': info("A client's request deleted records."),
+  'log-start-due': debug('Records are due for deletion by retention.'),
+}
+
+export const groupsEvents: LogEvents = {
+  'transaction-timed-out': warn(
+    'The coordinator aborted a transaction that was open for too long.',
+    'Check that producer. If it is only slow, raise its transaction timeout.',
+  ),
+  'group-topics-not-made': warn(
+    'The internal topics of a Streams application could not be created.',
+    'Fix what `message` names, such as a missing ACL or too few brokers.',
+  ),
+  'share-records-gone': warn(
+    'Records were deleted, usually by retention, before a share group had processed them.',
+    "Raise the topic's retention, or add workers. `reason` has the lost offsets.",
+  ),
+  'share-records-given-up': warn(
+    "A Kafka share consumer's record was discarded at its delivery limit.",
+    'To keep such records, set `errors.deadletterqueue.topic.name` on the group.',
+  ),
+  'share-dead-letter-waits': warn(
+    'The broker cannot write a dead-letter record, and keeps trying.',
+    'Create or repair the dead-letter topic, as `reason` says.',
+  ),
+  'schemas-are-unreadable': error(
+    'A batch of `_schemas` cannot be decompressed, so the registry cannot load.',
+    'Read `cause`. If a codec is missing, install Sluice with its optional dependencies and restart.',
+  ),
+  'schemas-are-damaged': warn(
+    'The topic `_schemas` has inconsistent records, such as one ID with two schemas.',
+    'Check the subjects that `reason` names with `sluice schema show`, and register the right schemas again.',
+  ),
+  'coordinator-active': info(
+    'This broker became the coordinator for a partition of an internal topic.',
+  ),
+  'coordinator-inactive': info('This broker is no longer that coordinator.'),
+  'group-member-removed': info('The coordinator removed a group member. `why` has the cause.'),
+  'group-offsets-expired': info('Committed offsets of a group expired.'),
+}
+
+export const schedulesEvents: LogEvents = {
+  'schedule-blocked': warn(
+    'A schedule cannot write to its topic.',
+    'Fix what `reason` names. See [Blocked schedules](../guides/repeating-jobs.md#blocked-schedules).',
+  ),
+  'schedule-occurrences-skipped': warn(
+    'A schedule skipped occurrences after an outage.',
+    'If they were needed, send those jobs yourself. See [Missed occurrences](../guides/repeating-jobs.md#missed-occurrences).',
+  ),
+  'scheduled-records-late': warn(
+    'Scheduled records are overdue, because their partition is not accepting writes.',
+    'Run `sluice doctor`. They are delivered when the partition recovers.',
+  ),
+  'scheduled-records-dead': warn(
+    'Scheduled records could not be delivered, and became dead-letter records.',
+    'Fix what `reason` names, then [retry them](../guides/dead-letter-format.md#undeliverable-scheduled-records).',
+  ),
+  'scheduled-batch-unreadable': error(
+    'A batch of `__scheduled` cannot be decoded. This replica skips its records.',
+    'Check that this node does not run an older release than the others. Otherwise report a bug.',
+  ),
+  'schedule-index-failed': warn(
+    'The index of scheduled records failed. It is deleted and rebuilt from the log.',
+    'If it repeats, check the disk that holds `path`.',
+  ),
+  'schedule-active': info(
+    'This broker began to deliver the scheduled records of a partition of `__scheduled`.',
+  ),
+}
+
+export const objectStoreEvents: LogEvents = {
+  'object-store-failed': error(
+    'Requests to the object store fail. It is an error at startup, and a warning later.',
+    'Read `reason`. See [The object store is failing](../operations/alerts.md#the-object-store-is-failing).',
+  ),
+  'old-records-not-read': warn(
+    'Remote data could not be read. Its consumers wait.',
+    'Read `reason`. See [When the store is unavailable](../operations/object-store-outages.md).',
+  ),
+  'object-damaged': error(
+    'An object of tiered storage is corrupt.',
+    'Run `sluice backup verify`. Put the object back, or skip it with `sluice topic delete-records`.',
+  ),
+  'old-records-given-up': warn(
+    'A partition discarded its remote data, as a `begin-anew` object requested.',
+    'Nothing, if you [requested it](../operations/object-store-outages.md#a-wrong-or-empty-store). Otherwise check who can write to the store.',
+  ),
+  'objects-set-aside': warn(
+    'A new leader lacks records that the store has, so they were set aside.',
+    '[Restore them](../operations/restore-tiered-topics.md#deleted-topics-and-unclean-elections) before they expire, if you need them.',
+  ),
+  'restore-point-failed': warn(
+    'Attempts to take a restore point failed. The first failure has the level `info`.',
+    'Read `reason`. See [Backups are stale](../operations/alerts.md#backups-are-stale).',
+  ),
+  'restore-point-partial': warn(
+    'A restore point lacks topics or groups, because partitions were unavailable.',
+    'Run `sluice doctor`. See [Partial restore points](../operations/partial-backups.md#partial-restore-points).',
+  ),
+  'backup-omits-credentials': warn(
+    "Restore points do not include the users' credentials.",
+    'Set `backup.encryption.key` on all nodes.',
+  ),
+  'backup-sweep-failed': warn(
+    'Objects that no restore point needs could not be deleted.',
+    'Check that the nodes may list and delete objects in the store.',
+  ),
+  'mirror-stopped': error(
+    'A mirror partition stopped, and does not resume.',
+    'See [A mirror has stopped](../operations/alerts.md#a-mirror-has-stopped).',
+  ),
+  'mirror-waits': warn(
+    'A mirror partition cannot copy records, and keeps trying.',
+    'Read `reason`. See [A mirror is waiting](../operations/alerts.md#a-mirror-is-waiting).',
+  ),
+  'mirror-leaves-out': warn(
+    'A mirror omits settings, ACLs, groups or other state of its source.',
+    'Create what `reason` names yourself before you promote. See [A mirror is partial](../operations/alerts.md#a-mirror-is-partial).',
+  ),
+  'object-store-works': info('The object store works again.'),
+  'restore-point-taken': info('A restore point is complete.'),
+  'local-start-moved': info('A broker deleted local records that the object store has.'),
+  'deleted-topic-removed': info('The objects of a deleted topic were removed from the store.'),
+  'records-uploaded': debug('Records were uploaded to tiered storage.'),
+}

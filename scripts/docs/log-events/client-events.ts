@@ -1,0 +1,154 @@
+/** The catalog of the events that the SDK and Streams log. */
+import { debug, info, type LogEvents, warn } from './entry.ts'
+
+export const clientEvents: LogEvents = {
+  'still-waiting': warn(
+    'An operation has been retried for more than 2 s.',
+    'Read `reason`. If it continues, run `sluice doctor`.',
+  ),
+  'argument-passed-over': warn(
+    'An unknown option or record field was ignored.',
+    'Correct the name that `reason` gives.',
+  ),
+  'client-not-closed': warn(
+    'A `close` that a handler started has failed.',
+    'Read `cause`. Unacknowledged records may not have been written.',
+  ),
+  'records-not-acknowledged': warn(
+    'Records of `sendMany` failed after the call had resolved.',
+    'Await `flush`, which rejects with the error, and check its [`outcome`](../guides/error-handling.md#did-the-operation-happen) before you send them again.',
+  ),
+  'records-expire-at-once': warn(
+    "Record timestamps are older than the topic's retention.",
+    'Check that `timestampMs` is in milliseconds, or raise `retention.ms`.',
+  ),
+  'transaction-not-aborted': warn(
+    'A failed transaction could not be aborted. It stays open until its timeout at the latest.',
+    'Nothing, or run `sluice transaction abort ID` to unblock consumers sooner.',
+  ),
+  'offset-out-of-range': warn(
+    "A consumer's offset is no longer in the log, usually because of retention. It continues at `to`.",
+    "Raise the retention, or consume faster. `outOfRange: 'fail'` makes this an error.",
+  ),
+  'topic-was-recreated': warn(
+    'A topic was deleted and recreated. The consumer reads the new topic from its beginning.',
+    'Nothing, if the deletion was intended.',
+  ),
+  'group-partitions-stuck': warn(
+    'The group has made no progress for `stuckAfterMs`.',
+    'Read `reason`. See [A consumer group lags](../operations/troubleshooting-consumers.md#a-consumer-group-lags).',
+  ),
+  'group-member-waits': warn(
+    'A consumer cannot join its group yet.',
+    'Read `reason`. If another member has its `instanceId`, give each a unique one.',
+  ),
+  'group-commit-failed': warn(
+    'An offset commit failed. Uncommitted records may be delivered again.',
+    'If it repeats, read `cause` and run `sluice doctor`.',
+  ),
+  'group-not-left': warn(
+    'A member could not tell the coordinator that it is leaving.',
+    'Nothing. Its partitions move by the session timeout at the latest.',
+  ),
+  'group-partitions-assigned': info('This member was assigned partitions.'),
+  'group-partitions-revoked': info('This member released partitions.'),
+  'group-partitions-lost': info('Another member may already own partitions of this member.'),
+  'metadata-refresh-failed': debug('The client could not refresh its view of the cluster.'),
+}
+
+export const handlersEvents: LogEvents = {
+  'first-dead-letter': warn(
+    'A `run` wrote its first dead-letter record. Later ones are not logged.',
+    'Inspect them with `sluice dlq list TOPIC`.',
+  ),
+  'dead-letter-incomplete': warn(
+    'A record was too large for the dead-letter topic, and was written without its content.',
+    "Raise that topic's `max.message.bytes`.",
+  ),
+  'record-given-up': warn(
+    'A job used all its attempts and was discarded.',
+    'Set `deadLetter` to keep such records.',
+  ),
+  'failure-callback-threw': warn(
+    '`retry.when`, `onFailure` or `onAttemptFailed` threw for the first time in a `run`.',
+    'Fix the callback.',
+  ),
+  'handler-abandoned': warn(
+    'A handler kept running after its time limit.',
+    'Pass its `signal` to the calls that it awaits. See [Time limit](../guides/handlers.md#time-limit).',
+  ),
+  'queue-handlers-stuck': warn(
+    'Handlers have run for longer than `stuckAfterMs`, or are delaying a shutdown.',
+    "Set `handlerTimeoutMs`, and pass the handler's `signal` to slow calls.",
+  ),
+  'queue-locks-lost': warn(
+    'The locks of running jobs expired, so other workers may receive them.',
+    'Do not block the event loop for longer than `lockMs`, or raise it. Check the connection to the brokers.',
+  ),
+  'queue-end-not-told': warn(
+    'A stopping worker could not send its last acknowledgements. Those jobs are redelivered.',
+    'Nothing, if handlers are idempotent. Run `sluice doctor`.',
+  ),
+  'job-result-not-stored': warn(
+    'A job completed, but its result was too large or not JSON.',
+    'Return less, or raise `results.bytesMax`. See [Results and progress](../guides/job-results.md#options-and-limits).',
+  ),
+  'retry-not-written': warn(
+    'A job could not be written to the retry topic, and is retried after one minute.',
+    'Fix what `reason` names, such as a missing ACL.',
+  ),
+  'retry-topic-shared': warn(
+    'The retry topic has jobs of another queue, which this worker leaves to that queue.',
+    'Give each queue its own `retry.topic`.',
+  ),
+  'retry-topic-unreadable': warn(
+    'This worker may not read the retry topic, so its jobs wait.',
+    'Grant `read` on that topic.',
+  ),
+  'retry-topic-unbounded': warn(
+    "The retry topic was created with unlimited retention, because the worker could not read the settings of the queue's topic.",
+    'Copy those settings to the retry topic.',
+  ),
+  'former-retries-kept': warn(
+    'A new group may receive the retries of an earlier group with the same name.',
+    'Fix what `reason` names. To discard them, [purge the queue](../guides/queue-operations.md#purge-a-queue).',
+  ),
+  'former-retries-discarded': info(
+    'A new group discarded the retries of an earlier group with the same name.',
+  ),
+}
+
+export const streamsEvents: LogEvents = {
+  'streams-record-failed': warn(
+    'A record failed, and `onError` skipped or dead-lettered it.',
+    'Read `operator` and `cause`. `place` identifies the record.',
+  ),
+  'streams-records-left-out': warn(
+    'An operator drops records that are late or lack a key.',
+    'Read `reason`. Raise `graceMs`, or fix the keys or timestamps.',
+  ),
+  'streams-tasks-hindered': warn(
+    'The coordinator reports why tasks cannot run, such as a missing topic.',
+    'Fix what `detail` names.',
+  ),
+  'streams-tasks-begin-anew': warn(
+    'A transaction was aborted, so the tasks restart from their last commit.',
+    'Nothing after a failover. If it repeats, read `cause`.',
+  ),
+  'streams-records-kept': warn(
+    'Processed records of a repartition topic could not be deleted.',
+    'If it repeats, read `cause`, and check that the application has `delete` on that topic.',
+  ),
+  'streams-checkpoint-not-written': warn(
+    'The stores could not be saved at shutdown. The next start restores more from the changelogs.',
+    'Check the disk of `stateDir`.',
+  ),
+  'streams-stores-damaged': warn(
+    'The stores in `stateDir` are corrupt, and are restored from their changelogs.',
+    'Check that disk.',
+  ),
+  'streams-tasks-moved': info('Tasks were assigned to this process or revoked from it.'),
+  'streams-transaction-left': debug(
+    'An open transaction could not be aborted, and is left to its timeout.',
+  ),
+}

@@ -1,0 +1,189 @@
+/** The catalog of the events that nodes log about themselves, their security and the metadata quorum. */
+import { debug, error, info, type LogEvents, warn } from './entry.ts'
+
+export const nodeEvents: LogEvents = {
+  'node-failed': error(
+    'The node hit an unrecoverable fault and is exiting.',
+    'Fix what `cause` names, and restart the node. If it is a failed assertion, report a bug with this line.',
+  ),
+  defect: error(
+    'An uncaught exception is ending the process. This is a bug.',
+    'Restart the node, and report the bug with this line.',
+  ),
+  'background-work-failed': error(
+    'A background task failed unexpectedly, so its node or client component stops.',
+    'Read `name` and `cause`, and restart the process. Report a bug unless the cause is an I/O fault.',
+  ),
+  'shutdown-failed': error(
+    'The node failed while it was shutting down, and exits.',
+    'Read `cause`. The next start recovers as after a crash.',
+  ),
+  'further-broker-ended': error(
+    'An additional broker process exited and will be restarted.',
+    "If it repeats, read `reason` and that broker's earlier events, and check the host's memory.",
+  ),
+  'further-brokers-wait': warn(
+    'The additional processes of `broker.processes` cannot start at this `metadata.version`.',
+    'Run `sluice features upgrade`.',
+  ),
+  'settings-remark': warn(
+    "A setting in the node's configuration is ignored or questionable.",
+    'Correct or remove the setting that `remark` names.',
+  ),
+  'configs-ignored': warn(
+    'A client set a broker, topic or group config that is accepted but has no effect.',
+    'Do not rely on the configs in `keys`. See [Kafka compatibility](kafka-compatibility.md#settings).',
+  ),
+  'meta-properties-not-written': warn(
+    "A controller could not write `meta.properties`, which only Kafka's tools read.",
+    'Make the metadata directory writable if you use `kafka-metadata-quorum.sh`.',
+  ),
+  'request-failed': error(
+    'A request failed with an unexpected exception.',
+    'Report a bug with `cause`.',
+  ),
+  'http-request-failed': error(
+    'An HTTP request failed with an unexpected exception.',
+    'Report a bug with `path` and `cause`.',
+  ),
+  'http-routes-not-loaded': error(
+    'The console and the JSON API could not be loaded.',
+    "Check that the package's files are complete and readable, and restart the node.",
+  ),
+  'client-refused': warn(
+    'A connection was rejected, for example at the connection limit. Repeats from one address are counted instead of logged.',
+    'Read `why`. Run `sluice doctor connect` on the host in `peer`, or see the [connection limits](limits.md#connections).',
+  ),
+  'node-asks-again': warn(
+    "Another node keeps rejecting this node's requests.",
+    'Read `code` and `reason`. See [Troubleshooting](../operations/troubleshooting-nodes.md#a-node-does-not-start-or-join).',
+  ),
+  'connection-ended': warn(
+    'A connection to another node ended. It is a warning only if a TLS certificate was not trusted.',
+    "Read `message`, and check both nodes' [certificates](../security/tls.md).",
+  ),
+  'grpc-version-untested': warn(
+    'The installed `@grpc/grpc-js` is not the tested version, so the faster message path is off. The SDK logs this too.',
+    'Install the version in `tested`.',
+  ),
+  'memory-sized': info(
+    'The memory limits that the node found, and the buffer sizes that it chose.',
+  ),
+  'signal-received': info('The node received a signal to stop.'),
+  'node-stopping': info(
+    'The node is shutting down. `leadershipMoved` says whether other brokers took over its partitions first.',
+  ),
+  'topic-not-auto-created': info(
+    'A client requested a missing topic while `auto.create.topics.enable` is off. Logged once per topic in ten minutes.',
+  ),
+  'survey-failed': debug("The console's poll of the cluster status failed."),
+}
+
+export const securityEvents: LogEvents = {
+  certificate: warn(
+    "A TLS certificate's subject and validity. It is a warning only if the certificate expires soon or is not yet valid.",
+    "[Renew it](../operations/alerts.md#a-certificate-is-expiring), or check the host's clock.",
+  ),
+  'certificates-unusable': error(
+    'A replaced TLS certificate could not be loaded. The old one is still in use.',
+    'Fix the file that `reason` names before the node restarts.',
+  ),
+  'token-keys-missing': error(
+    "The OAuth issuer's keys could not be fetched.",
+    'Check that the node can reach `url` and trusts its CA.',
+  ),
+  'oauth-audience-not-checked': warn(
+    'Tokens that were issued for other applications are accepted.',
+    'Set `sasl.oauthbearer.expected.audience`.',
+  ),
+  'jaas-option-ignored': warn(
+    'An option in `sasl.jaas.config` is unsupported or unusable.',
+    'Correct or remove the option that `reason` names.',
+  ),
+  'super-user-is-nobody': warn(
+    'An entry of `super.users` can never match a principal.',
+    'Correct it as `reason` says.',
+  ),
+  'metadata-permissions-unchanged': warn(
+    'Files of the metadata directory, which holds credentials, could not be made private.',
+    "Make the node's user the owner of that directory and its files, and restart.",
+  ),
+  'audit-lines-lost': error(
+    'Audit records could not be written to the audit topic.',
+    'Read `cause` and run `sluice doctor`. See [Audit log](../security/audit-log.md).',
+  ),
+  audit: info('An audit record, in `line`.'),
+}
+
+export const quorumEvents: LogEvents = {
+  'quorum-without-leader': warn(
+    'The node knows of no active controller.',
+    'Start the controllers in `silent`. See [No controller is active](../operations/troubleshooting.md#no-controller-is-active).',
+  ),
+  'quorum-not-a-voter': warn(
+    'This controller started as an observer, because it is new or has a new disk.',
+    'Run `sluice quorum add-voter ID`. After a disk replacement, [remove the old voter first](../operations/replace-failed-disk.md#4-make-the-controller-a-voter-again).',
+  ),
+  'quorum-short-of-mark': warn(
+    "This voter's metadata log is shorter than what it acknowledged. It catches up from the leader.",
+    'Keep the other controllers running until `sluice quorum status` shows no lag. Check that the disk honors fsync.',
+  ),
+  'metadata-state-lost': error(
+    'The node has no intact metadata snapshot, and the start of its metadata log is deleted. It does not vote until it has fetched the state from the leader.',
+    'Keep the other controllers running, and check the disk. If most controllers are affected, [recover the quorum](../operations/recover-lost-quorum.md).',
+  ),
+  'quorum-stopped': error(
+    'A write to the metadata log failed, so this node left the quorum.',
+    'If the disk is full, free some space, and the node resumes. Otherwise [replace the disk](../operations/replace-failed-disk.md).',
+  ),
+  'quorum-fetch-damaged': warn(
+    'Metadata records from the leader were invalid, and were not stored.',
+    "If it repeats, run `sluice log verify` on the leader's metadata directory, and check the network.",
+  ),
+  'snapshot-damaged': error(
+    "A metadata snapshot is corrupt. The node uses an older one, or the leader's state.",
+    'Check the disk. See [The metadata log](../operations/metadata-log.md).',
+  ),
+  'snapshot-failed': warn(
+    'A metadata snapshot could not be written.',
+    'Check the free space and the health of the metadata disk.',
+  ),
+  'snapshot-not-taken': warn(
+    'A snapshot from the leader could not be stored or decoded.',
+    "If it repeats, check the metadata disk that `cause` points to: this node's or the leader's.",
+  ),
+  'broker-not-registered': warn(
+    'The broker has not joined the cluster yet, and keeps trying.',
+    'Read `reason`. Check that a controller is active and reachable.',
+  ),
+  'broker-registration-refused': warn(
+    'The controller rejected this broker, which stops.',
+    'Fix what `message` names, such as a duplicate `node.id` or a wrong cluster ID, and restart.',
+  ),
+  'broker-unreachable': warn(
+    'This broker cannot connect to one that has just started.',
+    'If it continues, check DNS and the advertised address of `brokerId`. See [Address changes](../operations/upgrades.md#address-changes).',
+  ),
+  'broker-fenced': warn(
+    'The controller fenced a broker that crashed or stopped sending heartbeats.',
+    "Check that broker's process and host. `sluice why broker ID` shows the effect.",
+  ),
+  'unclean-election': warn(
+    'A replica that may lack acknowledged records became leader.',
+    'Run `sluice why topic NAME`, and produce the lost records again if you can. See [Unclean elections](../operations/replace-failed-disk.md#unclean-elections).',
+  ),
+  'quorum-leadership': info("The quorum's leader or epoch changed."),
+  'quorum-restarted': info('The node rejoined the quorum after `quorum-stopped`.'),
+  'snapshot-taken': info('The node wrote a metadata snapshot.'),
+  'snapshot-installed': info('The node replaced its metadata with a snapshot from the leader.'),
+  'controller-active': info('This node became the active controller.'),
+  'controller-inactive': info('This node is no longer the active controller.'),
+  'broker-registered': info('This broker registered with the controller.'),
+  'broker-changed': info('A broker was fenced or unfenced, or began a controlled shutdown.'),
+  'leaders-changed': info('Partitions got new leaders.'),
+  'leaders-returned': info('Leaderships moved back to their preferred replicas.'),
+  'replicas-added': info(
+    'The controller added replicas to internal topics that were below their replication factor.',
+  ),
+  'partitions-moved': info('Partition reassignments completed.'),
+}

@@ -1,0 +1,219 @@
+/**
+ * Follows the tutorial and the restore drill with real processes, and runs the recipes that need PostgreSQL. Only the
+ * ports and the installation of the package differ from what a reader types. `npm run interop` runs it.
+ */
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { root } from '../../scripts/docs/page.ts'
+import { type Client } from '../../src/app/sdk/index.ts'
+import { TestCluster } from '../../src/app/testkit/index.ts'
+import { command } from '../processes/bundled.ts'
+import { freePort } from '../processes/free-port.ts'
+import { blocksOf, importSnippet, shellLinesOf, snippetsOf } from '../snippets.ts'
+import { startPostgres } from './apps/postgres.ts'
+import { cachedDownload } from './download-cache.ts'
+import { isInstalled, outputOf } from './external-programs.ts'
+
+const patiently = { timeout: 120_000, interval: 500 }
+
+/** A reader's project directory and terminals. */
+class Project {
+  readonly dir = mkdtempSync(join(tmpdir(), 'sluice-manual-'))
+  readonly #children: ChildProcess[] = []
+  readonly #port: string
+  #bootstrap = '127.0.0.1:1'
+
+  constructor(page: string, port = 0) {
+    this.#port = String(port)
+    mkdirSync(join(this.dir, 'node_modules'))
+    symlinkSync(root, join(this.dir, 'node_modules/sluice'))
+    symlinkSync(join(root, 'node_modules/zod'), join(this.dir, 'node_modules/zod'))
+    writeFileSync(join(this.dir, 'package.json'), '{ "type": "module" }')
+    for (const code of snippetsOf(page)) {
+      const file = code.slice('// '.length, code.indexOf('\n'))
+      writeFileSync(join(this.dir, file), code.replaceAll(/\b3000\b/g, this.#port))
+    }
+    onTestFinished(async () => {
+      for (const child of this.#children) child.kill('SIGKILL')
+      await this.run(['npx sluice cluster wipe --yes']).catch(() => undefined)
+      rmSync(this.dir, { recursive: true })
+    })
+  }
+
+  /** Runs each line in a shell, and returns what they printed. */
+  async run(lines: readonly string[]): Promise<string> {
+    const functions = `node() { "${process.execPath}" "$@"; }; sluice() { node "${command}" "$@"; }; npx() { "$@"; }`
+    let printed = ''
+    for (const line of lines) {
+      const isUp = line.includes('cluster up')
+      const typed = isUp ? `${line} --ports auto --json` : line.replace(':3000', `:${this.#port}`)
+      const shell = ['-c', `${functions}; ${typed}`]
+      const { stdout } = await promisify(execFile)('bash', shell, this.#options())
+      // Like the default address, this names only the first broker.
+      if (isUp) this.#bootstrap = /"bootstrap":\s*"([^,"]+)/.exec(stdout)?.[1] ?? ''
+      else printed += stdout
+    }
+    return printed
+  }
+
+  /** Starts a program that keeps running. */
+  start(file: string): { readonly child: ChildProcess; readonly output: () => string } {
+    const child = spawn(process.execPath, [file], this.#options())
+    this.#children.push(child)
+    let output = ''
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
+    return { child, output: () => output }
+  }
+
+  #options() {
+    return { cwd: this.dir, env: { ...process.env, SLUICE_BOOTSTRAP: this.#bootstrap } }
+  }
+}
+
+describe.runIf(process.env['INTEROP'] === 'all')('the manual', () => {
+  test('each step of the tutorial prints what the page says', async () => {
+    const page = 'docs/tutorial.md'
+    const project = new Project(page, await freePort())
+    const step = async (text: string): Promise<string> => project.run(shellLinesOf(page, text))
+    await project.run(shellLinesOf(page, 'cluster up').slice(-1))
+    await step('topic create')
+
+    await expect.poll(project.start('api.ts').output, patiently).toBe('listening\n')
+    expect(await step('bob@example.com')).toMatch(/^202\n202\n(\{"email":.*\n){2}$/)
+
+    const mailer = project.start('mailer.ts')
+    const mailsTo = (name: string): number =>
+      mailer.output().split(`to ${name}@example.com: Your tea is on its way.\n`).length - 1
+    await expect.poll(() => [mailsTo('ann'), mailsTo('bob')], patiently).toEqual([1, 1])
+    const [failing = '', list = ''] = shellLinesOf(page, 'dlq list')
+    await project.run([failing])
+    await expect
+      .poll(async () => project.run([list]), patiently)
+      .toContain('no mail server for eve@example.invalid')
+
+    await expect.poll(project.start('revenue.ts').output, patiently).toBe('counting\n')
+    const totals = async (): Promise<unknown> =>
+      Object.fromEntries(
+        (await step('consume revenue'))
+          .trim()
+          .split('\n')
+          .map((line) => line.split(' ')),
+      )
+    await expect.poll(totals, patiently).toEqual({ tea: '1050', jam: '500' })
+
+    expect(await step('cluster kill')).toMatch(/202\n$/)
+    await expect.poll(() => mailsTo('ann'), patiently).toBeGreaterThanOrEqual(2)
+    await step('cluster start')
+    await expect.poll(totals, patiently).toEqual({ tea: '1400', jam: '500' })
+
+    expect(await step('--test')).toMatch(/pass 1\n.*fail 0\n/)
+    await step('cluster wipe')
+  })
+
+  test('the service of the shutdown recipe exits with status 0 on SIGTERM', async () => {
+    const project = new Project('docs/recipes/graceful-shutdown.md', await freePort())
+    await project.run(['npx sluice cluster up --nodes 1', 'npx sluice topic create uploads'])
+    const { child, output } = project.start('main.ts')
+    const upload = async (): Promise<string> => project.run(['curl localhost:3000 --data cat.png'])
+    await expect.poll(upload, patiently).toBe('')
+    await expect.poll(output, patiently).toBe('cat.png\n')
+    child.kill('SIGTERM')
+    expect(await once(child, 'exit')).toEqual([0, null])
+  })
+
+  test('the restore drill brings back every record', async () => {
+    const page = 'docs/operations/disaster-recovery.md'
+    const printed = await new Project(page).run(shellLinesOf(page, 'openssl rand'))
+    expect(new Set(printed.match(/^\d+$/gm)).size).toBe(1000)
+  })
+
+  test.runIf(isInstalled('pg_config', '--bindir'))(
+    'an order that the outbox publishes twice is billed once, and one that was rolled back never',
+    async () => {
+      const [outbox, idempotent] = ['docs/recipes/outbox.md', 'docs/recipes/idempotent-consumer.md']
+      const { placeOrder } = await importSnippet<Recipes>(outbox, 'place-order.ts')
+      const { runRelay } = await importSnippet<Recipes>(outbox, 'relay.ts')
+      const { runBilling } = await importSnippet<Recipes>(idempotent, 'billing.ts')
+      const db = await startDatabase()
+      for (const sql of [outbox, idempotent].flatMap((page) => blocksOf(page, 'sql')))
+        await db.query(sql)
+      await using cluster = await TestCluster.start({ brokers: 1 })
+      const client = cluster.client()
+      await client.admin.createTopic('orders', { partitions: 1 })
+
+      await placeOrder(db, 'a', 'ann', 300)
+      await placeOrder(db, 'b', 'ann', 200)
+      // This order fails at its commit, after both inserts.
+      await db.query('ALTER TABLE orders ADD UNIQUE (cents) DEFERRABLE INITIALLY DEFERRED')
+      await expect(placeOrder(db, 'c', 'ann', 200)).rejects.toThrow('duplicate key')
+
+      const stop = new AbortController()
+      const crashing: Database = {
+        query: async (sql, values) =>
+          sql.startsWith('DELETE') ? Promise.reject(new Error('crashed')) : db.query(sql, values),
+      }
+      await expect(runRelay(crashing, client, stop.signal)).rejects.toThrow('crashed')
+      const running = [runRelay(db, client, stop.signal), runBilling(db, client, stop.signal)]
+      await placeOrder(db, 'd', 'bob', 700)
+      const rowsOf = async (sql: string): Promise<unknown> => (await db.query(sql)).rows
+      await expect
+        .poll(async () => rowsOf('SELECT * FROM balances ORDER BY customer'), patiently)
+        .toEqual([
+          { customer: 'ann', cents: '500' },
+          { customer: 'bob', cents: '700' },
+        ])
+      await expect.poll(async () => rowsOf('SELECT * FROM outbox'), patiently).toEqual([])
+      stop.abort()
+      await Promise.all(running)
+
+      const published: string[] = []
+      const records = client.consumer({ from: 'earliest' }).subscribe('orders', { until: 'end' })
+      for await (const { value } of records)
+        published.push((JSON.parse(Buffer.from(value ?? []).toString()) as { id: string }).id)
+      expect(published).toEqual(['a', 'b', 'a', 'b', 'd'])
+    },
+  )
+})
+
+interface Database {
+  readonly query: (sql: string, values?: unknown) => Promise<{ readonly rows: unknown }>
+}
+
+interface Recipes {
+  readonly placeOrder: (db: Database, id: string, customer: string, cents: number) => Promise<void>
+  readonly runRelay: (db: Database, client: Client, signal: AbortSignal) => Promise<void>
+  readonly runBilling: (db: Database, client: Client, signal: AbortSignal) => Promise<void>
+}
+
+/** Starts PostgreSQL for one test, and returns a pool of the `pg` package. */
+async function startDatabase(): Promise<Database> {
+  const driver = await cachedDownload('pg-8.23.1', async (cwd) => {
+    writeFileSync(join(cwd, 'package.json'), '{}')
+    const install = ['install', '--no-audit', '--no-fund', '--ignore-scripts', 'pg@8.23.1']
+    await outputOf('npm', install, { cwd, limitMs: 280_000 })
+  })
+  const dir = mkdtempSync(join(tmpdir(), 'sluice-postgres-'))
+  const { port } = await startPostgres({
+    dir,
+    spawn: (_name, [program = '', ...args], { user, stopSignal } = {}) => {
+      const server = spawn(program, args, { cwd: dir, stdio: 'ignore', ...user })
+      onTestFinished(async () => {
+        if (server.kill(stopSignal)) await once(server, 'exit')
+        rmSync(dir, { recursive: true })
+      })
+    },
+  })
+  const { Pool } = createRequire(join(driver, 'package.json'))('pg') as {
+    readonly Pool: new (options: object) => Database & { readonly end: () => Promise<void> }
+  }
+  const pool = new Pool({ host: '127.0.0.1', port, user: 'postgres' })
+  onTestFinished(async () => pool.end())
+  return pool
+}
