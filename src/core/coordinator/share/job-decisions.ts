@@ -249,13 +249,14 @@ function changed(
 
 /** Deletes the oldest statuses of the groups that use the most memory, so that a busy group spares the others. */
 function evict(table: JobTable, draft: JobDraft, targetBytes: number): void {
-  const groups = [...table.groups.values()].sort((left, right) => left.bytes - right.bytes)
-  let [leftBytes, count] = [targetBytes, 0]
-  for (const [index, group] of groups.entries()) {
+  const groups = Array.from(table.groups.values(), (group) => ({ group, bytes: group.bytes - group.pinnedBytes }))
+  groups.sort((left, right) => left.bytes - right.bytes)
+  let [leftBytes, count] = [Math.max(0, targetBytes - table.pinnedBytes), 0]
+  for (const [index, { group, bytes }] of groups.entries()) {
     const shareBytes = leftBytes / (groups.length - index)
-    const evicted = oldestOf(table, group, group.bytes - shareBytes)
-    for (const record of evicted) if (count++ < deletionsPerRoundMax) draft.forget(record)
-    leftBytes -= Math.min(group.bytes, shareBytes)
+    for (const record of oldestOf(table, group, bytes - shareBytes))
+      if (count++ < deletionsPerRoundMax) draft.forget(record)
+    leftBytes -= Math.min(bytes, shareBytes)
   }
 }
 

@@ -220,12 +220,15 @@ test.each(paths)('every resource that a %s request names is authorized', async (
   expect(count).toBeGreaterThan(50)
 })
 
-test('a report about a job of a topic that the caller may not read is dropped', async () => {
-  const { send, handled } = await broker()
+test('a report about a job of a topic that the caller may not read is dropped', () => {
+  const superUsers = new Set<string>()
+  const authorizer = new Authorizer({ image: () => image, superUsers, allowsIfNoAcl: false })
+  const access = present(authorizer.accessOf('User:ann', '10.0.0.1:99'), 'the ACLs of a user')
   const field = 'partitions.acknowledgements.report.job.topicId'
-  await send('local', 'User:ann', 'share-fetch', sample(apis['share-fetch'].request, field))
-  expect(handled.join()).toContain(ids.open)
-  expect(handled.join()).not.toContain(ids.hidden)
+  const request = sample(apis['share-fetch'].request, field) as never
+  const decision = guards['share-fetch'](access, request)
+  expect(decision).toHaveProperty('request.partitions.0.acknowledgements.0.type', 'accept')
+  expect(decision).not.toHaveProperty('request.partitions.0.acknowledgements.0.report')
 })
 
 test('a streams group does not show the topics of its topology to a caller who may not describe them', () => {

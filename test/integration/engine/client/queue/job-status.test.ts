@@ -251,6 +251,35 @@ test('a job whose status was evicted, purged or reset is never reported as compl
   expect(await stateOf(dead)).toBeUndefined()
 })
 
+test('cancelling a job in a long backoff frees its key, and ends a pending wait for it', async () => {
+  const queue = await open('ordered')
+  await shared.admin.queues.setLimits('ordered', { keyConcurrency: 1, concurrency: 2 })
+  const key = new Uint8Array([1])
+  const [long, next] = [await queue.send('long', { key }), await queue.send('next', { key })]
+  const expired = await queue.send('expired', { key, ttlMs: 1 })
+  await using _ = queue.work(obey, { results: true })
+  await queue.until(long, 'retrying')
+  expect(await queue.get(next)).toMatchObject({ state: 'waiting' })
+  const waiting = queue.result(long).catch((error: unknown) => error)
+  expect(await queue.cancel(long)).toEqual({ isCancelled: true, state: 'retrying' })
+  expect(await waiting).toMatchObject({ code: 'JOB_CANCELLED' })
+  expect(await queue.result(next)).toBe('next')
+  await expect(queue.result(expired)).rejects.toThrow('ttlMs')
+  expect(await queue.get(expired)).toMatchObject({ state: 'dead', attempts: 0 })
+})
+
+test('results that exceed the size of one request complete each job once', async () => {
+  const queue = await open('large')
+  const ids = await Promise.all(numbers(60).map(async (value) => queue.send(value)))
+  const options = { concurrency: 30, results: { bytesMax: 65_536 } }
+  await using _ = queue.work(() => 'x'.repeat(60_000), options)
+  await using __ = queue.work(() => 'x'.repeat(60_000), options)
+  await cluster.waitUntil(() => queue.started.length >= ids.length)
+  const lag = async () => (await shared.admin.groups.describe('large')).partitions[0]?.lag
+  await cluster.waitUntil(async () => (await lag()) === 0)
+  expect(queue.started).toHaveLength(ids.length)
+})
+
 test('an ID finds only a job that exists, in any priority level', async () => {
   const queue = await open('exists')
   const high = withPriority(queue.jobs, 'high')

@@ -98,6 +98,14 @@ test('empty levels leave their share to the others, and an urgent job overtakes 
   expect(high.length).toBeLessThanOrEqual(18)
 })
 
+test('a concurrency limit of the whole queue covers all levels, and none starves', async () => {
+  await send('limited', { high: 12, normal: 0, low: 12 })
+  await client.admin.queues.setLimits('limited', { concurrency: 2 })
+  await using one = worker('limited', { priorities: weights, concurrency: 8, workMs: 30 })
+  await cluster.waitUntil(() => one.started.length === 24)
+  expect(one.runningMax).toBeLessThanOrEqual(2)
+})
+
 test('a job keeps its level through a long backoff', async () => {
   await send('retried', { high: 1, normal: 0 })
   const options = { priorities: { high: 2, normal: 1 }, retry: { topic: 'later' } }
