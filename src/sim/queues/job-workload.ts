@@ -73,7 +73,9 @@ export class JobWorkload implements ScenarioWorkload {
     const { cluster, shape } = this.#context
     const client = newClient(cluster)
     const spec = { partitions: 2, replicationFactor: shape.replicationFactor, ifNotExists: true }
-    await this.#retried(async () => client.admin.createTopic(topic, spec))
+    // A worker that fails to create the retry topic backs off for a minute, which is longer than a seed waits.
+    for (const name of [retryTopic, topic])
+      await this.#retried(async () => client.admin.createTopic(name, spec))
     const followers = Array.from({ length: followerCount }, async () => this.#follow(client))
     const finishing = Promise.all(followers).then(async () => this.#checkAll(client))
     await Promise.all([finishing, this.#work(), this.#work(), this.#deliverRetries(client)])

@@ -249,7 +249,10 @@ function changed(
 
 /** Deletes the oldest statuses of the groups that use the most memory, so that a busy group spares the others. */
 function evict(table: JobTable, draft: JobDraft, targetBytes: number): void {
-  const groups = Array.from(table.groups.values(), (group) => ({ group, bytes: group.bytes - group.pinnedBytes }))
+  const groups = Array.from(table.groups.values(), (group) => ({
+    group,
+    bytes: group.bytes - group.pinnedBytes,
+  }))
   groups.sort((left, right) => left.bytes - right.bytes)
   let [leftBytes, count] = [Math.max(0, targetBytes - table.pinnedBytes), 0]
   for (const [index, { group, bytes }] of groups.entries()) {

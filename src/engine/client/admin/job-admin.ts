@@ -198,9 +198,13 @@ export class JobAdmin {
       const byPartition = [...groupBy(known, ({ partition }) => partition)]
       await mapBounded(readConcurrencyMax, byPartition, async ([partition, own]) => {
         const offsets = own.map((job) => job.offset)
+        const endOf = async (): Promise<number> => {
+          const call = { ...this.#finder.callOf(deadline), partitions: [partition] }
+          return (await this.#deps.listOffsets(topic, { type: 'latest' }, call))[0]?.offset ?? 0
+        }
         previews.set(
           partition,
-          await readPreviews(cluster, { topic, partition, offsets }, deadline),
+          await readPreviews(cluster, { topic, partition, offsets, endOf }, deadline),
         )
       })
     } finally {

@@ -3,14 +3,21 @@ import { offset } from '../../../base/id.ts'
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { type Isolation, type PartitionFetched } from '../../../core/api/fetch.ts'
 import { forEachBatch, lastOffset } from '../../../core/record/batch-header.ts'
+import { sleep } from '../../runtime/sleep.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
-import { type Deadline, remainingMs } from '../cluster/deadline.ts'
+import { checkDeadline, type Deadline, remainingMs } from '../cluster/deadline.ts'
 import { type PartitionQuery, requestLeaders, retryUntilDone } from '../cluster/request-leaders.ts'
 import { openDelivery } from '../queue/job.ts'
 import { topic as handleOf } from '../topic-handle.ts'
 import { type JobInfo } from './job-types.ts'
 
 export type JobPreview = Pick<JobInfo, 'key' | 'value' | 'valueBytes' | 'timestampMs'>
+
+interface PreviewQuery extends PartitionQuery {
+  readonly offsets: readonly number[]
+  /** Requests the partition's latest offset. */
+  readonly endOf: () => Promise<number>
+}
 
 interface FetchQuery extends PartitionQuery {
   readonly from: number
@@ -23,6 +30,7 @@ const shownBytesMax = 1024
 const bytesPerOffset = 2048
 const fetchBytesMax = 262_144
 const attemptMs = 5000
+const rereadMs = 20
 
 /**
  * Returns the previews by offset. Offsets without a job are missing: markers, aborted records, and deleted ones. The
@@ -30,9 +38,10 @@ const attemptMs = 5000
  */
 export async function readPreviews(
   cluster: ClusterView,
-  { offsets, ...query }: PartitionQuery & { readonly offsets: readonly number[] },
+  { offsets, endOf, ...query }: PreviewQuery,
   deadline: Deadline,
 ): Promise<ReadonlyMap<number, JobPreview>> {
+  const { clock } = cluster.ports
   const previews = new Map<number, JobPreview>()
   let wanted = offsets.toSorted((left, right) => left - right)
   for (let [from] = wanted; from !== undefined; [from] = wanted) {
@@ -44,7 +53,15 @@ export async function readPreviews(
     if (fetched !== undefined && fetched.error === undefined && from >= fetched.lastStableOffset)
       fetched = undefined
     fetched ??= await fetchAt(cluster, { ...read, isolation: 'uncommitted' }, deadline)
-    if (fetched === undefined) break
+    if (fetched === undefined || (fetched.records.length === 0 && from >= fetched.logStartOffset)) {
+      // A new leader serves nothing above its outdated high watermark, but reports the end only once that is current.
+      if (from >= (await endOf())) break
+      checkDeadline(clock, deadline, {
+        what: `reading ${query.topic}-${query.partition} at offset ${from}`,
+      })
+      await sleep(clock, rereadMs, deadline.signal)
+      continue
+    }
     let end = Math.max(from + 1, fetched.logStartOffset)
     for (const slice of fetched.records)
       forEachBatch(slice, (at) => {
