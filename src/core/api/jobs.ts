@@ -21,7 +21,7 @@ import {
 /** Size limits of what a worker reports about one job. */
 export const resultBytesMax = 65_536
 export const progressBytesMax = 1024
-export const jobErrorLengthMax = 1024
+const jobErrorLengthMax = 1024
 export const jobRetentionMsMax = 366 * 86_400_000
 /** Maximum jobs in one response. */
 export const jobCountMax = 2000

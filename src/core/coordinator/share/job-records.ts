@@ -9,7 +9,7 @@ import { type KeyedRecord } from '../../state-machine/state-machine.ts'
 
 const outcomes = ['unfinished', 'completed', 'dead', 'cancelled'] as const
 const unfinishedStates = ['waiting', 'running', 'retrying'] as const
-export type UnfinishedState = (typeof unfinishedStates)[number]
+type UnfinishedState = (typeof unfinishedStates)[number]
 
 export interface JobPosition extends PartitionId {
   readonly offset: Offset
@@ -61,7 +61,7 @@ export interface WindowRecord extends PartitionId {
 /** A record without `status` or `window` is a tombstone. */
 export type JobRecord = StatusRecord | WindowRecord
 
-export const jobRecordTypes = { 'job-window': 1120, 'job-status': 1121 } as const
+const jobRecordTypes = { 'job-window': 1120, 'job-status': 1121 } as const
 export const noBytes: Uint8Array = new Uint8Array(0)
 
 export function encodeJobRecord(record: JobRecord): KeyedRecord {

@@ -39,7 +39,7 @@ import { type OriginalRecord, originalOf, retryOf } from './retry-topic.ts'
 export type AckDecision = Pick<Acknowledgement, 'type' | 'waitMs' | 'report'>
 
 /** Messages to a job's partition leader before the job is acknowledged. */
-export interface JobChannel<K, V> {
+interface JobChannel<K, V> {
   readonly reportStart: (job: Job<K, V>) => void
   readonly announce: (job: Job<K, V>, signal: AbortSignal) => Promise<void>
 }
