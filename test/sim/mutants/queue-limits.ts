@@ -13,7 +13,6 @@ export const queueLimitMutants: readonly Mutant[] = [
   {
     ...defaults,
     seedCountMax: 5,
-    inGate: true,
     name: 'limits: one job too many of a key is delivered',
     file: `${share}/key-order.ts`,
     find: 'queue.offsets.length > this.concurrency',

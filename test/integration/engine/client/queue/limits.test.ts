@@ -5,12 +5,14 @@ import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { groupBy } from '../../../../../src/base/group-by.ts'
 import { type CompressionName } from '../../../../../src/core/record/compression.ts'
+import { discardJobs } from '../../../../../src/engine/client/admin/discard-jobs.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
 import {
   type QueueContext,
   type QueueRunOptions,
 } from '../../../../../src/engine/client/queue/queue-options.ts'
 import { sleep } from '../../../../../src/engine/runtime/sleep.ts'
+import { onSchedule, secured } from '../../schedule/schedule-fixture.ts'
 import { startCluster } from '../start-cluster.ts'
 import { jobs, numbers } from './jobs.ts'
 
@@ -281,6 +283,57 @@ test('a purge under running workers discards waiting and retrying jobs, and a ru
   gate.abort()
   await cluster.waitUntil(async () => (await lagOf('purged')) === 0, { timeoutMs: 30_000 })
   expect(seen.started.slice(2)).toEqual(['b:new', 'a:new'])
+})
+
+test('a restore keeps the limits, and a key that waits for a long backoff', async () => {
+  await using source = await startCluster(1, { settings: { 'remote.log.storage.url': 's3://test', 'backup.topics': '.*' } })
+  await using before = source.client()
+  const limits = { keyConcurrency: 1, concurrency: 5, rateLimit: { max: 50, intervalMs: 1000 } }
+  await before.admin.queues.setLimits('g', limits)
+  await before.admin.createTopic('jobs', { partitions: 1 })
+  const values = ['a:fails', 'a:waits', 'b:done']
+  await before.producer().sendMany(jobs, values.map((value) => ({ key: keyOf(value), value })))
+  const first = before.queue(jobs, { group: 'g' })
+  await first.run(async ({ value }) => {
+    if (value === 'a:fails') throw new RetryAfterError(3_600_000)
+    await first.close()
+  })
+  await using target = await startCluster(1)
+  await target.restore(await source.backup())
+  await using after = target.client()
+  expect(await after.admin.queues.limits('g')).toEqual({ isPaused: false, ...limits })
+  const seen: string[] = []
+  const second = after.queue(jobs, { group: 'g' })
+  const running = second.run(({ value }) => seen.push(value))
+  await target.advance(3_000_000)
+  expect(seen).toEqual([])
+  await target.advance(700_000)
+  await Promise.all([second.close(), running])
+  expect(seen).toEqual(['a:fails', 'a:waits'])
+})
+
+test('changing limits needs alter-configs on the group, and discarding needs read on it and on the topic', async () => {
+  await onSchedule(
+    1,
+    async ({ client: { admin }, newClient, sleep: wait }) => {
+      await using ann = newClient({ clientId: 'User:ann' })
+      const allow = async (operation: 'read' | 'describe' | 'alter-configs', resourceType: 'group' | 'topic', name: string) => {
+        await admin.acls.add([{ principal: 'User:ann', operation, resourceType, name }])
+        await wait(200)
+      }
+      const discard = async () =>
+        discardJobs(ann.connection(), 'g', [{ topic: 'jobs', partition: 0, first: 0, last: 0 }], { atMs: Infinity })
+      await allow('describe', 'topic', 'jobs')
+      await expect(discard()).rejects.toMatchObject({ code: 'GROUP_AUTHORIZATION_FAILED' })
+      await allow('read', 'group', 'g')
+      await expect(discard()).rejects.toMatchObject({ code: 'TOPIC_AUTHORIZATION_FAILED' })
+      await expect(ann.admin.queues.pause('g')).rejects.toMatchObject({ code: 'GROUP_AUTHORIZATION_FAILED' })
+      await allow('alter-configs', 'group', 'g')
+      await ann.admin.queues.pause('g')
+      expect(await ann.admin.queues.limits('g')).toEqual({ isPaused: true })
+    },
+    secured,
+  )
 })
 
 test.each([
