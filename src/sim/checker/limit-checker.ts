@@ -27,7 +27,7 @@ interface Hold extends Period {
 }
 
 /** The records of the topic in the order of their offsets. `key` includes the partition. */
-export type KeyedRecords = readonly { readonly name: string; readonly key: string | undefined }[]
+type KeyedRecords = readonly { readonly name: string; readonly key: string | undefined }[]
 
 export class LimitChecker {
   readonly #limits: Omit<QueueLimits, 'isPaused'>

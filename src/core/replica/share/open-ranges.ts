@@ -58,7 +58,12 @@ export class OpenRanges {
   heldCount = 0
   /** Offsets that were never delivered, or only returned. */
   undeliveredCount = 0
-  #ranges: InFlightRange[] = []
+  /**
+   * A removed range stays here as an empty one until the ranges are read, because one request may acknowledge thousands
+   * of ranges, and each removal would move all later ones.
+   */
+  readonly #ranges: InFlightRange[] = []
+  #hasEmpty = false
   readonly #onClosed: (range: Span) => void
 
   /** `onClosed` is called for each range that an update removes. */
@@ -67,11 +72,13 @@ export class OpenRanges {
   }
 
   get all(): readonly Readonly<InFlightRange>[] {
+    this.#compact()
     return this.#ranges
   }
 
   /** Adds offsets after all others, and takes ownership of `fresh`. Equal neighbors merge, even across batches. */
   append(fresh: InFlightRange): void {
+    this.#compact()
     const before = this.#ranges.at(-1)
     const isSame =
       before !== undefined &&
@@ -89,8 +96,8 @@ export class OpenRanges {
 
   /** Calls `retain` for each range within `span`, and removes those for which it returns false. */
   update(span: Span, retain: (inFlight: InFlightRange) => boolean): void {
-    const from = this.splitAt(span.first)
-    const to = this.splitAt(span.last + 1)
+    const from = this.#split(span.first)
+    const to = this.#split(span.last + 1)
     this.#updateSlice(from, to, retain)
   }
 
@@ -123,9 +130,20 @@ export class OpenRanges {
     }
   }
 
-  /** Makes sure that no range crosses `at`. Returns the index of the first range at or after it. */
-  splitAt(at: number): number {
-    const index = this.indexOf(at)
+  /** Makes sure that no range crosses `at`. */
+  splitAt(at: number): void {
+    this.#split(at)
+  }
+
+  /** The index in `all` of the first range that ends at or after `at`. */
+  indexOf(at: number): number {
+    this.#compact()
+    return this.#search(at)
+  }
+
+  /** Returns the index of the first range at or after `at`. */
+  #split(at: number): number {
+    const index = this.#search(at)
     const inFlight = this.#ranges[index]
     if (inFlight === undefined || inFlight.first >= at) return index
     this.#ranges.splice(index + 1, 0, { ...inFlight, first: at })
@@ -133,8 +151,7 @@ export class OpenRanges {
     return index + 1
   }
 
-  /** The index of the first range that ends at or after `at`. */
-  indexOf(at: number): number {
+  #search(at: number): number {
     let [low, high] = [0, this.#ranges.length]
     while (low < high) {
       const middle = (low + high) >>> 1
@@ -147,15 +164,15 @@ export class OpenRanges {
   /** Returns copies of the parts of the ranges that lie within a span. */
   within({ first, last }: Span): readonly InFlightRange[] {
     return this.#ranges
-      .slice(this.indexOf(first), this.indexOf(last) + 1)
-      .filter((one) => one.first <= last)
+      .slice(this.#search(first), this.#search(last) + 1)
+      .filter((one) => one.first <= last && one.first <= one.last)
       .map((one) => ({ ...one, first: Math.max(first, one.first), last: Math.min(last, one.last) }))
   }
 
   /** The number of open offsets below `end`. */
   countBelow(end: number): number {
     let { count } = this
-    for (const { first, last } of this.#ranges.slice(this.indexOf(end)))
+    for (const { first, last } of this.all.slice(this.indexOf(end)))
       count -= last + 1 - Math.max(first, end)
     return count
   }
@@ -163,7 +180,7 @@ export class OpenRanges {
   /** Runs once per save, which visits every range anyway. `decodeShare` rejects a stored state that would fail here. */
   assertInvariants(cursor: number): void {
     let [next, count] = [0, 0]
-    for (const inFlight of this.#ranges) {
+    for (const inFlight of this.all) {
       assert(
         next <= inFlight.first && inFlight.first <= inFlight.last,
         'open offsets overlap or are out of order',
@@ -186,17 +203,26 @@ export class OpenRanges {
   }
 
   #updateSlice(from: number, to: number, retain: (inFlight: InFlightRange) => boolean): void {
-    let kept = from
     for (let index = from; index < to; index++) {
       const inFlight = this.#ranges[index]
-      if (inFlight === undefined) break
+      if (inFlight === undefined || inFlight.last < inFlight.first) continue
       this.#tally(inFlight, -1)
       if (retain(inFlight)) {
         this.#tally(inFlight, 1)
-        this.#ranges[kept++] = inFlight
-      } else this.#onClosed(inFlight)
+        continue
+      }
+      this.#onClosed(inFlight)
+      inFlight.last = inFlight.first - 1
+      this.#hasEmpty = true
     }
-    if (kept < to) this.#ranges.splice(kept, to - kept)
+  }
+
+  #compact(): void {
+    if (!this.#hasEmpty) return
+    this.#hasEmpty = false
+    let count = 0
+    for (const range of this.#ranges) if (range.first <= range.last) this.#ranges[count++] = range
+    this.#ranges.length = count
   }
 
   #tally(inFlight: InFlightRange, sign: 1 | -1): void {
