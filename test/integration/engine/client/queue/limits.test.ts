@@ -286,13 +286,18 @@ test('a purge under running workers discards waiting and retrying jobs, and a ru
 })
 
 test('a restore keeps the limits, and a key that waits for a long backoff', async () => {
-  await using source = await startCluster(1, { settings: { 'remote.log.storage.url': 's3://test', 'backup.topics': '.*' } })
+  await using source = await startCluster(1, {
+    settings: { 'remote.log.storage.url': 's3://test', 'backup.topics': '.*' },
+  })
   await using before = source.client()
   const limits = { keyConcurrency: 1, concurrency: 5, rateLimit: { max: 50, intervalMs: 1000 } }
   await before.admin.queues.setLimits('g', limits)
   await before.admin.createTopic('jobs', { partitions: 1 })
   const values = ['a:fails', 'a:waits', 'b:done']
-  await before.producer().sendMany(jobs, values.map((value) => ({ key: keyOf(value), value })))
+  await before.producer().sendMany(
+    jobs,
+    values.map((value) => ({ key: keyOf(value), value })),
+  )
   const first = before.queue(jobs, { group: 'g' })
   await first.run(async ({ value }) => {
     if (value === 'a:fails') throw new RetryAfterError(3_600_000)
@@ -317,17 +322,25 @@ test('changing limits needs alter-configs on the group, and discarding needs rea
     1,
     async ({ client: { admin }, newClient, sleep: wait }) => {
       await using ann = newClient({ clientId: 'User:ann' })
-      const allow = async (operation: 'read' | 'describe' | 'alter-configs', resourceType: 'group' | 'topic', name: string) => {
+      const allow = async (
+        operation: 'read' | 'describe' | 'alter-configs',
+        resourceType: 'group' | 'topic',
+        name: string,
+      ) => {
         await admin.acls.add([{ principal: 'User:ann', operation, resourceType, name }])
         await wait(200)
       }
       const discard = async () =>
-        discardJobs(ann.connection(), 'g', [{ topic: 'jobs', partition: 0, first: 0, last: 0 }], { atMs: Infinity })
+        discardJobs(ann.connection(), 'g', [{ topic: 'jobs', partition: 0, first: 0, last: 0 }], {
+          atMs: Infinity,
+        })
       await allow('describe', 'topic', 'jobs')
       await expect(discard()).rejects.toMatchObject({ code: 'GROUP_AUTHORIZATION_FAILED' })
       await allow('read', 'group', 'g')
       await expect(discard()).rejects.toMatchObject({ code: 'TOPIC_AUTHORIZATION_FAILED' })
-      await expect(ann.admin.queues.pause('g')).rejects.toMatchObject({ code: 'GROUP_AUTHORIZATION_FAILED' })
+      await expect(ann.admin.queues.pause('g')).rejects.toMatchObject({
+        code: 'GROUP_AUTHORIZATION_FAILED',
+      })
       await allow('alter-configs', 'group', 'g')
       await ann.admin.queues.pause('g')
       expect(await ann.admin.queues.limits('g')).toEqual({ isPaused: true })
