@@ -15,6 +15,7 @@ import { plot } from './plot.ts'
 import { type Row, type Suite } from './row.ts'
 import { workloads } from './same-client/workloads.ts'
 import { append } from './suites/append.ts'
+import { bullmq } from './suites/bullmq.ts'
 import { clientImport } from './suites/client-import.ts'
 import { clients } from './suites/with-kafka/clients.ts'
 import { codecs } from './suites/codecs.ts'
@@ -75,7 +76,9 @@ const suiteCases = (name: Case['suite']): readonly Case[] =>
 
 const workloadNames = workloads.map(({ name }) => name)
 
-/** Suites that start Kafka themselves and measure both systems in one run. */
+const bullmqSuite = bullmq(positiveNumber(values.pairs, values.quick ? 1 : 2))
+
+/** Suites that start Kafka or Redis themselves and measure both systems in one run. */
 const kafkaSuites: Readonly<Record<string, Suite>> = {
   'kafka-tools': async (options) =>
     kafkaTools({
@@ -91,8 +94,14 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
   clients,
   streams,
   groups,
-  queues: async (options) =>
-    queues(optionalRelease(), positiveNumber(values.pairs, values.quick ? 1 : 4))(options),
+  bullmq: bullmqSuite,
+  queues: async (options) => [
+    ...(optionalRelease() === undefined ? await bullmqSuite(options) : []),
+    ...(await queues(
+      optionalRelease(),
+      positiveNumber(values.pairs, values.quick ? 1 : 4),
+    )(options)),
+  ],
   large: large(
     {
       partitionCount: positiveNumber(values.partitions, 5000),
@@ -140,9 +149,10 @@ const versusSuites = [...new Set(cases.map(({ suite }) => suite))]
 const help = `npm run bench -- [suite…] [options]
 
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those with Kafka
-  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing, and large without --against
+  with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing and bullmq, and large without --against
   kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
-  queues             also takes --against ${lastRelease.name} and --pairs (default 4)
+  queues             includes bullmq, unless it has --against ${lastRelease.name}; takes --pairs (default 4)
+  bullmq             a queue against BullMQ on Redis, and order per key; needs redis-server, not Kafka; takes --pairs (default 2)
   work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK

@@ -1,0 +1,180 @@
+/**
+ * The child process of the `bullmq` suite: senders and workers of one job queue, Sluice's or BullMQ's, with an empty
+ * handler. It takes a `JobSpec` as JSON in its first argument and prints a `JobResult`.
+ */
+import { createRequire } from 'node:module'
+import { setTimeout as pause } from 'node:timers/promises'
+import { Client, serde } from '../../../src/app/sdk/index.ts'
+import { Histogram } from './histogram.ts'
+import { Window } from './window.ts'
+
+export interface JobSpec {
+  readonly server:
+    | { readonly type: 'sluice'; readonly bootstrap: string; readonly isOrdered: boolean }
+    | { readonly type: 'bullmq'; readonly port: number; readonly directory: string }
+  readonly serverPids: readonly number[]
+  readonly name: string
+  /** `flow` sends as fast as the workers keep up, `paced` at a fixed rate, and `backlog` before any worker starts. */
+  readonly work: 'flow' | 'paced' | 'backlog'
+  readonly warmUpSeconds: number
+  readonly seconds: number
+  readonly backlogCount: number
+}
+
+export interface JobResult {
+  readonly jobsPerSecond: number
+  /** Of the server and this process together. */
+  readonly cpuMicros: number
+  readonly p50Ms: number
+  readonly p99Ms: number
+}
+
+interface Job {
+  readonly dueAtMs: number
+  readonly text: string
+}
+
+/** A queue under test. Both are used with their defaults, except that BullMQ deletes finished jobs. */
+interface JobQueue {
+  readonly send: (key: string, job: Job) => Promise<unknown>
+  readonly startWorker: (handle: (job: Job) => void) => void
+}
+
+/** The part of BullMQ's API that is used here. */
+interface BullMq {
+  readonly Queue: new (
+    name: string,
+    options: object,
+  ) => { readonly add: (name: string, job: Job, options: object) => Promise<unknown> }
+  readonly Worker: new (
+    name: string,
+    handle: (job: { readonly data: Job }) => Promise<void>,
+    options: object,
+  ) => { readonly on: (event: 'error', listener: (cause: unknown) => void) => void }
+}
+
+const [workerCount, concurrency, senderCount, keyCount] = [2, 100, 200, 10_000]
+/** In `flow`, the senders wait while this many jobs have not started. */
+const waitingCountMax = 5000
+const pacedJobsPerSecond = 500
+const text = 'x'.repeat(64)
+
+function fail(cause: unknown): never {
+  process.stderr.write(`${String(cause)}\n`)
+  process.exit(1)
+}
+
+async function openQueue({ server, name }: JobSpec): Promise<JobQueue> {
+  if (server.type === 'bullmq') {
+    const { Queue, Worker } = createRequire(`${server.directory}/`)('bullmq') as BullMq
+    const connection = { host: '127.0.0.1', port: server.port }
+    const queue = new Queue(name, { connection })
+    return {
+      send: async (key, job) => queue.add(key, job, { removeOnComplete: true }),
+      startWorker: (handle) => {
+        const run = async ({ data }: { readonly data: Job }): Promise<void> => {
+          handle(data)
+          return Promise.resolve()
+        }
+        new Worker(name, run, { connection, concurrency }).on('error', fail)
+      },
+    }
+  }
+  const { bootstrap } = server
+  const client = new Client({ bootstrap })
+  const topic = client.topic(name, { key: serde.string, value: serde.json<Job>() })
+  await client.admin.createTopic(name, { partitions: 6, config: { flush: 'ack' } })
+  if (server.isOrdered) await client.admin.queues.setLimits(name, { keyConcurrency: 1 })
+  const producer = client.producer()
+  return {
+    send: async (key, value) => producer.send(topic, { key, value }),
+    startWorker: (handle) => {
+      const run = ({ value }: { readonly value: Job }): void => {
+        handle(value)
+      }
+      new Client({ bootstrap }).queue(topic, { group: name }).run(run, { concurrency }).catch(fail)
+    },
+  }
+}
+
+class Load {
+  readonly #queue: JobQueue
+  readonly #spec: JobSpec
+  readonly #latencies = new Histogram()
+  #sentCount = 0
+  #startedCount = 0
+  #catchingUp: Promise<void> | undefined
+
+  constructor(queue: JobQueue, spec: JobSpec) {
+    this.#queue = queue
+    this.#spec = spec
+  }
+
+  async run(): Promise<JobResult> {
+    const { work, warmUpSeconds, seconds, backlogCount } = this.#spec
+    while (work === 'backlog' && this.#sentCount < backlogCount)
+      await Promise.all(Array.from({ length: 10_000 }, async () => this.#send()))
+    for (let index = 0; index < workerCount; index++)
+      this.#queue.startWorker(({ dueAtMs }) => {
+        this.#startedCount += 1
+        this.#latencies.record(performance.now() - dueAtMs)
+      })
+    if (work === 'backlog') {
+      await this.#untilStarted(this.#sentCount / 3)
+      return this.#measure(async () => this.#untilStarted(this.#sentCount))
+    }
+    await this.#send()
+    await this.#untilStarted(1)
+    if (work === 'paced') this.#pace().catch(fail)
+    else for (let index = 0; index < senderCount; index++) this.#flow().catch(fail)
+    // A BullMQ worker fetches one job for each unit of concurrency, in turn, before it starts the first.
+    await this.#untilStarted(2 * workerCount * concurrency)
+    await pause(warmUpSeconds * 1000)
+    return this.#measure(async () => pause(seconds * 1000))
+  }
+
+  async #measure(wait: () => Promise<void>): Promise<JobResult> {
+    const [window, countBefore] = [new Window(this.#spec.serverPids), this.#startedCount]
+    this.#latencies.clear()
+    await wait()
+    const count = this.#startedCount - countBefore
+    if (count === 0) fail(`no job started while measuring; ${this.#sentCount} were sent`)
+    const { recordsPerSecond, clientCpuSeconds, brokerCpuSeconds } = window.end(count)
+    const { p50Ms, p99Ms } = this.#latencies.percentiles()
+    const cpuMicros = ((clientCpuSeconds + brokerCpuSeconds) * 1e6) / count
+    return { jobsPerSecond: recordsPerSecond, cpuMicros, p50Ms, p99Ms }
+  }
+
+  /** The keys are random, so that jobs of one key do meet. */
+  async #send(dueAtMs = performance.now()): Promise<void> {
+    this.#sentCount += 1
+    await this.#queue.send(`key-${Math.floor(Math.random() * keyCount)}`, { dueAtMs, text })
+  }
+
+  /** All senders share one wait, so that a slow worker costs no polling. */
+  async #flow(): Promise<never> {
+    for (;;) {
+      if (this.#sentCount - this.#startedCount >= waitingCountMax)
+        this.#catchingUp ??= this.#untilStarted(this.#sentCount - waitingCountMax / 2).then(() => {
+          this.#catchingUp = undefined
+        })
+      await (this.#catchingUp ?? this.#send())
+    }
+  }
+
+  /** A job's latency counts from when it was due, even if this process sends it late. */
+  async #pace(): Promise<never> {
+    for (let dueAtMs = performance.now(); ; dueAtMs += 1000 / pacedJobsPerSecond) {
+      while (performance.now() < dueAtMs) await pause(1)
+      this.#send(dueAtMs).catch(fail)
+    }
+  }
+
+  async #untilStarted(count: number): Promise<void> {
+    while (this.#startedCount < count) await pause(5)
+  }
+}
+
+const spec = JSON.parse(process.argv[2] ?? '') as JobSpec
+const result = await new Load(await openQueue(spec), spec).run()
+process.stdout.write(`${JSON.stringify(result)}\n`, () => process.exit()) // The workers would keep the process alive.
