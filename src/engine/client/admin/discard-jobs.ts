@@ -3,7 +3,6 @@ import { offset } from '../../../base/id.ts'
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { type JobReport } from '../../../core/api/jobs.ts'
 import { type OffsetRange } from '../../../core/api/share-groups.ts'
-import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type Deadline, remainingMs } from '../cluster/deadline.ts'
 import {
@@ -60,9 +59,11 @@ export async function discardJobs(
     const options = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
     const outcome = await cluster.request(leader, 'share-fetch', request, options)
     if (!outcome.ok) return outcome
-    const responses = new Map(outcome.value.partitions.map((one) => [partitionKey(one), one]))
     const value = partitions.map((one): Outcome<readonly OffsetRange[]> => {
-      const { acknowledgeError: error, lost = [] } = responses.get(partitionKey(one)) ?? {}
+      const response = outcome.value.partitions.find(
+        ({ topicId, partition }) => topicId === one.topicId && partition === one.partition,
+      )
+      const { acknowledgeError: error, lost = [] } = response ?? {}
       return error === undefined ? { ok: true, value: lost } : reject(error.code, error.message)
     })
     return { ok: true, value }
