@@ -2,6 +2,7 @@
  * `npm run interop`: runs the interoperability tests, and passes any arguments on to Vitest.
  * `npm run interop -- apps [NAME...]` instead runs whole applications through broker kills: all, or the named ones.
  * `npm run interop -- differential` compares Sluice's responses with Kafka's: see `test/interop/differential`.
+ * `npm run interop -- kubernetes [SCENARIO...]` tests the Helm chart under a real kubelet.
  */
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -14,6 +15,9 @@ if (args[0] === 'apps') {
 } else if (args[0] === 'differential') {
   const { runDifferential } = await import('../test/interop/differential/command.ts')
   process.exitCode = await runDifferential(args.slice(1))
+} else if (args[0] === 'kubernetes') {
+  const { runOnKubernetes } = await import('../test/interop/kubernetes/kubelet/command.ts')
+  process.exitCode = await runOnKubernetes(args.slice(1))
 } else {
   const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test/vitest.config.ts']
   const { status } = spawnSync(

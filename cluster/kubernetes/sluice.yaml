@@ -15,8 +15,8 @@ kind: PodDisruptionBudget
 metadata:
   name: sluice
   labels:
+    app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: "sluice"
 spec:
   maxUnavailable: 1
   selector:
@@ -29,8 +29,8 @@ kind: ServiceAccount
 metadata:
   name: sluice
   labels:
+    app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: "sluice"
 ---
 # Source: sluice/templates/config.yaml
 apiVersion: v1
@@ -38,14 +38,15 @@ kind: ConfigMap
 metadata:
   name: sluice-config
   labels:
+    app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: "sluice"
 data:
   node.yaml: "{}"
-  release.json: "{\"controllerCount\":3,\"external\":null,\"hasDedicatedControllers\":false,\"name\":\"sluice\",\"protocol\":\"PLAINTEXT\",\"rackLabel\":\"\",\"superUsers\":[]}"
+  release.json: "{\"controllerCount\":3,\"external\":null,\"hasDedicatedControllers\":false,\"listeners\":[],\"name\":\"sluice\",\"protocol\":\"PLAINTEXT\",\"rackLabel\":\"\",\"securingRound\":0,\"superUsers\":[],\"volumeCount\":1}"
   start.mjs: |
     // The command of every pod. It prepares the node and then runs `sluice start` in this process, which receives SIGTERM.
     import { readFileSync } from 'node:fs'
+    import { setTimeout as sleep } from 'node:timers/promises'
     import { command, retry } from './clients.mjs'
     import { formatIfNew, joinQuorum, recordClusterId } from './identity.mjs'
     import { placementOf } from './placement.mjs'
@@ -53,6 +54,8 @@ data:
 
     const { env } = process
     const configPath = `${import.meta.dirname}/node.yaml`
+    // A node warns of a file without settings.
+    const configOptions = readFileSync(configPath, 'utf8') === '{}' ? [] : [`--config=${configPath}`]
     const release = JSON.parse(readFileSync(`${import.meta.dirname}/release.json`, 'utf8'))
     const node = nodeOf(release, env)
 
@@ -65,34 +68,49 @@ data:
         console.error(
           'The password in the SASL Secret ends with a newline, which clients must send too.',
         )
-      await formatIfNew(release, node, configPath)
+      await formatIfNew(release, node, configOptions)
     } catch (cause) {
       console.error(cause.message)
       process.exit(1)
     }
+
+    // A formatted node does not depend on the API server, so this continues in the background. It gets a head start,
+    // because loading the server blocks the event loop.
+    const report = (cause) => console.error(cause.message)
+    const recorded = retry('the Kubernetes API', () => recordClusterId(release)).catch(report)
+    await Promise.race([recorded, sleep(2000)])
     process.off('SIGTERM', stop)
 
-    // A formatted node does not depend on the API server, so this runs in the background.
-    const report = (cause) => console.error(cause.message)
-    retry('the Kubernetes API', () => recordClusterId(release)).catch(report)
-
-    process.argv = [process.execPath, command, 'start', `--config=${configPath}`]
+    process.argv = [process.execPath, command, 'start', ...configOptions]
     // The import resolves when the node is ready, or has failed to start.
     await import(command)
     if (process.exitCode) process.exit()
-    joinQuorum(node).catch(report)
+    joinQuorum(release, node).catch(report)
   settings.mjs: |
     // Derives a node's ID, roles and settings from the release (release.json) and the name of its pod. Has no side effects.
 
     /** Dedicated controllers are numbered from here. IDs from 1000 belong to additional broker processes. */
     const firstControllerId = 900
 
+    /**
+     * The listeners of the nodes in each `securingRound`. The first of each list carries the traffic between nodes. The
+     * secured listeners open beside the plain ones, the nodes move to them, and the plain ones close.
+     */
+    const rounds = [
+      { client: ['CLIENT'], controller: ['CONTROLLER'] },
+      { client: ['CLIENT', 'SECURE'], controller: ['CONTROLLER', 'QUORUM'] },
+      { client: ['SECURE', 'CLIENT'], controller: ['QUORUM', 'CONTROLLER'] },
+      { client: ['SECURE'], controller: ['QUORUM'] },
+    ]
+    const ports = { CLIENT: 7092, CONTROLLER: 7093, SECURE: 7095, QUORUM: 7096 }
+
     /** The node ID and the address of each controller. */
     export function controllersOf(release, namespace) {
       const set = release.hasDedicatedControllers ? `${release.name}-controller` : release.name
+      const [listener] = rounds[release.securingRound].controller
       return Array.from({ length: release.controllerCount }, (_, ordinal) => {
         const { id, host } = nodeOf(release, { POD: `${set}-${ordinal}`, NAMESPACE: namespace })
-        return { id, address: `${host}:7093` }
+        return { id, address: `${host}:${ports[listener]}` }
       })
     }
 
@@ -108,29 +126,44 @@ data:
       }
     }
 
+    /** The log directories of a broker, one on each of its volumes. */
+    export function logDirectoriesOf(release, env) {
+      const count = nodeOf(release, env).isBroker ? release.volumeCount : 1
+      return Array.from(
+        { length: count },
+        (_, index) => `${env.DATA_DIR}${index ? `-${index}` : ''}/records`,
+      )
+    }
+
     /** The node's settings as environment variables, which keeps the password out of files and of the command line. */
     export function settingsOf(release, env, { rack, externalAddress }) {
       const { id, host, isBroker, isController } = nodeOf(release, env)
-      const listeners = [
-        isBroker && { name: 'CLIENT', port: 7092 },
-        isController && { name: 'CONTROLLER', port: 7093 },
-        externalAddress && { name: 'EXTERNAL', port: 7094, address: externalAddress },
-      ].filter(Boolean)
+      const { client, controller } = rounds[release.securingRound]
+      const all = listenersOf(release)
+      const own = all
+        .filter(({ name }) => (controller.includes(name) ? isController : isBroker))
+        .map((one) => ({
+          ...one,
+          address: one.name === 'EXTERNAL' ? externalAddress : `${host}:${one.port}`,
+        }))
+        .filter(({ address }) => address)
+      // `config` may have settings for the external listener while it is disabled.
+      const protocols = { EXTERNAL: release.protocol }
+      for (const { name, protocol } of all) protocols[name] = protocol
       const settings = {
         'node.id': id,
         'process.roles': [isBroker && 'broker', isController && 'controller'].filter(Boolean),
-        listeners: listeners.map(({ name, port }) => `${name}://${env.LISTEN_ADDRESS}:${port}`),
-        'advertised.listeners': listeners.map(
-          ({ name, port, address = `${host}:${port}` }) => `${name}://${address}`,
-        ),
-        'listener.security.protocol.map': ['CLIENT', 'CONTROLLER', 'EXTERNAL'].map(
-          (name) => `${name}:${release.protocol}`,
-        ),
+        listeners: own.map(({ name, port }) => `${name}://${env.LISTEN_ADDRESS}:${port}`),
+        'advertised.listeners': own.map(({ name, address }) => `${name}://${address}`),
+        'listener.security.protocol.map': Object.entries(protocols).map((entry) => entry.join(':')),
+        'controller.listener.names': controller,
+        ...(isBroker && { 'inter.broker.listener.name': client[0] }),
         'http.listener': `${env.LISTEN_ADDRESS}:7080`,
+        ...(isSecuring(release) && { 'http.anonymous.enable': true }),
         'controller.quorum.bootstrap.servers': controllersOf(release, env.NAMESPACE).map(
           ({ address }) => address,
         ),
-        'log.dirs': `${env.DATA_DIR}/records`,
+        'log.dirs': logDirectoriesOf(release, env),
         'metadata.log.dir': `${env.DATA_DIR}/metadata`,
         ...(rack && { 'broker.rack': rack }),
         ...(release.protocol.endsWith('SSL') && {
@@ -138,10 +171,11 @@ data:
           'ssl.key.location': env.SLUICE_TLS_KEY,
           'ssl.truststore.location': env.SLUICE_TLS_CA,
         }),
-        // Without SASL, only a certificate distinguishes a node from a client.
-        ...(release.protocol === 'SSL' && { 'listener.name.controller.ssl.client.auth': 'required' }),
         ...(release.protocol.startsWith('SASL_') && saslSettings(release, env)),
       }
+      for (const listener of own)
+        for (const [key, value] of Object.entries(listenerSettings(listener, env)))
+          settings[`listener.name.${listener.name}.${key}`] = value
       return Object.fromEntries(
         Object.entries(settings).map(([key, value]) => [
           `SLUICE_${key.replaceAll('.', '_').toUpperCase()}`,
@@ -150,17 +184,59 @@ data:
       )
     }
 
-    function saslSettings({ superUsers }, { SLUICE_USER: user, SLUICE_PASSWORD: password }) {
+    /** Whether the plain listeners are still open beside the secured ones. */
+    function isSecuring({ securingRound }) {
+      return securingRound === 1 || securingRound === 2
+    }
+
+    /** The listeners of all nodes. `protocol` is that of the release, unless a listener has its own values. */
+    function listenersOf(release) {
+      const { client, controller } = rounds[release.securingRound]
+      const inherited = isSecuring(release) ? 'PLAINTEXT' : release.protocol
+      const fixed = [...client, ...controller].map((name) => {
+        const protocol = name === 'SECURE' || name === 'QUORUM' ? release.protocol : inherited
+        // Without SASL, only a certificate distinguishes a node from a client.
+        const needsCertificate = controller.includes(name) && protocol === 'SSL'
+        return {
+          name,
+          port: ports[name],
+          protocol,
+          ...(needsCertificate && { authentication: 'certificate' }),
+        }
+      })
+      const added = release.listeners.map((listener) => {
+        const { tls = Boolean(listener.secretName) || inherited.endsWith('SSL'), authentication } =
+          listener
+        const hasSasl = authentication ? authentication === 'sasl' : inherited.startsWith('SASL_')
+        const protocol = `${hasSasl ? 'SASL_' : ''}${tls ? 'SSL' : 'PLAINTEXT'}`
+        return { ...listener, name: listener.name.toUpperCase(), protocol }
+      })
+      return [...fixed, ...added]
+    }
+
+    function listenerSettings({ name, secretName, authentication }, env) {
+      const directory = `${env.LISTENER_TLS_DIR}/${name.toLowerCase()}`
+      return {
+        ...(secretName && {
+          'ssl.keystore.location': `${directory}/tls.crt`,
+          'ssl.key.location': `${directory}/tls.key`,
+        }),
+        ...(authentication === 'certificate' && { 'ssl.client.auth': 'required' }),
+      }
+    }
+
+    function saslSettings(release, { SLUICE_USER: user, SLUICE_PASSWORD: password }) {
       if (!user || user !== user.trim() || user.includes(';'))
         throw new Error(
           `The username ${JSON.stringify(user)} in the SASL Secret must not be empty, contain a semicolon, or start or end with whitespace. Create the Secret again.`,
         )
       if (!password)
         throw new Error('The password in the SASL Secret is empty. Create the Secret again.')
+      const anonymous = isSecuring(release) ? ['User:ANONYMOUS'] : []
       return {
         'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username=${quoted(user)} password=${quoted(password)};`,
         'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-        'super.users': [`User:${user}`, ...superUsers].join(';'),
+        'super.users': [`User:${user}`, ...release.superUsers, ...anonymous].join(';'),
       }
     }
 
@@ -177,7 +253,7 @@ data:
     import { randomBytes } from 'node:crypto'
     import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
     import { kubernetes, namespacePath, retry, sluice } from './clients.mjs'
-    import { controllersOf } from './settings.mjs'
+    import { controllersOf, logDirectoriesOf } from './settings.mjs'
 
     const { env } = process
     const markerPath = `${env.DATA_DIR}/metadata/sluice.properties`
@@ -193,7 +269,7 @@ data:
       return new RegExp(`^${key}=(.+)$`, 'm').exec(readFileSync(markerPath, 'utf8'))[1]
     }
 
-    export async function formatIfNew(release, node, configPath) {
+    export async function formatIfNew(release, node, configOptions) {
       if (!existsSync(markerPath)) {
         if (!existsSync(claimPath) || readFileSync(claimPath, 'utf8') === '')
           writeFileSync(claimPath, randomId(), { flush: true })
@@ -202,12 +278,23 @@ data:
         const quorum = isInitial
           ? `--initial-controllers=${data.controllers}`
           : '--no-initial-controllers'
-        await sluice('format', `--config=${configPath}`, `--cluster-id=${data['cluster-id']}`, quorum)
+        await sluice(
+          'format',
+          ...configOptions,
+          `--cluster-id=${data['cluster-id']}`,
+          quorum,
+          '--ignore-formatted',
+        )
         if (isInitial) writeFileSync(joinedPath, '')
         else if (node.isController)
           console.error(
             `Node ${node.id} has an empty volume and joins the existing cluster ${data['cluster-id']}. If you deleted all volumes to start a new cluster, uninstall Sluice and delete the volumes and the ConfigMap ${release.name}-identity.`,
           )
+      } else if (node.isBroker && release.volumeCount > 1) {
+        // A volume was added or replaced.
+        const isFormatted = (directory) => existsSync(`${directory}/sluice.properties`)
+        if (!logDirectoriesOf(release, env).every(isFormatted))
+          await sluice('format', ...configOptions, '--ignore-formatted')
       }
       rmSync(claimPath, { force: true })
     }
@@ -246,17 +333,28 @@ data:
         )
     }
 
-    /** Makes a new controller a voter. Replacing the voter of a lost volume is left to the operator. */
-    export async function joinQuorum({ id, isController }) {
+    /**
+     * Makes a new controller a voter, and gives the quorum the new address of one whose `securingRound` has changed.
+     * Replacing the voter of a lost volume is left to the operator.
+     */
+    export async function joinQuorum(release, { id, isController }) {
       if (!isController) return rmSync(joinedPath, { force: true })
-      if (existsSync(joinedPath)) return
+      if (existsSync(joinedPath) && release.securingRound === 0) return
+      const { address } = controllersOf(release, env.NAMESPACE).find((one) => one.id === id)
       await retry('this controller to become a voter', async () => {
         const voter = (await sluice('quorum', 'status')).voters.find((one) => one.id === id)
-        if (voter === undefined) await sluice('quorum', 'add-voter', String(id))
-        else if (voter.directoryId !== markerValue('directory.id'))
+        if (voter === undefined) {
+          if (!existsSync(joinedPath)) await sluice('quorum', 'add-voter', String(id))
+        } else if (voter.directoryId !== markerValue('directory.id'))
           console.error(
             `Voter ${id} belongs to a lost volume. To replace it: sluice quorum remove-voter ${id} && sluice quorum add-voter ${id}`,
           )
+        else if (release.securingRound > 0 && voter.endpoint !== address) {
+          // If the pod stops between the two commands, its next start adds the voter.
+          rmSync(joinedPath, { force: true })
+          await sluice('quorum', 'remove-voter', String(id))
+          await sluice('quorum', 'add-voter', String(id))
+        }
       })
       writeFileSync(joinedPath, '')
     }
@@ -345,6 +443,8 @@ data:
     /** The sluice command, in the working directory of the image. */
     export const command = resolve('scripts/entry/sluice.js')
     export const namespacePath = `/api/v1/namespaces/${env.NAMESPACE}`
+    export const statefulSetPath = (name) =>
+      `/apis/apps/v1/namespaces/${env.NAMESPACE}/statefulsets/${name}`
 
     /** Runs a sluice command and returns its JSON output. */
     export async function sluice(...args) {
@@ -358,10 +458,10 @@ data:
       }
     }
 
-    /** Reads a resource, or applies a merge patch to it. An error from the API server has the HTTP `status`. */
-    export async function kubernetes(path, patch) {
+    /** Reads a resource, or sends a change, by default as a merge patch. An error from the API server has the HTTP `status`. */
+    export async function kubernetes(path, change, method = change === undefined ? 'GET' : 'PATCH') {
       const credential = (name) => readFileSync(`${env.SERVICE_ACCOUNT_DIR}/${name}`, 'utf8')
-      const method = patch === undefined ? 'GET' : 'PATCH'
+      const sent = change === undefined ? '' : JSON.stringify(change)
       const outgoing = request({
         host: env.KUBERNETES_SERVICE_HOST,
         port: env.KUBERNETES_SERVICE_PORT,
@@ -370,15 +470,16 @@ data:
         ca: credential('ca.crt'),
         headers: {
           authorization: `Bearer ${credential('token')}`,
-          'content-type': 'application/merge-patch+json',
+          'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json',
+          'content-length': Buffer.byteLength(sent),
         },
         agent: false,
         signal: AbortSignal.timeout(10_000),
       })
-      const [response] = await once(outgoing.end(JSON.stringify(patch)), 'response')
+      const [response] = await once(outgoing.end(sent), 'response')
       const body = await text(response)
       const status = response.statusCode
-      if (status === 200) return JSON.parse(body)
+      if (status >= 200 && status < 300) return JSON.parse(body)
       throw Object.assign(new Error(`${method} ${path} returned ${status}: ${body}`), { status })
     }
 
@@ -406,8 +507,8 @@ kind: ConfigMap
 metadata:
   name: sluice-identity
   labels:
+    app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: "sluice"
   annotations:
     helm.sh/resource-policy: keep
 
@@ -418,8 +519,8 @@ kind: Role
 metadata:
   name: sluice
   labels:
+    app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: "sluice"
 rules:
   - apiGroups: ['']
     resources: [configmaps]
@@ -432,8 +533,8 @@ kind: RoleBinding
 metadata:
   name: sluice
   labels:
+    app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: "sluice"
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -449,8 +550,8 @@ kind: Service
 metadata:
   name: sluice
   labels:
+    app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: "sluice"
 spec:
   clusterIP: None
   # Nodes must resolve each other's DNS names to become ready.
@@ -464,6 +565,24 @@ spec:
       port: 7093
     - name: http
       port: 7080
+---
+# Source: sluice/templates/services.yaml
+# For the first connection of a client, and for the HTTP port. It selects only brokers that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: sluice-bootstrap
+  labels:
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/name: sluice
+spec:
+  selector:
+    app: sluice
+  ports:
+    - name: clients
+      port: 7092
+    - name: http
+      port: 7080
 
 ---
 # Source: sluice/templates/statefulsets.yaml
@@ -472,13 +591,16 @@ kind: StatefulSet
 metadata:
   name: sluice
   labels:
+    app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
-    app.kubernetes.io/instance: "sluice"
 spec:
   serviceName: sluice
   replicas: 3
   # The first node is ready only once a majority of the controllers is running.
   podManagementPolicy: Parallel
+  updateStrategy:
+    type: RollingUpdate
+  minReadySeconds: 35
   selector:
     matchLabels:
       app: sluice
@@ -489,7 +611,8 @@ spec:
         app.kubernetes.io/instance: sluice
         app.kubernetes.io/name: sluice
       annotations:
-        checksum/config: 1fe8cd00f07ffb17deb49c0204b939b1665a6a652eed5a396753a2d829f74549
+        checksum/config: 99dfd96e6430aac756d4ac375c2501c627d8ead2fae99a005f6c66c25eb18045
+        kubectl.kubernetes.io/default-container: sluice
         prometheus.io/port: "7080"
         prometheus.io/scrape: "true"
     spec:
@@ -546,6 +669,9 @@ spec:
               value: "0.0.0.0"
             - name: DATA_DIR
               value: /data
+            # Clients may still get the old address of a restarted pod from DNS.
+            - name: SLUICE_LEADER_IMBALANCE_DELAY_MS
+              value: '30000'
             - name: SLUICE_BROKER_PROCESSES
               value: "1"
           ports:

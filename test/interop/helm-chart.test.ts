@@ -14,10 +14,12 @@ import { canRun, programPath } from './kubernetes/programs.ts'
 const chart = 'cluster/helm/sluice'
 const monitored = { podMonitor: { enabled: true }, prometheusRule: { enabled: true } }
 const external = { enabled: true, allowAnonymous: true }
+const secret = { enabled: true, secretName: 'secret' }
 const objectStore = { url: 's3://bucket' }
 
 interface Resource {
   readonly kind: string
+  readonly metadata: { readonly name: string; readonly namespace?: string; readonly labels: object }
   readonly data?: Readonly<Record<string, string>>
   readonly spec?: Readonly<Record<string, unknown>>
 }
@@ -35,7 +37,7 @@ async function render(values: object, kind: string): Promise<readonly Resource[]
   const text = await helm(['template', 'sluice', chart, '--namespace=shop', '--no-hooks'], values)
   return parseAllDocuments(text)
     .map((document) => document.toJS() as Resource)
-    .filter((resource) => resource.kind === kind)
+    .filter((resource) => kind === '' || resource.kind === kind)
 }
 
 describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or micromamba)', () => {
@@ -47,8 +49,13 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
   test('renders the plain manifest (update it with --update)', async () => {
     const path = 'cluster/kubernetes/sluice.yaml'
     const [header] = readFileSync(path, 'utf8').split(/^---$/m)
-    const text = await helm(['template', 'sluice', chart, '--no-hooks'])
-    await expect(`${header}${text.replaceAll(/ +$/gm, '')}`).toMatchFileSnapshot(`../../${path}`)
+    const text = await helm(['template', 'sluice', chart, '--no-hooks'], {
+      rollout: { enabled: false },
+    })
+    // Without a namespace, kubectl chooses it.
+    await expect(
+      `${header}${text.replaceAll(/ +$|^ {2}namespace: .*\n/gm, '')}`,
+    ).toMatchFileSnapshot(`../../${path}`)
   })
 
   test.each([
@@ -67,6 +74,15 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
     [{ ...monitored, networkPolicy: { enabled: true } }, 'would block Prometheus'],
     [{ objectStore: { secretName: 'keys' } }, 'objectStore.url'],
     [{ podLabels: { app: 'shop' } }, 'podLabels'],
+    [{ commonLabels: { app: 'shop' } }, 'commonLabels'],
+    [{ listeners: [{ name: 'client', port: 7100 }] }, 'name client is taken'],
+    [{ listeners: [{ name: 'apps', port: 7093 }] }, 'belongs to the chart'],
+    [{ listeners: [{ name: 'apps', port: 7100, tls: true }] }, 'needs TLS'],
+    [{ listeners: [{ name: 'apps', port: 7100, authentication: 'sasl' }] }, 'Set sasl.enabled'],
+    [{ sasl: secret, external: { enabled: true, authentication: 'certificate' } }, 'needs TLS'],
+    [{ sasl: secret, external: { enabled: true, authentication: 'none' } }, 'allowAnonymous'],
+    [{ securingRound: 1 }, 'needs tls.enabled or sasl.enabled'],
+    [{ securingRound: 1, tls: secret, controllers: { replicas: 1 } }, 'three controllers'],
     [{ config: { 'advertised.listeners': 'CLIENT://a:1' } }, 'The chart sets advertised.listeners'],
     [{ config: { 'log.retention.hourz': 5 } }, 'log.retention.hourz is not a setting'],
     [{ config: { 'log.retention.hours': 'long' } }, 'log.retention.hours must be an integer'],
@@ -108,7 +124,6 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
     const unused = rows.filter(({ key }) => missingFeatureOf(key, defaults) !== undefined)
     expect(unused.length).toBeGreaterThan(0)
     for (const config of roundsOf(unused, 'invalid')) await render({ config }, '')
-    const secret = { enabled: true, secretName: 'secret' }
     const used = rows.filter((row) => !unused.includes(row))
     for (const config of [used, unused].flatMap((some) => roundsOf(some, 'invalid'))) {
       const values = { objectStore, tls: secret, sasl: secret }
@@ -162,6 +177,45 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
     const before = await template({})
     expect(await template({ brokers: { replicas: 7 } })).toEqual(before)
     expect(await template({ config: { 'num.partitions': 3 } })).not.toEqual(before)
+  })
+
+  test('every resource has the namespace and the common labels', async () => {
+    const values = {
+      ...monitored,
+      external,
+      commonLabels: { team: 'shop' },
+      apply: { resources: { topics: {} } },
+    }
+    const text = await helm(['template', 'sluice', chart, '--namespace=shop'], values)
+    for (const document of parseAllDocuments(text))
+      expect((document.toJS() as Resource).metadata).toMatchObject({
+        namespace: 'shop',
+        labels: { team: 'shop' },
+      })
+  })
+
+  test('on OpenShift, no pod asks for a user or group ID', async () => {
+    const template = ['template', 'sluice', chart]
+    expect(await helm(template)).toMatch(/runAsUser: 1000/)
+    for (const text of [
+      await helm(template, { openShift: true }),
+      await helm([...template, '--api-versions=security.openshift.io/v1']),
+    ])
+      expect(text).not.toMatch(/(runAsUser|runAsGroup|fsGroup):/)
+  })
+
+  test('external Services get the traffic policy and their fixed addresses', async () => {
+    const loadBalancerIPs = { bootstrap: '192.0.2.1', 1: '192.0.2.3' }
+    const services = await render(
+      { external: { ...external, trafficPolicy: 'Local', loadBalancerIPs } },
+      'Service',
+    )
+    const specs = services
+      .filter(({ metadata }) => metadata.name.includes('external'))
+      .map(({ spec }) => spec)
+    expect(
+      specs.map((spec) => [spec?.['externalTrafficPolicy'], spec?.['loadBalancerIP']]),
+    ).toEqual(['192.0.2.1', undefined, '192.0.2.3', undefined].map((address) => ['Local', address]))
   })
 
   test('an empty list of peers allows no connection', async () => {

@@ -327,8 +327,16 @@ describe.runIf(isEnabled)('the Helm chart (INTEROP=all, with Kubernetes or micro
       extraEnv: [{ name: 'NOTE', value: text }],
       extraVolumes: [{ name: 'extra', emptyDir: {} }],
       extraVolumeMounts: [{ name: 'extra', mountPath: '/extra' }],
+      sidecars: [{ name: 'proxy', image: 'proxy' }],
+      listeners: [{ name: 'apps', port: 7100, secretName: 'apps' }],
     }
-    const template = ['template', 'sluice', 'cluster/helm/sluice', '--values=-']
+    const template = [
+      'template',
+      'sluice',
+      'cluster/helm/sluice',
+      '--namespace=optional',
+      '--values=-',
+    ]
     const rendered = await api.run('helm', template, JSON.stringify(values))
     const apply = ['apply', `--namespace=${space.name}`, '--validate=strict', '--filename=-']
     await api.run('kubectl', apply, rendered)

@@ -15,11 +15,14 @@ brokers:
   replicas: 3
   # Broker processes per pod (broker.processes). Raise `resources` by the same factor.
   processes: 1
-  # Kubernetes does not allow changing these two in an existing StatefulSet.
+  # Kubernetes does not allow changing these in an existing StatefulSet.
   persistence:
+    # Volumes per pod, each of this size. The first also holds the metadata.
+    count: 1
     size: 100Gi
     # Empty selects the default storage class.
     storageClass: ''
+    annotations: {}
   resources:
     requests:
       cpu: '1'
@@ -41,6 +44,7 @@ controllers:
   persistence:
     size: 10Gi
     storageClass: ''
+    annotations: {}
   resources:
     requests:
       cpu: 250m
@@ -60,13 +64,17 @@ racks:
   enabled: false
   nodeLabel: topology.kubernetes.io/zone
 
-# TLS on all listeners. Fixed at installation.
+# TLS between the nodes, and the default for every client listener. For a running cluster, see securingRound.
 tls:
   enabled: false
   # A Secret with the keys tls.crt, tls.key and ca.crt.
   secretName: ''
+  # A ConfigMap with the trusted CAs, for a Secret without ca.crt.
+  ca:
+    configMapName: ''
+    key: ca.crt
 
-# SASL/SCRAM on all listeners, and ACLs. Fixed at installation.
+# ACLs, SASL/SCRAM between the nodes, and the default for every client listener. For a running cluster, see securingRound.
 sasl:
   enabled: false
   # A Secret with the keys username and password. Nodes authenticate to each other as this super user.
@@ -74,7 +82,22 @@ sasl:
   # Additional super users, such as User:operator.
   superUsers: []
 
+# Turns on tls and sasl in a running cluster without downtime: upgrade with 1, 2 and 3 in turn, and keep 3.
+securingRound: 0
+
+# Additional listeners for clients inside Kubernetes. Only name and port are required.
+#   - name: apps
+#     port: 7097
+#     # Default: true if tls.enabled or secretName is set.
+#     tls: true
+#     # A Secret with the keys tls.crt and tls.key. Default: tls.secretName.
+#     secretName: apps-tls
+#     # sasl, certificate or none. Default: sasl if sasl.enabled is set.
+#     authentication: certificate
+listeners: []
+
 # A listener for clients outside Kubernetes, with one Service per broker and one for bootstrapping.
+# It also takes tls, secretName and authentication, like an entry of listeners.
 external:
   enabled: false
   # LoadBalancer or NodePort.
@@ -87,6 +110,10 @@ external:
   firstNodePort: 0
   # Annotations of the Services. In a value, {id} is the node ID or the word bootstrap.
   annotations: {}
+  # The externalTrafficPolicy. Local keeps the address of the client, for ACLs, quotas and networkPolicy.external.
+  trafficPolicy: ''
+  # Fixed addresses by node ID, such as { bootstrap: 192.0.2.10, '0': 192.0.2.11 }.
+  loadBalancerIPs: {}
   loadBalancerClass: ''
   # CIDR blocks that may connect to the load balancers. Empty allows all.
   loadBalancerSourceRanges: []
@@ -101,6 +128,24 @@ objectStore:
   region: ''
   # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Leave it empty to use the role of the pod.
   secretName: ''
+
+# A Job that runs `sluice apply` after each installation, upgrade and rollback, unless resources is empty.
+apply:
+  # The content of the file: topics, users, acls and so on.
+  resources: {}
+  # Such as [--prune, --scope=shop-, --yes].
+  options: []
+  # For the passwords that resources refers to as ${env:NAME}.
+  extraEnv: []
+  podAnnotations: {}
+
+# A Deployment that replaces the pods after a change: those that are down first, and a healthy one only while all others are ready.
+rollout:
+  # false leaves this to Kubernetes, which stops a healthy pod even while another is down.
+  enabled: true
+  # How long a pod must have been ready before the next one stops. Keep it above the time for which DNS records are cached.
+  minReadySeconds: 35
+  podAnnotations: {}
 
 podDisruptionBudget:
   enabled: true
@@ -133,11 +178,15 @@ upgradeCheck:
   podAnnotations: {}
 
 serviceAccount:
+  # The name of an account for the nodes that you have created. Default: the chart creates one.
+  existing: ''
   annotations: {}
 
 # Address that the nodes bind. Use '[::]' in an IPv6 cluster, or $(POD_IP) for the pod's IPv4 address only.
 listenAddress: 0.0.0.0
 
+# Labels of all resources and pods.
+commonLabels: {}
 podLabels: {}
 podAnnotations:
   prometheus.io/scrape: 'true'
@@ -145,6 +194,8 @@ podAnnotations:
 priorityClassName: ''
 # SIGTERM moves leadership away first.
 terminationGracePeriodSeconds: 40
+# Omits the default user and group IDs below. Helm detects OpenShift, so this is needed only with helm template.
+openShift: false
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000
@@ -163,3 +214,5 @@ securityContext:
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+initContainers: []
+sidecars: []

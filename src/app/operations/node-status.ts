@@ -25,6 +25,8 @@ export interface ReplicaStatus {
   readonly lag: number
   readonly lagMs: number
   readonly lastFetchMs: number
+  /** The `host:port` at which voters reach the replica. */
+  readonly endpoint: string | null
 }
 
 /** The JSON representation of a replica of the metadata log. */
@@ -40,5 +42,7 @@ export function replicaStatusOf(
     lag: Math.max(0, (leader?.logEndOffset ?? quorum.highWatermark) - replica.logEndOffset),
     lagMs: replica.lagMs,
     lastFetchMs: replica.lastFetchMs,
+    endpoint:
+      replica.endpoint === undefined ? null : `${replica.endpoint.host}:${replica.endpoint.port}`,
   }
 }

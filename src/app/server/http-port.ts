@@ -101,6 +101,8 @@ export class HttpPort {
       rules.allowsRemoteAccess
     )
       return
+    // A pod's output goes to log collectors, and `kubectl port-forward` gives local access without a key.
+    if (process.env['KUBERNETES_SERVICE_HOST'] !== undefined) return
     if (/^(127\.|localhost$|\[?::1\]?$)/.test(this.#host)) return
     const address = this.address.replace(/^(0\.0\.0\.0|\[?::\]?):(?=\d+$)/, '127.0.0.1:')
     process.stdout.write(`This link opens the console, once: http://${address}/#key=${this.#key}\n`)

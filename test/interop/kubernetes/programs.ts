@@ -9,6 +9,8 @@ const packages = {
   etcd: 'etcd',
   kubectl: 'kubernetes-client',
   'kube-apiserver': 'kubernetes-server',
+  kubelet: 'kubernetes-node',
+  coredns: 'coredns',
 }
 
 type Program = keyof typeof packages

@@ -111,6 +111,53 @@ test.each([
   },
 )
 
+test.each(['SSL', 'SASL_PLAINTEXT', 'SASL_SSL'])(
+  'while %s is turned on, nodes of adjacent rounds reach each other',
+  (protocol) => {
+    const rounds = [0, 1, 2, 3].map((securingRound) =>
+      podSettings({ protocol: securingRound === 0 ? 'PLAINTEXT' : protocol, securingRound }, {}),
+    )
+    /** A listener's address and protocol, or undefined if the node does not have it. */
+    const listenerOf = (settings: Settings, name: string): string | undefined => {
+      const address = settings['advertised.listeners'].find((one) => one.startsWith(`${name}:`))
+      const protocols = settings['listener.security.protocol.map']
+      return address === undefined
+        ? undefined
+        : `${address} ${protocols.find((one) => one.startsWith(`${name}:`))}`
+    }
+    for (const [round, from] of rounds.entries())
+      for (const to of rounds.slice(Math.max(0, round - 1), round + 2))
+        for (const name of [
+          from['inter.broker.listener.name'],
+          from['controller.listener.names'][0],
+        ])
+          expect(listenerOf(to, name), `round ${round}`).toBe(
+            listenerOf(from, name) ?? 'a listener',
+          )
+    expect(JSON.stringify(rounds[3])).not.toMatch(/:PLAINTEXT|ANONYMOUS/)
+  },
+)
+
+test('each listener has its own protocol, authentication and certificate', () => {
+  const listeners = [
+    { name: 'same', port: 7001 },
+    { name: 'mutual', port: 7002, authentication: 'certificate', secretName: 'own' },
+    { name: 'mesh', port: 7003, authentication: 'sasl', tls: false },
+    { name: 'open', port: 7004, authentication: 'none', tls: false },
+  ]
+  const settings = podSettings({ protocol: 'SASL_SSL', listeners }, { LISTENER_TLS_DIR: '/tls' })
+  expect(settings['listener.security.protocol.map'].slice(-4)).toEqual([
+    'SAME:SASL_SSL',
+    'MUTUAL:SSL',
+    'MESH:SASL_PLAINTEXT',
+    'OPEN:PLAINTEXT',
+  ])
+  expect(settings).toMatchObject({
+    'listener.name.mutual.ssl.client.auth': 'required',
+    'listener.name.mutual.ssl.keystore.location': '/tls/mutual/tls.crt',
+  })
+})
+
 test('any password in the SASL Secret reaches the node unchanged', () => {
   const unit = fc.constantFrom(...'"\'\\\r\n\t $#;/*=07é😀\u2028'.split(/(?:)/u))
   fc.assert(

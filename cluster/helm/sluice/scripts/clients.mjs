@@ -13,6 +13,8 @@ const { env } = process
 /** The sluice command, in the working directory of the image. */
 export const command = resolve('scripts/entry/sluice.js')
 export const namespacePath = `/api/v1/namespaces/${env.NAMESPACE}`
+export const statefulSetPath = (name) =>
+  `/apis/apps/v1/namespaces/${env.NAMESPACE}/statefulsets/${name}`
 
 /** Runs a sluice command and returns its JSON output. */
 export async function sluice(...args) {
@@ -26,10 +28,10 @@ export async function sluice(...args) {
   }
 }
 
-/** Reads a resource, or applies a merge patch to it. An error from the API server has the HTTP `status`. */
-export async function kubernetes(path, patch) {
+/** Reads a resource, or sends a change, by default as a merge patch. An error from the API server has the HTTP `status`. */
+export async function kubernetes(path, change, method = change === undefined ? 'GET' : 'PATCH') {
   const credential = (name) => readFileSync(`${env.SERVICE_ACCOUNT_DIR}/${name}`, 'utf8')
-  const method = patch === undefined ? 'GET' : 'PATCH'
+  const sent = change === undefined ? '' : JSON.stringify(change)
   const outgoing = request({
     host: env.KUBERNETES_SERVICE_HOST,
     port: env.KUBERNETES_SERVICE_PORT,
@@ -38,15 +40,16 @@ export async function kubernetes(path, patch) {
     ca: credential('ca.crt'),
     headers: {
       authorization: `Bearer ${credential('token')}`,
-      'content-type': 'application/merge-patch+json',
+      'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json',
+      'content-length': Buffer.byteLength(sent),
     },
     agent: false,
     signal: AbortSignal.timeout(10_000),
   })
-  const [response] = await once(outgoing.end(JSON.stringify(patch)), 'response')
+  const [response] = await once(outgoing.end(sent), 'response')
   const body = await text(response)
   const status = response.statusCode
-  if (status === 200) return JSON.parse(body)
+  if (status >= 200 && status < 300) return JSON.parse(body)
   throw Object.assign(new Error(`${method} ${path} returned ${status}: ${body}`), { status })
 }
 

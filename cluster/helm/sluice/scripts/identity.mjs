@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { kubernetes, namespacePath, retry, sluice } from './clients.mjs'
-import { controllersOf } from './settings.mjs'
+import { controllersOf, logDirectoriesOf } from './settings.mjs'
 
 const { env } = process
 const markerPath = `${env.DATA_DIR}/metadata/sluice.properties`
@@ -21,7 +21,7 @@ function markerValue(key) {
   return new RegExp(`^${key}=(.+)$`, 'm').exec(readFileSync(markerPath, 'utf8'))[1]
 }
 
-export async function formatIfNew(release, node, configPath) {
+export async function formatIfNew(release, node, configOptions) {
   if (!existsSync(markerPath)) {
     if (!existsSync(claimPath) || readFileSync(claimPath, 'utf8') === '')
       writeFileSync(claimPath, randomId(), { flush: true })
@@ -30,12 +30,23 @@ export async function formatIfNew(release, node, configPath) {
     const quorum = isInitial
       ? `--initial-controllers=${data.controllers}`
       : '--no-initial-controllers'
-    await sluice('format', `--config=${configPath}`, `--cluster-id=${data['cluster-id']}`, quorum)
+    await sluice(
+      'format',
+      ...configOptions,
+      `--cluster-id=${data['cluster-id']}`,
+      quorum,
+      '--ignore-formatted',
+    )
     if (isInitial) writeFileSync(joinedPath, '')
     else if (node.isController)
       console.error(
         `Node ${node.id} has an empty volume and joins the existing cluster ${data['cluster-id']}. If you deleted all volumes to start a new cluster, uninstall Sluice and delete the volumes and the ConfigMap ${release.name}-identity.`,
       )
+  } else if (node.isBroker && release.volumeCount > 1) {
+    // A volume was added or replaced.
+    const isFormatted = (directory) => existsSync(`${directory}/sluice.properties`)
+    if (!logDirectoriesOf(release, env).every(isFormatted))
+      await sluice('format', ...configOptions, '--ignore-formatted')
   }
   rmSync(claimPath, { force: true })
 }
@@ -74,17 +85,28 @@ export async function recordClusterId(release) {
     )
 }
 
-/** Makes a new controller a voter. Replacing the voter of a lost volume is left to the operator. */
-export async function joinQuorum({ id, isController }) {
+/**
+ * Makes a new controller a voter, and gives the quorum the new address of one whose `securingRound` has changed.
+ * Replacing the voter of a lost volume is left to the operator.
+ */
+export async function joinQuorum(release, { id, isController }) {
   if (!isController) return rmSync(joinedPath, { force: true })
-  if (existsSync(joinedPath)) return
+  if (existsSync(joinedPath) && release.securingRound === 0) return
+  const { address } = controllersOf(release, env.NAMESPACE).find((one) => one.id === id)
   await retry('this controller to become a voter', async () => {
     const voter = (await sluice('quorum', 'status')).voters.find((one) => one.id === id)
-    if (voter === undefined) await sluice('quorum', 'add-voter', String(id))
-    else if (voter.directoryId !== markerValue('directory.id'))
+    if (voter === undefined) {
+      if (!existsSync(joinedPath)) await sluice('quorum', 'add-voter', String(id))
+    } else if (voter.directoryId !== markerValue('directory.id'))
       console.error(
         `Voter ${id} belongs to a lost volume. To replace it: sluice quorum remove-voter ${id} && sluice quorum add-voter ${id}`,
       )
+    else if (release.securingRound > 0 && voter.endpoint !== address) {
+      // If the pod stops between the two commands, its next start adds the voter.
+      rmSync(joinedPath, { force: true })
+      await sluice('quorum', 'remove-voter', String(id))
+      await sluice('quorum', 'add-voter', String(id))
+    }
   })
   writeFileSync(joinedPath, '')
 }

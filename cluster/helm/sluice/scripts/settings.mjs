@@ -3,12 +3,25 @@
 /** Dedicated controllers are numbered from here. IDs from 1000 belong to additional broker processes. */
 const firstControllerId = 900
 
+/**
+ * The listeners of the nodes in each `securingRound`. The first of each list carries the traffic between nodes. The
+ * secured listeners open beside the plain ones, the nodes move to them, and the plain ones close.
+ */
+const rounds = [
+  { client: ['CLIENT'], controller: ['CONTROLLER'] },
+  { client: ['CLIENT', 'SECURE'], controller: ['CONTROLLER', 'QUORUM'] },
+  { client: ['SECURE', 'CLIENT'], controller: ['QUORUM', 'CONTROLLER'] },
+  { client: ['SECURE'], controller: ['QUORUM'] },
+]
+const ports = { CLIENT: 7092, CONTROLLER: 7093, SECURE: 7095, QUORUM: 7096 }
+
 /** The node ID and the address of each controller. */
 export function controllersOf(release, namespace) {
   const set = release.hasDedicatedControllers ? `${release.name}-controller` : release.name
+  const [listener] = rounds[release.securingRound].controller
   return Array.from({ length: release.controllerCount }, (_, ordinal) => {
     const { id, host } = nodeOf(release, { POD: `${set}-${ordinal}`, NAMESPACE: namespace })
-    return { id, address: `${host}:7093` }
+    return { id, address: `${host}:${ports[listener]}` }
   })
 }
 
@@ -24,29 +37,44 @@ export function nodeOf(release, { POD, NAMESPACE }) {
   }
 }
 
+/** The log directories of a broker, one on each of its volumes. */
+export function logDirectoriesOf(release, env) {
+  const count = nodeOf(release, env).isBroker ? release.volumeCount : 1
+  return Array.from(
+    { length: count },
+    (_, index) => `${env.DATA_DIR}${index ? `-${index}` : ''}/records`,
+  )
+}
+
 /** The node's settings as environment variables, which keeps the password out of files and of the command line. */
 export function settingsOf(release, env, { rack, externalAddress }) {
   const { id, host, isBroker, isController } = nodeOf(release, env)
-  const listeners = [
-    isBroker && { name: 'CLIENT', port: 7092 },
-    isController && { name: 'CONTROLLER', port: 7093 },
-    externalAddress && { name: 'EXTERNAL', port: 7094, address: externalAddress },
-  ].filter(Boolean)
+  const { client, controller } = rounds[release.securingRound]
+  const all = listenersOf(release)
+  const own = all
+    .filter(({ name }) => (controller.includes(name) ? isController : isBroker))
+    .map((one) => ({
+      ...one,
+      address: one.name === 'EXTERNAL' ? externalAddress : `${host}:${one.port}`,
+    }))
+    .filter(({ address }) => address)
+  // `config` may have settings for the external listener while it is disabled.
+  const protocols = { EXTERNAL: release.protocol }
+  for (const { name, protocol } of all) protocols[name] = protocol
   const settings = {
     'node.id': id,
     'process.roles': [isBroker && 'broker', isController && 'controller'].filter(Boolean),
-    listeners: listeners.map(({ name, port }) => `${name}://${env.LISTEN_ADDRESS}:${port}`),
-    'advertised.listeners': listeners.map(
-      ({ name, port, address = `${host}:${port}` }) => `${name}://${address}`,
-    ),
-    'listener.security.protocol.map': ['CLIENT', 'CONTROLLER', 'EXTERNAL'].map(
-      (name) => `${name}:${release.protocol}`,
-    ),
+    listeners: own.map(({ name, port }) => `${name}://${env.LISTEN_ADDRESS}:${port}`),
+    'advertised.listeners': own.map(({ name, address }) => `${name}://${address}`),
+    'listener.security.protocol.map': Object.entries(protocols).map((entry) => entry.join(':')),
+    'controller.listener.names': controller,
+    ...(isBroker && { 'inter.broker.listener.name': client[0] }),
     'http.listener': `${env.LISTEN_ADDRESS}:7080`,
+    ...(isSecuring(release) && { 'http.anonymous.enable': true }),
     'controller.quorum.bootstrap.servers': controllersOf(release, env.NAMESPACE).map(
       ({ address }) => address,
     ),
-    'log.dirs': `${env.DATA_DIR}/records`,
+    'log.dirs': logDirectoriesOf(release, env),
     'metadata.log.dir': `${env.DATA_DIR}/metadata`,
     ...(rack && { 'broker.rack': rack }),
     ...(release.protocol.endsWith('SSL') && {
@@ -54,10 +82,11 @@ export function settingsOf(release, env, { rack, externalAddress }) {
       'ssl.key.location': env.SLUICE_TLS_KEY,
       'ssl.truststore.location': env.SLUICE_TLS_CA,
     }),
-    // Without SASL, only a certificate distinguishes a node from a client.
-    ...(release.protocol === 'SSL' && { 'listener.name.controller.ssl.client.auth': 'required' }),
     ...(release.protocol.startsWith('SASL_') && saslSettings(release, env)),
   }
+  for (const listener of own)
+    for (const [key, value] of Object.entries(listenerSettings(listener, env)))
+      settings[`listener.name.${listener.name}.${key}`] = value
   return Object.fromEntries(
     Object.entries(settings).map(([key, value]) => [
       `SLUICE_${key.replaceAll('.', '_').toUpperCase()}`,
@@ -66,17 +95,59 @@ export function settingsOf(release, env, { rack, externalAddress }) {
   )
 }
 
-function saslSettings({ superUsers }, { SLUICE_USER: user, SLUICE_PASSWORD: password }) {
+/** Whether the plain listeners are still open beside the secured ones. */
+function isSecuring({ securingRound }) {
+  return securingRound === 1 || securingRound === 2
+}
+
+/** The listeners of all nodes. `protocol` is that of the release, unless a listener has its own values. */
+function listenersOf(release) {
+  const { client, controller } = rounds[release.securingRound]
+  const inherited = isSecuring(release) ? 'PLAINTEXT' : release.protocol
+  const fixed = [...client, ...controller].map((name) => {
+    const protocol = name === 'SECURE' || name === 'QUORUM' ? release.protocol : inherited
+    // Without SASL, only a certificate distinguishes a node from a client.
+    const needsCertificate = controller.includes(name) && protocol === 'SSL'
+    return {
+      name,
+      port: ports[name],
+      protocol,
+      ...(needsCertificate && { authentication: 'certificate' }),
+    }
+  })
+  const added = release.listeners.map((listener) => {
+    const { tls = Boolean(listener.secretName) || inherited.endsWith('SSL'), authentication } =
+      listener
+    const hasSasl = authentication ? authentication === 'sasl' : inherited.startsWith('SASL_')
+    const protocol = `${hasSasl ? 'SASL_' : ''}${tls ? 'SSL' : 'PLAINTEXT'}`
+    return { ...listener, name: listener.name.toUpperCase(), protocol }
+  })
+  return [...fixed, ...added]
+}
+
+function listenerSettings({ name, secretName, authentication }, env) {
+  const directory = `${env.LISTENER_TLS_DIR}/${name.toLowerCase()}`
+  return {
+    ...(secretName && {
+      'ssl.keystore.location': `${directory}/tls.crt`,
+      'ssl.key.location': `${directory}/tls.key`,
+    }),
+    ...(authentication === 'certificate' && { 'ssl.client.auth': 'required' }),
+  }
+}
+
+function saslSettings(release, { SLUICE_USER: user, SLUICE_PASSWORD: password }) {
   if (!user || user !== user.trim() || user.includes(';'))
     throw new Error(
       `The username ${JSON.stringify(user)} in the SASL Secret must not be empty, contain a semicolon, or start or end with whitespace. Create the Secret again.`,
     )
   if (!password)
     throw new Error('The password in the SASL Secret is empty. Create the Secret again.')
+  const anonymous = isSecuring(release) ? ['User:ANONYMOUS'] : []
   return {
     'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username=${quoted(user)} password=${quoted(password)};`,
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-    'super.users': [`User:${user}`, ...superUsers].join(';'),
+    'super.users': [`User:${user}`, ...release.superUsers, ...anonymous].join(';'),
   }
 }
 

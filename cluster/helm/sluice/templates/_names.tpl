@@ -13,8 +13,25 @@
 {{- end }}
 
 {{- define "sluice.labels" -}}
-app.kubernetes.io/name: sluice
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- $own := dict "app.kubernetes.io/name" "sluice" "app.kubernetes.io/instance" .Release.Name -}}
+{{- merge $own (.Values.commonLabels | default dict) | toYaml -}}
+{{- end }}
+
+{{/* The name, namespace and labels of a resource. Takes (list $ NAME). */}}
+{{- define "sluice.metadata" -}}
+name: {{ last . }}
+namespace: {{ (first .).Release.Namespace | quote }}
+labels: {{- include "sluice.labels" (first .) | nindent 2 }}
+{{- end }}
+
+{{/* The labels of a pod. Takes (list $ APP). */}}
+{{- define "sluice.podLabels" -}}
+{{- $root := first . -}}
+{{- merge (dict "app" (last .)) (include "sluice.labels" $root | fromYaml) ($root.Values.podLabels | default dict) | toYaml -}}
+{{- end }}
+
+{{- define "sluice.serviceAccount" -}}
+{{ .Values.serviceAccount.existing | default (include "sluice.name" .) }}
 {{- end }}
 
 {{/* Selects the pods of all nodes. */}}

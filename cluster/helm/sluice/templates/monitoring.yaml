@@ -5,6 +5,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ include "sluice.name" . }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- merge (include "sluice.labels" . | fromYaml) .Values.podMonitor.labels | toYaml | nindent 4 }}
 spec:
   selector: {{- include "sluice.nodeSelector" . | nindent 4 }}
@@ -35,6 +36,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ include "sluice.name" . }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- merge (include "sluice.labels" . | fromYaml) .Values.prometheusRule.labels | toYaml | nindent 4 }}
 spec: {{- toYaml $rules | nindent 2 }}
 {{- end }}

@@ -2,9 +2,7 @@
 {{- $name := include "sluice.name" . }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
-metadata:
-  name: {{ $name }}
-  labels: {{- include "sluice.labels" . | nindent 4 }}
+metadata: {{- include "sluice.metadata" (list . $name) | nindent 2 }}
 spec:
   podSelector: {{- include "sluice.nodeSelector" . | nindent 4 }}
   policyTypes: [Ingress]
@@ -12,15 +10,15 @@ spec:
     - from:
         - podSelector: {{- include "sluice.nodeSelector" . | nindent 12 }}
         - podSelector:
-            matchLabels:
-              app: {{ $name }}-check
+            matchExpressions:
+              - { key: app, operator: In, values: [{{ $name }}-check, {{ $name }}-apply] }
     {{- /* A rule with an empty list of peers would allow every source, so it is left out. */}}
     {{- with .Values.networkPolicy.clients }}
     - from: {{- toYaml . | nindent 8 }}
       ports:
         - port: 7080
-        {{- range until (int $.Values.brokers.processes) }}
-        - port: {{ add 7092 (mul . 100) }}
+        {{- range include "sluice.clientPorts" $ | fromJson }}
+        - port: {{ int . }}
         {{- end }}
     {{- end }}
     {{- with .Values.networkPolicy.monitoring }}

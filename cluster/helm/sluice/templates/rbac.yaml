@@ -1,19 +1,17 @@
 {{- $name := include "sluice.name" . -}}
 {{- $external := .Values.external -}}
+{{- if not .Values.serviceAccount.existing }}
 apiVersion: v1
 kind: ServiceAccount
-metadata:
-  name: {{ $name }}
-  labels: {{- include "sluice.labels" . | nindent 4 }}
+metadata: {{- include "sluice.metadata" (list . $name) | nindent 2 }}
   {{- with .Values.serviceAccount.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata:
-  name: {{ $name }}
-  labels: {{- include "sluice.labels" . | nindent 4 }}
+metadata: {{- include "sluice.metadata" (list . $name) | nindent 2 }}
 rules:
   - apiGroups: ['']
     resources: [configmaps]
@@ -27,16 +25,14 @@ rules:
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata:
-  name: {{ $name }}
-  labels: {{- include "sluice.labels" . | nindent 4 }}
+metadata: {{- include "sluice.metadata" (list . $name) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: {{ $name }}
 subjects:
   - kind: ServiceAccount
-    name: {{ $name }}
+    name: {{ include "sluice.serviceAccount" . }}
 {{- if or .Values.racks.enabled (and $external.enabled (eq $external.type "NodePort") (not $external.host)) }}
 {{- $globalName := printf "%s:%s" .Release.Namespace $name | quote }}
 ---
@@ -61,6 +57,6 @@ roleRef:
   name: {{ $globalName }}
 subjects:
   - kind: ServiceAccount
-    name: {{ $name }}
+    name: {{ include "sluice.serviceAccount" . }}
     namespace: {{ quote .Release.Namespace }}
 {{- end }}

@@ -2,9 +2,7 @@
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $name }}
-  labels: {{- include "sluice.labels" $ | nindent 4 }}
+metadata: {{- include "sluice.metadata" (list $ $name) | nindent 2 }}
 spec:
   clusterIP: None
   # Nodes must resolve each other's DNS names to become ready.
@@ -13,19 +11,32 @@ spec:
     app: {{ $name }}
   ports:
     {{- if eq $kind "brokers" }}
-    - name: clients
-      port: 7092
-    {{- range untilStep 1 (int $.Values.brokers.processes) 1 }}
-    - name: clients-{{ . }}
-      port: {{ add 7092 (mul . 100) }}
+    {{- range $portName, $port := include "sluice.clientPorts" $ | fromJson }}
+    - name: {{ $portName }}
+      port: {{ int $port }}
     {{- end }}
     {{- end }}
     - name: quorum
-      port: 7093
+      port: {{ include "sluice.quorumPort" $ }}
     - name: http
       port: 7080
 {{- end }}
 {{- $name := include "sluice.name" . }}
+---
+# For the first connection of a client, and for the HTTP port. It selects only brokers that are ready.
+apiVersion: v1
+kind: Service
+metadata: {{- include "sluice.metadata" (list . (print $name "-bootstrap")) | nindent 2 }}
+spec:
+  selector:
+    app: {{ $name }}
+  ports:
+    {{- range $portName, $port := include "sluice.clientPorts" . | fromJson }}
+    - name: {{ $portName }}
+      port: {{ int $port }}
+    {{- end }}
+    - name: http
+      port: 7080
 {{- with .Values.external }}
 {{- if .enabled }}
 {{- $external := . }}
@@ -33,9 +44,7 @@ spec:
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $name }}-external-{{ $id }}
-  labels: {{- include "sluice.labels" $ | nindent 4 }}
+metadata: {{- include "sluice.metadata" (list $ (print $name "-external-" $id)) | nindent 2 }}
   {{- with $external.annotations }}
   annotations:
     {{- range $key, $value := . }}
@@ -44,7 +53,13 @@ metadata:
   {{- end }}
 spec:
   type: {{ $external.type }}
+  {{- with $external.trafficPolicy }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   {{- if eq $external.type "LoadBalancer" }}
+  {{- with get ($external.loadBalancerIPs | default dict) $id }}
+  loadBalancerIP: {{ quote . }}
+  {{- end }}
   {{- with $external.loadBalancerClass }}
   loadBalancerClass: {{ quote . }}
   {{- end }}

@@ -1,14 +1,19 @@
 {{- range $name, $kind := include "sluice.sets" . | fromJson }}
 {{- $set := get $.Values $kind }}
 {{- $isBroker := eq $kind "brokers" }}
+{{- /* The names of the claims, which are also their mount points. */}}
+{{- $claims := list "data" }}
+{{- range untilStep 1 (int ($set.persistence.count | default 1)) 1 }}{{ $claims = append $claims (printf "data-%d" .) }}{{ end }}
+{{- $certified := list }}
+{{- range include "sluice.listeners" $ | fromJsonArray }}
+  {{- if and $isBroker .secretName }}{{ $certified = append $certified . }}{{ end }}
+{{- end }}
 {{- if $.Values.podDisruptionBudget.enabled }}
 ---
 # Evict one node at a time: the others keep every partition writable.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ $name }}
-  labels: {{- include "sluice.labels" $ | nindent 4 }}
+metadata: {{- include "sluice.metadata" (list $ $name) | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
@@ -18,23 +23,31 @@ spec:
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-metadata:
-  name: {{ $name }}
-  labels: {{- include "sluice.labels" $ | nindent 4 }}
+metadata: {{- include "sluice.metadata" (list $ $name) | nindent 2 }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ int $set.replicas }}
   # The first node is ready only once a majority of the controllers is running.
   podManagementPolicy: Parallel
+  {{- if ($.Values.rollout).enabled }}
+  # The Deployment {{ include "sluice.name" $ }}-rollout replaces the pods.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null
+  {{- else }}
+  updateStrategy:
+    type: RollingUpdate
+  minReadySeconds: {{ int ($.Values.rollout).minReadySeconds }}
+  {{- end }}
   selector:
     matchLabels:
       app: {{ $name }}
   template:
     metadata:
-      labels: {{- merge (dict "app" $name) (include "sluice.labels" $ | fromYaml) ($.Values.podLabels | default dict) | toYaml | nindent 8 }}
-      annotations: {{- merge (dict "checksum/config" (include "sluice.nodeFiles" $ | sha256sum)) ($.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
+      labels: {{- include "sluice.podLabels" (list $ $name) | nindent 8 }}
+      annotations: {{- merge (dict "checksum/config" (include "sluice.nodeFiles" $ | sha256sum) "kubectl.kubernetes.io/default-container" "sluice") ($.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
-      serviceAccountName: {{ include "sluice.name" $ }}
+      serviceAccountName: {{ include "sluice.serviceAccount" $ }}
       terminationGracePeriodSeconds: {{ int $.Values.terminationGracePeriodSeconds }}
       {{- include "sluice.podFields" $ | nindent 6 }}
       {{- with $set.nodeSelector }}
@@ -65,6 +78,9 @@ spec:
           whenUnsatisfiable: DoNotSchedule
           labelSelector: {{- toYaml $selector | nindent 12 }}
       {{- end }}
+      {{- with $.Values.initContainers }}
+      initContainers: {{- toYaml . | nindent 8 }}
+      {{- end }}
       containers:
         - name: sluice
           {{- include "sluice.containerFields" $ | nindent 10 }}
@@ -81,6 +97,15 @@ spec:
               value: {{ quote $.Values.listenAddress }}
             - name: DATA_DIR
               value: /data
+            {{- if not (hasKey $.Values.config "leader.imbalance.delay.ms") }}
+            # Clients may still get the old address of a restarted pod from DNS.
+            - name: SLUICE_LEADER_IMBALANCE_DELAY_MS
+              value: '30000'
+            {{- end }}
+            {{- if $certified }}
+            - name: LISTENER_TLS_DIR
+              value: /etc/sluice/tls-of
+            {{- end }}
             {{- if $isBroker }}
             - name: SLUICE_BROKER_PROCESSES
               value: {{ int $set.processes | quote }}
@@ -99,15 +124,17 @@ spec:
             {{- end }}
           ports:
             {{- if $isBroker }}
-            - name: clients
-              containerPort: 7092
+            {{- range $portName, $port := include "sluice.clientPorts" $ | fromJson }}
+            - name: {{ $portName }}
+              containerPort: {{ int $port }}
+            {{- end }}
             {{- if $.Values.external.enabled }}
             - name: external
               containerPort: 7094
             {{- end }}
             {{- end }}
             - name: quorum
-              containerPort: 7093
+              containerPort: {{ include "sluice.quorumPort" $ }}
             - name: http
               containerPort: 7080
           # Allows 30 minutes, because a restart during log recovery would only begin it again.
@@ -135,20 +162,41 @@ spec:
           resources: {{- toYaml . | nindent 12 }}
           {{- end }}
           volumeMounts:
-            - name: data
-              mountPath: /data
+            {{- range $claims }}
+            - name: {{ . }}
+              mountPath: /{{ . }}
+            {{- end }}
+            {{- range $certified }}
+            - name: tls-of-{{ .name }}
+              mountPath: /etc/sluice/tls-of/{{ .name }}
+            {{- end }}
             {{- include "sluice.volumeMounts" $ | nindent 12 }}
             {{- with $.Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+        {{- with $.Values.sidecars }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       volumes:
+        {{- range $certified }}
+        - name: tls-of-{{ .name }}
+          secret:
+            secretName: {{ quote .secretName }}
+            items:
+              - { key: tls.crt, path: tls.crt }
+              - { key: tls.key, path: tls.key }
+        {{- end }}
         {{- include "sluice.volumes" (list $ (printf "%s-config" (include "sluice.name" $))) | nindent 8 }}
         {{- with $.Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
+    {{- range $claims }}
     - metadata:
-        name: data
+        name: {{ . }}
+        {{- with $set.persistence.annotations }}
+        annotations: {{- toYaml . | nindent 10 }}
+        {{- end }}
       spec:
         accessModes: [ReadWriteOnce]
         {{- with $set.persistence.storageClass }}
@@ -157,4 +205,5 @@ spec:
         resources:
           requests:
             storage: {{ $set.persistence.size }}
+    {{- end }}
 {{- end }}

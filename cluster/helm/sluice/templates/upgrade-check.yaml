@@ -1,7 +1,6 @@
 {{- /* Hooks run before the release's resources change, or exist, so the Job has a separate ConfigMap and account. */}}
 {{- define "sluice.hookMetadata" -}}
-name: {{ include "sluice.name" . }}-check
-labels: {{- include "sluice.labels" . | nindent 2 }}
+{{ include "sluice.metadata" (list . (print (include "sluice.name" .) "-check")) }}
 annotations:
   helm.sh/hook: pre-upgrade,pre-rollback
   helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -22,8 +21,8 @@ rules:
     verbs: [get]
   - apiGroups: [apps]
     resources: [statefulsets]
-    resourceNames: [{{ $name }}]
-    verbs: [get]
+    resourceNames: [{{ $name }}, {{ $name }}-controller]
+    verbs: [get, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -51,20 +50,14 @@ spec:
   activeDeadlineSeconds: 240
   template:
     metadata:
-      labels: {{- merge (dict "app" (print $name "-check")) (include "sluice.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
+      labels: {{- include "sluice.podLabels" (list . (print $name "-check")) | nindent 8 }}
       {{- with .Values.upgradeCheck.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
       restartPolicy: Never
       serviceAccountName: {{ $name }}-check
-      {{- include "sluice.podFields" . | nindent 6 }}
-      {{- with .Values.brokers.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.brokers.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "sluice.auxiliaryPodFields" . | nindent 6 }}
       containers:
         - name: check
           {{- include "sluice.containerFields" . | nindent 10 }}
@@ -75,9 +68,7 @@ spec:
               value: {{ int .Values.brokers.replicas | quote }}
             - name: BROKER_PROCESSES
               value: {{ int .Values.brokers.processes | quote }}
-          resources:
-            requests: { cpu: 100m, memory: 256Mi }
-            limits: { memory: 1Gi }
+          resources: {{- include "sluice.auxiliaryResources" "256Mi" | nindent 12 }}
           volumeMounts: {{- include "sluice.volumeMounts" . | nindent 12 }}
       volumes: {{- include "sluice.volumes" (list . (print $name "-check")) | nindent 8 }}
 {{- end }}

@@ -15,14 +15,43 @@
   {{- end }}
 {{- end }}
 {{- if .external.enabled }}
-  {{- if not (or .sasl.enabled .external.allowAnonymous) }}
-    {{- fail "external.enabled without sasl.enabled gives full access to every client that reaches the listener. Enable SASL, or set external.allowAnonymous." }}
+  {{- $isSecured := and .sasl.enabled (ne (toString .external.authentication) "none") (not (has (int .securingRound) (list 1 2))) }}
+  {{- if not (or $isSecured .external.allowAnonymous) }}
+    {{- fail "The external listener would accept every client that reaches it, without authentication. Enable SASL, or set external.allowAnonymous." }}
   {{- end }}
   {{- if gt (int .brokers.processes) 1 }}
     {{- fail "external.enabled needs brokers.processes=1. Add pods instead of processes." }}
   {{- end }}
   {{- if and (eq .external.type "LoadBalancer") .external.host (not (contains "{id}" .external.host)) }}
     {{- fail "external.host must contain {id}, because each broker has a separate load balancer." }}
+  {{- end }}
+{{- end }}
+{{- $taken := dict "7080" "the HTTP port" "7092" "the chart" "7093" "the chart" "7094" "the chart" "7095" "the chart" "7096" "the chart" }}
+{{- $names := list "client" "clients" "controller" "secure" "quorum" "http" "external" }}
+{{- range .listeners }}
+  {{- if has .name $names }}{{ fail (printf "The listener name %s is taken. Choose another." .name) }}{{ end }}
+  {{- $names = append $names .name }}
+  {{- $port := toString (int .port) }}
+  {{- if hasKey $taken $port }}{{ fail (printf "The port %s of the listener %s belongs to %s. Choose another." $port .name (get $taken $port)) }}{{ end }}
+  {{- $_ := set $taken $port (print "the listener " .name) }}
+{{- end }}
+{{- range include "sluice.listeners" $ | fromJsonArray }}
+  {{- $authentication := .authentication | default "none" }}
+  {{- $hasTls := and (ne (toString .tls) "false") (or .secretName $.Values.tls.enabled) }}
+  {{- if and (ne $authentication "none") (not $.Values.sasl.enabled) }}
+    {{- fail (printf "The listener %s authenticates clients, but the other listeners would not, and ACLs would be off. Set sasl.enabled." .name) }}
+  {{- end }}
+  {{- if and (not $hasTls) (or .tls .secretName (eq $authentication "certificate")) }}
+    {{- fail (printf "The listener %s needs TLS. Set tls.enabled or its secretName, and do not set its tls to false." .name) }}
+  {{- end }}
+  {{- if and (eq $authentication "certificate") (not $.Values.tls.enabled) }}
+    {{- fail (printf "The listener %s verifies client certificates with the CA of the values tls. Set tls.enabled." .name) }}
+  {{- end }}
+{{- end }}
+{{- if .securingRound }}
+  {{- if not (or .tls.enabled .sasl.enabled) }}{{ fail "securingRound needs tls.enabled or sasl.enabled." }}{{ end }}
+  {{- if and (lt (int .securingRound) 3) (lt (int .controllers.replicas) 3) }}
+    {{- fail "securingRound needs at least three controllers, because each leaves the quorum for a moment. Raise controllers.replicas first." }}
   {{- end }}
 {{- end }}
 {{- if and .networkPolicy.enabled .podMonitor.enabled (not .networkPolicy.monitoring) }}
@@ -34,8 +63,10 @@
 {{- if and (not .objectStore.url) (or .objectStore.endpoint .objectStore.region .objectStore.secretName) }}
   {{- fail "The values in objectStore have no effect without objectStore.url. Set it to s3://BUCKET/PREFIX." }}
 {{- end }}
-{{- if hasKey (.podLabels | default dict) "app" }}
-  {{- fail "podLabels must not contain app, which selects the pods. Use another label." }}
+{{- range list "podLabels" "commonLabels" }}
+  {{- if hasKey (get $.Values . | default dict) "app" }}
+    {{- fail (printf "%s must not contain app, which selects the pods. Use another label." .) }}
+  {{- end }}
 {{- end }}
 {{- $managed := dict
   "brokers and controllers" (list "node.id" "broker.id" "process.roles" "broker.processes" "broker.processes.port.step" "controller.quorum.bootstrap.servers" "controller.quorum.voters" "log.dir" "log.dirs" "metadata.log.dir")

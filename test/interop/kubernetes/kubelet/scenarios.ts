@@ -1,0 +1,196 @@
+/** What an operator does with the chart. Each scenario has a namespace, and most run under load. */
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { setTimeout as pause } from 'node:timers/promises'
+import { connect } from 'node:tls'
+import { Client } from '../../../../src/app/sdk/index.ts'
+import { until } from '../../../chaos/until.ts'
+import { type Installation, type Values } from './installation.ts'
+import { Load } from './load.ts'
+
+const stallMsMax = { rollout: 2000, deletion: 15_000 }
+const admin = { username: 'admin', password: 'admin-secret' }
+const secured = {
+  tls: { enabled: true, secretName: 'nodes' },
+  sasl: { enabled: true, secretName: 'admin' },
+}
+
+export const scenarios = { upgrade, repair, scale, secure, listeners }
+
+/** Upgrades from the last release, restarts, deletes a pod and rolls back. */
+async function upgrade(release: Installation): Promise<void> {
+  await release.upgrade({ image: { tag: 'released' } }, { chart: release.releasedChart })
+  const access = { bootstrap: release.address('sluice', 7092) }
+  using load = new Load()
+  await load.start(access)
+  await load.measure('upgrade from the last release', async () => release.upgrade({}))
+  const rolloutMs = await load.measure('rolling restart', async () =>
+    release.upgrade({ podAnnotations: { restart: '1' } }),
+  )
+  const deletionMs = await load.measure('deleted pod', async () => {
+    await release.kubectl('delete pod sluice-1 --force')
+    await release.untilReady('sluice-1')
+    await pause(35_000) // Until DNS has the new address.
+  })
+  await load.measure('rollback', async () => release.helm('rollback sluice 1 --wait'))
+  await load.verify(access)
+  assert(rolloutMs <= stallMsMax.rollout, `a rolling restart stalled a write for ${rolloutMs} ms`)
+  assert(deletionMs <= stallMsMax.deletion, `a deletion stalled a write for ${deletionMs} ms`)
+}
+
+/** Corrects an installation that does not fit on the host, and upgrades while a pod is down. */
+async function repair(release: Installation): Promise<void> {
+  const tooLarge = { resources: { requests: { cpu: '1', memory: '1000Gi' }, limits: null } }
+  await release.upgrade({ brokers: tooLarge }, { waits: false })
+  const hold = { name: 'hold', mountPath: '/hold' }
+  const values = (revision: string): Values => ({
+    rollout: { minReadySeconds: 5 },
+    podAnnotations: { revision },
+    // A pod does not start while the ConfigMap has its name.
+    extraVolumes: [{ name: 'hold', configMap: { name: 'hold' } }],
+    initContainers: [
+      {
+        name: 'hold',
+        image: 'localhost/sluice:this',
+        command: ['sh', '-c', 'test ! -e /hold/$POD'],
+        env: [{ name: 'POD', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } }],
+        securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+        volumeMounts: [hold],
+      },
+    ],
+  })
+  const holdPods = async (data: object): Promise<void> =>
+    release.apply({ kind: 'ConfigMap', metadata: { name: 'hold' }, data })
+  await holdPods({})
+  await release.upgrade(values('1'))
+
+  await holdPods({ 'sluice-0': '' })
+  await release.kubectl('delete pod sluice-0')
+  await release.kubectl('wait pod/sluice-0 --for=create')
+  const uids = async (): Promise<string[]> =>
+    Promise.all(['sluice-0', 'sluice-1', 'sluice-2'].map(async (pod) => release.uidOf(pod)))
+  const [down, ...healthy] = await uids()
+  await release.upgrade(values('2'), { waits: false })
+  await release.untilReplaced('sluice-0', down)
+  await pause(20_000)
+  assert.deepEqual(
+    (await uids()).slice(1),
+    healthy,
+    'a healthy pod was stopped while another was down',
+  )
+  await holdPods({})
+  await release.kubectl('delete pod sluice-0')
+  await release.kubectl('rollout status deployment/sluice-rollout --timeout=10m')
+  assert.equal((await uids()).filter((uid) => healthy.includes(uid)).length, 0)
+}
+
+/** Adds a broker, drains and removes it, and replaces a controller's lost volume. */
+async function scale(release: Installation): Promise<void> {
+  await release.upgrade({})
+  const access = { bootstrap: release.address('sluice-bootstrap', 7092) }
+  using load = new Load()
+  await load.start(access)
+  await load.measure('scale up', async () => {
+    await release.upgrade({ brokers: { replicas: 4 } })
+    await release.sluice('reassign apply --wait')
+  })
+  await assert.rejects(release.upgrade({}), /sluice-check/)
+  await load.measure('drain and scale down', async () => {
+    await release.sluice('broker drain 3')
+    await release.upgrade({})
+    await release.kubectl('wait pod/sluice-3 --for=delete --timeout=2m')
+    await release.sluice('broker decommission 3')
+  })
+  await load.measure('lost volume', async () => {
+    await release.kubectl('delete pvc data-sluice-2 --wait=false')
+    await release.kubectl('delete pod sluice-2')
+    await release.untilReady('sluice-2')
+    await release.sluice('quorum remove-voter 2')
+    await release.sluice('quorum add-voter 2')
+  })
+  await load.verify(access)
+}
+
+/** Turns on TLS and SASL under load, and renews the certificate. */
+async function secure(release: Installation): Promise<void> {
+  await release.upgrade({})
+  await createSecrets(release)
+  using load = new Load()
+  const plain = { bootstrap: release.address('sluice-bootstrap', 7092) }
+  await load.start(plain)
+  const bootstrap = release.address('sluice-bootstrap', 7095)
+  const access = { bootstrap, tls: { ca: release.ca.text }, sasl: admin }
+  for (const securingRound of [1, 2, 3]) {
+    await load.measure(`round ${securingRound}`, async () =>
+      release.upgrade({ ...secured, securingRound }),
+    )
+    if (securingRound > 1) continue
+    await release.sluice('user set admin', admin.password)
+    await load.start(access)
+  }
+  await load.measure('certificate renewal', async () => {
+    await release.issue('nodes', { subject: '/CN=renewed' })
+    await until('a node has the new certificate', 300_000, async () => {
+      await pause(3000)
+      return (await subjectAt(release, 7095)) === 'renewed' || undefined
+    })
+  })
+  await load.verify(access)
+  await using anonymous = new Client(plain)
+  await assert.rejects(anonymous.admin.listTopics({ timeoutMs: 3000 }))
+}
+
+/** Dedicated controllers, two volumes, a CA in a ConfigMap, a listener with client certificates, and the apply Job. */
+async function listeners(release: Installation): Promise<void> {
+  await createSecrets(release, false)
+  await release.issue('apps', { subject: '/CN=apps', hasCa: false })
+  await release.apply({
+    kind: 'ConfigMap',
+    metadata: { name: 'trust' },
+    data: { 'bundle.pem': release.ca.text },
+  })
+  const acl = { principal: 'User:CN=ann', operations: ['write', 'describe'], topic: 'events' }
+  await release.upgrade({
+    ...secured,
+    tls: { ...secured.tls, ca: { configMapName: 'trust', key: 'bundle.pem' } },
+    controllers: { dedicated: true, replicas: 1 },
+    brokers: { replicas: 1, persistence: { count: 2 } },
+    listeners: [{ name: 'apps', port: 7097, secretName: 'apps', authentication: 'certificate' }],
+    commonLabels: { team: 'shop' },
+    apply: {
+      resources: { topics: { events: { partitions: 2 }, other: { partitions: 1 } }, acls: [acl] },
+    },
+  })
+  assert.deepEqual(
+    [await subjectAt(release, 7092), await subjectAt(release, 7097)],
+    ['sluice', 'apps'],
+  )
+  const pem = readFileSync(release.ca.issue('ann', { subject: '/CN=ann' }), 'utf8')
+  const tls = { ca: release.ca.text, cert: pem, key: pem }
+  await using ann = new Client({ bootstrap: release.address('sluice-bootstrap', 7097), tls })
+  await ann.producer().send('events', { value: 'allowed' })
+  await assert.rejects(ann.producer().send('other', { value: 'denied' }), {
+    code: 'TOPIC_AUTHORIZATION_FAILED',
+  })
+  assert.match(JSON.stringify(await release.sluice('logdirs list')), /\/data-1\/records/)
+  assert.doesNotMatch(
+    await release.kubectl('logs sluice-0'),
+    /"level":(40|50|"warn"|"error").*setting|#key=/,
+  )
+}
+
+async function createSecrets(release: Installation, hasCa = true): Promise<void> {
+  await release.issue('nodes', { hasCa })
+  await release.apply({ kind: 'Secret', metadata: { name: 'admin' }, stringData: admin })
+}
+
+/** The common name in the certificate that the first broker presents on a port. */
+async function subjectAt(release: Installation, port: number): Promise<unknown> {
+  const host = `sluice-0.sluice.${release.namespace}.svc`
+  const socket = connect({ host, port, ca: release.ca.text }).on('error', () => undefined)
+  await once(socket, 'secureConnect')
+  const { subject } = socket.getPeerCertificate()
+  socket.destroy()
+  return subject.CN
+}
