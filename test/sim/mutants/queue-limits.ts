@@ -99,5 +99,6 @@ export const queueLimitMutants: readonly Mutant[] = [
     file: partition,
     find: `if (ack.type === 'discard') this.#advanceTo(ack.last + 1)`,
     replacement: '',
+    stagedIn: model,
   },
 ]
