@@ -45,12 +45,12 @@ data:
   release.json: "{\"controllerCount\":3,\"external\":null,\"hasDedicatedControllers\":false,\"listeners\":[],\"name\":\"sluice\",\"protocol\":\"PLAINTEXT\",\"rackLabel\":\"\",\"securingRound\":0,\"superUsers\":[],\"volumeCount\":1}"
   start.mjs: |
     // The command of every pod. It prepares the node and then runs `sluice start` in this process, which receives SIGTERM.
-    import { readFileSync } from 'node:fs'
+    import { readFileSync, rmSync, writeFileSync } from 'node:fs'
     import { setTimeout as sleep } from 'node:timers/promises'
     import { command, retry } from './clients.mjs'
     import { formatIfNew, joinQuorum, recordClusterId } from './identity.mjs'
     import { placementOf } from './placement.mjs'
-    import { nodeOf, settingsOf } from './settings.mjs'
+    import { isSecuring, nodeOf, settingsOf } from './settings.mjs'
 
     const { env } = process
     const configPath = `${import.meta.dirname}/node.yaml`
@@ -58,6 +58,9 @@ data:
     const configOptions = readFileSync(configPath, 'utf8') === '{}' ? [] : [`--config=${configPath}`]
     const release = JSON.parse(readFileSync(`${import.meta.dirname}/release.json`, 'utf8'))
     const node = nodeOf(release, env)
+    /** The startup probe waits for this file during the securing rounds. */
+    const inQuorumPath = '/tmp/in-quorum'
+    if (isSecuring(release)) rmSync(inQuorumPath, { force: true })
 
     // Process 1 of a container ignores a signal that has no handler.
     const stop = () => process.exit(0)
@@ -85,7 +88,9 @@ data:
     // The import resolves when the node is ready, or has failed to start.
     await import(command)
     if (process.exitCode) process.exit()
-    joinQuorum(release, node).catch(report)
+    joinQuorum(release, node)
+      .then(() => isSecuring(release) && writeFileSync(inQuorumPath, ''))
+      .catch(report)
   settings.mjs: |
     // Derives a node's ID, roles and settings from the release (release.json) and the name of its pod. Has no side effects.
 
@@ -185,7 +190,7 @@ data:
     }
 
     /** Whether the plain listeners are still open beside the secured ones. */
-    function isSecuring({ securingRound }) {
+    export function isSecuring({ securingRound }) {
       return securingRound === 1 || securingRound === 2
     }
 
@@ -611,7 +616,7 @@ spec:
         app.kubernetes.io/instance: sluice
         app.kubernetes.io/name: sluice
       annotations:
-        checksum/config: 99dfd96e6430aac756d4ac375c2501c627d8ead2fae99a005f6c66c25eb18045
+        checksum/config: 839b9ad975a7bc532ca0ff21ce79cc5a8f5efc2b0645d79437ad09fc4f896e87
         kubectl.kubernetes.io/default-container: sluice
         prometheus.io/port: "7080"
         prometheus.io/scrape: "true"

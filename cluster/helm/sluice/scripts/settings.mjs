@@ -96,7 +96,7 @@ export function settingsOf(release, env, { rack, externalAddress }) {
 }
 
 /** Whether the plain listeners are still open beside the secured ones. */
-function isSecuring({ securingRound }) {
+export function isSecuring({ securingRound }) {
   return securingRound === 1 || securingRound === 2
 }
 

@@ -1,10 +1,10 @@
 // The command of every pod. It prepares the node and then runs `sluice start` in this process, which receives SIGTERM.
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { command, retry } from './clients.mjs'
 import { formatIfNew, joinQuorum, recordClusterId } from './identity.mjs'
 import { placementOf } from './placement.mjs'
-import { nodeOf, settingsOf } from './settings.mjs'
+import { isSecuring, nodeOf, settingsOf } from './settings.mjs'
 
 const { env } = process
 const configPath = `${import.meta.dirname}/node.yaml`
@@ -12,6 +12,9 @@ const configPath = `${import.meta.dirname}/node.yaml`
 const configOptions = readFileSync(configPath, 'utf8') === '{}' ? [] : [`--config=${configPath}`]
 const release = JSON.parse(readFileSync(`${import.meta.dirname}/release.json`, 'utf8'))
 const node = nodeOf(release, env)
+/** The startup probe waits for this file during the securing rounds. */
+const inQuorumPath = '/tmp/in-quorum'
+if (isSecuring(release)) rmSync(inQuorumPath, { force: true })
 
 // Process 1 of a container ignores a signal that has no handler.
 const stop = () => process.exit(0)
@@ -39,4 +42,6 @@ process.argv = [process.execPath, command, 'start', ...configOptions]
 // The import resolves when the node is ready, or has failed to start.
 await import(command)
 if (process.exitCode) process.exit()
-joinQuorum(release, node).catch(report)
+joinQuorum(release, node)
+  .then(() => isSecuring(release) && writeFileSync(inQuorumPath, ''))
+  .catch(report)

@@ -139,9 +139,15 @@ spec:
               containerPort: 7080
           # Allows 30 minutes, because a restart during log recovery would only begin it again.
           startupProbe:
+            {{- if has (int $.Values.securingRound) (list 1 2) }}
+            # A controller leaves the quorum to change its address. No other pod may stop before it is back.
+            exec:
+              command: [sh, -c, test -e /tmp/in-quorum]
+            {{- else }}
             httpGet:
               path: /livez
               port: http
+            {{- end }}
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 360
