@@ -117,6 +117,11 @@ export function ago(atMs: MaybeNumber): string {
   return typeof atMs === 'number' ? `${duration(Math.max(1000, Date.now() - atMs))} ago` : '–'
 }
 
+/** `in 5 min`, or `5 min ago`. */
+export function fromNow(atMs: number): string {
+  return atMs < Date.now() ? ago(atMs) : `in ${duration(Math.max(1000, atMs - Date.now()))}`
+}
+
 /** Escapes characters that are invisible or that reorder the surrounding text. Tabs and line feeds are kept. */
 export function escapeControls(text: string): string {
   return text.replaceAll(

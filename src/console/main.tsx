@@ -14,6 +14,7 @@ import { Mirrors } from './pages/mirrors.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Queues } from './pages/queues.tsx'
 import { Quorum } from './pages/quorum.tsx'
+import { Schedule } from './pages/schedule.tsx'
 import { Schedules } from './pages/schedules.tsx'
 import { Schemas } from './pages/schemas.tsx'
 import { Streams } from './pages/streams.tsx'
@@ -39,7 +40,12 @@ const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = 
     name === undefined ? <Schemas /> : <Subject key={name} name={name} tab={tab} />,
   groups: (name) => (name === undefined ? <Groups /> : <Group key={name} name={name} />),
   queues: (name) => <Queues name={name} />,
-  schedules: () => <Schedules />,
+  schedules: (topic, name) =>
+    topic === undefined || name === undefined ? (
+      <Schedules />
+    ) : (
+      <Schedule key={`${topic}/${name}`} topic={topic} name={name} />
+    ),
   streams: () => <Streams />,
   transactions: () => <Transactions />,
   brokers: (name, tab) =>

@@ -110,6 +110,11 @@ async function addData(): Promise<void> {
   await client
     .producer({ transactionalId: hostile })
     .transaction(async (tx) => tx.send('hidden', record))
+  await admin.schedules.upsert('orders', hostile, {
+    cron: '@yearly',
+    skipIfUnfinishedIn: hostile,
+    ...record,
+  })
   for (const group of [hostile, '..'])
     await admin.groups.resetOffsets(group, 'earliest', { topic: 'orders' })
   await admin.groups.resetOffsets('hidden', 'earliest', { topic: 'hidden' })

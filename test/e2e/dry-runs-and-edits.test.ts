@@ -125,6 +125,7 @@ const changes: Readonly<Record<ChangeName, readonly [name: string, input?: objec
   'PUT /topics/{topic}/schedules': ['jobs', { name: 'new', ...yearly }],
   'POST /topics/{topic}/schedules/pause': ['jobs', { name: 'active' }],
   'POST /topics/{topic}/schedules/resume': ['jobs', { name: 'paused' }],
+  'POST /topics/{topic}/schedules/run': ['jobs', { name: 'active' }],
   'POST /topics/{topic}/schedules/remove': ['jobs', { name: 'active' }],
   'DELETE /groups/{group}': ['billing'],
   'POST /groups/{group}/reset': ['billing', { to: 'latest' }],
@@ -202,6 +203,7 @@ const dryRuns: Readonly<Record<string, () => Promise<unknown>>> = {
   'schedules.upsert': async () => client.admin.schedules.upsert(draft, 'new', yearly, preview),
   'schedules.pause': async () => client.admin.schedules.pause('jobs', 'active', preview),
   'schedules.resume': async () => client.admin.schedules.resume('jobs', 'paused', preview),
+  'schedules.runNow': async () => client.admin.schedules.runNow('jobs', 'active', preview),
   'schedules.remove': async () => client.admin.schedules.remove('jobs', 'active', preview),
 }
 
@@ -311,6 +313,17 @@ const definitions = {
     },
   ],
   text: ['jobs', { everyMs: 86_400_001, catchUpMs: 0, key: '', value: '\uFEFF two\r\nlines ' }],
+  limited: [
+    'jobs',
+    {
+      everyMs: 1000,
+      startAtMs: 4e12 + 1,
+      endAtMs: 5e12,
+      countMax: 7,
+      skipIfUnfinishedIn: 'workers',
+      value: 'x',
+    },
+  ],
   tombstone: ['jobs', { cron: '@yearly', value: undefined }],
   avro: ['typed', { cron: '@yearly', value: Uint8Array.of(0, 0, 0, 0, 1, 2, 120) }],
   'text-despite-schema': ['mixed', { cron: '@yearly', value: 'not JSON ü' }],
@@ -327,6 +340,10 @@ test('schedule edit and the HTTP API keep the parts that they are not given', as
   const before = await scheduleOf('binary')
   await cli('schedule edit jobs binary --catch-up 5s')
   expect(await scheduleOf('binary')).toEqual({ ...before, catchUpMs: 5000 })
+
+  const { endAtMs: _, ...endless } = await scheduleOf('limited')
+  await cli('schedule edit jobs limited --no-end --count-max 8')
+  expect(await scheduleOf('limited')).toEqual({ ...endless, countMax: 8 })
 
   const shown = await api.call('GET /topics/{topic}/schedules/definition', {
     name: 'jobs',
@@ -471,6 +488,7 @@ describe.runIf(hasBrowser)('in the console', () => {
       ...before,
       cron: '0 10 1 1 *',
       nextAtMs: expect.any(Number) as number,
+      upcomingAtMs: expect.any(Array) as number[],
       headers: [...before.headers, { name: 'added', value: Uint8Array.of(49) }],
     })
   })

@@ -88,6 +88,7 @@ const bodies: Partial<Record<EndpointName, object>> = {
   'PUT /topics/{topic}/schedules': { name: 'a', everyMs: 60_000, value: '"x"' },
   'POST /topics/{topic}/schedules/pause': { name: 'a' },
   'POST /topics/{topic}/schedules/resume': { name: 'a' },
+  'POST /topics/{topic}/schedules/run': { name: 'a' },
   'POST /topics/{topic}/schedules/remove': { name: 'a' },
   'PATCH /subjects': { compatibility: 'NONE' },
   'PATCH /subjects/{subject}': { compatibility: 'NONE' },

@@ -48,6 +48,7 @@ test('the CLI and the JSON API show and change the same schedule', async () => {
   }
   const same = await api.call('PUT /topics/{topic}/schedules', { name: 'jobs', input })
   expect(same.summary).toMatch(/is unchanged. Next occurrence: \d+-01-01T00:00:00.000Z/)
+  expect((await cli('schedule', 'run', 'jobs', 'yearly')).stdout).toContain('has run')
   expect((await cli('schedule', 'pause', 'jobs', 'yearly')).stdout).toContain('is paused')
   const listed = await api.call('GET /topics/{topic}/schedules', { name: 'jobs' })
   expect(listed).toMatchObject([{ isPaused: true, value: 'x' }])
@@ -84,23 +85,37 @@ test('the CLI reports the duplicates within a window', async () => {
   expect((await cli('produce', 'jobs', ...flags)).stderr).toContain('2 discarded as duplicates')
 })
 
-test.runIf(hasBrowser)('the console creates, pauses, resumes and removes a schedule', async () => {
-  await using browser = await launchBrowser()
-  const page = await browser.newPage()
-  await page.goto(`http://${running.status.nodes[0]?.http}/#/schedules`)
-  const dialog = page.getByRole('dialog')
-  await page.getByRole('button', { name: 'Set schedule' }).click()
-  const fields = { Topic: 'jobs', Name: 'ping', Interval: '7200', Value: 'x' }
-  for (const [label, value] of Object.entries(fields))
-    await dialog.getByLabel(new RegExp(`^${label}`)).fill(value)
-  await dialog.getByRole('button', { name: 'Set schedule' }).click()
-  await page.getByRole('row', { name: /ping.*every 2 h.*active/ }).waitFor()
-  for (const verb of ['Pause', 'Resume', 'Remove']) {
-    await page.getByRole('button', { name: `${verb}: ${verb} ping` }).click()
-    await dialog.getByRole('button', { name: `${verb} ping` }).click()
-  }
-  await page.getByText('No schedules.').waitFor()
-})
+test.runIf(hasBrowser)(
+  'the console creates, runs, pauses, resumes and removes a schedule',
+  async () => {
+    await using browser = await launchBrowser()
+    const page = await browser.newPage()
+    await page.goto(`http://${running.status.nodes[0]?.http}/#/schedules`)
+    const dialog = page.getByRole('dialog')
+    await page.getByRole('button', { name: 'Set schedule' }).click()
+    const fields = { Topic: 'jobs', Name: 'ping', Interval: '7200', Value: 'pong', Maximum: '2' }
+    for (const [label, value] of Object.entries(fields))
+      await dialog.getByLabel(new RegExp(`^${label}`)).fill(value)
+    await dialog.getByRole('button', { name: 'Set schedule' }).click()
+    await page
+      .getByRole('row', { name: /ping.*active.*every 2 h/ })
+      .getByRole('link', { name: 'ping' })
+      .click()
+    await page.getByRole('region', { name: 'Record' }).getByText('pong').waitFor()
+    await page.getByRole('region', { name: 'Definition' }).getByText('0 of 2').waitFor()
+    expect(
+      await page.getByRole('region', { name: 'Next times' }).getByRole('listitem').count(),
+    ).toBe(2)
+    await page.getByRole('button', { name: 'Run now: Run ping' }).click()
+    await dialog.getByRole('button', { name: 'Run ping' }).click()
+    await page.getByText('None yet').waitFor({ state: 'detached' })
+    for (const verb of ['Pause', 'Resume', 'Remove']) {
+      await page.getByRole('button', { name: `${verb}: ${verb} ping` }).click()
+      await dialog.getByRole('button', { name: `${verb} ping` }).click()
+    }
+    await page.getByText('No schedules.').waitFor()
+  },
+)
 
 test('the CLI and the JSON API encode a schedule’s record with the topic’s schemas, as the SDK does', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })

@@ -126,7 +126,7 @@ const withoutRow = Object.values({
     ...['scheduled cancel', 'scheduled deliver', 'dlq retry', 'dlq delete', 'elect unclean'],
     ...['apply', 'export'],
     ...['schedule set', 'schedule pause', 'schedule resume', 'schedule remove'],
-    ...['schedule edit', 'schedule describe'],
+    ...['schedule edit', 'schedule describe', 'schedule run'],
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
   ],

@@ -114,5 +114,7 @@ export async function openPage(page: Page, hash: string): Promise<void> {
 
 function kindOf(hash: string): string {
   const [section = '', name, ...rest] = hash.replace(/^#\/|\?.*/g, '').split('/')
-  return [section, ...(name === undefined ? [] : ['*']), ...rest].join('/')
+  // On these pages the third segment is a name too, and not a tab.
+  const tabs = ['schedules', 'queues'].includes(section) ? rest.map(() => '*') : rest
+  return [section, ...(name === undefined ? [] : ['*']), ...tabs].join('/')
 }

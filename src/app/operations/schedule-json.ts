@@ -40,6 +40,7 @@ export async function scheduleDetailJson(
     key: jsonBytes(key),
     value: jsonBytes(value),
     ...jsonHeaders(headers),
+    upcomingAtMs: schedule.upcomingAtMs,
     ...(readableKey && { readableKey }),
     ...(readableValue && { readableValue }),
   }
@@ -62,7 +63,14 @@ export function scheduleJson(schedule: Schedule): ScheduleView {
     timeZone: schedule.timeZone ?? null,
     everyMs: schedule.everyMs ?? null,
     catchUpMs,
+    startAtMs: schedule.startAtMs ?? null,
+    endAtMs: schedule.endAtMs ?? null,
+    countMax: schedule.countMax ?? null,
+    count: schedule.count ?? null,
+    skipIfUnfinishedIn: schedule.skipIfUnfinishedIn ?? null,
+    skippedCount: schedule.skippedCount ?? null,
     isPaused,
+    isEnded: schedule.isEnded,
     nextAtMs: schedule.nextAtMs ?? null,
     lastAtMs: schedule.lastAtMs ?? null,
     principal,
@@ -77,7 +85,9 @@ export function scheduleJson(schedule: Schedule): ScheduleView {
 export function scheduleSummary(schedule: Schedule, predicate: string): string {
   const { topic, name, nextAtMs, problem } = schedule
   const blocked = problem === undefined ? '' : ` It is not delivering: ${problem}`
-  const next =
-    nextAtMs === undefined ? 'none until it is resumed' : new Date(nextAtMs).toISOString()
+  const none = schedule.isEnded
+    ? 'none, because it has reached its end time or its maximum count'
+    : 'none until it is resumed'
+  const next = nextAtMs === undefined ? none : new Date(nextAtMs).toISOString()
   return `Schedule ${name} of ${topic} ${predicate}. Next occurrence: ${next}.${blocked}`
 }

@@ -143,6 +143,7 @@ export {
 } from '../../engine/client/admin/scheduled-admin.ts'
 export {
   type ChangedSchedule,
+  type ScheduleRun,
   type ScheduleDetails,
   type Schedule,
   type ScheduleAdmin,

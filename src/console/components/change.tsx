@@ -9,7 +9,7 @@ import type { ChangeName } from '../../core/web/endpoints.ts'
 import type { ChangeView } from '../../core/web/views.ts'
 import { apiErrorOf, callApi, node, type ApiRequest } from '../api.ts'
 import { changeCount } from '../use-query.ts'
-import { escapeControls, offset } from '../format.ts'
+import { dateTime, escapeControls, offset } from '../format.ts'
 import { Copy, Note, Message } from './basics.tsx'
 import { Table } from './table.tsx'
 
@@ -238,12 +238,17 @@ function usePreview(
   return preview
 }
 
+/** The API writes the next occurrence of a schedule in UTC, and the pages show local times. */
+function withLocalTime(summary: string): string {
+  return summary.replace(/(?<=Next occurrence: )[\d:.T-]+Z/, (iso) => dateTime(Date.parse(iso)))
+}
+
 function PreviewPanel({ preview: { change, error } }: { readonly preview: Preview }): VNode {
   return (
     <>
       {change !== undefined && (
         <div class="preview">
-          <p>{escapeControls(change.summary)}</p>
+          <p>{escapeControls(withLocalTime(change.summary))}</p>
           {change.warnings?.map((warning) => (
             <Note tone="warn">{escapeControls(warning)}</Note>
           ))}

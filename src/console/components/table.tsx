@@ -9,8 +9,21 @@ export interface Column<R> {
   readonly cell: (row: R) => ComponentChildren
   /** The sort key, which makes the column sortable. Numbers first sort descending, and strings ascending. */
   readonly by?: (row: R) => number | string
-  /** The CSS class. `number` is right-aligned, and `extra` is hidden on narrow screens. */
-  readonly is?: 'number' | 'extra' | 'number extra' | 'wide' | 'value' | 'buttons' | 'buttons extra'
+  /**
+   * The CSS class. `number` is right-aligned, `extra` is hidden on narrow screens, and `whole` never wraps. On narrow
+   * screens, a row with a `whole` cell is laid out as a card.
+   */
+  readonly is?:
+    | 'number'
+    | 'extra'
+    | 'number extra'
+    | 'wide'
+    | 'whole'
+    | 'whole labelled'
+    | 'whole extra'
+    | 'value'
+    | 'buttons'
+    | 'buttons extra'
 }
 
 const pageRowCount = 100
@@ -58,8 +71,10 @@ export function Table<R>(props: {
         <tbody>
           {sorted.slice(0, shownCount.value).map((row) => (
             <tr>
-              {columns.map(({ cell, is }) => (
-                <td class={is}>{cell(row)}</td>
+              {columns.map(({ head, cell, is }) => (
+                <td class={is} data-head={head}>
+                  {cell(row)}
+                </td>
               ))}
             </tr>
           ))}

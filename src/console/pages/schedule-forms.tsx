@@ -1,16 +1,27 @@
-/** The dialogs that create and edit a schedule. The edit form holds the whole definition, because a request replaces it. */
+/** The dialogs that create, edit and pause a schedule. The edit form holds the whole definition, because a request replaces it. */
 import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../core/web/endpoints.ts'
 import type { ScheduleView } from '../../core/web/schedule-views.ts'
 import type { JsonBytes } from '../../core/web/views.ts'
 import { callApi } from '../api.ts'
-import { ChangeButton, EditButton, type Field } from '../components/change.tsx'
+import { ChangeButton, EditButton, numberField, type Field } from '../components/change.tsx'
+import { positionOf, time } from '../format.ts'
 import { parseHeaders, recordForm } from '../records/record-form.ts'
 
 const endpoint = 'PUT /topics/{topic}/schedules'
 
-type TimingName = 'cron' | 'timeZone' | 'every' | 'catchUp'
-type Timing = Pick<EndpointRequest<typeof endpoint>, 'cron' | 'timeZone' | 'everyMs' | 'catchUpMs'>
+type TimingName = 'cron' | 'timeZone' | 'every' | 'catchUp' | 'start' | 'end' | 'countMax' | 'group'
+type Timing = Pick<
+  EndpointRequest<typeof endpoint>,
+  | 'cron'
+  | 'timeZone'
+  | 'everyMs'
+  | 'catchUpMs'
+  | 'startAtMs'
+  | 'endAtMs'
+  | 'countMax'
+  | 'skipIfUnfinishedIn'
+>
 
 export function SetSchedule(): VNode {
   return (
@@ -79,8 +90,28 @@ export function EditSchedule({ topic, name }: Pick<ScheduleView, 'topic' | 'name
   )
 }
 
+export function PauseSchedule({
+  schedule: { topic, name, isPaused },
+}: {
+  readonly schedule: ScheduleView
+}): VNode {
+  const verb = isPaused ? 'Resume' : 'Pause'
+  return (
+    <ChangeButton
+      label={verb}
+      title={`${verb} ${name}`}
+      endpoint={
+        isPaused ? 'POST /topics/{topic}/schedules/resume' : 'POST /topics/{topic}/schedules/pause'
+      }
+      request={() => ({ name: topic, input: { name } })}
+    />
+  )
+}
+
 function timingFields(schedule: ScheduleView | undefined): Record<TimingName, Field> {
   const seconds = (ms: number | null = null): string => (ms === null ? '' : String(ms / 1000))
+  const shown = (atMs: number | null = null): string =>
+    atMs === null ? '' : time(atMs).replace('.000', '')
   return {
     cron: {
       label: 'Cron expression',
@@ -104,6 +135,23 @@ function timingFields(schedule: ScheduleView | undefined): Record<TimingName, Fi
       value: seconds(schedule?.catchUpMs),
       hint: 'How late a missed occurrence may be. Default: 600',
     },
+    start: {
+      label: 'Start',
+      value: shown(schedule?.startAtMs),
+      hint: 'A local time, such as 2030-01-31 08:00. Default: now',
+    },
+    end: { label: 'End', value: shown(schedule?.endAtMs), hint: 'Default: never' },
+    countMax: {
+      label: 'Maximum count',
+      is: 'number',
+      value: String(schedule?.countMax ?? ''),
+      hint: 'Default: no limit',
+    },
+    group: {
+      label: 'Skip while unfinished in',
+      value: schedule?.skipIfUnfinishedIn ?? '',
+      hint: 'A share group. Default: occurrences may overlap',
+    },
   }
 }
 
@@ -112,6 +160,10 @@ function timingOf({
   timeZone,
   every,
   catchUp,
+  start,
+  end,
+  countMax,
+  group,
 }: Readonly<Record<TimingName, string>>): Timing {
   const msOf = (text: string): number => {
     if (!/^\s*\d+(\.\d{1,3})?\s*$/.test(text))
@@ -123,7 +175,21 @@ function timingOf({
     ...(timeZone !== '' && { timeZone }),
     ...(every !== '' && { everyMs: msOf(every) }),
     ...(catchUp !== '' && { catchUpMs: msOf(catchUp) }),
+    ...(start !== '' && { startAtMs: timeOf(start) }),
+    ...(end !== '' && { endAtMs: timeOf(end) }),
+    ...numberField('countMax', countMax),
+    ...(group !== '' && { skipIfUnfinishedIn: group }),
   }
+}
+
+function timeOf(typed: string): number {
+  const iso = positionOf(typed)
+  const [, date] = /^(\d{4}-\d\d-\d\d)T[\d:.]+(Z|[+-]\d\d:\d\d)$/.exec(iso) ?? []
+  const atMs = Date.parse(iso)
+  // `Date` would turn 31 February into 3 March.
+  if (date !== undefined && !Number.isNaN(atMs) && new Date(date).toISOString().startsWith(date))
+    return atMs
+  throw new Error(`${typed} is not a time such as 2030-01-31 08:00.`)
 }
 
 function asBase64(field: JsonBytes): JsonBytes {

@@ -1,4 +1,4 @@
-/** The Schedules page: repeating jobs with their next occurrence, and the actions to set, edit, pause, resume and remove them. */
+/** The Schedules page: repeating jobs with their next occurrence, and the actions to set, edit, pause and resume them. */
 import type { VNode } from 'preact'
 import type { ScheduleView } from '../../core/web/schedule-views.ts'
 import {
@@ -10,10 +10,10 @@ import {
   PageHeader,
   ResourceLink,
 } from '../components/basics.tsx'
-import { ChangeButton } from '../components/change.tsx'
 import { type Column, Table } from '../components/table.tsx'
-import { count, escapeControls, time } from '../format.ts'
-import { EditSchedule, SetSchedule } from './schedule-forms.tsx'
+import { ago, count, dateTime, escapeControls, localTime } from '../format.ts'
+import { link } from '../route.ts'
+import { EditSchedule, PauseSchedule, SetSchedule } from './schedule-forms.tsx'
 import { useQuery } from '../use-query.ts'
 
 const units = [
@@ -23,32 +23,60 @@ const units = [
   ['s', 1000],
 ] as const
 
+interface Props {
+  readonly schedule: ScheduleView
+}
+
 const columns: readonly Column<ScheduleView>[] = [
-  { head: 'Schedule', by: ({ name }) => name, cell: ({ name }) => escapeControls(name) },
+  {
+    head: 'Schedule',
+    is: 'whole',
+    by: ({ name }) => name,
+    cell: ({ topic, name }) => (
+      <a class="name" title={escapeControls(name)} href={link(['schedules', topic, name])}>
+        {escapeControls(name)}
+      </a>
+    ),
+  },
+  { head: 'State', cell: (schedule) => <ScheduleState schedule={schedule} /> },
   {
     head: 'Topic',
+    is: 'whole labelled',
     by: ({ topic }) => topic,
-    cell: ({ topic }) => <ResourceLink to="topics" name={topic} />,
+    cell: ({ topic }) => (
+      <span title={topic}>
+        <ResourceLink to="topics" name={topic} />
+      </span>
+    ),
   },
-  { head: 'Repeats', is: 'extra', cell: (schedule) => <Repeats schedule={schedule} /> },
-  {
-    head: 'State',
-    cell: ({ isPaused, problem }) => {
-      if (isPaused) return <Badge tone="plain">paused</Badge>
-      return problem === null ? (
-        <Badge tone="good">active</Badge>
-      ) : (
-        <Badge tone="bad">blocked</Badge>
-      )
-    },
-  },
+  { head: 'Repeats', is: 'whole labelled', cell: (schedule) => <Repeats schedule={schedule} /> },
   {
     head: 'Next',
+    is: 'whole labelled',
     by: ({ nextAtMs }) => nextAtMs ?? Number.MAX_SAFE_INTEGER,
-    cell: ({ nextAtMs }) => (nextAtMs === null ? '–' : time(nextAtMs)),
+    cell: ({ nextAtMs }) =>
+      nextAtMs === null ? (
+        '–'
+      ) : (
+        <span title={dateTime(nextAtMs)}>{localTime(nextAtMs).slice(0, -4)}</span>
+      ),
   },
-  { head: 'Last', is: 'extra', cell: ({ lastAtMs }) => (lastAtMs === null ? '–' : time(lastAtMs)) },
-  { head: '', is: 'buttons', cell: (schedule) => <Actions schedule={schedule} /> },
+  {
+    head: 'Last',
+    is: 'whole extra',
+    cell: ({ lastAtMs }) =>
+      lastAtMs === null ? '–' : <span title={dateTime(lastAtMs)}>{ago(lastAtMs)}</span>,
+  },
+  {
+    head: '',
+    is: 'buttons',
+    cell: (schedule) => (
+      <>
+        <EditSchedule topic={schedule.topic} name={schedule.name} />
+        <PauseSchedule schedule={schedule} />
+      </>
+    ),
+  },
 ]
 
 export function Schedules(): VNode {
@@ -56,7 +84,10 @@ export function Schedules(): VNode {
     <>
       <PageHeader
         title="Schedules"
-        details={['Repeating jobs: each occurrence writes one record to a topic']}
+        details={[
+          'Repeating jobs: each occurrence writes one record to a topic',
+          'Times are local',
+        ]}
       >
         <SetSchedule />
       </PageHeader>
@@ -97,48 +128,26 @@ export function Schedules(): VNode {
   )
 }
 
-function Repeats({
-  schedule: { cron, timeZone, everyMs },
-}: {
-  readonly schedule: ScheduleView
-}): VNode {
+export function ScheduleState({
+  schedule: { isPaused, isEnded, problem, skippedCount },
+}: Props): VNode {
+  if (isEnded || isPaused) return <Badge tone="plain">{isEnded ? 'ended' : 'paused'}</Badge>
+  if (problem !== null) return <Badge tone="bad">blocked</Badge>
+  return (skippedCount ?? 0) > 0 ? (
+    <Badge tone="warn">skipping</Badge>
+  ) : (
+    <Badge tone="good">active</Badge>
+  )
+}
+
+export function Repeats({ schedule: { cron, timeZone, everyMs } }: Props): VNode {
   if (everyMs === null)
     return (
-      <>
-        <code>{escapeControls(cron ?? '')}</code> {escapeControls(timeZone ?? '')}
-      </>
+      <span class="repeats">
+        <code>{escapeControls(cron ?? '')}</code>{' '}
+        <span class="dim small">{escapeControls(timeZone ?? '')}</span>
+      </span>
     )
   const [unit, unitMs] = units.find(([, ms]) => everyMs % ms === 0) ?? ['ms', 1]
   return <>{`every ${count(everyMs / unitMs)} ${unit}`}</>
-}
-
-function Actions({
-  schedule: { topic, name, isPaused },
-}: {
-  readonly schedule: ScheduleView
-}): VNode {
-  const request = { name: topic, input: { name } }
-  const verb = isPaused ? 'Resume' : 'Pause'
-  return (
-    <>
-      <EditSchedule topic={topic} name={name} />
-      <ChangeButton
-        label={verb}
-        title={`${verb} ${name}`}
-        endpoint={
-          isPaused
-            ? 'POST /topics/{topic}/schedules/resume'
-            : 'POST /topics/{topic}/schedules/pause'
-        }
-        request={() => request}
-      />
-      <ChangeButton
-        isDangerous
-        label="Remove"
-        title={`Remove ${name}`}
-        endpoint="POST /topics/{topic}/schedules/remove"
-        request={() => request}
-      />
-    </>
-  )
 }

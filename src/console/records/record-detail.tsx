@@ -1,6 +1,6 @@
 /** The expanded view of a record: its key, value and headers as JSON, text or hex, with copy and resend actions. */
 import { useSignal } from '@preact/signals'
-import type { VNode } from 'preact'
+import type { ComponentChildren, VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
 import type { JsonBytes, RecordView } from '../../core/web/views.ts'
 import { Choice, Copy, Note } from '../components/basics.tsx'
@@ -25,6 +25,37 @@ const shownLengthMax = 100_000
 const headerCountMax = 200
 
 export function RecordDetail({ record }: { readonly record: RecordView }): VNode {
+  return (
+    <RecordContent record={record}>
+      <div class="actions">
+        <Copy label="Copy record" text={lineOf(record)} />
+        <Copy label="Copy link" text={new URL(recordLink(record), location.href).href} />
+        <ResendButton record={record} />
+      </div>
+    </RecordContent>
+  )
+}
+
+type Content = Pick<
+  RecordView,
+  | 'topic'
+  | 'key'
+  | 'value'
+  | 'readableKey'
+  | 'readableValue'
+  | 'headers'
+  | 'headerOrder'
+  | 'truncated'
+>
+
+/** The key, value and headers of a record, which need not be in a topic yet. */
+export function RecordContent({
+  record,
+  children,
+}: {
+  readonly record: Content
+  readonly children?: ComponentChildren
+}): VNode {
   const { topic, key, value } = record
   const all = headersOf(record)
   return (
@@ -71,11 +102,7 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
           </dl>
         </div>
       )}
-      <div class="actions">
-        <Copy label="Copy record" text={lineOf(record)} />
-        <Copy label="Copy link" text={new URL(recordLink(record), location.href).href} />
-        <ResendButton record={record} />
-      </div>
+      {children}
     </div>
   )
 }

@@ -188,7 +188,7 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
       ? []
       : [
           onTopic(
-            action === 'upsert' ? 'write' : 'delete',
+            action === 'upsert' || action === 'run' ? 'write' : 'delete',
             topic,
             `${action} schedule ${schedule}`,
           ),

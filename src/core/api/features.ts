@@ -1,4 +1,5 @@
 /** Describes and updates the cluster's finalized feature levels (KIP-584, Kafka's UpdateFeatures). */
+import { reject, type Rejection } from './error-code.ts'
 import {
   count,
   flag,
@@ -58,3 +59,20 @@ export type UpdateFeaturesResponse = Value<typeof updateFeatures.response>
 
 /** The highest `metadata.version` of this build. A new cluster starts at it, and at the first level of other features. */
 export const metadataVersionMax = 6
+
+/** The feature that versions the records of the metadata log. */
+export const metadataVersionFeature = 'metadata.version'
+
+/**
+ * Enables deduplication windows, maximum waits, and the limits and manual runs of schedules. Older builds cannot read
+ * their entries in `__scheduled`.
+ */
+export const jobOptionsLevel = 6
+
+/** The error for something that needs a higher `metadata.version`. */
+export function levelRejection(level: number, what: string): Rejection {
+  return reject(
+    'UNSUPPORTED_VERSION',
+    `${what} needs ${metadataVersionFeature} ${level}. Once all nodes run this version, run: sluice features upgrade`,
+  )
+}

@@ -114,6 +114,8 @@ export function nameProblem(what: string, name: unknown): string | undefined {
     : undefined
 }
 
+/** A time below this (September 2001) was most likely given in seconds, or as a delay. */
+export const epochMsMin = 1e12
 const yearMs = 366 * 86_400_000
 
 /** Returns why an optional duration is not from `min` ms to a year. `name` names the option. */

@@ -2,7 +2,7 @@
  * The operations on schedules (repeating jobs), and the rules for their definitions that need no cluster state. A
  * schedule is identified by its topic and name, and is stored in the partition of `__scheduled` that they hash to.
  */
-import { durationProblem } from './scheduled.ts'
+import { durationProblem, epochMsMin, nameProblem, shownNumber } from './scheduled.ts'
 import {
   copiedBytes,
   count,
@@ -10,10 +10,12 @@ import {
   flag,
   integer,
   list,
+  nonEmptyList,
   optional,
   partition,
   shape,
   text,
+  trueOrAbsent,
   type Value,
 } from './shape.ts'
 
@@ -30,12 +32,40 @@ export const catchUpMsDefault = 600_000
 
 const everyMsMin = 1000
 const expressionLengthMax = 255
+/** The start of the year 2200. */
+const epochMsMax = 7_258_118_400_000
 
 const timingFields = {
   cron: optional(text),
   timeZone: optional(text),
   everyMs: optional(count),
   catchUpMs: optional(count),
+  startAtMs: optional(count),
+  endAtMs: optional(count),
+  countMax: optional(count),
+  skipIfUnfinishedIn: optional(text),
+}
+type TimingName = keyof typeof timingFields
+export type ScheduleTiming = Pick<ScheduleDefinition, TimingName>
+/** The options of a schedule other than its record. */
+export const timingNames = Object.keys(timingFields) as readonly TimingName[]
+
+/** Returns the timing options that are set in an object. */
+export function timingIn(source: {
+  readonly [Name in TimingName]?: ScheduleTiming[Name] | undefined
+}): ScheduleTiming {
+  const given = timingNames.filter((name) => source[name] !== undefined)
+  return Object.fromEntries(given.map((name) => [name, source[name]]))
+}
+
+/** Names what needs `metadata.version` 6 in a request. An older broker would ignore such an option. */
+export function newerOptionIn({
+  action,
+  definition,
+}: Pick<ChangeScheduleRequest, 'action' | 'definition'>): string | undefined {
+  if (action === 'run') return 'Running a schedule now'
+  const newer = ['startAtMs', 'endAtMs', 'countMax', 'skipIfUnfinishedIn'] as const
+  return newer.find((name) => definition?.[name] !== undefined)
 }
 
 const scheduleDefinition = shape({
@@ -48,7 +78,7 @@ export type ScheduleDefinition = Value<typeof scheduleDefinition>
 
 /** Returns why the timing options of a schedule are invalid. Only the broker parses the expression and the time zone. */
 export function timingProblem(
-  timing: Readonly<Partial<Record<keyof typeof timingFields, unknown>>>,
+  timing: Readonly<Partial<Record<TimingName, unknown>>>,
 ): string | undefined {
   const { cron, timeZone, everyMs, catchUpMs } = timing
   if ((cron === undefined) === (everyMs === undefined))
@@ -59,8 +89,25 @@ export function timingProblem(
     if (value !== undefined && (typeof value !== 'string' || value.length > expressionLengthMax))
       return `${name} must be a string of at most ${expressionLengthMax} characters`
   return (
-    durationProblem('everyMs', everyMs, everyMsMin) ?? durationProblem('catchUpMs', catchUpMs, 0)
+    durationProblem('everyMs', everyMs, everyMsMin) ??
+    durationProblem('catchUpMs', catchUpMs, 0) ??
+    limitsProblem(timing)
   )
+}
+
+function limitsProblem(timing: Parameters<typeof timingProblem>[0]): string | undefined {
+  const { startAtMs, endAtMs, countMax, skipIfUnfinishedIn: group } = timing
+  const isInteger = (given: unknown, min: number, max: number): boolean =>
+    typeof given === 'number' && Number.isInteger(given) && given >= min && given <= max
+  for (const [name, value] of Object.entries({ startAtMs, endAtMs }))
+    if (value !== undefined && !isInteger(value, epochMsMin, epochMsMax))
+      return `${name} must be a time from 2002 to 2199 in milliseconds since 1970, such as date.getTime(), not ${shownNumber(value)}`
+  if (Number(endAtMs) < Number(startAtMs)) return 'endAtMs must not be before startAtMs'
+  if (countMax !== undefined && !isInteger(countMax, 1, 2 ** 31 - 1))
+    return `countMax must be an integer from 1 to ${2 ** 31 - 1}, not ${shownNumber(countMax)}`
+  return group === undefined
+    ? undefined
+    : nameProblem('skipIfUnfinishedIn, the name of a share group,', group)
 }
 
 const scheduleDescription = shape({
@@ -69,7 +116,13 @@ const scheduleDescription = shape({
   ...timingFields,
   catchUpMs: count,
   isPaused: flag,
-  /** Absent while the schedule is paused. */
+  /** The schedule has reached `endAtMs` or `countMax`. */
+  isEnded: optional(trueOrAbsent),
+  /** With `countMax`: the occurrences that count toward it. */
+  count: optional(count),
+  /** With `skipIfUnfinishedIn`: the occurrences that were skipped since the latest record. */
+  skippedCount: optional(count),
+  /** Absent while the schedule is paused, and once it has ended. */
   nextAtMs: optional(count),
   lastAtMs: optional(count),
   principal: text,
@@ -81,6 +134,8 @@ const scheduleDescription = shape({
   valueBytes: count,
   /** Only in the response to a request for one schedule. Older releases omit it. */
   definition: optional(scheduleDefinition),
+  /** The next few occurrences. Only with `definition`. */
+  upcomingAtMs: nonEmptyList(count),
 })
 export type ScheduleDescription = Value<typeof scheduleDescription>
 
@@ -99,11 +154,13 @@ export type ListSchedulesResponse = Value<typeof listSchedules.response>
 export const changeSchedule = {
   request: shape({
     partition,
-    action: enumOf(['upsert', 'pause', 'resume', 'remove']),
+    action: enumOf(['upsert', 'pause', 'resume', 'remove', 'run']),
     topic: text,
     schedule: text,
     /** Required for `upsert`. */
     definition: optional(scheduleDefinition),
+    /** Required for `run`. It is the same in every attempt of one run. */
+    runId: optional(count),
     /** A broker whose metadata is older than this offset returns a retriable error. */
     metadataOffset: integer,
     validateOnly: flag,
@@ -116,6 +173,8 @@ export const changeSchedule = {
     description: optional(scheduleDescription),
     /** The former owner, if the change gives the schedule a new one. */
     previousPrincipal: optional(text),
+    /** For `run`: the time in the record's header. */
+    runAtMs: optional(count),
   }),
 }
 export type ChangeScheduleRequest = Value<typeof changeSchedule.request>

@@ -1,12 +1,16 @@
 /** The cluster-wide feature flags (KIP-584), the levels that this build supports, and what each level enables. */
-import { type Rejection, reject } from '../api/error-code.ts'
-import { metadataVersionMax, type FeatureDescription } from '../api/features.ts'
+import { type Rejection } from '../api/error-code.ts'
+import {
+  jobOptionsLevel,
+  levelRejection,
+  metadataVersionFeature,
+  metadataVersionMax,
+  type FeatureDescription,
+} from '../api/features.ts'
 import { type BrokerRegistration, type FeatureLevels, type MetadataImage } from './image/image.ts'
 
-/** The feature that versions the records of the metadata log. */
-export const metadataVersionFeature = 'metadata.version'
-
-export { metadataVersionMax }
+// Clients need these too.
+export { jobOptionsLevel, metadataVersionFeature, metadataVersionMax }
 
 /**
  * Enables partition reassignment and unregistering brokers. Older builds count adding replicas when they compute
@@ -39,12 +43,6 @@ export const schedulesLevel = 5
  * they would ignore.
  */
 export const continuityLevel = 6
-
-/**
- * Enables deduplication windows, maximum waits, and the limits and manual runs of schedules. Older builds cannot read
- * their entries in `__scheduled`.
- */
-export const jobOptionsLevel = 6
 
 /**
  * Enables order per key, the limits of a whole share group, and discarding its records. Older builds would ignore the
@@ -113,10 +111,7 @@ export function requireLevel(
   what: string,
 ): Rejection | undefined {
   if ((image.features.get(metadataVersionFeature) ?? firstLevel.min) >= level) return undefined
-  return reject(
-    'UNSUPPORTED_VERSION',
-    `${what} needs ${metadataVersionFeature} ${level}. Once all nodes run this version, run: sluice features upgrade`,
-  )
+  return levelRejection(level, what)
 }
 
 /** The range of levels that a broker registered for a feature. */

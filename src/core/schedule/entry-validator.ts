@@ -69,6 +69,13 @@ export class EntryValidator {
     return access.denial(operation, { type: 'topic', name: topic })
   }
 
+  /** Skipping an occurrence reveals a group's progress, so the owner of the schedule must be allowed to describe it. */
+  authorizeOverlap({ principal, peer, repeat }: Entry): Rejection | undefined {
+    if (repeat?.overlap === undefined) return undefined
+    const access = this.#context.authorizer?.accessOf(principal, peer)
+    return access?.denial('describe', { type: 'group', name: repeat.overlap.group })
+  }
+
   /** Returns the client on whose behalf a request runs. Only a node may name another client than itself. */
   clientOf(caller: Sender, onBehalfOf: Sender | undefined): Sender {
     const access = this.#context.authorizer?.accessOf(caller.principal, caller.peer)

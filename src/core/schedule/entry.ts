@@ -16,6 +16,7 @@ import {
 } from '../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
 import { type RecordHeader } from '../record/batch-writer.ts'
+import { readRepeat, writeRepeat, type Repeat } from './repeat.ts'
 
 const kinds = ['at', 'delay', 'dead', 'incoming', 'repeat', 'receipt'] as const
 const receiptOutcomes = ['delivered', 'duplicate', 'cancelled'] as const
@@ -87,21 +88,6 @@ interface Incoming {
   readonly ifPending: 'keep' | 'replace'
 }
 
-/** When a schedule's occurrences are. Those of an interval are at `anchorMs` plus multiples of `everyMs`. */
-export type Timing =
-  | { readonly type: 'cron'; readonly cron: string; readonly timeZone: string }
-  | { readonly type: 'interval'; readonly everyMs: number; readonly anchorMs: number }
-
-/** The state of a schedule. Only the leader computes times, so replicas with different time zone data agree. */
-export interface Repeat {
-  readonly timing: Timing
-  readonly catchUpMs: number
-  /** The earliest occurrence without a record. Undefined while the schedule is paused. */
-  readonly nextAtMs: number | undefined
-  /** The latest occurrence with a record. */
-  readonly lastAtMs: number | undefined
-}
-
 /** The fields of an entry that the index needs. They hold no reference to the entry's buffer. */
 export interface EntryHeader {
   /** The encoded target and kind. */
@@ -132,6 +118,9 @@ export const throttledReason =
   'its owner exceeds its producer_byte_rate: raise that quota, or use fewer or smaller records'
 /** Starts the reason of a schedule while its last occurrence is a dead letter. Stored, so it must not change. */
 export const deadOccurrencePrefix = 'its last occurrence is a dead-letter record: '
+
+/** Starts the reason of a schedule that must know whether its latest record is finished. Stored, so it must not change. */
+export const unknownOverlapPrefix = 'the state of its previous job is unknown: '
 
 /** Whether an entry is a schedule. */
 export function isSchedule({ lane }: EntryHeader): boolean {
@@ -226,35 +215,16 @@ function readReceipt(reader: ByteReader): Receipt {
   return { outcome, offset: at < 0 ? undefined : offset(at) }
 }
 
-function writeRepeat(writer: ByteWriter, repeat: Repeat): void {
-  const { timing, catchUpMs, nextAtMs = -1, lastAtMs = -1 } = repeat
-  if (timing.type === 'cron') writer.uint8(0).text(timing.cron).text(timing.timeZone)
-  else writer.uint8(1).int64(timing.everyMs).int64(timing.anchorMs)
-  writer.int64(catchUpMs).int64(nextAtMs).int64(lastAtMs)
-}
-
 function readExtension(
   reader: ByteReader,
   kind: EntryKind,
 ): Pick<Entry, 'incoming' | 'repeat' | 'receipt'> {
   if (!hasSharedLane(kind)) return {}
   if (kind === 'receipt') return { receipt: readReceipt(reader) }
+  if (kind === 'repeat') return { repeat: readRepeat(reader) }
   const flags = reader.uint8()
-  if (kind === 'incoming') {
-    const ifPending = (flags & 2) === 0 ? 'keep' : 'replace'
-    return { incoming: { kind: (flags & 1) === 0 ? 'at' : 'delay', ifPending } }
-  }
-  const timing: Timing =
-    flags === 0
-      ? { type: 'cron', cron: reader.text(), timeZone: reader.text() }
-      : { type: 'interval', everyMs: reader.int64(), anchorMs: reader.int64() }
-  const readTime = (): number | undefined => {
-    const atMs = reader.int64()
-    return atMs < 0 ? undefined : atMs
-  }
-  return {
-    repeat: { timing, catchUpMs: reader.int64(), nextAtMs: readTime(), lastAtMs: readTime() },
-  }
+  const ifPending = (flags & 2) === 0 ? 'keep' : 'replace'
+  return { incoming: { kind: (flags & 1) === 0 ? 'at' : 'delay', ifPending } }
 }
 
 /** Throws `MalformedBytesError`. */

@@ -16,7 +16,6 @@ import { offset, type Offset } from '../../base/id.ts'
 import { type ItemError, type Rejection } from '../api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
 import {
-  deadOccurrencePrefix,
   decodeEntry,
   encodeEntry,
   hasSharedLane,
@@ -29,6 +28,7 @@ import {
 } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './occurrence-headers.ts'
+import { withOutcome, type OccurrenceOutcome } from './occurrence-outcome.ts'
 import { hasWindow, receiptOf } from './receipts.ts'
 import {
   deduplicationKey,
@@ -169,6 +169,11 @@ export class Round {
     return entry?.name === name ? { id, entry } : undefined
   }
 
+  /** Returns a schedule from the index as this round has left it so far. */
+  latest({ id, entry }: StoredEntry): StoredEntry {
+    return { id, entry: this.#rewritten.get(id) ?? entry }
+  }
+
   isFull(): boolean {
     return (
       this.#changed.size + this.#added.length >= roundCountMax || this.#entryBytes >= roundBytesMax
@@ -192,6 +197,7 @@ export class Round {
   /** Deletes a finished entry, or replaces it with its receipt. */
   remove({ id, entry }: StoredEntry, receipt: Receipt): void {
     this.write(id, receiptOf(entry, receipt, this.#now, this.#validator.receiptMs(entry.topic)))
+    if (receipt.outcome !== 'duplicate') this.#markSchedule(entry, receipt)
   }
 
   /** Deletes a receipt, and releases its deduplication ID. */
@@ -239,7 +245,6 @@ export class Round {
     if (action === 'cancel') {
       this.#release(stored)
       this.remove(stored, { outcome: 'cancelled' })
-      this.#markSchedule(entry, undefined)
       return { isDone: true }
     }
     const retried = this.#validator.retried(caller, entry, this.#now.timeOfDayMs)
@@ -250,7 +255,7 @@ export class Round {
     )
     if (retried.value.name === undefined) this.#release(stored)
     this.write(id, retried.value)
-    this.#markSchedule(entry, undefined)
+    this.#markSchedule(entry, { outcome: 'retried' })
     return { isDone: true }
   }
 
@@ -335,23 +340,18 @@ export class Round {
     const tally = this.deadLettered.get(reason) ?? { topic: entry.topic, count: 0 }
     tally.count += 1
     this.deadLettered.set(reason, tally)
-    this.#markSchedule(entry, reason)
+    this.#markSchedule(entry, { outcome: 'dead', reason })
   }
 
-  /** If the entry is the last occurrence of a schedule, notes there why it is a dead letter, or that it no longer is. */
-  #markSchedule(entry: Entry, deadReason: string | undefined): void {
+  /** If the entry is the last occurrence of a schedule, notes there what has become of it. */
+  #markSchedule(entry: Entry, outcome: OccurrenceOutcome): void {
     const occurrence = occurrenceIn(entry)
     if (occurrence === undefined) return
     const { name, atMs } = occurrence
     const schedule = this.named(scheduleKey(entry.topic, name), name)
     if (schedule?.entry.repeat?.lastAtMs !== atMs) return
-    const { principal, reason: before } = schedule.entry
-    const isChanged =
-      deadReason === undefined
-        ? before.startsWith(deadOccurrencePrefix)
-        : before === '' && principal === entry.principal
-    const reason = deadReason === undefined ? '' : deadOccurrencePrefix + deadReason
-    if (isChanged) this.write(schedule.id, { ...schedule.entry, reason })
+    const after = withOutcome(schedule.entry, entry, outcome)
+    if (after !== schedule.entry) this.write(schedule.id, after)
   }
 
   /** Releases the entry's deduplication ID, unless a later entry has taken it. */

@@ -1,7 +1,8 @@
 /**
- * Decides requests to create, update, pause, resume and remove a schedule. Each is idempotent, so a client can repeat
+ * Decides requests to create, update, pause, resume, run and remove a schedule. Each is idempotent, so a client can repeat
  * it after a lost response, and every instance of an application can upsert its schedules when it starts.
  */
+import { present } from '../../base/assert.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import { partitionIndex } from '../../base/id.ts'
 import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
@@ -9,6 +10,7 @@ import { scheduledTopic } from '../api/internal-topics.ts'
 import { nameProblem } from '../api/scheduled.ts'
 import {
   catchUpMsDefault,
+  newerOptionIn,
   occurrenceHeaderNames,
   scheduleRecordBytesMax,
   scheduleSlotCount,
@@ -18,15 +20,22 @@ import {
   type ScheduleDefinition,
 } from '../api/schedules.ts'
 import { partitionOfName } from '../client/scheduled-partition.ts'
-import { requireLevel, schedulesLevel } from '../metadata/features.ts'
+import { jobOptionsLevel, requireLevel, schedulesLevel } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { recordBytesMax, type RecordHeader } from '../record/batch-writer.ts'
 import { cronDialectProblem } from './cron-dialects.ts'
-import { encodeEntry, type Entry, type Sender, type Timing } from './entry.ts'
+import { encodeEntry, type Entry, type Sender } from './entry.ts'
 import { hasShare } from '../../base/fair-share.ts'
 import { scheduleKey } from './records.ts'
-import { occurrenceOf, repeatOf, withRepeat } from './repeating.ts'
-import { type Round } from './round.ts'
+import { isEnded, type Repeat, type Timing } from './repeat.ts'
+import {
+  occurrenceOf,
+  produceRun,
+  repeatOf,
+  withRepeat,
+  type ChargeOccurrence,
+} from './repeating.ts'
+import { type Round, type StoredEntry } from './round.ts'
 import { jumpConfirmMs } from './schedule-clock.ts'
 import { describeSchedule } from './schedule-state.ts'
 import { summaryOf } from './schedule-summary.ts'
@@ -44,7 +53,8 @@ export function validateScheduleChange(
   const problem =
     nameProblem('the name of a schedule', schedule) ??
     nameProblem('topic', topic) ??
-    (action === 'upsert' ? timingProblem(definition ?? {}) : undefined)
+    (action === 'upsert' ? timingProblem(definition ?? {}) : undefined) ??
+    (action === 'run' && request.runId === undefined ? 'a run needs a runId' : undefined)
   if (problem !== undefined) return reject('INVALID_REQUEST', problem)
   const scheduledId = image.topicIds.get(scheduledTopic)
   const scheduled = scheduledId === undefined ? undefined : image.topics.get(scheduledId)
@@ -54,6 +64,9 @@ export function validateScheduleChange(
       'INVALID_REQUEST',
       `the schedule ${schedule} belongs in ${scheduledTopic}-${partition}`,
     )
+  const newer = newerOptionIn(request)
+  const unsupported = newer === undefined ? undefined : requireLevel(image, jobOptionsLevel, newer)
+  if (unsupported !== undefined) return unsupported
   if (action !== 'upsert' || definition === undefined) return undefined
   return requireLevel(image, schedulesLevel, 'A schedule') ?? validateRecordOf(definition)
 }
@@ -77,6 +90,7 @@ export function decideScheduleChange(
   round: Round,
   request: ChangeScheduleRequest,
   caller: Sender,
+  charge: ChargeOccurrence,
 ): Outcome<ChangeScheduleResponse> {
   const { action, topic, schedule: name, definition } = request
   const client = round.validator.clientOf(caller, request.onBehalfOf)
@@ -90,6 +104,8 @@ export function decideScheduleChange(
     round.add(created.value, key)
     return responseOf(round, 'created', created.value)
   }
+  if (action === 'run')
+    return decideRun(round, stored, { client, runId: request.runId ?? 0 }, charge)
   const { id, entry: before } = stored
   const after =
     action === 'upsert'
@@ -107,6 +123,30 @@ export function decideScheduleChange(
   round.write(id, undefined)
   round.assign(key, undefined)
   return { ok: true, value: { outcome: 'removed' } }
+}
+
+function decideRun(
+  round: Round,
+  { id, entry: before }: StoredEntry,
+  { client, runId }: { readonly client: Sender; readonly runId: number },
+  charge: ChargeOccurrence,
+): Outcome<ChangeScheduleResponse> {
+  const denial = round.validator.authorizeChange(client, before)
+  if (denial !== undefined) return denial
+  const runOf = (schedule: Entry): number | undefined =>
+    repeatOf(schedule).runs?.find((run) => run.runId === runId)?.atMs
+  const isRepeated = runOf(before) !== undefined
+  const after = isRepeated
+    ? { ok: true as const, value: before }
+    : produceRun(round, before, runId, charge)
+  if (!after.ok) return after
+  if (!isRepeated) round.write(id, after.value)
+  const description = describeSchedule(round.validator, summaryOf(after.value))
+  const runAtMs = present(runOf(after.value), 'the time of a run')
+  return {
+    ok: true,
+    value: { outcome: isRepeated ? 'unchanged' : 'updated', description, runAtMs },
+  }
 }
 
 function rejectAtLimit(round: Round, { principal }: Sender): Rejection | undefined {
@@ -130,17 +170,17 @@ function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outco
   const target = round.validator.writable(client, topic)
   if (!target.ok) return target
   const old = before?.repeat
-  const timing = timingOf(definition, old?.timing, round.now.acceptedMs)
+  const timing = timingOf(definition, old, round.now.acceptedMs)
   const rejection =
     timing === old?.timing
       ? undefined
       : (rejectAmbiguous(timing, old?.timing) ?? rejectDuringClockJump(round))
   if (rejection !== undefined) return rejection
-  const next = nextOccurrence(round, timing, old?.lastAtMs)
+  const repeat = redefined(definition, timing, old)
+  const next = nextOccurrence(round, repeat)
   if (!next.ok) return next
-  const keepsNext = old !== undefined && (timing === old.timing || old.nextAtMs === undefined)
   const entry: Entry = {
-    topicId: target.value.id,
+    topicId: before?.topicId ?? target.value.id,
     partition: partitionIndex(0),
     kind: 'repeat',
     dueMs: 0,
@@ -153,14 +193,42 @@ function defined(round: Round, upsert: Upsert, before: Entry | undefined): Outco
     value: definition.value,
     headers: headersOf(definition),
   }
-  const value = withRepeat(entry, {
-    timing,
-    catchUpMs: definition.catchUpMs ?? catchUpMsDefault,
-    nextAtMs: keepsNext ? old.nextAtMs : next.value,
-    lastAtMs: old?.lastAtMs,
-  })
+  const value = withRepeat(
+    entry,
+    keepsNext(old, repeat) ? repeat : { ...repeat, nextAtMs: next.value },
+  )
   const occurrence = occurrenceOf(round, value, next.value)
   return occurrence.ok ? { ok: true, value } : occurrence
+}
+
+/** Returns the state with a new definition, and still with the old next occurrence. */
+function redefined(
+  definition: ScheduleDefinition,
+  timing: Timing,
+  old: Repeat | undefined,
+): Repeat {
+  const { startAtMs, endAtMs, countMax, skipIfUnfinishedIn: group } = definition
+  return {
+    timing,
+    catchUpMs: definition.catchUpMs ?? catchUpMsDefault,
+    nextAtMs: old?.nextAtMs,
+    lastAtMs: old?.lastAtMs,
+    startAtMs,
+    endAtMs,
+    limit: countMax === undefined ? undefined : { countMax, count: old?.limit?.count ?? 0 },
+    overlap:
+      group === undefined
+        ? undefined
+        : { skippedCount: 0, latest: undefined, ...old?.overlap, group },
+    runs: old?.runs,
+  }
+}
+
+/** A schedule whose end is lifted continues from now, and does not catch up on the time since it ended. */
+function keepsNext(old: Repeat | undefined, repeat: Repeat): boolean {
+  if (old?.nextAtMs === undefined) return old !== undefined
+  const isSame = repeat.timing === old.timing && repeat.startAtMs === old.startAtMs
+  return isSame && (!isEnded(old) || isEnded(repeat))
 }
 
 /**
@@ -187,13 +255,22 @@ function rejectAmbiguous(timing: Timing, old: Timing | undefined): Rejection | u
   return problem === undefined ? undefined : reject('INVALID_REQUEST', problem)
 }
 
-/** Returns `old` itself if the definition has the same timing, so that an interval keeps its phase. */
-function timingOf(definition: ScheduleDefinition, old: Timing | undefined, nowMs: number): Timing {
-  const { cron = '', timeZone = 'UTC', everyMs } = definition
+/** Returns the old timing itself if the definition has the same timing, so that an interval keeps its phase. */
+function timingOf(
+  definition: ScheduleDefinition,
+  before: Repeat | undefined,
+  nowMs: number,
+): Timing {
+  const { cron = '', timeZone = 'UTC', everyMs, startAtMs } = definition
+  const old = before?.timing
   if (everyMs !== undefined)
-    return old?.type === 'interval' && old.everyMs === everyMs
+    return old?.type === 'interval' && old.everyMs === everyMs && before?.startAtMs === startAtMs
       ? old
-      : { type: 'interval', everyMs, anchorMs: nowMs }
+      : {
+          type: 'interval',
+          everyMs,
+          anchorMs: startAtMs === undefined ? nowMs : startAtMs - everyMs,
+        }
   if (old?.type !== 'cron' || ![old.timeZone, shownTimeZone(old.timeZone)].includes(timeZone))
     return { type: 'cron', cron, timeZone }
   return old.cron === cron ? old : { ...old, cron }
@@ -203,7 +280,7 @@ function withPause(round: Round, schedule: Entry, isPaused: boolean): Outcome<En
   const repeat = repeatOf(schedule)
   if (isPaused === (repeat.nextAtMs === undefined)) return { ok: true, value: schedule }
   if (isPaused) return { ok: true, value: withRepeat(schedule, { ...repeat, nextAtMs: undefined }) }
-  const next = rejectDuringClockJump(round) ?? nextOccurrence(round, repeat.timing, repeat.lastAtMs)
+  const next = rejectDuringClockJump(round) ?? nextOccurrence(round, repeat)
   return next.ok
     ? { ok: true, value: withRepeat(schedule, { ...repeat, nextAtMs: next.value }) }
     : next
@@ -213,8 +290,11 @@ function withPause(round: Round, schedule: Entry, isPaused: boolean): Outcome<En
  * This leader's clock may be behind the one that produced the last occurrence. A backward jump counts only once it is
  * accepted, because after its correction the schedule would catch up on times when it was paused or did not exist.
  */
-function nextOccurrence({ now }: Round, timing: Timing, lastAtMs = 0): Outcome<number> {
-  return occurrenceAfter(timing, Math.max(now.acceptedMs, lastAtMs))
+function nextOccurrence(
+  { now }: Round,
+  { timing, lastAtMs = 0, startAtMs = 0 }: Repeat,
+): Outcome<number> {
+  return occurrenceAfter(timing, Math.max(now.acceptedMs, lastAtMs, startAtMs - 1))
 }
 
 /**

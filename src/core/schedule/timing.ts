@@ -4,7 +4,7 @@
  */
 import { Cron } from 'croner'
 import { reject, type Outcome } from '../api/error-code.ts'
-import { type Timing } from './entry.ts'
+import { type Timing } from './repeat.ts'
 import { canonicalTimeZone } from './time-zones.ts'
 
 /** A parsed expression takes about 80 kB. */

@@ -320,6 +320,10 @@ export const endpoints = {
   ),
   'POST /topics/{topic}/schedules/pause': changeEndpoint('Pauses a schedule', scheduleSelector),
   'POST /topics/{topic}/schedules/resume': changeEndpoint('Resumes a schedule', scheduleSelector),
+  'POST /topics/{topic}/schedules/run': changeEndpoint(
+    'Produces one record of a schedule now',
+    scheduleSelector,
+  ),
   'POST /topics/{topic}/schedules/remove': changeEndpoint('Removes a schedule', scheduleSelector),
 
   'GET /groups': plainEndpoint('All groups with their lag', emptyObject, list(views.groupRow)),

@@ -29,6 +29,16 @@ export const newSchedule = object(
       'How late a missed occurrence may be and still get a record. Default: 600000.',
       integer,
     ),
+    startAtMs: described(
+      'No occurrence is before this time. With everyMs, it is the first.',
+      integer,
+    ),
+    endAtMs: described('No occurrence is after this time.', integer),
+    countMax: described('The schedule ends after this many occurrences.', integer),
+    skipIfUnfinishedIn: described(
+      'A share group. An occurrence is skipped while the previous job is unfinished in it.',
+      text,
+    ),
     key: jsonBytes,
     headers: headersView,
     headerOrder,
@@ -51,9 +61,25 @@ const scheduleFields = {
   timeZone: nullable(text),
   everyMs: nullable(integer),
   catchUpMs: integer,
+  startAtMs: nullable(integer),
+  endAtMs: nullable(integer),
+  countMax: nullable(integer),
+  count: described('The occurrences that count toward countMax.', nullable(integer)),
+  skipIfUnfinishedIn: nullable(text),
+  skippedCount: described(
+    'The occurrences skipped since the latest record, because it was unfinished.',
+    nullable(integer),
+  ),
   isPaused: flag,
-  nextAtMs: described('Null while the schedule is paused.', nullable(integer)),
-  lastAtMs: described('The latest occurrence that produced a record.', nullable(integer)),
+  isEnded: described('Whether the schedule has reached endAtMs or countMax.', flag),
+  nextAtMs: described(
+    'Null while the schedule is paused, and once it has ended.',
+    nullable(integer),
+  ),
+  lastAtMs: described(
+    'The latest occurrence or manual run that produced a record.',
+    nullable(integer),
+  ),
   principal: described('The owner, with whose ACLs the records are written.', text),
   problem: described('Why the schedule is not delivering now.', nullable(text)),
   valueBytes: integer,
@@ -70,7 +96,13 @@ export const scheduleView = object(scheduleFields, {
 export type ScheduleView = Json<typeof scheduleView>
 
 export const scheduleDetailView = object(
-  { ...scheduleFields, key: jsonBytes, value: jsonBytes, headers: headersView },
+  {
+    ...scheduleFields,
+    key: jsonBytes,
+    value: jsonBytes,
+    headers: headersView,
+    upcomingAtMs: described('The next five occurrences at most.', list(integer)),
+  },
   { headerOrder, ...readableFields },
 )
 export type ScheduleDetailView = Json<typeof scheduleDetailView>

@@ -50,6 +50,7 @@ import { ReplicaManager } from './replica-manager.ts'
 import { RegistrationState } from './registration-state.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
 import { createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
+import { isJobFinished } from './share/job-finished.ts'
 import { featureWritePolicies } from './write-policy-wiring.ts'
 
 export interface BrokerOptions {
@@ -188,9 +189,12 @@ export function createBrokerDeps(options: BrokerOptions): BrokerDeps {
     controllerChanged,
     readMetadataLog: async (from) => quorum.committed.read(from),
   }
-  const schedules = createSchedules(deps, options.authorizer)
+  const schedules = createSchedules(deps, options.authorizer, async (job, deadlineAtMs) =>
+    isJobFinished(all, job, deadlineAtMs),
+  )
+  const all: BrokerDeps = { ...deps, schedules }
   base.writePolicies.add(featureWritePolicies({ schedules, schemas }))
-  return { ...deps, schedules }
+  return all
 }
 
 function createBaseDeps(options: BrokerOptions): BaseDeps {

@@ -120,6 +120,7 @@ interface SchedulingDeps
 export function createSchedules(
   deps: SchedulingDeps,
   authorizer: Authorizer | undefined,
+  isJobFinished: ScheduleDeps['isJobFinished'],
 ): ScheduleManager {
   const { ports, background, viewer, metadata, identity } = deps
   const schedules = new ScheduleManager({
@@ -131,6 +132,7 @@ export function createSchedules(
     newProducerId: async (signal) =>
       deps.producerIds.take({ deadlineAtMs: ports.clock.nowMs() + timeoutMs, signal }),
     leaderCalls: deps.leaderCalls,
+    isJobFinished,
     listVersions: async (subject, deadlineAtMs) =>
       deps.schemas.handle('list-schemas', { subject }, { deadlineAtMs }),
   })

@@ -13,6 +13,7 @@ import {
 } from '../../core/api/schedules.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
 import { scheduleKey } from '../../core/schedule/records.ts'
+import { type ChargeOccurrence } from '../../core/schedule/repeating.ts'
 import { type Round } from '../../core/schedule/round.ts'
 import { decideScheduleChange } from '../../core/schedule/schedule-change.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
@@ -60,17 +61,18 @@ export function entryChange(
   }
 }
 
-/** Creates, updates, pauses, resumes or removes a schedule. */
+/** Creates, updates, pauses, resumes, runs or removes a schedule. */
 export function scheduleChange(
   request: ChangeScheduleRequest,
   caller: Sender,
+  charge: ChargeOccurrence,
 ): Change<ChangeScheduleResponse> {
   return {
     principal: caller.principal,
     isBlocked: (round) => round.hasAdded(scheduleKey(request.topic, request.schedule)),
     decide: async (round, index) => {
       await index.yieldIfBusy()
-      return decideScheduleChange(round, request, caller)
+      return decideScheduleChange(round, request, caller, charge)
     },
   }
 }

@@ -31,6 +31,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { type LeaderLog } from '../state-machine/leader-log.ts'
 import { type Change } from './changes.ts'
 import { deliver, type DeliveryResult } from './deliver.ts'
+import { OverlapChecks } from './overlap-checks.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 import { newEntryValidator, type ScheduleLog, type ScheduleDeps } from './schedule-deps.ts'
 import { SchemaIds } from './schema-ids.ts'
@@ -99,6 +100,7 @@ export class Dispatcher {
    */
   readonly #entryLimits = new Map<string, number>()
   readonly #resolvedTime = new ResolvedTime()
+  readonly #overlapChecks: OverlapChecks
   #changes: QueuedChange[] = []
   /** The change requests in the current round, with the functions that send their results. */
   #decided = new Map<QueuedChange, () => void>()
@@ -113,6 +115,7 @@ export class Dispatcher {
     this.epoch = options.epoch
     this.index = options.index
     this.schemaIds = new SchemaIds(options.deps)
+    this.#overlapChecks = new OverlapChecks(options.deps)
     this.#options = options
     this.#inherited = new Set(options.index.schedule.deliveries.values())
   }
@@ -267,8 +270,11 @@ export class Dispatcher {
     let remainingCount = occurrenceCountMax
     for (const { id } of await this.index.dueRows(lane, nowMs, occurrenceCountMax)) {
       if (round.isFull() || remainingCount === 0) break
-      const stored = await this.index.laneEntry(id)
-      remainingCount -= produceOccurrences(round, stored, remainingCount, charge)
+      const stored = round.latest(await this.index.laneEntry(id))
+      remainingCount -= produceOccurrences(round, stored, remainingCount, {
+        charge,
+        checkJob: (job, atMs) => this.#overlapChecks.check(id, job, { atMs, nowMs }),
+      })
     }
   }
 

@@ -36,5 +36,5 @@ export function decideDryRun(
   })
   const names = index ?? { idOf: () => undefined, read: () => undefined }
   const round = new Round(index?.schedule ?? new Schedule(), validator, now, names)
-  return decideScheduleChange(round, request, caller)
+  return decideScheduleChange(round, request, caller, () => 0)
 }

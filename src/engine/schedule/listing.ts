@@ -14,7 +14,11 @@ import { decodeEntry, hasSharedLane, type Entry } from '../../core/schedule/entr
 import { type EntryValidator } from '../../core/schedule/entry-validator.ts'
 import { outcomeOfEntry, type OutcomeQuery } from '../../core/schedule/receipts.ts'
 import { type ClockStamp } from '../../core/schedule/records.ts'
-import { definitionOf, describeSchedule } from '../../core/schedule/schedule-state.ts'
+import {
+  definitionOf,
+  describeSchedule,
+  upcomingTimes,
+} from '../../core/schedule/schedule-state.ts'
 import { summaryOf } from '../../core/schedule/schedule-summary.ts'
 import { timeFor } from '../../core/schedule/schedule-clock.ts'
 import { comparePositions, type Lane, type LanePosition } from '../../core/schedule/schedule.ts'
@@ -138,7 +142,10 @@ export async function listSchedules(
     schedules.push({
       ...describeSchedule(validator, summaryOf(entry)),
       ...previewOf(entry),
-      ...(name !== undefined && { definition: definitionOf(entry) }),
+      ...(name !== undefined && {
+        definition: definitionOf(entry),
+        upcomingAtMs: upcomingTimes(entry),
+      }),
     })
   }
   return schedules

@@ -213,7 +213,10 @@ export class ScheduleManager {
       (request.action === 'upsert' ? await schemaIds.lookUp([request.topic]) : undefined)
     if (rejection !== undefined) return rejection
     if (dispatcher !== undefined && !request.validateOnly)
-      return dispatcher.change(scheduleChange(request, context), context.deadlineAtMs)
+      return dispatcher.change(
+        scheduleChange(request, context, this.#occurrences.charge),
+        context.deadlineAtMs,
+      )
     const moment = this.#moment()
     const now = replica?.now() ?? new ScheduleClock(this.#wallClock, moment).read(moment)
     const state = { deps, schemaIds, now, index: dispatcher?.index }

@@ -108,6 +108,7 @@ export class ScheduledWorkload implements ScenarioWorkload {
     )
     this.#repeat('window', 3 * pauseMsMax, async (random) => this.#windows.sendSeries(random))
     this.#repeat('upsert', 1000, async (random) => this.#schedules.upsert(random))
+    this.#repeat('run', 600, async () => this.#schedules.limited.upsertAndRun())
     this.#repeat('pause', 3000, async (random) => this.#schedules.pauseAndResume(random))
     if (hasTransactions)
       this.#repeat('transact', 3 * pauseMsMax, async (random) =>

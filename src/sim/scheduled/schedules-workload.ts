@@ -1,6 +1,6 @@
 /**
  * The schedules of the `later` scenario. One is upserted again and again with new values, and must produce every
- * occurrence exactly once. The other is paused and resumed.
+ * occurrence exactly once. Another is paused and resumed, and `limited-workload.ts` has the third.
  */
 import { textOf } from '../../base/bytes.ts'
 import { type Random } from '../../base/random.ts'
@@ -11,10 +11,12 @@ import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { OccurrenceChecker, occurrenceMs } from '../checker/occurrence-checker.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
+import { limitedName, LimitedWorkload } from './limited-workload.ts'
 
 const everySecond = { cron: '* * * * * *' }
 
 export class SchedulesWorkload {
+  readonly limited: LimitedWorkload
   readonly #context: WorkloadContext
   readonly #admin: Admin['schedules']
   readonly #scheduled: Admin['scheduled']
@@ -32,6 +34,7 @@ export class SchedulesWorkload {
     admin: Admin,
     plan: { readonly topic: string; readonly hasClockJumps: boolean },
   ) {
+    this.limited = new LimitedWorkload(admin.schedules, plan.topic)
     this.#context = context
     this.#admin = admin.schedules
     this.#scheduled = admin.scheduled
@@ -65,7 +68,8 @@ export class SchedulesWorkload {
       textOf(headers.find((each) => each.name === header)?.value ?? new Uint8Array(0)),
     )
     if (name === '') return false
-    const checker = name === 'steady' ? this.#steady : this.#toggled
+    const checker =
+      name === limitedName ? this.limited : name === 'steady' ? this.#steady : this.#toggled
     checker.delivered(Number(time), location)
     return true
   }
@@ -95,6 +99,7 @@ export class SchedulesWorkload {
     return [
       ...this.#steady.finish(isComplete ? { firstMs, lastMs } : undefined),
       ...this.#toggled.finish(),
+      ...this.limited.finish(),
     ]
   }
 

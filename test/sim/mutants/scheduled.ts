@@ -182,6 +182,20 @@ export const scheduledMutants: readonly Mutant[] = [
     replacement: 'round.now.elapsedMs',
   },
   {
+    ...defaults,
+    name: 'a retried request runs a schedule again',
+    file: 'src/core/schedule/schedule-change.ts',
+    find: 'const isRepeated = runOf(before) !== undefined',
+    replacement: 'const isRepeated = runOf(before) === -1',
+  },
+  {
+    ...defaults,
+    name: 'an upsert restarts the count of a schedule',
+    file: 'src/core/schedule/schedule-change.ts',
+    find: 'count: old?.limit?.count ?? 0',
+    replacement: 'count: 0',
+  },
+  {
     name: 'a record whose topic is deleted after an attempt with unknown outcome is treated as undelivered',
     file: 'src/engine/schedule/deliver.ts',
     find: 'markInDoubt(topicDeletedReason(image, topic), mayHaveArrived)',

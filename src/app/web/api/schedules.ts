@@ -1,7 +1,7 @@
 /** The endpoints for schedules (repeating jobs). The leader of `__scheduled` validates every dry run. */
 import { equalBytes, utf8 } from '../../../base/bytes.ts'
 import { commandLine } from '../../../base/command-line.ts'
-import { catchUpMsDefault } from '../../../core/api/schedules.ts'
+import { catchUpMsDefault, timingIn, timingNames } from '../../../core/api/schedules.ts'
 import { type EndpointRequest } from '../../../core/web/endpoints.ts'
 import {
   type ChangedSchedule,
@@ -41,10 +41,10 @@ export const scheduleHandlers = {
 
   'PUT /topics/{topic}/schedules': async ({ access, name: topic, input }) => {
     const { schedules } = access.client().admin
-    const { name, cron, timeZone, everyMs, catchUpMs } = input
+    const { name } = input
     const record = await recordOf(access, topic, input)
     const { key, value, headers = [] } = record
-    const definition = { cron, timeZone, everyMs, catchUpMs, key, value, headers }
+    const definition = { ...timingIn(input), key, value, headers }
     const preview = await schedules.upsert(topic, name, definition, { validateOnly: true })
     const before = preview.outcome === 'created' ? undefined : await readable(access, preview)
     const changed = before && changedParts(before, preview, record)
@@ -67,6 +67,18 @@ export const scheduleHandlers = {
   'POST /topics/{topic}/schedules/pause': async (call) => planPause('pause', call),
   'POST /topics/{topic}/schedules/resume': async (call) => planPause('resume', call),
 
+  'POST /topics/{topic}/schedules/run': async ({ access, name: topic, input: { name } }) => {
+    const { schedules } = access.client().admin
+    const preview = await schedules.runNow(topic, name, { validateOnly: true })
+    return {
+      summary: scheduleSummary(preview, 'will write one record now'),
+      command: commandLine('schedule run', [topic, name]),
+      run: async () => ({
+        summary: scheduleSummary(await schedules.runNow(topic, name), 'has run'),
+      }),
+    }
+  },
+
   'POST /topics/{topic}/schedules/remove': async ({ access, name: topic, input: { name } }) => {
     const { schedules } = access.client().admin
     if (!(await schedules.remove(topic, name, { validateOnly: true })))
@@ -84,6 +96,10 @@ const partNames = {
   timeZone: 'time zone',
   everyMs: 'interval',
   catchUpMs: 'catch-up window',
+  startAtMs: 'start time',
+  endAtMs: 'end time',
+  countMax: 'maximum count',
+  skipIfUnfinishedIn: 'share group',
   key: 'key',
   value: 'value',
   headers: 'headers',
@@ -109,9 +125,7 @@ function changedParts(
   after: ChangedSchedule,
   record: RecordToSend,
 ): readonly Part[] {
-  const timing = (['cron', 'timeZone', 'everyMs', 'catchUpMs'] as const).filter(
-    (part) => before[part] !== after[part],
-  )
+  const timing = timingNames.filter((part) => before[part] !== after[part])
   const sides = (['key', 'value'] as const).filter((side) => {
     const [old, next] = [before[side], record[side]]
     return old === undefined || next === undefined ? old !== next : !equalBytes(old, next)
@@ -210,12 +224,20 @@ function commandOf(
     ([header, values]) =>
       !isEdit || JSON.stringify([values].flat()) !== JSON.stringify([old.get(header)].flat()),
   )
+  const limit = (part: Part, flag: string, given: string | number | undefined) =>
+    has(part) && (given === undefined ? { [`no-${flag}`]: isEdit } : { [flag]: given })
+  const isoOf = (atMs: number | undefined) =>
+    atMs === undefined ? undefined : new Date(atMs).toISOString()
   const defaultMs = isEdit ? `${catchUpMsDefault}ms` : undefined
   return commandLine(`schedule ${isEdit ? 'edit' : 'set'}`, [topic, name], {
     cron: has('cron') && cron,
     'time-zone': has('timeZone') && (timeZone ?? (isEdit && cron !== undefined && 'UTC')),
     every: has('everyMs') && everyMs !== undefined && `${everyMs}ms`,
     'catch-up': has('catchUpMs') && (catchUpMs === undefined ? defaultMs : `${catchUpMs}ms`),
+    ...limit('startAtMs', 'start', isoOf(input.startAtMs)),
+    ...limit('endAtMs', 'end', isoOf(input.endAtMs)),
+    ...limit('countMax', 'count-max', input.countMax),
+    ...limit('skipIfUnfinishedIn', 'skip-if-unfinished-in', input.skipIfUnfinishedIn),
     ...(has('key') && key !== null && sideOptions('key', key)),
     ...(has('value') && sideOptions('value', value)),
     header: newHeaders.flatMap(([header, values]) =>

@@ -43,7 +43,7 @@ export const listSchedules: Guard<'list-schedules'> = (access, request) => {
 
 /** The leader also checks that the caller may change a schedule that another principal owns. */
 export const changeSchedule: Guard<'change-schedule'> = (access, { action, topic }) => {
-  const operation = action === 'upsert' || action === 'resume' ? 'write' : 'describe'
+  const operation = action === 'pause' || action === 'remove' ? 'describe' : 'write'
   return (
     access.denial(operation, { type: 'topic', name: topic }) ??
     access.denial(operation, { type: 'topic', name: scheduledTopic })

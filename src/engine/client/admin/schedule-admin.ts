@@ -8,18 +8,26 @@ import { type Outcome } from '../../../core/api/error-code.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import { nameProblem } from '../../../core/api/scheduled.ts'
 import {
+  newerOptionIn,
+  timingIn,
+  timingNames,
   timingProblem,
   type ChangeScheduleRequest,
   type ChangeScheduleResponse,
   type ScheduleDescription,
 } from '../../../core/api/schedules.ts'
 import { partitionOfName } from '../../../core/client/scheduled-partition.ts'
+import {
+  jobOptionsLevel,
+  levelRejection,
+  metadataVersionFeature,
+} from '../../../core/api/features.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { remainingMs, type Deadline } from '../cluster/deadline.ts'
-import { existingTopic } from '../cluster/request-any-broker.ts'
+import { existingTopic, requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { requestLeaders, retryUntilDone } from '../cluster/request-leaders.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
-import { SluiceError, sluiceErrorOf } from '../errors.ts'
+import { errorOfRejection, SluiceError, sluiceErrorOf } from '../errors.ts'
 import { checkIsObject, checkNames, checkSelector } from '../option-checks.ts'
 import { type CallOptions, type HeadersInput, type NotInferred } from '../records.ts'
 import { handleOf, nameOf, type NamedTopic, type TopicHandle } from '../topic-handle.ts'
@@ -32,13 +40,21 @@ export interface ScheduleInput<K, V> {
   readonly cron?: string | undefined
   /** The IANA time zone of `cron`, such as `Europe/Berlin`, or an offset such as `+05:30`. Default `UTC`. */
   readonly timeZone?: string | undefined
-  /** The interval in ms, from 1000 to 366 days. The first occurrence is one interval after the call. */
+  /** The interval in ms, from 1000 to 366 days. The first occurrence is one interval after the call, or at `startAtMs`. */
   readonly everyMs?: number | undefined
   /**
    * After an outage, the first missed occurrence produces a record, and so does each one that is at most this many ms
    * late. The others are skipped. Default 600 000.
    */
   readonly catchUpMs?: number | undefined
+  /** No occurrence is before this time, in ms since the Unix epoch. With `everyMs`, it is the first. Default: now. */
+  readonly startAtMs?: number | undefined
+  /** No occurrence is after this time, in ms since the Unix epoch. Default: none. */
+  readonly endAtMs?: number | undefined
+  /** The schedule ends once this many occurrences have produced a record. Default: no limit. */
+  readonly countMax?: number | undefined
+  /** The share group of a queue. An occurrence is skipped while the schedule's previous job is unfinished in it. Default: none. */
+  readonly skipIfUnfinishedIn?: string | undefined
   /** The key of each record. Default: none. */
   readonly key?: K | undefined
   /** The value of each record. */
@@ -61,11 +77,25 @@ export interface Schedule {
   readonly everyMs?: number
   /** How late a missed occurrence may be and still produce a record, in ms. */
   readonly catchUpMs: number
+  /** No occurrence is before this time, in ms since the Unix epoch. With `everyMs`, it is the first. */
+  readonly startAtMs?: number
+  /** No occurrence is after this time, in ms since the Unix epoch. */
+  readonly endAtMs?: number
+  /** The schedule ends once this many occurrences have produced a record. */
+  readonly countMax?: number
+  /** The share group of a queue. An occurrence is skipped while the schedule's previous job is unfinished in it. */
+  readonly skipIfUnfinishedIn?: string
+  /** With `countMax`: the occurrences that count toward it. */
+  readonly count?: number
+  /** With `skipIfUnfinishedIn`: the occurrences that were skipped since the latest record. */
+  readonly skippedCount?: number
+  /** Whether the schedule has reached `endAtMs` or `countMax`. It stays until it is removed. */
+  readonly isEnded: boolean
   /** Whether the schedule is paused. */
   readonly isPaused: boolean
-  /** Time of the next occurrence, in ms since the Unix epoch. Absent while the schedule is paused. */
+  /** Time of the next occurrence, in ms since the Unix epoch. Absent while it is paused, and once it has ended. */
   readonly nextAtMs?: number
-  /** Time of the latest occurrence that produced a record, in ms since the Unix epoch. Absent before the first. */
+  /** Time of the latest occurrence or manual run that produced a record, in ms since the Unix epoch. Absent before the first. */
   readonly lastAtMs?: number
   /** The owner: the principal that created the schedule. Its records are written with that principal's ACLs and quota. */
   readonly principal: string
@@ -85,6 +115,8 @@ export interface ScheduleDetails extends Schedule {
   readonly key?: Uint8Array
   /** The serialized value. Absent if it is null. */
   readonly value?: Uint8Array
+  /** Times of the next five occurrences at most, in ms since the Unix epoch. */
+  readonly upcomingAtMs: readonly number[]
   /** The headers of each record, without the two that the schedule adds. */
   readonly headers: readonly { readonly name: string; readonly value: Uint8Array | undefined }[]
 }
@@ -97,13 +129,19 @@ export interface ChangedSchedule extends Schedule {
   readonly previousPrincipal?: string
 }
 
+/** A schedule after `runNow`. */
+export interface ScheduleRun extends Schedule {
+  /** The time in the `sluice-schedule-time` header of the run's record, in ms since the Unix epoch. */
+  readonly runAtMs: number
+}
+
 /** Options of a call that changes a schedule. */
 export interface ScheduleChangeOptions extends CallOptions {
   /** Returns the result without changing anything, and registers no schema. Default `false`. */
   readonly validateOnly?: boolean
 }
 
-const inputNames = ['cron', 'timeZone', 'everyMs', 'catchUpMs', 'key', 'value', 'headers']
+const inputNames = [...timingNames, 'key', 'value', 'headers']
 
 /** Hints for the option names of BullMQ and of cron libraries. */
 const hints = {
@@ -112,10 +150,16 @@ const hints = {
   tz: 'use timeZone',
   timezone: 'use timeZone',
   data: 'use value',
+  startDate: 'use startAtMs',
+  endDate: 'use endAtMs',
+  limit: 'use countMax',
+  immediately: 'call schedules.runNow',
+  protect: 'use skipIfUnfinishedIn',
+  overlap: 'use skipIfUnfinishedIn',
 }
 
 /**
- * Manages schedules (repeating jobs). Available as `client.admin.schedules`. Every call is idempotent, accepts `signal`
+ * Manages schedules (repeating jobs). Available as `client.admin.schedules`. Every call but `runNow` is idempotent, accepts `signal`
  * and `timeoutMs`, and rejects with `SluiceError`. Changing a schedule requires being its owner or having delete
  * permission on its topic.
  *
@@ -133,10 +177,11 @@ export class ScheduleAdmin {
 
   /**
    * Creates a schedule, or replaces its definition. An existing schedule stays paused if it is, and keeps its next
-   * occurrence unless `cron`, `timeZone` or `everyMs` changes. Requires write permission on the topic.
+   * occurrence unless `cron`, `timeZone`, `everyMs` or `startAtMs` changes. Requires write permission on the topic.
    *
    * @throws SluiceError `INVALID_ARGUMENT` for an invalid option, expression or time zone, `MESSAGE_TOO_LARGE`,
-   * `POLICY_VIOLATION` at the limit of schedules, and `UNSUPPORTED_VERSION` below `metadata.version` 5.
+   * `POLICY_VIOLATION` at the limit of schedules, and `UNSUPPORTED_VERSION` below `metadata.version` 5, or 6 for `startAtMs`,
+   * `endAtMs`, `countMax` and `skipIfUnfinishedIn`.
    */
   async upsert<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
@@ -154,17 +199,17 @@ export class ScheduleAdmin {
     // The lookup below may create the topic, as a producer's does.
     if (change.validateOnly && (await existingTopic(cluster, handle.name, deadline)) === undefined)
       throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${handle.name}`)
-    const { cron, timeZone, everyMs, catchUpMs, ...record } = input
+    await this.#requireLevel(
+      { ...change, definition: { ...timingIn(input), headers: [] } },
+      deadline,
+    )
     const { validateOnly } = change
     cluster.use(handle.name)
     try {
       await awaitTopic(cluster, handle.name, deadline)
       const definition = {
-        ...(cron !== undefined && { cron }),
-        ...(timeZone !== undefined && { timeZone }),
-        ...(everyMs !== undefined && { everyMs }),
-        ...(catchUpMs !== undefined && { catchUpMs }),
-        ...(await scheduleRecordOf(handle, record, { cluster, deadline, validateOnly })),
+        ...timingIn(input),
+        ...(await scheduleRecordOf(handle, input, { cluster, deadline, validateOnly })),
       }
       const request = { ...change, definition, metadataOffset: cluster.cache.offsetOf(handle.name) }
       const isFirst = validateOnly && (await this.#client.partitionCount(options)) === 0
@@ -195,14 +240,20 @@ export class ScheduleAdmin {
     const { schedules } = (await this.#client.request('list-schedules', call)).response
     const found = schedules.find(({ schedule }) => schedule === name)
     if (found === undefined) throw notFound(request)
-    const { definition, ...state } = found
+    const { definition, upcomingAtMs = [], ...state } = found
     if (definition === undefined) {
       const message = `the leader of ${scheduledTopic}-${scheduledPartition} cannot return a whole definition: upgrade that broker`
       throw new SluiceError('UNSUPPORTED_VERSION', message)
     }
     const { key, value } = definition
     const headers = definition.headers.map((each) => ({ name: each.header, value: each.value }))
-    return { ...scheduleOf(state), ...(key && { key }), ...(value && { value }), headers }
+    return {
+      ...scheduleOf(state),
+      ...(key && { key }),
+      ...(value && { value }),
+      headers,
+      upcomingAtMs,
+    }
   }
 
   /**
@@ -254,6 +305,26 @@ export class ScheduleAdmin {
   }
 
   /**
+   * Produces one record now, even if the schedule is paused, has ended or has an unfinished job. The next occurrence and
+   * the count toward `countMax` do not change. Requires write permission on the topic.
+   *
+   * @throws SluiceError `RESOURCE_NOT_FOUND` if there is no such schedule, and `UNSUPPORTED_VERSION` below
+   * `metadata.version` 6.
+   */
+  async runNow(
+    topic: NamedTopic,
+    name: string,
+    options: ScheduleChangeOptions = {},
+  ): Promise<ScheduleRun> {
+    const runId = Math.floor(this.#cluster.ports.entropy.random() * 2 ** 52)
+    const change = { ...changeOf('run', topic, name, options), runId }
+    await this.#requireLevel(change, this.#client.deadline(options))
+    const { description, runAtMs } = await this.#changeExisting(change, options)
+    if (description === undefined) throw notFound(change)
+    return { ...scheduleOf(description), runAtMs: present(runAtMs, 'the time of a run') }
+  }
+
+  /**
    * Removes a schedule. Resolves with false if there was none, which includes a retry after a lost response. The
    * records of past occurrences are still delivered.
    */
@@ -267,6 +338,20 @@ export class ScheduleAdmin {
       options,
     )
     return outcome === 'removed'
+  }
+
+  /** The leader checks this too, unless it is an older release, which would ignore the option. */
+  async #requireLevel(change: Change, deadline: Deadline): Promise<void> {
+    const option = newerOptionIn(change)
+    if (option === undefined) return
+    const { features } = await requestAnyBroker(
+      this.#cluster,
+      'describe-features',
+      {},
+      { deadline },
+    )
+    const level = features.find(({ name }) => name === metadataVersionFeature)?.level ?? 0
+    if (level < jobOptionsLevel) throw errorOfRejection(levelRejection(jobOptionsLevel, option))
   }
 
   /** Creates `__scheduled` if necessary. */
@@ -339,7 +424,7 @@ function changeOf(
   name: string,
   options: ScheduleChangeOptions,
 ): Change {
-  checkSelector(`schedules.${action}`, options, ['validateOnly'])
+  checkSelector(`schedules.${action === 'run' ? 'runNow' : action}`, options, ['validateOnly'])
   throwProblem(nameProblem('the name of a schedule', name))
   const { validateOnly = false } = options
   if (typeof (validateOnly as unknown) !== 'boolean')
@@ -362,6 +447,6 @@ function notFound({ topic, schedule }: Pick<Change, 'topic' | 'schedule'>): Slui
   return new SluiceError('RESOURCE_NOT_FOUND', message)
 }
 
-function scheduleOf({ topic, schedule: name, ...state }: ScheduleDescription): Schedule {
-  return { topic, name, ...state }
+function scheduleOf({ topic, schedule: name, isEnded, ...state }: ScheduleDescription): Schedule {
+  return { topic, name, ...state, isEnded: isEnded === true }
 }

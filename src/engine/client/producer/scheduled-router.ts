@@ -9,6 +9,7 @@ import {
   scheduleIdOf,
   encodeScheduleHeader,
   deduplicationProblem,
+  epochMsMin,
   shownNumber,
   type Due,
 } from '../../../core/api/scheduled.ts'
@@ -36,8 +37,6 @@ export interface RoutedRecord {
 
 /** After a failed lookup of `__scheduled`, scheduled records fail for this long without another lookup. */
 const failureMs = 1000
-/** A `deliverAtMs` below this (September 2001) was most likely given in seconds, or as a delay. */
-const epochMsMin = 1e12
 
 /** The due time of a record that has `deliverAtMs`, `delayMs` or a `deduplicationId`. Throws `INVALID_ARGUMENT`. */
 export function dueOf(record: ProducerRecord<unknown, unknown>): Due {

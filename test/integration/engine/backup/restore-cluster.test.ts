@@ -86,7 +86,12 @@ beforeAll(async () => {
     )
     await admin.schemas.takeOver()
     await admin.schemas.register('orders-value', { text: '"string"' })
-    await admin.schedules.upsert(reminders, 'hourly', { everyMs: 3_600_000, value: 'tick' })
+    await admin.schedules.upsert(reminders, 'hourly', {
+      everyMs: 3_600_000,
+      countMax: 9,
+      skipIfUnfinishedIn: 'work',
+      value: 'tick',
+    })
     await using producer = client.producer()
     await producer.send(reminders, { value: 'kept', delayMs: 3_600_000, deduplicationId: 'cart' })
     await producer.send(reminders, welcome)

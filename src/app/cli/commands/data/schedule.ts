@@ -1,4 +1,4 @@
-/** `sluice schedule …`: creates, edits, lists, pauses, resumes and removes schedules (repeating jobs). */
+/** `sluice schedule …`: creates, edits, lists, pauses, resumes, runs and removes schedules (repeating jobs). */
 import { Option, type Command } from 'commander'
 import { type ScheduleView } from '../../../../core/web/schedule-views.ts'
 import { type JsonBytes } from '../../../../core/web/views.ts'
@@ -21,8 +21,9 @@ import { requireTopic } from '../../records/topic-rules.ts'
 import { collect, durationMs, Shell } from '../../shell.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { withTopicAdmin } from './dlq.ts'
+import { addLimitOptions, limitRows, limitsOf, type LimitOptions } from './schedule-limits.ts'
 
-interface SetOptions {
+interface SetOptions extends LimitOptions {
   readonly cron?: string
   readonly timeZone?: string
   readonly every?: string
@@ -43,9 +44,11 @@ const help = `
 Examples:
   sluice schedule set reports daily --cron '0 9 * * MON-FRI' --time-zone Europe/Berlin --value '{"kind":"sales"}'
   sluice schedule set checks ping --every 30s --value ping
+  sluice schedule set mails trial --every 1d --count-max 14 --skip-if-unfinished-in mailer --value tip
   sluice schedule edit reports daily --cron '0 10 * * MON-FRI'
   sluice schedule list
   sluice schedule describe reports daily
+  sluice schedule run reports daily
   sluice schedule pause reports daily
   sluice schedule resume reports daily
   sluice schedule remove reports daily`
@@ -72,6 +75,10 @@ export function addCommand(program: Command): void {
     .description('List all schedules, or those of one topic with their keys and values')
     .action(list)
   schedule
+    .command('run <topic> <name>')
+    .description('Write one record of a schedule now; its next occurrence does not change')
+    .action(runNow)
+  schedule
     .command('pause <topic> <name>')
     .description('Pause a schedule; occurrences during the pause are skipped')
     .action(pauseAction('pause'))
@@ -87,7 +94,7 @@ function withDefinitionOptions(command: Command, verb: 'set' | 'edit'): Command 
   const value = new Option('--value <text>', 'the value of each record; JSON if it has a schema')
   const header =
     verb === 'set' ? 'add a header to each record' : 'set a header, and keep the others'
-  return command
+  command
     .option(
       '--cron <expression>',
       'minute, hour, day, month and weekday, optionally with seconds first',
@@ -98,6 +105,7 @@ function withDefinitionOptions(command: Command, verb: 'set' | 'edit'): Command 
       '--catch-up <duration>',
       `how late a missed occurrence may be and still get a record${byDefault('10m')}`,
     )
+  return addLimitOptions(command, verb)
     .option('--key <text>', 'the key of each record; JSON if it has a schema')
     .addOption(value.makeOptionMandatory(verb === 'set'))
     .option('--key-schema-id <id>', 'like --value-schema-id, for the key')
@@ -129,6 +137,7 @@ function defineAction(
       throw new CommandError('USAGE', '--time-zone applies only to --cron.')
     const everyMs = every === undefined ? undefined : durationMs(every, '--every')
     const catchUpMs = catchUp === undefined ? undefined : catchUpMsOf(catchUp)
+    const limits = limitsOf(options)
     const headers = header.map((text) => parseKeyValue(text))
     const result = await withClient(shell, async (client) => {
       const { schedules } = client.admin
@@ -143,6 +152,7 @@ function defineAction(
           timeZone: everyMs === undefined ? (timeZone ?? old?.timeZone) : undefined,
           everyMs: cron === undefined ? (everyMs ?? old?.everyMs) : undefined,
           catchUpMs: catchUpMs ?? old?.catchUpMs,
+          ...limits(old),
           key: (await encodeField(client, topic, 'key', options)) ?? old?.key,
           value: (await encodeField(client, topic, 'value', options)) ?? old?.value,
           headers: [...kept.map((one) => [one.name, one.value] as const), ...headers],
@@ -176,9 +186,11 @@ async function describe(topic: string, name: string, _: object, command: Command
     head: ['FIELD', 'VALUE'],
     rows: [
       ['Repeats', repeats],
+      ...limitRows(schedule),
       ['Catch-up', `${schedule.catchUpMs / 1000} s`],
       ['State', schedule.problem === null ? state : `${state}: ${schedule.problem}`],
       ['Next', next],
+      ...schedule.upcomingAtMs.slice(1).map((atMs) => ['Then', new Date(atMs).toISOString()]),
       ['Last', last],
       ['Owner', schedule.principal],
       ['Key', fieldText(schedule, 'key')],
@@ -281,7 +293,8 @@ function rowOf(schedule: ScheduleView): readonly string[] {
   const times = [nextAtMs, lastAtMs].map((atMs) =>
     atMs === null ? '-' : new Date(atMs).toISOString(),
   )
-  const state = schedule.isPaused ? 'paused' : schedule.problem === null ? 'active' : 'blocked'
+  const running = schedule.problem === null ? 'active' : 'blocked'
+  const state = schedule.isEnded ? 'ended' : schedule.isPaused ? 'paused' : running
   return [topic, name, repeats, state, ...times]
 }
 
@@ -296,6 +309,22 @@ function pauseAction(
     const summary = scheduleSummary(result, method === 'pause' ? 'is paused' : 'is active')
     shell.printResult({ ...scheduleJson(result), outcome: result.outcome }, summary)
   }
+}
+
+async function runNow(
+  topic: string,
+  name: string,
+  _options: object,
+  command: Command,
+): Promise<void> {
+  const shell = Shell.of(command)
+  const result = await withTopicAdmin(shell, topic, async ({ schedules }) =>
+    schedules.runNow(topic, name),
+  )
+  shell.printResult(
+    { ...scheduleJson(result), runAtMs: result.runAtMs },
+    scheduleSummary(result, 'has run'),
+  )
 }
 
 async function remove(
