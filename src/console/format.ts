@@ -31,13 +31,20 @@ export function size(bytes: MaybeNumber): string {
   return `${value.toFixed(power > 0 && value < 10 ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'][power] ?? ''}`
 }
 
+const units = [
+  [86_400_000, 'd'],
+  [3_600_000, 'h'],
+  [60_000, 'min'],
+  [1000, 's'],
+] as const
+
+/** A configured duration, which is never rounded. */
+export function interval(ms: number): string {
+  const [unitMs, name] = units.find(([each]) => ms > 0 && ms % each === 0) ?? [1, 'ms']
+  return `${count(ms / unitMs)} ${name}`
+}
+
 export function duration(ms: number): string {
-  const units = [
-    [86_400_000, 'd'],
-    [3_600_000, 'h'],
-    [60_000, 'min'],
-    [1000, 's'],
-  ] as const
   const [unitMs, name] = units.find(([each]) => ms >= each * (each === 1000 ? 1 : 2)) ?? [1, 'ms']
   return `${count(Math.round(ms / unitMs))} ${name}`
 }

@@ -10,6 +10,7 @@ import { Brokers } from './pages/brokers.tsx'
 import { Login } from './pages/login.tsx'
 import { Group } from './pages/group.tsx'
 import { Groups } from './pages/groups.tsx'
+import { Jobs } from './pages/jobs.tsx'
 import { Mirrors } from './pages/mirrors.tsx'
 import { Overview } from './pages/overview.tsx'
 import { Queues } from './pages/queues.tsx'
@@ -39,7 +40,12 @@ const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = 
   schemas: (name, tab) =>
     name === undefined ? <Schemas /> : <Subject key={name} name={name} tab={tab} />,
   groups: (name) => (name === undefined ? <Groups /> : <Group key={name} name={name} />),
-  queues: (name) => <Queues name={name} />,
+  queues: (name, group) =>
+    name === undefined || group === undefined ? (
+      <Queues name={name} />
+    ) : (
+      <Jobs key={`${name}/${group}`} topic={name} group={group} />
+    ),
   schedules: (topic, name) =>
     topic === undefined || name === undefined ? (
       <Schedules />

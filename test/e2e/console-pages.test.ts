@@ -110,11 +110,6 @@ async function addData(): Promise<void> {
   await client
     .producer({ transactionalId: hostile })
     .transaction(async (tx) => tx.send('hidden', record))
-  await admin.schedules.upsert('orders', hostile, {
-    cron: '@yearly',
-    skipIfUnfinishedIn: hostile,
-    ...record,
-  })
   for (const group of [hostile, '..'])
     await admin.groups.resetOffsets(group, 'earliest', { topic: 'orders' })
   await admin.groups.resetOffsets('hidden', 'earliest', { topic: 'hidden' })
@@ -128,6 +123,22 @@ async function addData(): Promise<void> {
     topics: 'mirrored|<img>',
     groups: '',
     copiesAcls: false,
+  })
+}
+
+/** Adds internal topics, so it must come after the checks that count topics. */
+async function addJobs(): Promise<void> {
+  const { admin } = client
+  const record = { key: hostile, value: hostile, headers: { [hostile]: hostile } }
+  {
+    await using queue = client.queue('orders', { group: 'workers' })
+    await new Promise((resolve, reject) => void queue.run(resolve).catch(reject))
+  }
+  await client.producer().send('orders', { ...record, delayMs: 3_600_000 })
+  await admin.schedules.upsert('orders', hostile, {
+    cron: '@yearly',
+    skipIfUnfinishedIn: 'workers',
+    ...record,
   })
 }
 
@@ -252,6 +263,7 @@ describe.runIf(hasBrowser)('in the browser', () => {
   }
 
   test('every page is readable in light and dark, fits 390 px, works without a mouse and escapes data', async () => {
+    await addJobs()
     const builder = new StreamsBuilder()
     const text = { key: serde.string, value: serde.string }
     builder.stream(client.topic('orders', text)).to(client.topic(longTopic, text))
@@ -266,6 +278,7 @@ describe.runIf(hasBrowser)('in the browser', () => {
       '#/topics/orders/records',
       `#/groups/${encodeURIComponent(hostile)}`,
       '#/queues/orders.dead',
+      '#/queues/orders/workers?state=scheduled',
     ]
     const expected = {
       overview: /The cluster is healthy/,

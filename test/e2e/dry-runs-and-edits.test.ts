@@ -22,6 +22,7 @@ import {
   type TemporaryCluster,
 } from '../processes/temporary-cluster.ts'
 import { WebApi } from '../processes/web-api.ts'
+import { bytes, definitions, headers } from './awkward-schedules.ts'
 
 let running: TemporaryCluster
 let client: Client
@@ -108,6 +109,8 @@ const acl = {
 const yearly = { cron: '@yearly', value: 'x' }
 const draft = topic('drafts', { value: serde.avro<string>('string') })
 const preview = { validateOnly: true }
+/** Gets the ID of a delayed job once there is one. */
+const delayedJob = { group: 'workers', id: '0-0' }
 
 /** The path parameter and the body of each change. */
 const changes: Readonly<Record<ChangeName, readonly [name: string, input?: object]>> = {
@@ -127,6 +130,10 @@ const changes: Readonly<Record<ChangeName, readonly [name: string, input?: objec
   'POST /topics/{topic}/schedules/resume': ['jobs', { name: 'paused' }],
   'POST /topics/{topic}/schedules/run': ['jobs', { name: 'active' }],
   'POST /topics/{topic}/schedules/remove': ['jobs', { name: 'active' }],
+  'POST /topics/{topic}/jobs/cancel': ['jobs', delayedJob],
+  'PATCH /groups/{group}/limits': ['workers', { concurrency: 2 }],
+  'POST /groups/{group}/pause': ['workers'],
+  'POST /groups/{group}/resume': ['workers'],
   'DELETE /groups/{group}': ['billing'],
   'POST /groups/{group}/reset': ['billing', { to: 'latest' }],
   'POST /transactions/{id}/abort': ['open'],
@@ -155,7 +162,7 @@ const requests: Readonly<Record<string, object>> = {
       { resource: { type: 'topic', name: 'jobs' }, changes: [{ key: 'retention.ms', value: '1' }] },
     ],
   },
-  'update-features': { updates: [{ name: 'metadata.version', level: 5, mayLower: true }] },
+  'update-features': { updates: [{ name: 'transaction.version', level: 1, mayLower: true }] },
   'change-schedule': {
     partition: 0,
     action: 'remove',
@@ -249,7 +256,9 @@ test('a dry run that succeeds moves no log', async () => {
   const { admin } = client
   await using producer = client.producer()
   await producer.send('jobs', { key: 'k', value: 'x' })
-  await producer.send('jobs', { value: 'x', deliverAtMs: Date.now() + 86_400_000 })
+  delayedJob.id = (
+    await producer.send('jobs', { value: 'x', deliverAtMs: Date.now() + 86_400_000 })
+  ).scheduleId
   await admin.createTopic('gone', { partitions: 1 })
   await producer.send('gone', { value: 'x', deliverAtMs: Date.now() + 1500 })
   await admin.deleteTopic('gone')
@@ -272,6 +281,10 @@ test('a dry run that succeeds moves no log', async () => {
     await using queue = client.queue('jobs', { group: 'workers', from: 'earliest' })
     await new Promise((resolve, reject) => void queue.run(resolve).catch(reject))
   }
+  await admin.queues.setLimits('workers', {
+    concurrency: 3,
+    rateLimit: { max: 7, intervalMs: 1500 },
+  })
   await producer.send('jobs', { key: 'k', value: 'unread' })
   await expect
     .poll(async () => (await admin.deadLetters.list('gone')).count, { timeout: 60_000 })
@@ -291,43 +304,6 @@ test('a dry run that succeeds moves no log', async () => {
     ),
   ).rejects.toMatchObject({ code: 'INCOMPATIBLE_SCHEMA' })
 })
-
-const bytes = Uint8Array.from({ length: 3000 }, (_, at) => at * 7)
-const headers = [
-  { name: 'b', value: Uint8Array.of(255, 10) },
-  { name: '1', value: undefined },
-  { name: '1', value: new Uint8Array(0) },
-  { name: ' a=b', value: new TextEncoder().encode('two\r\nlines') },
-  { name: 'b', value: new TextEncoder().encode('base64:AA==') },
-]
-const definitions = {
-  binary: [
-    'jobs',
-    {
-      cron: '0 9 1 1 *',
-      timeZone: 'Asia/Kolkata',
-      catchUpMs: 1,
-      key: bytes,
-      value: bytes,
-      headers,
-    },
-  ],
-  text: ['jobs', { everyMs: 86_400_001, catchUpMs: 0, key: '', value: '\uFEFF two\r\nlines ' }],
-  limited: [
-    'jobs',
-    {
-      everyMs: 1000,
-      startAtMs: 4e12 + 1,
-      endAtMs: 5e12,
-      countMax: 7,
-      skipIfUnfinishedIn: 'workers',
-      value: 'x',
-    },
-  ],
-  tombstone: ['jobs', { cron: '@yearly', value: undefined }],
-  avro: ['typed', { cron: '@yearly', value: Uint8Array.of(0, 0, 0, 0, 1, 2, 120) }],
-  'text-despite-schema': ['mixed', { cron: '@yearly', value: 'not JSON ü' }],
-} as const
 
 const scheduleOf = async (name: keyof typeof definitions) =>
   client.admin.schedules.get(definitions[name][0], name)
@@ -398,6 +374,9 @@ const forms: Readonly<Record<string, readonly Form[]>> = {
     [`Edit: Update ${name}`],
     async () => scheduleOf(name as keyof typeof definitions),
   ]),
+  'pages/queue-limits.tsx': [
+    ['queues/jobs/workers', ['Set limits'], async () => client.admin.queues.limits('workers')],
+  ],
   'pages/topic.tsx': ['cleanup.policy', 'retention.bytes'].map((key) => [
     'topics/edited/settings',
     [`Change: Set ${key}`],

@@ -90,6 +90,8 @@ const bodies: Partial<Record<EndpointName, object>> = {
   'POST /topics/{topic}/schedules/resume': { name: 'a' },
   'POST /topics/{topic}/schedules/run': { name: 'a' },
   'POST /topics/{topic}/schedules/remove': { name: 'a' },
+  'POST /topics/{topic}/jobs/cancel': { group: 'hidden', id: '0-0' },
+  'PATCH /groups/{group}/limits': { concurrency: 1 },
   'PATCH /subjects': { compatibility: 'NONE' },
   'PATCH /subjects/{subject}': { compatibility: 'NONE' },
   'POST /subjects/{subject}/versions': { type: 'AVRO', schema: '"string"' },
@@ -98,6 +100,11 @@ const bodies: Partial<Record<EndpointName, object>> = {
   'POST /acls': acl,
   'POST /acls/remove': acl,
   'PATCH /quotas': { user: 'hidden', quotas: { producer_byte_rate: 1 } },
+}
+const requiredQueries: Partial<Record<EndpointName, string>> = {
+  'GET /topics/{topic}/schedules/definition': '?name=a',
+  'GET /topics/{topic}/jobs': '?group=hidden&state=waiting',
+  'GET /topics/{topic}/jobs/status': '?group=hidden&id=0-0',
 }
 const registryBody = { schema: '"string"', compatibility: 'NONE', mode: 'READONLY' }
 
@@ -131,7 +138,7 @@ async function call(
     .replace('{broker}', '1')
     .replaceAll(/\{\w+\}/g, isApi ? 'hidden' : '1')
   const name = `${method} ${path.replace('/api/v1', '')}` as EndpointName
-  const search = name === 'GET /topics/{topic}/schedules/definition' ? '?name=a' : query
+  const search = requiredQueries[name] ?? query
   const response = await fetch(`http://${cluster.status.nodes[0]?.http}${filled}${search}`, {
     method,
     headers,

@@ -1,4 +1,5 @@
-/** Schedules and deduplication IDs on a real node: the CLI, the JSON API and the console page. */
+/** Schedules, deduplication IDs and the jobs of a queue on a real node: the CLI, the JSON API and the console. */
+import { once } from 'node:events'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, serde, topic } from '../../src/app/sdk/index.ts'
 import { hasBrowser, launchBrowser } from '../processes/browser.ts'
@@ -97,6 +98,16 @@ test.runIf(hasBrowser)(
     for (const [label, value] of Object.entries(fields))
       await dialog.getByLabel(new RegExp(`^${label}`)).fill(value)
     await dialog.getByRole('button', { name: 'Set schedule' }).click()
+    const long = 'invoices-for-all-enterprise-customers-in-every-region'
+    const timing = ['--cron', '0 9 * * MON-FRI', '--time-zone', 'America/Argentina/Buenos_Aires']
+    await cli('schedule', 'set', 'jobs', long, '--value', 'x', ...timing)
+    await page.getByRole('link', { name: long }).waitFor()
+    for (const width of [390, 1360]) {
+      await page.setViewportSize({ width, height: 800 })
+      const hidden = '((it) => it.scrollWidth - it.clientWidth)(document.querySelector(".table"))'
+      expect(await page.evaluate(hidden), `hidden pixels at ${width}`).toBe(0)
+    }
+    await cli('schedule', 'remove', 'jobs', long)
     await page
       .getByRole('row', { name: /ping.*active.*every 2 h/ })
       .getByRole('link', { name: 'ping' })
@@ -114,6 +125,59 @@ test.runIf(hasBrowser)(
       await dialog.getByRole('button', { name: `${verb} ping` }).click()
     }
     await page.getByText('No schedules.').waitFor()
+  },
+)
+
+test.runIf(hasBrowser)(
+  'the console lists jobs by state, cancels a running one, and pauses and limits the queue',
+  async () => {
+    await using client = new Client({ bootstrap: running.bootstrap })
+    const { admin } = client
+    await admin.createTopic('images', { partitions: 1 })
+    await client.producer().send('images', { value: '<b>cat</b>' })
+    await using queue = client.queue('images', { group: 'resize' })
+    let handlerSignal: AbortSignal | undefined
+    const working = queue.run(async (_, { signal }) => {
+      handlerSignal = signal
+      await once(signal, 'abort')
+    })
+    await expect.poll(() => handlerSignal, { timeout: 60_000 }).toBeDefined()
+    await using browser = await launchBrowser()
+    const page = await browser.newPage()
+    const dialog = page.getByRole('dialog')
+    const confirm = async (name: string, fields: Record<string, string> = {}) => {
+      await page.getByRole('button', { name }).click()
+      for (const [label, value] of Object.entries(fields))
+        await dialog.getByLabel(label).fill(value)
+      await dialog.getByRole('button', { name }).click()
+      await dialog.waitFor({ state: 'detached' })
+    }
+    await page.goto(`http://${running.status.nodes[0]?.http}/#/queues`)
+    await page
+      .getByRole('table', { name: 'Share groups' })
+      .getByRole('link', { name: 'images' })
+      .click()
+    await confirm('Set limits', { Concurrency: '5', Rate: '10', 'Period in': '60000' })
+    await page.getByText('10 per 1 min').waitFor()
+    await confirm('Pause queue')
+    await page.getByText('This queue is paused').waitFor()
+    expect(await admin.queues.limits('resize')).toEqual({
+      isPaused: true,
+      concurrency: 5,
+      rateLimit: { max: 10, intervalMs: 60_000 },
+    })
+    await confirm('Resume queue')
+    await page.getByRole('link', { name: 'Running' }).click()
+    await page
+      .getByRole('row', { name: /<b>cat<\/b>/ })
+      .getByRole('link')
+      .click()
+    await page.getByRole('region', { name: 'State' }).waitFor()
+    await confirm('Cancel job')
+    await expect.poll(() => handlerSignal?.aborted, { timeout: 60_000 }).toBe(true)
+    await page.getByText('cancelled', { exact: true }).waitFor()
+    await queue.close()
+    await working
   },
 )
 

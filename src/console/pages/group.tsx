@@ -27,7 +27,8 @@ import {
   positionOf,
 } from '../format.ts'
 import { StuckNote, State } from './groups.tsx'
-import { sharedColumns } from './queues.tsx'
+import { QueueLimits } from './queue-limits.tsx'
+import { JobLinks, sharedColumns } from './queues.tsx'
 import { Timeline } from './why.tsx'
 
 /** A partition is marked as stuck after this long without progress, which is longer than a usual commit interval. */
@@ -36,11 +37,19 @@ const stuckMsMin = 12_000
 export function Group({ name }: { readonly name: string }): VNode {
   const result = useQuery('GET /groups/{group}', { name }, 1500)
   const loaded = result.value
+  const topics = [...new Set(loaded?.partitions.map(({ topic }) => topic))]
   const details = loaded && [
     <State {...loaded} />,
     `${loaded.type} group`,
     counted(loaded.members.length, 'member'),
     behind(loaded),
+    ...(loaded.shared === null || topics.length === 0
+      ? []
+      : [
+          <>
+            Jobs in <JobLinks group={name} topics={topics} />
+          </>,
+        ]),
   ]
   return (
     <>
@@ -56,6 +65,7 @@ export function Group({ name }: { readonly name: string }): VNode {
               </StuckNote>
             )}
             <ScheduledNote group={group} />
+            {group.shared !== null && <QueueLimits group={name} />}
             {group.topology.length > 0 && (
               <Section title="Topology">
                 <Topology group={group} />

@@ -109,6 +109,20 @@ function AllQueues(): VNode {
   )
 }
 
+/** Links to the jobs of a share group in each of its topics. A job in the retry topic is listed under its own topic. */
+export function JobLinks({ group, topics }: Pick<GroupRow, 'group' | 'topics'>): VNode {
+  const own = topics.filter((name) => !topics.some((other) => name === `${other}.${group}.retry`))
+  return (
+    <span class="readers">
+      {own.map((name) => (
+        <a class="name" href={link(['queues', name, group])}>
+          {name}
+        </a>
+      ))}
+    </span>
+  )
+}
+
 function ShareGroups(): VNode {
   return (
     <Loaded result={useQuery('GET /groups')}>
@@ -125,15 +139,9 @@ function ShareGroups(): VNode {
           columns={[
             { head: 'Group', cell: ({ group }) => <ResourceLink to="groups" name={group} /> },
             {
-              head: 'Topics',
+              head: 'Jobs in',
               is: 'extra',
-              cell: ({ topics }) => (
-                <span class="readers">
-                  {topics.map((name) => (
-                    <ResourceLink to="topics" name={name} />
-                  ))}
-                </span>
-              ),
+              cell: ({ group, topics }) => <JobLinks group={group} topics={topics} />,
             },
             { head: 'Workers', is: 'number extra', cell: ({ memberCount }) => count(memberCount) },
             ...sharedColumns,

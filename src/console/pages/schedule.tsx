@@ -4,7 +4,7 @@ import type { ScheduleDetailView } from '../../core/web/schedule-views.ts'
 import { Loaded, Message, Note, PageHeader, ResourceLink, Section } from '../components/basics.tsx'
 import { ChangeButton } from '../components/change.tsx'
 import { Facts } from '../components/facts.tsx'
-import { count, counted, dateTime, duration, escapeControls, fromNow } from '../format.ts'
+import { count, counted, dateTime, interval, escapeControls, fromNow } from '../format.ts'
 import { RecordContent } from '../records/record-detail.tsx'
 import { link } from '../route.ts'
 import { useQuery } from '../use-query.ts'
@@ -126,7 +126,7 @@ function Definition({ schedule }: Props): VNode {
         ['Ends', endAtMs !== null && dateTime(endAtMs)],
         ['Occurrences', countMax !== null && `${count(schedule.count)} of ${count(countMax)}`],
         ['Overlap', overlap],
-        ['Catch-up', duration(schedule.catchUpMs)],
+        ['Catch-up', interval(schedule.catchUpMs)],
         ['Owner', escapeControls(schedule.principal)],
         ['Last record', lastAtMs === null ? 'None yet' : dateTime(lastAtMs)],
       ]}

@@ -11,17 +11,10 @@ import {
   ResourceLink,
 } from '../components/basics.tsx'
 import { type Column, Table } from '../components/table.tsx'
-import { ago, count, dateTime, escapeControls, localTime } from '../format.ts'
+import { ago, dateTime, escapeControls, interval, localTime } from '../format.ts'
 import { link } from '../route.ts'
 import { EditSchedule, PauseSchedule, SetSchedule } from './schedule-forms.tsx'
 import { useQuery } from '../use-query.ts'
-
-const units = [
-  ['d', 86_400_000],
-  ['h', 3_600_000],
-  ['min', 60_000],
-  ['s', 1000],
-] as const
 
 interface Props {
   readonly schedule: ScheduleView
@@ -33,22 +26,18 @@ const columns: readonly Column<ScheduleView>[] = [
     is: 'whole',
     by: ({ name }) => name,
     cell: ({ topic, name }) => (
-      <a class="name" title={escapeControls(name)} href={link(['schedules', topic, name])}>
-        {escapeControls(name)}
-      </a>
+      <>
+        {' '}
+        <a class="name" title={escapeControls(name)} href={link(['schedules', topic, name])}>
+          {escapeControls(name)}
+        </a>
+        <div class="dim small" title={topic}>
+          to <ResourceLink to="topics" name={topic} />
+        </div>
+      </>
     ),
   },
   { head: 'State', cell: (schedule) => <ScheduleState schedule={schedule} /> },
-  {
-    head: 'Topic',
-    is: 'whole labelled',
-    by: ({ topic }) => topic,
-    cell: ({ topic }) => (
-      <span title={topic}>
-        <ResourceLink to="topics" name={topic} />
-      </span>
-    ),
-  },
   { head: 'Repeats', is: 'whole labelled', cell: (schedule) => <Repeats schedule={schedule} /> },
   {
     head: 'Next',
@@ -86,7 +75,7 @@ export function Schedules(): VNode {
         title="Schedules"
         details={[
           'Repeating jobs: each occurrence writes one record to a topic',
-          'Times are local',
+          `Times in ${new Intl.DateTimeFormat().resolvedOptions().timeZone}`,
         ]}
       >
         <SetSchedule />
@@ -148,6 +137,5 @@ export function Repeats({ schedule: { cron, timeZone, everyMs } }: Props): VNode
         <span class="dim small">{escapeControls(timeZone ?? '')}</span>
       </span>
     )
-  const [unit, unitMs] = units.find(([, ms]) => everyMs % ms === 0) ?? ['ms', 1]
-  return <>{`every ${count(everyMs / unitMs)} ${unit}`}</>
+  return <>{`every ${interval(everyMs)}`}</>
 }

@@ -26,6 +26,7 @@ import {
   scheduleSelector,
   scheduleView,
 } from './schedule-views.ts'
+import * as jobViews from './job-views.ts'
 import * as schemaViews from './schema-views.ts'
 import * as operatorViews from './operator-views.ts'
 import * as views from './views.ts'
@@ -299,6 +300,18 @@ export const endpoints = {
     deadLetterSelector,
   ),
 
+  'GET /topics/{topic}/jobs': recordsEndpoint(
+    'The jobs of a queue that are in one state',
+    jobViews.jobsQuery,
+    list(jobViews.jobView),
+  ),
+  'GET /topics/{topic}/jobs/status': recordsEndpoint(
+    'One job: its state, last error, progress and result',
+    jobViews.jobSelector,
+    jobViews.jobView,
+  ),
+  'POST /topics/{topic}/jobs/cancel': changeEndpoint('Cancels a job', jobViews.jobSelector),
+
   'GET /schedules': plainEndpoint(
     'All schedules (repeating jobs)',
     emptyObject,
@@ -331,6 +344,23 @@ export const endpoints = {
     'A group: members, and lag by partition',
     emptyObject,
     views.groupView,
+  ),
+  'GET /groups/{group}/limits': plainEndpoint(
+    'Whether a share group is paused, and its limits',
+    emptyObject,
+    jobViews.queueLimitsView,
+  ),
+  'PATCH /groups/{group}/limits': changeEndpoint(
+    'Changes the given limits of a share group',
+    jobViews.queueLimitChanges,
+  ),
+  'POST /groups/{group}/pause': changeEndpoint(
+    'Stops delivering jobs to a share group',
+    emptyObject,
+  ),
+  'POST /groups/{group}/resume': changeEndpoint(
+    'Delivers jobs to a share group again',
+    emptyObject,
   ),
   'DELETE /groups/{group}': changeEndpoint('Deletes an inactive group', emptyObject),
   'POST /groups/{group}/reset': changeEndpoint(

@@ -3,6 +3,8 @@
  */
 import { FairShare } from '../../base/fair-share.ts'
 import { type Offset } from '../../base/id.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
+import { type JobLocation } from '../../core/schedule/repeating.ts'
 import { dynamicSetting, type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
@@ -50,7 +52,6 @@ import { ReplicaManager } from './replica-manager.ts'
 import { RegistrationState } from './registration-state.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
 import { createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
-import { isJobFinished } from './share/job-finished.ts'
 import { featureWritePolicies } from './write-policy-wiring.ts'
 
 export interface BrokerOptions {
@@ -149,7 +150,14 @@ const forwardedCountMax = 4096
 const wheelSlotMs = 10
 
 /** Constructs the components without starting them. */
-export function createBrokerDeps(options: BrokerOptions): BrokerDeps {
+export function createBrokerDeps(
+  options: BrokerOptions,
+  isJobFinished: (
+    deps: BrokerDeps,
+    job: JobLocation,
+    deadlineAtMs: number,
+  ) => Promise<Outcome<boolean>>,
+): BrokerDeps {
   const { ports, identity, quorum } = options
   const base = createBaseDeps(options)
   const leaderDeps = createLeaderDeps(options, base)

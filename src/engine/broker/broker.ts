@@ -38,6 +38,7 @@ import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { shareStorage } from './share/share-storage.ts'
 import { groupConfig } from '../../core/config/settings/group-settings.ts'
 import { createMirrors, createTierTasks } from './wiring.ts'
+import { isJobFinished } from './share/job-finished.ts'
 
 /** The broker's status, for operators. */
 export interface BrokerStatus {
@@ -57,7 +58,7 @@ export class Broker {
   constructor(options: BrokerOptions) {
     this.#options = options
     const { ports, settings, identity, endpoints, directories } = options
-    const deps = createBrokerDeps(options)
+    const deps = createBrokerDeps(options, isJobFinished)
     const { wheel, background, metadata, time } = deps
     const groups = new GroupCoordinator({
       ports,

@@ -21,6 +21,7 @@ import { groupHandlers } from './groups.ts'
 import { type EndpointCall, type Handlers, type PlannedChange } from './handlers.ts'
 import { operatorHandlers } from './operator.ts'
 import { queueHandlers } from './queues.ts'
+import { jobHandlers } from './jobs.ts'
 import { scheduleHandlers } from './schedules.ts'
 import { schemaHandlers } from './schemas.ts'
 import { topicHandlers } from './topics.ts'
@@ -31,6 +32,7 @@ const handlers: Handlers = {
   ...topicHandlers,
   ...groupHandlers,
   ...queueHandlers,
+  ...jobHandlers,
   ...scheduleHandlers,
   ...schemaHandlers,
   ...accessHandlers,

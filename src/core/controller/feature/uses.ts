@@ -104,11 +104,6 @@ const uses: readonly FeatureUse[] = [
     message: `The level cannot be lowered: ${scheduledTopic} may hold schedules or records with a deduplication ID, which older nodes cannot read.`,
   },
   {
-    level: jobOptionsLevel,
-    isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
-    message: `The level cannot be lowered: ${scheduledTopic} may hold deduplication windows or schedules with limits, which older nodes cannot read.`,
-  },
-  {
     level: backupLevel,
     isUsedIn: usesRestorePoints,
     message: `Older nodes do not support restore points. Remove backup.topics from the nodes' files and restart them, then unset every backup.* cluster config, with ${seriesKey} last.`,
@@ -140,6 +135,11 @@ const uses: readonly FeatureUse[] = [
     level: queueLimitsLevel,
     isUsedIn: ({ topicIds }) => topicIds.has(shareStateTopic),
     message: `The level cannot be lowered: ${shareStateTopic} may hold the state of ordered, limited or purged queues, which older nodes cannot read.`,
+  },
+  {
+    level: jobOptionsLevel,
+    isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
+    message: `The level cannot be lowered: ${scheduledTopic} may hold deduplication windows or schedules with limits, which older nodes cannot read.`,
   },
 ]
 

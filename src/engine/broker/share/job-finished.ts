@@ -1,7 +1,7 @@
 /** Tells a schedule whether its previous job is finished in a share group. */
+import { present } from '../../../base/assert.ts'
 import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
-import { decodeShare } from '../../../core/replica/share/saved-share.ts'
 import { type JobLocation } from '../../../core/schedule/repeating.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { callShareCoordinator } from './share-storage.ts'
@@ -15,14 +15,15 @@ export async function isJobFinished(
   const message = `no share group ${group} reads the topic: start a worker, or correct the name of the group`
   const noGroup = reject('GROUP_ID_NOT_FOUND', message)
   if (!deps.metadata.current().topicIds.has(shareStateTopic)) return noGroup
-  const call = { api: 'reset-share-state', request: { groupId: group, partitions: [] } } as const
-  const read = await callShareCoordinator(deps, group, () => call, deadlineAtMs)
-  if (!read.ok) return read
-  const saved = read.value.partitions.find(
-    (each) => each.topicId === topicId && each.partition === partition,
+  const request = { groupId: group, topicId, jobs: [{ partition, offset }] }
+  const read = await callShareCoordinator(
+    deps,
+    group,
+    () => ({ api: 'read-jobs', request }) as const,
+    deadlineAtMs,
   )
-  if (saved === undefined) return noGroup
-  const { endOffset, open } = decodeShare(saved.state)
-  const isOpen = open.some(({ first, last }) => first <= offset && offset <= last)
-  return { ok: true, value: offset < endOffset && !isOpen }
+  if (!read.ok) return read
+  const { state, isUnread } = present(read.value.jobs[0], 'the state of a job')
+  if (isUnread === true) return noGroup
+  return { ok: true, value: state !== 'waiting' && state !== 'running' && state !== 'retrying' }
 }

@@ -146,6 +146,35 @@ test('an occurrence is skipped while the previous job waits, runs or is in a bac
   )
 })
 
+test('a job that waits in the retry topic is unfinished', async () => {
+  await onSchedule(
+    1,
+    async ({ client, sleep, until }) => {
+      const stop = new AbortController()
+      let attemptCount = 0
+      const running = client.queue('jobs', { group: 'work' }).run(
+        () => {
+          attemptCount += 1
+          throw new Error('busy')
+        },
+        { signal: stop.signal, retry: { backoff: { initialMs: 600_000, maxMs: 600_000 } } },
+      )
+      await sleep(1000)
+      await client.admin.schedules.upsert('jobs', 'a', {
+        ...everySecond,
+        skipIfUnfinishedIn: 'work',
+      })
+      await until(() => attemptCount === 1)
+      await sleep(3500)
+      expect(await client.admin.scheduled.counts()).toMatchObject([{ topic: 'jobs.work.retry' }])
+      expect(await client.admin.schedules.get('jobs', 'a')).toMatchObject({ skippedCount: 3 })
+      stop.abort()
+      await running
+    },
+    withQueues,
+  )
+})
+
 test('a schedule whose group does not exist is blocked, and continues in a recreated topic', async () => {
   await onSchedule(1, async ({ client: { admin }, sleep }) => {
     await admin.createTopic('t', { partitions: 1 })

@@ -1,0 +1,144 @@
+/** The endpoints for the individual jobs of a queue, and for pausing and limiting its share group. */
+import { present } from '../../../base/assert.ts'
+import { commandLine } from '../../../base/command-line.ts'
+import { type JobView } from '../../../core/web/job-views.ts'
+import { configChanges } from '../../../engine/client/admin/admin-types.ts'
+import { type JobInfo } from '../../../engine/client/admin/job-types.ts'
+import { configsOf } from '../../../engine/client/admin/queue-limit-configs.ts'
+import { throwItemError } from '../../../engine/client/cluster/lost-response.ts'
+import { SluiceError } from '../../../engine/client/errors.ts'
+import { jobJson } from '../../operations/job-json.ts'
+import { withReadableFields } from '../../operations/readable-previews.ts'
+import { type ClusterAccess } from '../cluster-access.ts'
+import { requirePermission } from '../status/visible-status.ts'
+import { unwrap } from '../visible-topics.ts'
+import { type Handlers, type PlannedChange, withoutResult } from './handlers.ts'
+
+export const jobHandlers = {
+  'GET /topics/{topic}/jobs': async ({ access, name: topic, input: { group, state, max } }) => {
+    await requireQueue(access, topic, group)
+    return viewsOf(
+      access,
+      await access.client().admin.queues.listJobs(topic, { group, state, countMax: max }),
+    )
+  },
+
+  'GET /topics/{topic}/jobs/status': async ({ access, name: topic, input }) => {
+    const [view] = await viewsOf(access, [await jobOf(access, topic, input)])
+    return present(view, 'the view of a job')
+  },
+
+  'POST /topics/{topic}/jobs/cancel': async ({ access, name: topic, input }) => {
+    const { group, id } = input
+    await requirePermission(access, 'read', 'group', [group])
+    const { state } = await jobOf(access, topic, input)
+    const ended = (final = 'gone'): SluiceError =>
+      new SluiceError('INVALID_ARGUMENT', `Job ${id} cannot be cancelled: it is already ${final}.`)
+    if (state === 'completed' || state === 'dead') throw ended(state)
+    const effects: Partial<Record<typeof state, string>> = {
+      scheduled: ' No group will receive it.',
+      running: ' Its handler is told to stop, and may still finish.',
+    }
+    return {
+      summary: `Cancels job ${id}, which is ${state} in group ${group}.${effects[state] ?? ''}`,
+      command: commandLine('job cancel', [topic, id], { group }),
+      run: withoutResult(async () => {
+        const done = await access.client().admin.queues.cancelJob(topic, id, { group })
+        if (!done.isCancelled) throw ended(done.state)
+      }),
+    }
+  },
+
+  'GET /groups/{group}/limits': async ({ access, name }) => {
+    const limits = await access.client().admin.queues.limits(name)
+    const { isPaused, concurrency = null, rateLimit = null, keyConcurrency = null } = limits
+    return { isPaused, concurrency, rateLimit, keyConcurrency }
+  },
+
+  'PATCH /groups/{group}/limits': async ({ access, name: group, input }) => {
+    const { concurrency, rateLimit, keyConcurrency } = input
+    await validateConfigs(access, group, configsOf(input))
+    const flags = {
+      concurrency: concurrency === null ? 'off' : concurrency,
+      rate: rateLimit === null ? 'off' : rateLimit && `${rateLimit.max}/${rateLimit.intervalMs}ms`,
+      'key-concurrency': keyConcurrency === null ? 'off' : keyConcurrency,
+    }
+    return {
+      summary: `Sets the limits of group ${group}. They apply to all its workers together.`,
+      command: commandLine('queue limits', [group], flags),
+      run: withoutResult(async () => access.client().admin.queues.setLimits(group, input)),
+    }
+  },
+
+  'POST /groups/{group}/pause': async ({ access, name }) => planPause(access, 'pause', name),
+  'POST /groups/{group}/resume': async ({ access, name }) => planPause(access, 'resume', name),
+} satisfies Partial<Handlers>
+
+async function planPause(
+  access: ClusterAccess,
+  verb: 'pause' | 'resume',
+  group: string,
+): Promise<PlannedChange> {
+  await validateConfigs(access, group, {
+    'sluice.share.paused': verb === 'pause' ? 'true' : undefined,
+  })
+  return {
+    summary:
+      verb === 'pause'
+        ? `Stops delivering jobs to the workers of group ${group}. Running jobs finish.`
+        : `Delivers jobs to the workers of group ${group} again.`,
+    command: commandLine(`queue ${verb}`, [group]),
+    run: withoutResult(async () => access.client().admin.queues[verb](group)),
+  }
+}
+
+async function validateConfigs(
+  access: ClusterAccess,
+  name: string,
+  configs: Readonly<Record<string, string | undefined>>,
+): Promise<void> {
+  const resources = [
+    { resource: { type: 'group', name } as const, changes: configChanges(configs) },
+  ]
+  const response = unwrap(await access.request('alter-configs', { resources, validateOnly: true }))
+  throwItemError(response.resources[0]?.error)
+}
+
+/** Every job is waiting for a group that does not exist, so a mistyped name must not get that far. */
+async function requireQueue(access: ClusterAccess, topic: string, group: string): Promise<void> {
+  await requirePermission(access, 'read', 'topic', [topic])
+  if ((await access.client().admin.groups.describe(group)).type !== 'share')
+    throw new SluiceError('GROUP_ID_NOT_FOUND', `${group} is not a share group.`)
+}
+
+async function jobOf(
+  access: ClusterAccess,
+  topic: string,
+  { group, id }: { readonly group: string; readonly id: string },
+): Promise<JobInfo> {
+  await requireQueue(access, topic, group)
+  const job = await access.client().admin.queues.getJob(topic, id, { group })
+  if (job !== undefined) return job
+  throw new SluiceError(
+    'RESOURCE_NOT_FOUND',
+    `${topic} has no job ${id}, or its status is no longer kept.`,
+  )
+}
+
+async function viewsOf(
+  access: ClusterAccess,
+  jobs: readonly JobInfo[],
+): Promise<readonly JobView[]> {
+  const previews = jobs.map((job) => ({
+    job,
+    key: job.key,
+    value: job.value,
+    valueBytes: job.valueBytes ?? 0,
+  }))
+  const decoded = await withReadableFields(access.client(), previews, { logicalTypes: true })
+  return decoded.map(({ job, readableKey, readableValue }) => ({
+    ...jobJson(job),
+    ...(readableKey && { readableKey }),
+    ...(readableValue && { readableValue }),
+  }))
+}
