@@ -169,11 +169,11 @@ export const groupsEvents: LogEvents = {
 export const schedulesEvents: LogEvents = {
   'schedule-blocked': warn(
     'A schedule cannot write to its topic.',
-    'Fix what `reason` names. See [Blocked schedules](../guides/repeating-jobs.md#blocked-schedules).',
+    'Fix what `reason` names. See [Blocked schedules](../guides/schedule-guarantees.md#blocked-schedules).',
   ),
   'schedule-occurrences-skipped': warn(
     'A schedule skipped occurrences after an outage.',
-    'If they were needed, send those jobs yourself. See [Missed occurrences](../guides/repeating-jobs.md#missed-occurrences).',
+    'If they were needed, send those jobs yourself. See [Missed occurrences](../guides/schedule-guarantees.md#missed-occurrences).',
   ),
   'scheduled-records-late': warn(
     'Scheduled records are overdue, because their partition is not accepting writes.',
