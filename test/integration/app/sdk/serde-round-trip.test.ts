@@ -234,7 +234,6 @@ test('without a validator, data in #private fields is rejected by name, and othe
       return this.#cents
     }
   }
-  class Discount extends Price {}
   class Token {
     readonly #text = 'a'
     read(): string {
@@ -248,16 +247,12 @@ test('without a validator, data in #private fields is rejected by name, and othe
       return this.#cache.size === 0
     }
   }
-  class Encoded extends Price {
-    toJSON(): number {
-      return this.cents
-    }
-  }
+  const encoded = Object.assign(new Price(), { toJSON: () => 1999 })
   const json = serde.json()
-  for (const price of [new Price(), new Discount()])
+  for (const price of [new Price(), Object.create(new Price()) as unknown])
     expect(() => json.serialize({ price })).toThrow('price.cents is a #private field')
   expect(() => json.serialize([new Token()])).toThrow('[0] is an object with only #private fields')
-  expect(json.deserialize(json.serialize([new Cached(), new Encoded()]))).toEqual([
+  expect(json.deserialize(json.serialize([new Cached(), encoded]))).toEqual([
     { id: 'a' },
     1999,
   ])
