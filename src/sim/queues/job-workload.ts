@@ -36,6 +36,8 @@ export class JobWorkload implements ScenarioWorkload {
   /** The jobs whose handlers are waiting for their signal. */
   readonly #hanging = new Set<object>()
   readonly #ids = new Map<string, string>()
+  /** The jobs whose sends are in flight. */
+  readonly #sending = new Set<string>()
   #sentCount = 0
   #step: string | undefined = 'the topic'
   #isFinishing = false
@@ -90,7 +92,9 @@ export class JobWorkload implements ScenarioWorkload {
     while (!this.#isFinishing) {
       const fate = fates[random.below(fates.length)] ?? 'succeeds'
       const name = `${this.#sentCount++} ${fate}`
+      this.#sending.add(name)
       const sent = await orUndefined(producer.send(topic, { value: name }))
+      this.#sending.delete(name)
       if (sent === undefined) {
         await this.#pause()
         continue
@@ -174,7 +178,7 @@ export class JobWorkload implements ScenarioWorkload {
     const name = textOf(record.value ?? new Uint8Array())
     this.#checker.started(name, attempt)
     // A job whose send has failed is never cancelled.
-    for (let count = 0; count < 50 && !this.#ids.has(name); count++) await this.#pause()
+    while (this.#sending.has(name)) await this.#pause()
     if (name.endsWith('hangs') && this.#ids.has(name)) {
       this.#hanging.add(context)
       await new Notifier().wait({ signal })
