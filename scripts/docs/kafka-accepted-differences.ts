@@ -20,8 +20,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     reason: 'Kafka’s response is an uncaught exception.',
     consequence: 'None for valid requests.',
     signatures: [
-      /^\w+ \S+=\S+ \S*rrorCode: -1 -> /,
-      /^\w+ \S+=\S+ \S+: error -1 -> /,
+      /^(AlterShareGroupOffsets (\S+\.)?(partitionIndex)|AlterUserScramCredentials (\S+\.)?(saltedPassword)|CreateAcls (\S+\.)?(operation|resourcePatternType)|DescribeShareGroupOffsets (\S+\.)?(groupId|partitions|partitions\[\])|DescribeTopicPartitions (\S+\.)?(name)|Fetch (\S+\.)?(isolationLevel|maxBytes|partitionMaxBytes|sessionId|topicId)|IncrementalAlterConfigs (\S+\.)?(configOperation)|ListOffsets (\S+\.)?(isolationLevel)|OffsetFetch (\S+\.)?(memberEpoch)|StreamsGroupHeartbeat (\S+\.)?(epoch))=\w+ \S*rrorCode: -1 -> \d+$/,
       /^Fetch maxBytes=negative responses\.partitions\.records: present -> absent$/,
     ],
   },
@@ -30,21 +29,24 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
       'For an ACL or ACL filter with an `UNKNOWN` (0) enum, Kafka closes the connection. Sluice responds.',
     reason: 'Kafka’s parser throws, so the client gets no error code.',
     consequence: 'None for valid requests.',
-    signatures: [/^\w+Acls \S+=zero outcome: closed -> /],
+    signatures: [/^\w+Acls \S+=zero outcome: closed -> error (0|42)$/],
   },
   {
     difference:
       'A partition that is named twice in Produce or DeleteRecords gets two results, and both entries are applied. Kafka applies only the last.',
     reason: 'Kafka drops the first batch, and reports success.',
     consequence: 'No acknowledged batch is lost.',
-    signatures: [/^(Produce|DeleteRecords) \S+=duplicate /],
+    signatures: [
+      /^(Produce|DeleteRecords) \S+=duplicate (responses|topics)(\.partition(s|Responses))?: absent -> (present|error \d+)$/,
+      /^Produce \S+=duplicate responses\.partitionResponses\.baseOffset: \d+ -> \d+$/,
+    ],
   },
   {
     difference:
       'A producer’s first batch in a partition must have sequence 0, unless the partition may have forgotten the producer. Kafka accepts any sequence.',
     reason: 'A gap means that an earlier batch was lost or reordered.',
     consequence: 'The producer gets `OUT_OF_ORDER_SEQUENCE_NUMBER` and resends in order.',
-    signatures: [/^Produce (sequence-\w+|\S+index=next) \S+errorCode: 0 -> 45$/],
+    signatures: [/^Produce (sequence-gap|\S+index=next) \S+errorCode: 0 -> 45$/],
   },
   {
     difference:
@@ -72,7 +74,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
       'Topics whose names differ only in `.` and `_` can both exist. Kafka rejects the second.',
     reason: 'Kafka’s metric names would collide. Sluice’s metrics have the topic as a label.',
     consequence: 'Such a pair cannot be copied to a Kafka cluster.',
-    signatures: [/^CreateTopics \S+ topics\.errorCode: 17 -> (0|3[789]|4[02])$/],
+    signatures: [/^CreateTopics colliding-name topics\.errorCode: 17 -> (0|3[789]|4[02])$/],
   },
   {
     difference:
@@ -81,7 +83,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     consequence: 'None for Kafka Streams 4.3, which does not use them.',
     signatures: [
       /^StreamsGroupHeartbeat \S+ (acceptableRecoveryLag|taskOffsetIntervalMs): 0 -> \d+$/,
-      /^StreamsGroupHeartbeat (instanceId|task(End)?Offsets)=\w+ errorCode: 42 -> /,
+      /^StreamsGroupHeartbeat (instanceId|task(End)?Offsets)=\w+ errorCode: 42 -> (0|25|110)$/,
     ],
   },
   {
@@ -97,7 +99,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     consequence: 'AddRaftVoter and RemoveRaftVoter work where Kafka returns `UNSUPPORTED_VERSION`.',
     signatures: [
       /^ApiVersions \S+ finalizedFeatures\[kraft\.version\]: absent -> present$/,
-      /^DescribeQuorum \S+ \S+replicaDirectoryId: "zero" -> /,
+      /^DescribeQuorum \S+ \S+replicaDirectoryId: "zero" -> "id\(\)"$/,
       /^RemoveRaftVoter absent-node errorCode: 35 -> 127$/,
     ],
   },
@@ -107,7 +109,8 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     reason: 'A marker in only one partition breaks atomicity if the producer then commits.',
     consequence: '`kafka-transactions.sh abort` fences a producer that is still running.',
     signatures: [
-      /^WriteTxnMarkers \S+ \S+errorCode: 0 -> \d+$/,
+      /^WriteTxnMarkers \S+ \S+errorCode: 0 -> 48$/,
+      /^WriteTxnMarkers markers=duplicate markers: absent -> error 48$/,
       /^WriteTxnMarkers markers\.\w+Epoch=\w+ \S+errorCode: (47|52) -> 48$/,
     ],
   },
@@ -117,8 +120,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     reason: 'Kafka leaves the connection blocked.',
     consequence: 'None for valid requests.',
     signatures: [
-      /^(DescribeShareGroupOffsets|WriteTxnMarkers|AlterConfigs) \S+=\w+ (groups|markers|responses|throttleTimeMs): absent -> /,
-      /^wait valid wait: "Timed out waiting for the response to \w+\." -> absent$/,
+      /^(DescribeShareGroupOffsets \S+partitions\[\]=(max|next)|(WriteTxnMarkers|AlterConfigs) \S+=duplicate) outcome: no response -> response$/,
     ],
   },
   {
@@ -126,7 +128,9 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
       'Metadata with a null name or a zero topic ID returns the brokers and an error for that topic. Kafka fails the whole request with `UNKNOWN_SERVER_ERROR`.',
     reason: 'Kafka’s response is an uncaught exception.',
     consequence: 'None for valid requests.',
-    signatures: [/^Metadata topics\.(name=null|topicId=zero) /],
+    signatures: [
+      /^Metadata topics\.(name=null|topicId=zero) (brokers: absent -> present|clusterId: null -> "present"|controllerId: -1 -> "set"|topics: (absent -> error 100|error -1 -> absent)|topics\.errorCode: 42 -> 100)$/,
+    ],
   },
   {
     difference:
@@ -138,6 +142,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     signatures: [
       /^ShareGroup(Heartbeat|Describe) \S+ \S*(member|group|assignment)Epoch: N -> N[-+]\d+$/,
       /^DescribeConfigs \S+ results\.configs\[share\.assignment\.interval\.ms\]\.(value|configSource|synonyms\S+): /,
+      /^ShareGroupHeartbeat rackId=unknown assignment: null -> present$/,
       /^DeleteShareGroupOffsets \S+ responses\.errorCode: 3 -> 0$/,
     ],
   },
@@ -155,8 +160,8 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     reason: 'Redelivering a few records does not resend those that were acknowledged.',
     consequence: 'The same records are acquired, in a smaller response.',
     signatures: [
-      /^ShareFetch \S+ responses\.partitions\.(records|acquiredRecords): present -> absent$/,
-      /^ShareFetch \S+ responses\.partitions\.acquiredRecords\.lastOffset: \d+ -> \d+$/,
+      /^ShareFetch same-records responses\.partitions\.(records|acquiredRecords): present -> absent$/,
+      /^ShareFetch same-records responses\.partitions\.acquiredRecords\.lastOffset: \d+ -> \d+$/,
     ],
   },
   {
@@ -183,7 +188,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     reason:
       'The member is retrying after a lost response, or was fenced. No other process is using its instance ID.',
     consequence: 'The member rejoins instead of failing.',
-    signatures: [/^ConsumerGroupHeartbeat \S+ errorCode: 111 -> 0$/],
+    signatures: [/^ConsumerGroupHeartbeat same-member-id errorCode: 111 -> 0$/],
   },
   {
     difference:
@@ -209,7 +214,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
       'The commit would overwrite the owner’s progress, so that records are skipped or repeated.',
     consequence:
       'That partition gets `STALE_MEMBER_EPOCH`, or `ILLEGAL_GENERATION` below version 9.',
-    signatures: [/^OffsetCommit \S+ topics\.partitions\.errorCode: 0 -> 113$/],
+    signatures: [/^OffsetCommit partition-not-assigned topics\.partitions\.errorCode: 0 -> 113$/],
   },
   {
     difference: 'The empty group ID is invalid. Kafka stores offsets for it.',
@@ -323,6 +328,130 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
     consequence: 'See [Defaults that differ](#defaults-that-differ).',
     signatures: [
       /^DescribeConfigs \S+ \S+synonyms\[group\.(consumer|streams)\.(assignment\.interval|initial\.rebalance\.delay)\.ms#1\]\.value: "[13]000" -> "0"$/,
+    ],
+  },
+  {
+    difference:
+      'After DeleteRecords, ListOffsets for the max timestamp returns a record that still exists. Kafka can return a deleted one.',
+    reason:
+      'Kafka ignores the log start offset in this lookup, so a fetch of its result fails with `OFFSET_OUT_OF_RANGE`.',
+    consequence: 'The returned offset can always be fetched.',
+    signatures: [
+      /^ListOffsets max-timestamp-deleted topics\.partitions\.(offset|timestamp|leaderEpoch): /,
+    ],
+  },
+  {
+    difference:
+      'A follower returns `NOT_LEADER_OR_FOLLOWER` to a consumer that names no rack. Kafka’s followers serve any Fetch from version 11.',
+    reason:
+      'Such a consumer has stale metadata, and would stay with a replica that may fall behind.',
+    consequence:
+      'The consumer continues at the leader. See [Fetch from follower](../operations/fetch-from-follower.md).',
+    signatures: [
+      /^Fetch (follower|wrong-node|topics\.partitions\.partition=(zero|next)) (responses\.partitions\.errorCode: [01] -> 6|nodeEndpoints: absent -> present)$/,
+    ],
+  },
+  {
+    difference:
+      'A member that joins a consumer group without a subscription gets no partitions. Kafka can include it in the target assignment of the other members’ topics.',
+    reason: 'In Kafka, no member consumes those partitions until the next rebalance.',
+    consequence: 'The other members keep their partitions.',
+    signatures: [
+      /^(ConsumerGroupHeartbeat|ConsumerGroupDescribe|ListGroups) joined-without-topics /,
+    ],
+  },
+  {
+    difference:
+      'After a consumer group is downgraded, the heartbeat of a classic member at an older epoch gets `REBALANCE_IN_PROGRESS`. Kafka returns `ILLEGAL_GENERATION`.',
+    reason: 'The member still owns its partitions, and Kafka’s error makes it treat them as lost.',
+    consequence: 'The member rejoins in an ordinary rebalance.',
+    signatures: [/^Heartbeat downgrade errorCode: 22 -> 27$/],
+  },
+  {
+    difference:
+      'A standby task becomes active in one heartbeat. Kafka first revokes the standby task.',
+    reason: 'The member keeps the task’s state open.',
+    consequence: 'Failover takes one heartbeat less.',
+    signatures: [
+      /^StreamsGroupHeartbeat standby-promoted (activeTasks: absent -> present|memberEpoch: N -> N\+1)$/,
+    ],
+  },
+  {
+    difference:
+      'StreamsGroupDescribe returns the partition count of an internal topic also after a coordinator failover. Kafka returns 0 until the next heartbeat.',
+    reason: 'Kafka does not restore the counts when it loads the group.',
+    consequence: 'None.',
+    signatures: [
+      /^StreamsGroupDescribe \S+ groups\.topology\.subtopologies\.stateChangelogTopics\.partitions: 0 -> 1$/,
+    ],
+  },
+  {
+    difference:
+      'A classic group that no member has finished joining is listed at once, and is forgotten at a coordinator failover. Kafka stores it, and lists it once that write is replicated.',
+    reason: 'Clients that never complete a join cannot grow `__consumer_offsets`.',
+    consequence: 'None: the group has no members and no offsets.',
+    signatures: [/^ListGroups never-joined groups: (present -> absent|absent -> present)$/],
+  },
+  {
+    difference:
+      'Produce below version 11 and TxnOffsetCommit below version 4 get `INVALID_TXN_STATE` for a partition that is not in the transaction. Kafka sometimes returns `TRANSACTION_ABORTABLE`.',
+    reason: 'Clients of those versions do not know that error (KIP-890).',
+    consequence: 'None for a correct producer.',
+    signatures: [/^(Produce|TxnOffsetCommit) before-kip-890 \S+errorCode: 120 -> 48$/],
+  },
+  {
+    difference:
+      'A pattern subscription can repeat a repetition, as in `a**`, or have a count above 1,000 or an unknown class name. Kafka rejects it.',
+    reason: 'Such a pattern has one meaning, and earlier releases accepted it.',
+    consequence: 'Such a pattern must be changed before it is used with Kafka.',
+    signatures: [/^ConsumerGroupHeartbeat unusual-pattern sent\.request\.memberEpoch: 0 -> 2$/],
+  },
+  {
+    difference:
+      'A member with a pattern subscription gets the matching topics in its first assignment. Kafka resolves the pattern in the background.',
+    reason: 'The member does not wait for another heartbeat.',
+    consequence: 'The member’s epoch rises one heartbeat earlier.',
+    signatures: [/^ConsumerGroupHeartbeat subscribedTopicRegex=unknown memberEpoch: N -> N\+1$/],
+  },
+  {
+    difference:
+      'CreateTopics with too many partitions gets `INVALID_PARTITIONS`. Kafka returns `POLICY_VIOLATION`.',
+    reason: 'Kafka’s error names a policy although none is configured.',
+    consequence: 'None for valid requests.',
+    signatures: [/^CreateTopics topics\.numPartitions=max topics\.errorCode: 44 -> 37$/],
+  },
+  {
+    difference: 'Deleting an unknown config is rejected. Kafka reports success.',
+    reason: 'A misspelled name would leave the intended config in effect.',
+    consequence: 'None for valid requests.',
+    signatures: [
+      /^IncrementalAlterConfigs resources\.configs\.name=(unknown|empty) responses\.errorCode: 0 -> 40$/,
+    ],
+  },
+  {
+    difference:
+      'A group’s `streams.heartbeat.interval.ms` follows its `consumer.heartbeat.interval.ms` unless it is set.',
+    reason:
+      'Earlier releases applied the consumer setting to streams groups, and such groups keep their interval.',
+    consequence: 'See [Defaults that differ](#defaults-that-differ).',
+    signatures: [
+      /^DescribeConfigs \S+ results\.configs\[streams\.heartbeat\.interval\.ms\]\.value: "5000" -> "6000"$/,
+    ],
+  },
+  {
+    difference:
+      'The lag of a share group whose start offset is beyond the end of the log is 0. Kafka returns a negative number.',
+    reason: 'Kafka’s value can be -1, which the protocol defines as unknown.',
+    consequence: 'None.',
+    signatures: [/^DescribeShareGroupOffsets \S+ groups\.topics\.partitions\.lag: -\d -> 0$/],
+  },
+  {
+    difference:
+      'OffsetFetch for all topics with `requireStable` returns `UNSTABLE_OFFSET_COMMIT` for a partition whose first offset is pending in a transaction. Kafka omits the partition.',
+    reason: 'A caller would conclude that the group has no offset there.',
+    consequence: 'The caller retries until the transaction has ended.',
+    signatures: [
+      /^OffsetFetch (groups\.)?topics=null (groups\.)?topics(\.partitions)?: absent -> error 88$/,
     ],
   },
 ]

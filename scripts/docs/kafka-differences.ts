@@ -146,12 +146,12 @@ export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
 - Sluice cannot open Kafka’s data directories. [Mirror the topics](../migration/from-kafka.md) instead.
 - A client with an untrusted certificate may see only a closed connection instead of a TLS alert. The node’s log gives the reason.
 - A pattern subscription is an RE2 expression of at most 1,000 characters. It never matches a topic whose name starts with two underscores, which Sluice reserves for internal topics: subscribe to such a topic by name. With the flag \`i\`, it may contain only Latin-1 characters. As in earlier releases, \`[\\.-_]\` is three characters instead of a range, and \`a{02}\` and \`a**\` are repetitions.
-- A member with a pattern subscription gets the matching topics in its first assignment, not one heartbeat later.
 - An administrative request with a timeout of 0 or less is executed with a timeout of 30 s. Kafka returns \`REQUEST_TIMED_OUT\` for a change.
 - A broker at \`max.connections\` closes new connections. Kafka leaves them waiting. [Connection limits](../operations/quotas.md#connection-limits) do not apply to controller listeners.
 - A starting broker accepts connections, and closes each at its first request after ApiVersions and authentication.
 - FindCoordinator does not look up share coordinators, which only Kafka’s brokers need.
-- After DeleteRecords, ListOffsets for the max timestamp returns a record that still exists. Kafka can return a deleted one.
+- InitProducerId with a stale epoch is rejected and changes nothing. Kafka also aborts the current producer’s open transaction.
+- While a downgraded consumer group completes its classic rebalance, a joining consumer-protocol member gets the retriable \`COORDINATOR_LOAD_IN_PROGRESS\`. Kafka upgrades the group at once, and can assign partitions that a classic member has not revoked.
 - A share session belongs to its connection, so that no other client can advance or close it. ShareAcknowledge on another connection gets \`SHARE_SESSION_NOT_FOUND\`.
 - A config reads back as the value that Sluice applies. A retention of 9223372036854775807 reads back as -1, and a \`flush.messages\` other than 1 as 9223372036854775807.
 - An automatically created topic is in the first Metadata response.

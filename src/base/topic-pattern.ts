@@ -62,7 +62,7 @@ const literalOp = 2
 /** Parses without compiling, because 1,000 characters can expand to a million instructions. */
 function problemOf(pattern: string): string | undefined {
   // RE2 folds a range one code point at a time, so a few wide ranges would take seconds.
-  if (/\(\?[msU-]*i/.test(pattern) && /[\u0100-\uffff]|\\x\{/.test(pattern))
+  if (/\(\?[msU]*i/.test(pattern) && /[\u0100-\uffff]|\\x\{/.test(pattern))
     return 'with the flag i, it must not contain \\x{…} or characters beyond Latin-1'
   const set = new RE2Set(RE2Set.ANCHOR_BOTH, flags)
   try {

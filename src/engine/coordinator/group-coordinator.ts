@@ -293,6 +293,11 @@ export class GroupCoordinator {
     request: CommitOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<CommitOffsetsResponse>> {
+    if (request.transaction !== undefined) {
+      // A request to the wrong broker must not open a transaction.
+      const service = await this.#serviceForPartition(this.#partitionOf(request.groupId))
+      if (!service.ok && request.groupId !== '') return service
+    }
     const added = await this.#addToTransaction(request, context)
     if (!added.ok) return added
     const { coordinatorEpoch } = added.value

@@ -96,7 +96,7 @@ export class MemberTracker {
       this.#deps.heartbeats().storeReports.forget(group.id, memberId)
       return
     }
-    const { state, epoch, rebalanceTimeoutMs } = member
+    const { state, epoch, revoking, rebalanceTimeoutMs } = member
     const consumer = group.type === 'consumer' ? group.members.get(memberId) : undefined
     const classic = consumer?.classic
     const mustReconcile =
@@ -109,6 +109,7 @@ export class MemberTracker {
       memberId,
       sessionTimeoutMs: classic?.sessionTimeoutMs ?? sessionMsOfGroup,
       pendingSinceEpoch: mustReconcile ? epoch : undefined,
+      revoking,
       rebalanceTimeoutMs,
     })
   }

@@ -3,6 +3,8 @@
  * only in memory, so a new coordinator gives every member a full session timeout. `ClassicGroup` tracks the members of
  * classic groups.
  */
+import { type TopicPartitions } from '../../core/coordinator/assignor/assignor.ts'
+import { areSamePartitions, noPartitions } from '../../core/coordinator/group/topic-partitions.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 
@@ -18,6 +20,8 @@ export interface SessionUpdate {
    * The member epoch at which the member was told to revoke partitions or to rejoin. Undefined if nothing is pending.
    */
   readonly pendingSinceEpoch: number | undefined
+  /** What the member has to revoke. A further revocation in the same epoch gets a new rebalance timeout. */
+  readonly revoking?: TopicPartitions
   readonly rebalanceTimeoutMs: number
 }
 
@@ -27,6 +31,7 @@ interface MemberSession {
   sessionTimeoutMs: number
   expiresAtMs: number
   pendingSinceEpoch: number | undefined
+  revoking: TopicPartitions
   rebalanceDeadlineMs: number
   /** The connection of the member's last heartbeat, if it is being watched. */
   connection: AbortSignal | undefined
@@ -113,20 +118,23 @@ export class Sessions {
 
   /** Creates or renews a member's session, and starts or clears its rebalance timeout. */
   renew(update: SessionUpdate): void {
-    const { groupId, memberId, pendingSinceEpoch } = update
+    const { groupId, memberId, pendingSinceEpoch, revoking = noPartitions } = update
     const key = keyOf(groupId, memberId)
     this.#expired.delete(key)
     const nowMs = this.#clock.nowMs()
     const { sessionTimeoutMs } = update
     const expiresAtMs = nowMs + sessionTimeoutMs
     const before = this.#sessions.get(key)
-    const isSameRebalance = before !== undefined && before.pendingSinceEpoch === pendingSinceEpoch
+    const isSameRebalance =
+      before !== undefined &&
+      before.pendingSinceEpoch === pendingSinceEpoch &&
+      areSamePartitions(before.revoking, revoking)
     const newDeadlineMs =
       pendingSinceEpoch === undefined ? Infinity : nowMs + update.rebalanceTimeoutMs
     const rebalanceDeadlineMs = isSameRebalance ? before.rebalanceDeadlineMs : newDeadlineMs
     if (before === undefined) {
       const identity = { groupId, memberId, sessionTimeoutMs }
-      const deadlines = { expiresAtMs, pendingSinceEpoch, rebalanceDeadlineMs }
+      const deadlines = { expiresAtMs, pendingSinceEpoch, revoking, rebalanceDeadlineMs }
       this.#sessions.set(key, {
         ...identity,
         ...deadlines,
@@ -138,6 +146,7 @@ export class Sessions {
       return
     }
     before.pendingSinceEpoch = pendingSinceEpoch
+    before.revoking = revoking
     before.sessionTimeoutMs = sessionTimeoutMs
     this.#setDeadlines(key, before, { expiresAtMs, rebalanceDeadlineMs })
   }

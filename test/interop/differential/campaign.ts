@@ -3,8 +3,8 @@ import { knownSignatures } from '../../../scripts/docs/kafka-known-differences.t
 import { type RunningCluster, type Product, startCluster } from './clusters.ts'
 import { compareSequence, type Comparison, type Difference } from './compare.ts'
 import { groupBy, range } from './message.ts'
-import { runSequence, type Sequence } from './sequence.ts'
-import { type Exchange, type Target } from './session.ts'
+import { type Cluster, runSequence, type Sequence } from './sequence.ts'
+import { type Exchange } from './session.ts'
 
 const concurrency = 16
 /** Sluice's in-memory cluster is replaced after this many sequences, to bound its memory. */
@@ -32,17 +32,21 @@ export function unlistedOf({ differences }: Comparison): Difference[] {
 export async function runAll(
   product: Product,
   sequences: readonly Sequence[],
-  run: (sequence: Sequence, target: Target) => Promise<void>,
+  run: (sequence: Sequence, cluster: Cluster) => Promise<void>,
 ): Promise<void> {
   for (const [nodeCount, waiting] of groupBy(sequences, ({ family }) => family.nodeCount))
     while (waiting.length > 0) {
-      const queue = waiting.splice(0, product === 'Sluice' ? sequencesPerSluice : Infinity)
+      const batch = waiting.splice(0, product === 'Sluice' ? sequencesPerSluice : Infinity)
       await using cluster = await startCluster(product, nodeCount)
-      const work = async (): Promise<void> => {
-        for (let next = queue.shift(); next !== undefined; next = queue.shift())
-          await run(next, cluster)
+      // Failovers come last: they change the coordinators' epochs, and wait for every running sequence.
+      for (const hasFailovers of [false, true]) {
+        const queue = batch.filter(({ family }) => family.hasFailovers === hasFailovers)
+        const work = async (): Promise<void> => {
+          for (let next = queue.shift(); next !== undefined; next = queue.shift())
+            await run(next, cluster)
+        }
+        await Promise.all(range(concurrency).map(work))
       }
-      await Promise.all(range(concurrency).map(work))
     }
 }
 
@@ -52,9 +56,9 @@ export async function replay(
   recorded: (sequence: Sequence) => readonly Exchange[],
 ): Promise<Result[]> {
   const results: Result[] = []
-  await runAll('Sluice', sequences, async (sequence, target) => {
+  await runAll('Sluice', sequences, async (sequence, cluster) => {
     const expected = recorded(sequence)
-    const exchanges = await runSequence(target, { ...sequence, expected })
+    const exchanges = await runSequence(cluster, { ...sequence, expected })
     results.push({ sequence, ...compareSequence(expected, exchanges) })
   })
   return results
@@ -69,16 +73,19 @@ export async function shrink(
   await using sluice: RunningCluster = await startCluster('Sluice', sequence.family.nodeCount)
   let shortest: readonly Exchange[] = []
   const actions = await minimize(range(difference.kafka.action + 1), async (candidate) => {
-    const run = async (target: Target): Promise<Exchange[]> =>
-      runSequence(target, { ...sequence, actions: candidate })
-    const { differences, compared } = compareSequence(
-      ...(await Promise.all([run(kafka), run(sluice)])),
-    )
-    const differs = differences.some(({ signature }) => signature === difference.signature)
-    if (differs) shortest = compared
+    const run = async (cluster: Cluster): Promise<Exchange[]> =>
+      runSequence(cluster, { ...sequence, actions: candidate })
+    const comparison = compareSequence(...(await Promise.all([run(kafka), run(sluice)])))
+    const differs = unlistedOf(comparison).some((one) => fieldOf(one) === fieldOf(difference))
+    if (differs) shortest = comparison.compared
     return differs
   })
   return actions === undefined ? [] : shortest
+}
+
+/** A signature without its values, which change as actions are left out. */
+function fieldOf({ signature }: Difference): string {
+  return signature.split(': ')[0]
 }
 
 /** Delta debugging: drops ever smaller runs of items while `fails` holds. Returns undefined if it never held. */

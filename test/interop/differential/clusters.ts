@@ -1,12 +1,14 @@
 /** Starts Kafka or Sluice with the same settings. Sluice runs in this process, on in-memory disks and real sockets. */
 import { TestCluster } from '../../../src/app/testkit/index.ts'
 import { KafkaCluster } from '../../bench/kafka/kafka-cluster.ts'
+import { Failovers } from './failovers.ts'
 import { numberAt } from './message.ts'
+import { type Cluster } from './sequence.ts'
 import { Session, type Target } from './session.ts'
 
 export type Product = 'Kafka' | 'Sluice'
 
-export interface RunningCluster extends Target, AsyncDisposable {}
+export interface RunningCluster extends Cluster, AsyncDisposable {}
 
 /** These align the defaults that the compatibility page lists, and keep timers from changing a sequence's state. */
 const settings = {
@@ -65,8 +67,10 @@ export async function startCluster(product: Product, nodeCount: number): Promise
         })
   try {
     const ports = cluster.bootstrap.split(',').map((address) => Number(address.split(':')[1]))
+    const target = await findCoordinators(ports)
     return {
-      ...(await findCoordinators(ports)),
+      target,
+      failovers: new Failovers(target),
       [Symbol.asyncDispose]: async () => cluster.close(),
     }
   } catch (cause) {

@@ -12,7 +12,7 @@ import { coverageLines, stalePatterns, summaryLine, uncovered, unlistedLines } f
 import { nameOf, runSequence, type Sequence } from './sequence.ts'
 
 const options = {
-  rounds: { type: 'string', default: '6' },
+  rounds: { type: 'string', default: '10' },
   'first-round': { type: 'string', default: '0' },
   nodes: { type: 'string' },
   family: { type: 'string', multiple: true },
@@ -69,8 +69,8 @@ async function runCampaign(values: Options, recordings: Recordings): Promise<num
   const record = async (sequences: readonly Sequence[]): Promise<void> => {
     if (values.offline) return
     print([`Running ${sequences.length} sequences on Kafka.`])
-    await runAll('Kafka', sequences, async (sequence, target) => {
-      recordings.write(sequence, await runSequence(target, sequence))
+    await runAll('Kafka', sequences, async (sequence, cluster) => {
+      recordings.write(sequence, await runSequence(cluster, sequence))
     })
   }
   const compare = async (sequences: readonly Sequence[]): Promise<Result[]> => {
@@ -85,7 +85,7 @@ async function runCampaign(values: Options, recordings: Recordings): Promise<num
   // A difference counts if it occurs in two runs. The others depend on timing, and are printed.
   const suspects = first.filter((result) => unlistedOf(result).length > 0)
   let results = first
-  if (!values.offline && suspects.length > 0) {
+  if (suspects.length > 0) {
     const sequences = suspects.map(({ sequence }) => sequence)
     await record(sequences)
     const second = await compare(sequences)

@@ -1,4 +1,5 @@
 /** Compares the exchanges of one sequence on Kafka and on Sluice, field by field. */
+import { deliveriesOf, labelOf, leavesTaskUnowned } from './circumstances.ts'
 import { errorCodesOf, isErrorCode, type Message, readOnlyApis } from './message.ts'
 import { type Exchange } from './session.ts'
 
@@ -30,7 +31,7 @@ const namedLists = /(configs|synonyms|apiKeys|Features|status)$/
 
 /**
  * The comparison ends at a write that only one cluster accepted, because later differences would be its consequences.
- * It also ends when the requests differ, which is itself a difference unless an earlier response explains it.
+ * It also ends when the requests differ, which is itself a difference unless an earlier error code or range explains it.
  */
 export function compareSequence(
   kafka: readonly Exchange[],
@@ -41,10 +42,13 @@ export function compareSequence(
   let hasDiverged = false
   while (!hasDiverged && count < Math.max(kafka.length, sluice.length)) {
     const pair = { kafka: kafka.at(count) ?? ended, sluice: sluice.at(count) ?? ended }
-    const { api, input, response } = pair.kafka
+    const { api, response } = pair.kafka
+    const position = count
     const report = (found: readonly string[]): void => {
-      for (const text of new Set(found))
-        differences.push({ signature: `${api} ${input} ${text}`, ...pair })
+      for (const text of new Set(found)) {
+        const label = labelOf(text, pair, () => kafka.slice(0, position))
+        differences.push({ signature: `${api} ${label} ${text}`, ...pair })
+      }
     }
     const requests = differingFields(sentPart(pair.kafka), sentPart(pair.sluice), 'sent').filter(
       (text) => !shiftedEpoch.test(text),
@@ -53,7 +57,8 @@ export function compareSequence(
       const isExplained = differences.some(
         (earlier) =>
           !readOnlyApis.test(earlier.kafka.api) &&
-          /rrorCode|memberId|generationId|roducerEpoch|Offset:/.test(earlier.signature),
+          earlier.kafka.api !== 'Produce' &&
+          /rrorCode|acquiredRecords/.test(earlier.signature),
       )
       if (api === 'wait' || pair.sluice.api === 'wait')
         report([`wait: ${show(response['outcome'])} -> ${show(pair.sluice.response['outcome'])}`])
@@ -62,9 +67,22 @@ export function compareSequence(
       break
     }
     count++
-    const fields = differingFields(response, pair.sluice.response, '')
+    const isUnanswered = [response, pair.sluice.response].map(
+      (one) => Object.keys(one).length === 0,
+    )
+    if (isUnanswered[0] !== isUnanswered[1]) {
+      report([
+        `outcome: ${isUnanswered.map((is) => (is ? 'no response' : 'response')).join(' -> ')}`,
+      ])
+      hasDiverged = true
+      break
+    }
+    const fields = isPageOfAllTopics(pair.kafka)
+      ? []
+      : differingFields(response, pair.sluice.response, '')
     report(fields)
     hasDiverged = !readOnlyApis.test(api) && haveDiverged(pair.kafka, pair.sluice, fields)
+    hasDiverged ||= leavesTaskUnowned(kafka, position)
   }
   return {
     compared: kafka.slice(0, count),
@@ -76,11 +94,14 @@ export function compareSequence(
 
 /** A difference in these fields of a write's response is a difference in state. */
 const stateFields =
-  /acquiredRecords|producerEpoch|baseOffset|generationId|memberId|^members|^assignment/
+  /producerEpoch|baseOffset|generationId|memberId|^members|^assignment|^activeTasks/
 
 function haveDiverged(kafka: Exchange, sluice: Exchange, fields: readonly string[]): boolean {
   const { api, input, response } = kafka
+  // Neither writes a resent batch, even if only Sluice recognizes it. If Sluice did write it, the next offset differs.
+  if (api === 'Produce' && fields.some((text) => text.endsWith('errorCode: 45 -> 0'))) return false
   if (isAccepted(response) !== isAccepted(sluice.response)) return true
+  if (deliveriesOf(response).join(';') !== deliveriesOf(sluice.response).join(';')) return true
   if (fields.some((text) => stateFields.test(text))) return true
   if (input.endsWith('=duplicate') && fields.some((text) => text.includes('absent'))) return true
   // The responses agree but the effects do not, as the compatibility page says: Sluice aborts the whole transaction,
@@ -88,7 +109,21 @@ function haveDiverged(kafka: Exchange, sluice: Exchange, fields: readonly string
   const hasOtherEffect = api === 'WriteTxnMarkers' || input === 'subscribedTopicRegex=unknown'
   // Kafka applies the first of two entries for an entity, although it reports an error.
   if (api === 'AlterClientQuotas' && input === 'entries=duplicate') return true
-  return hasOtherEffect && isAccepted(response) !== 'none'
+  // Sluice applies the valid part of an acknowledgement.
+  if (api.startsWith('Share') && fields.some((text) => text.endsWith('rrorCode: 42 -> 121')))
+    return true
+  // Kafka aborts the open transaction although it rejects the stale epoch.
+  if (api === 'InitProducerId' && /^producerEpoch=(zero|previous)$/.test(input)) return true
+  // The member's next revocation races with this timeout.
+  const startsRace = api.endsWith('GroupHeartbeat') && input === 'rebalanceTimeoutMs=zero'
+  return (hasOtherEffect || startsRace) && isAccepted(response) !== 'none'
+}
+
+/** Which topics are on such a page depends on concurrent sequences. */
+function isPageOfAllTopics({ api, input, response }: Exchange): boolean {
+  return (
+    api === 'DescribeTopicPartitions' && input === 'topics=empty' && response['nextCursor'] !== null
+  )
 }
 
 const ended: Exchange = {

@@ -58,6 +58,27 @@ test('the comparison ends at a write that only one cluster accepted, and counts 
   })
 })
 
+test('the comparison continues after a resent batch that only Sluice recognizes', () => {
+  const [kafka, sluice] = [45, 0].map((errorCode) => [
+    exchange('Produce', { responses: [{ partitionResponses: [{ errorCode }] }] }),
+    exchange('Heartbeat', {}),
+  ])
+  expect(compareSequence(kafka, sluice).skippedCount).toBe(0)
+})
+
+test('a difference in the max timestamp is known only if Kafka’s record is deleted and Sluice’s is not', () => {
+  const partition = (fields: Message): Message => ({
+    topics: [{ partitions: [{ partitionIndex: 0, ...fields }] }],
+  })
+  const lookup = (offset: number): Exchange[] => [
+    exchange('DeleteRecords', partition({ lowWatermark: 5 })),
+    exchange('ListOffsets', partition({ offset }), partition({ timestamp: -3 })),
+  ]
+  const isListed = (kafka: number, sluice: number): boolean =>
+    unlistedOf(compareSequence(lookup(kafka), lookup(sluice))).length === 0
+  expect([isListed(4, 5), isListed(6, 5), isListed(4, 3)]).toEqual([true, false, false])
+})
+
 test('requests that differ without an earlier difference are reported', () => {
   const [kafka, sluice] = [1, 2].map((generationId) => [
     exchange('Heartbeat', {}, { generationId }),

@@ -11,6 +11,9 @@ import { type Member, membersOf, type Message } from './message.ts'
 
 const messageText = /[eE]rrorMessage$|^statusDetail$|^documentation$/
 const times = /imestamp$|TimeMs$/
+const controlFlag = 0x20
+/** A transaction marker ends with its coordinator's epoch and its header count. */
+const markerEpochBytes = 5
 
 /** Fields of which only the sign is compared. */
 const signOnly = [
@@ -39,11 +42,16 @@ export class Normalizer {
   readonly topicNames = new Map<string, string>()
   readonly #prefix: string
   readonly #baseMs: number
+  readonly #hasFailovers: boolean
   readonly #producers = new Map<number, string>()
   readonly #members = new Map<string, string>()
 
-  /** Records are stamped shortly after `baseMs`, which is an hour in the past. */
-  constructor(prefix: string, baseMs: number) {
+  /**
+   * Records are stamped shortly after `baseMs`, which is an hour in the past. With failovers, the
+   * coordinator's epoch depends on earlier sequences, and is removed.
+   */
+  constructor(prefix: string, baseMs: number, hasFailovers: boolean) {
+    this.#hasFailovers = hasFailovers
     this.#prefix = prefix
     this.#baseMs = baseMs
   }
@@ -103,6 +111,7 @@ export class Normalizer {
     if (signOnly.some((pattern) => pattern.test(path)))
       return value > 0 || (value === 0 && path.startsWith('DescribeQuorum')) ? 'set' : value
     if (/producerId/i.test(name)) return this.#producer(value)
+    if (name === 'coordinatorEpoch' && this.#hasFailovers) return Math.min(0, value)
     return times.test(name) ? this.#time(value) : value
   }
 
@@ -138,6 +147,8 @@ export class Normalizer {
     for (let at = 0; at + header.batchHeaderBytes <= bytes.length;) {
       const end = at + header.batchBytes(bytes, at)
       if (end > bytes.length) break
+      const isMarker = (bytes[at + 22] & controlFlag) !== 0
+      const comparedEnd = isMarker && this.#hasFailovers ? end - markerEpochBytes : end
       batches.push({
         baseOffset: header.baseOffset(bytes, at),
         recordCount: header.recordCount(bytes, at),
@@ -147,7 +158,7 @@ export class Normalizer {
         producerId: this.#producer(header.producerId(bytes, at)),
         producerEpoch: header.producerEpoch(bytes, at),
         baseSequence: header.baseSequence(bytes, at),
-        recordsCrc: crc32c(bytes.subarray(at + header.batchHeaderBytes, end)),
+        recordsCrc: crc32c(bytes.subarray(at + header.batchHeaderBytes, comparedEnd)),
       })
       at = end
     }

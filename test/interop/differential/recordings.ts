@@ -13,6 +13,26 @@ const sampleFile = new URL('kafka-sample.json.br', import.meta.url)
 /** Inputs that once showed a bug, which the sample keeps. */
 const regressions = /roducerId=negative$|index=negative$|^groupsNames=duplicate$|^members=empty$/
 
+/** Sequences that once showed a bug, and how many of their actions the sample keeps. */
+const regressionSequences: Readonly<Record<string, number>> = {
+  // A member unsubscribes while it is revoking, gets back what it has revoked, or revokes twice in one epoch.
+  'long-consumer-members-12': 60,
+  'long-consumer-members-13': 60,
+  // A deleted topic's ID, a topic without partitions, and a SyncGroup without a protocol.
+  'topics-36': 14,
+  'acls-19': 52,
+  'classic-group-33': 69,
+  // A static member leaves temporarily after its topic has grown.
+  'long-consumer-members-49': 37,
+  // TxnOffsetCommit at a broker that is not the coordinator.
+  'failover-transactions-25': 95,
+  // Upgrades and downgrades.
+  'long-mixed-group-0': 150,
+  // Topics that are not co-partitioned, and a changelog's partition count.
+  'long-streams-members-14': 5,
+  'long-streams-members-10': 15,
+}
+
 export class Recordings {
   readonly #dir: string
 
@@ -101,5 +121,7 @@ function firstActions({ sequence, compared, differences }: Result): Map<string, 
       patternsOf(one).map(({ source }) => [source, one.kafka.action] as const),
     ),
   ]
+  const kept = new Map(Object.entries(regressionSequences)).get(nameOf(sequence))
+  if (kept !== undefined) found.push([nameOf(sequence), kept - 1])
   return new Map(found.toReversed())
 }

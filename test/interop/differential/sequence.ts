@@ -1,7 +1,15 @@
 /** A sequence is a family's setup followed by actions that a seed selects. */
 import { compareSequence } from './compare.ts'
+import { type Failovers } from './failovers.ts'
 import { range } from './message.ts'
 import { type Exchange, Session, type Target } from './session.ts'
+
+const actionsPerFailover = 25
+
+export interface Cluster {
+  readonly target: Target
+  readonly failovers: Failovers
+}
 
 export type Action = () => Promise<unknown>
 
@@ -21,6 +29,8 @@ export interface Family {
   readonly weight: number
   /** Only reads get awkward values, so that a long sequence does not end at a write that differs. */
   readonly hasValidWrites: boolean
+  /** Its leaders and coordinators move at regular intervals. */
+  readonly hasFailovers: boolean
   readonly script: (session: Session) => Script
 }
 
@@ -38,13 +48,19 @@ export function nameOf({ family, seed }: Sequence): string {
 }
 
 /** Runs a sequence. A wait that times out ends it, with an exchange that says so. */
-export async function runSequence(target: Target, sequence: Sequence): Promise<Exchange[]> {
+export async function runSequence(
+  { target, failovers }: Cluster,
+  sequence: Sequence,
+): Promise<Exchange[]> {
+  using _running = await failovers.enter()
   using session = new Session(target, sequence.family)
   const { setup, actions } = sequence.family.script(session)
   const seed = nameOf(sequence)
   try {
     await session.perform(-1, seed, setup)
     for (const index of sequence.actions ?? range(sequence.family.actionCount)) {
+      if (sequence.family.hasFailovers && (index + 1) % actionsPerFailover === 0)
+        await failovers.failOver(session)
       const from = session.exchanges.length
       await session.perform(index, seed, async () => session.pick(actions)())
       const expected = sequence.expected?.slice(from, session.exchanges.length)

@@ -19,8 +19,8 @@ import { Normalizer } from './normalize.ts'
 /** A running cluster. Node N listens on `ports[N - 1]`. */
 export interface Target {
   readonly ports: readonly number[]
-  readonly groupCoordinator: number
-  readonly transactionCoordinator: number
+  groupCoordinator: number
+  transactionCoordinator: number
 }
 
 /** A normalized request and its response. */
@@ -36,7 +36,7 @@ export interface Exchange {
 }
 
 export interface SendOptions {
-  /** Default: node 1. */
+  /** Default: `defaultNode`. */
   readonly node?: number
   /** Default: a random served version from `minVersion` to `maxVersion`. */
   readonly version?: number
@@ -64,7 +64,9 @@ export class Session implements Disposable {
   /** The time from which record timestamps count. */
   readonly baseMs = Date.now() - 3_600_000
   readonly #prefix = `seq${String(++sessionCount).padStart(6, '0')}-`
-  readonly #normalizer = new Normalizer(this.#prefix, this.baseMs)
+  readonly #normalizer: Normalizer
+  /** Node 1, which leads new topics, until a failover. */
+  defaultNode = 1
   /** Whether writes avoid the inputs that only one of the two products is known to accept. */
   readonly hasValidWrites: boolean
   readonly #connections = new Map<string, Connection>()
@@ -73,7 +75,8 @@ export class Session implements Disposable {
   readonly #sent: Omit<Exchange, 'action'>[] = []
   #markerCount = 0
 
-  constructor(target: Target, { hasValidWrites = false } = {}) {
+  constructor(target: Target, { hasValidWrites = false, hasFailovers = false } = {}) {
+    this.#normalizer = new Normalizer(this.#prefix, this.baseMs, hasFailovers)
     this.hasValidWrites = hasValidWrites
     this.target = target
   }
@@ -139,7 +142,11 @@ export class Session implements Disposable {
 
   /** Sends a request that is not compared, by default in the latest version. */
   async call(api: string, request: Message, options: SendOptions = {}): Promise<Message> {
-    const { node = 1, lane = '', version = Math.max(...servedApi(api).versions) } = options
+    const {
+      node = this.defaultNode,
+      lane = '',
+      version = Math.max(...servedApi(api).versions),
+    } = options
     const key = `${node}/${lane}`
     const connection = this.#connections.get(key) ?? new Connection(this.target.ports[node - 1])
     this.#connections.set(key, connection)
@@ -221,6 +228,10 @@ export class Session implements Disposable {
     await this.awaitTopics(names)
   }
 
+  get topicNames(): string[] {
+    return [...this.#topicIds.keys()]
+  }
+
   /** Returns the last known ID of a topic. */
   topicId(name: string): string {
     return this.#topicIds.get(name) ?? unknownId
@@ -240,7 +251,7 @@ export class Session implements Disposable {
   }
 
   async deleteTopics(): Promise<void> {
-    const topics = [...this.#topicIds.keys()].map((name) => ({ name }))
+    const topics = this.topicNames.map((name) => ({ name }))
     if (topics.length > 0) await this.call('DeleteTopics', { topics, timeoutMs: waitMsMax })
   }
 

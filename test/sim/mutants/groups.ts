@@ -14,7 +14,7 @@ export const groupMutants: readonly Mutant[] = [
     name: 'a partition is assigned while another member still owns it',
     inGate: true,
     file: `${group}/consumer/consumer-group.ts`,
-    find: 'isFree: (topic, partition) => ownerOf(group, topic, partition) === undefined',
+    find: 'isFree: (topic, partition) => (ownerOf(group, topic, partition) ?? id) === id',
     replacement: `isFree: (topic, partition) => ownerOf(group, topic, partition) !== ''`,
   },
   {

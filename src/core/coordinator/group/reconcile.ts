@@ -28,6 +28,8 @@ export interface ReconcileTarget {
    * standby. The member keeps the standby task until it is promoted, and need not revoke it first.
    */
   readonly successorsOf?: (topic: string) => readonly string[]
+  /** Whether a completed revocation raises the member's epoch even if another follows, as in a streams group. */
+  readonly countsRevocations?: boolean
 }
 
 /**
@@ -46,11 +48,24 @@ export function reconcile(
       return towardsTarget(goal, member, owned)
     case 'unrevoked': {
       if (ownsAny(owned, member.revoking)) return member
-      // The member has revoked `revoking`, which completes its current epoch.
-      const epoch = Math.min(member.epoch + 1, goal.assignmentEpoch)
+      const step = goal.countsRevocations === true ? 1 : 0
+      const epoch = Math.min(member.epoch + step, goal.assignmentEpoch)
       return { ...towardsTarget(goal, { ...member, epoch }, owned), previousEpoch: member.epoch }
     }
   }
+}
+
+/** Adds to a pending revocation the topics to which the member no longer subscribes. */
+export function revokeUnsubscribed(
+  member: MemberProgress,
+  topics: readonly string[],
+): MemberProgress {
+  if (member.state !== 'unrevoked') return member
+  const dropped = filterPartitions(member.assigned, (topic) => !topics.includes(topic))
+  if (dropped.size === 0) return member
+  const assigned = without(member.assigned, dropped)
+  const { epoch, state } = member
+  return { epoch, previousEpoch: epoch, state, assigned, revoking: union(member.revoking, dropped) }
 }
 
 /** Whether other members still own part of the member's target assignment. */

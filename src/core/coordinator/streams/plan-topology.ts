@@ -87,13 +87,18 @@ export function planTopology(topology: TopologySpec, topics: SubscriptionResolve
 
 /**
  * Derives the task counts from the existing internal topics, so that an application keeps running its previous tasks
- * after its source topics have grown. Returns none if the application has never run.
+ * after its source topics have grown. Returns none if no internal topic shows that the application has run.
  */
 function existingTaskSources(
   subtopologies: readonly ResolvedSubtopology[],
   topics: SubscriptionResolver,
 ): readonly TaskSource[] {
   const countOf = (name: string): number => topics.byName(name)?.partitions.length ?? 0
+  const hasInternalTopics = subtopologies.some(
+    ({ changelogTopics, repartitionSourceTopics }) =>
+      changelogTopics.length + repartitionSourceTopics.length > 0,
+  )
+  if (!hasInternalTopics) return []
   const sources = subtopologies.map(({ id, topics: names, isStateful, ...subtopology }) => {
     const internal = [...subtopology.changelogTopics, ...subtopology.repartitionSourceTopics]
     const counts = internal.map(({ name }) => countOf(name))

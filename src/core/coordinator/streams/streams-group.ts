@@ -157,6 +157,7 @@ export function streamsTarget(
     target: group.targets.get(id) ?? noPartitions,
     assignmentEpoch,
     groupEpoch,
+    countsRevocations: true,
     isFree: (topic, partition) => {
       const { role, subtopologyId } = parseRoleKey(topic)
       const inProcess = holders.get(processKey(processId, subtopologyId, partition)) ?? id

@@ -77,9 +77,14 @@ export const joinGroup = kafkaApi(joinGroupApi, {
 
 export const syncGroup = kafkaApi(syncGroupApi, {
   needs: ['sync-group'],
-  plan: (request) => {
+  plan: (request, { version }) => {
     const { groupId, memberId, groupInstanceId, generationId: generation } = request
     const { protocolType, protocolName: protocol } = request
+    // Both are required from version 5 (KIP-559).
+    if (version >= 5 && (protocolType === null || protocol === null)) {
+      const errorCode = coordinatorErrorNumber('INCONSISTENT_GROUP_PROTOCOL')
+      return { response: { errorCode, assignment: new Uint8Array() } }
+    }
     const assignments = request.assignments.map(({ memberId: id, assignment }) => ({
       memberId: id,
       assignment: assignment.slice(),

@@ -273,9 +273,16 @@ function offsetFields(
 export const offsetDelete = kafkaApi(offsetDeleteApi, {
   needs: ['delete-offsets'],
   plan: ({ groupId, topics: named }, { topics }) => {
+    // As in Kafka, a topic without partitions is in the response only if it is rejected.
+    const answered = named.filter(
+      ({ name, partitions }) =>
+        partitions.length > 0 ||
+        topics.idOf(name) === undefined ||
+        topics.rejectionTo?.('read', { type: 'topic', name }) !== undefined,
+    )
     const mapping = mapPartitions(
       topics,
-      withPartitions(named).map((topic) => ({ ...topic, topicId: noTopicId })),
+      answered.map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition) =>
         rejectMissingPartition(topics, topicId, partition) ?? { topicId, partition },
       ({ partitionIndex }) => partitionIndex,

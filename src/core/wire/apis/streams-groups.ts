@@ -13,6 +13,7 @@ import {
 import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type DescribedStreamsMember,
+  type InternalTopicSpec,
   streamsStatuses,
   type TaskList,
   type TaskOffset,
@@ -149,7 +150,10 @@ export const streamsGroupDescribe = kafkaApi(streamsGroupDescribeApi, {
           groupState: group?.state ?? '',
           groupEpoch: group?.epoch ?? 0,
           assignmentEpoch: group?.assignmentEpoch ?? 0,
-          topology: group?.topology === undefined ? null : topologyFields(group.topology),
+          topology:
+            group?.topology === undefined
+              ? null
+              : topologyFields(group.topology, group.state === 'NotReady' ? undefined : topics),
           ...(includeAuthorizedOperations && group && operationsOn(topics, groupId)),
           members: (group?.members ?? []).flatMap(memberFields),
         })),
@@ -185,13 +189,23 @@ function endpointsIn({ topology, members }: DescribedGroup, topics: TopicNames):
 
 type DescribedFields = Written<typeof streamsGroupDescribeApi.response>['groups'][number]
 
-function topologyFields({ epoch, subtopologies }: TopologySpec): DescribedFields['topology'] {
+/** With `topics`, an internal topic has its actual partition count instead of the requested one, which is usually unset. */
+function topologyFields(
+  { epoch, subtopologies }: TopologySpec,
+  topics: TopicNames | undefined,
+): DescribedFields['topology'] {
+  const described = (topic: InternalTopicSpec): ReturnType<typeof topicToWire> =>
+    topicToWire(
+      topics === undefined
+        ? topic
+        : { ...topic, partitionCount: topics.partitionCountOf(topic.name) },
+    )
   const parts = subtopologies.map((subtopology) => ({
     subtopologyId: subtopology.id,
     sourceTopics: subtopology.sourceTopics,
     repartitionSinkTopics: subtopology.repartitionSinkTopics,
-    stateChangelogTopics: subtopology.changelogTopics.map(topicToWire),
-    repartitionSourceTopics: subtopology.repartitionSourceTopics.map(topicToWire),
+    stateChangelogTopics: subtopology.changelogTopics.map(described),
+    repartitionSourceTopics: subtopology.repartitionSourceTopics.map(described),
   }))
   return { epoch, subtopologies: parts }
 }

@@ -155,6 +155,7 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
         return name === undefined ? unknownTopic(names, topic) : { name }
       },
     )
+    const ids = new Map(mapping.entries.map(({ name }) => [name, names.idOf(name)]))
     return {
       operation: 'delete-topics',
       request: {
@@ -169,7 +170,7 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
             ({ topics: deleted }) => deleted,
             ({ name, topicId }, error, deleted) => ({
               name: name ?? deleted?.name ?? null,
-              topicId,
+              topicId: (error === undefined ? ids.get(name ?? '') : undefined) ?? topicId,
               ...errorFields(error),
             }),
           ),

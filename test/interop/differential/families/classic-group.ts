@@ -24,12 +24,14 @@ class ClassicGroup {
   #members: Member[] = []
   #soloCount = 0
   readonly #s: Session
-  readonly #node: number
 
   constructor(s: Session) {
     this.#s = s
-    this.#node = s.target.groupCoordinator
     this.groupId = s.name('g')
+  }
+
+  get #node(): number {
+    return this.#s.target.groupCoordinator
   }
 
   anyMember(): Committer {

@@ -20,7 +20,12 @@ interface Log {
   readonly producer: { id: number; epoch: number }
 }
 
-export function logScript(s: Session): Script {
+/** Adds the requests of clients that have missed a leader change. */
+export function staleClientsScript(s: Session): Script {
+  return logScript(s, staleRequests)
+}
+
+export function logScript(s: Session, more?: (s: Session, log: Log) => Action[]): Script {
   const isReplicated = s.target.ports.length > 1
   const log: Log = {
     topic: s.name('a'),
@@ -49,6 +54,7 @@ export function logScript(s: Session): Script {
       ...writes(s, log),
       ...reads(s, log),
       ...(isReplicated ? leaderChanges(s, log) : [fetchSession(s, log)]),
+      ...(more?.(s, log) ?? []),
     ],
   }
 }
@@ -237,6 +243,38 @@ function leaderChanges(s: Session, log: Log): Action[] {
       { isExact: true },
     )
   return [reassign]
+}
+
+function staleRequests(s: Session, { topic, partitions }: Log): Action[] {
+  // The other replica has usually been the leader.
+  const toFollower = async (): Promise<unknown> => {
+    const partition = s.pick(partitions)
+    const { index, epoch, leader, replicas } = partition
+    const options = { node: replicas.find((node) => node !== leader), input: 'follower' }
+    if (s.chance(0.5))
+      return s.send('Produce', produceRequest(s, topic, index, { recordCount: 1 }), options)
+    if (s.chance(0.5))
+      return listOffsets(s, topic, { partitionIndex: index, currentLeaderEpoch: epoch }, options)
+    const request = fetchRequest(s, topic, [position(s, partition)])
+    return s.send('Fetch', request, options)
+  }
+  const staleEpoch = async (): Promise<unknown> => {
+    const partition = s.pick(partitions)
+    const entry = { ...position(s, partition), currentLeaderEpoch: s.int(partition.epoch + 1) }
+    const options = { node: partition.leader, input: 'epoch-stale', minVersion: 9 }
+    return s.send('Fetch', fetchRequest(s, topic, [entry]), options)
+  }
+  // The leader tells a client whose position is beyond the end of its last epoch where the logs diverge (KIP-595).
+  const lastFetchedEpoch = async (): Promise<unknown> => {
+    const partition = s.pick(partitions)
+    const entry = {
+      ...position(s, partition),
+      lastFetchedEpoch: Math.max(0, partition.epoch - s.int(3)),
+    }
+    const options = { node: partition.leader, input: 'last-fetched-epoch', minVersion: 12 }
+    return s.send('Fetch', fetchRequest(s, topic, [entry]), options)
+  }
+  return [toFollower, staleEpoch, lastFetchedEpoch]
 }
 
 async function refresh(s: Session, { topic, partitions }: Log): Promise<void> {

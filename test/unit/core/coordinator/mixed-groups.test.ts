@@ -119,6 +119,17 @@ test('the group is downgraded to classic when its last consumer-protocol member 
   expect(group.generation).toBeGreaterThan(7)
 })
 
+test('a downgraded group is not upgraded while its classic members may still own partitions', () => {
+  const fixture = classicGroup()
+  heartbeat(fixture, 0)
+  heartbeat(fixture, -1)
+  const member = { groupId: 'g', memberId: 'next', memberEpoch: 0 }
+  const request = { ...member, topicNames: ['a'], rebalanceTimeoutMs: 1000, owned: [] }
+  expect(fixture.errorOf((view) => decideConsumerGroupHeartbeat(view, request, caller))).toBe(
+    'COORDINATOR_LOAD_IN_PROGRESS',
+  )
+})
+
 test('a mixed group is unchanged after its records are encoded, decoded and replayed', () => {
   const fixture = classicGroup()
   heartbeat(fixture, 0)

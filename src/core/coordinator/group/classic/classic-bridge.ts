@@ -99,7 +99,8 @@ export function decideSyncConsumerGroup(
   const [protocol] = member.classic.protocols
   if (protocol === undefined) return unknownMember(group.id, request.memberId)
   // A member that still has to revoke partitions gets its assignment first, and rejoins after revoking them.
-  if (group.epoch > member.epoch && member.state !== 'unrevoked') return rebalanceInProgress(group)
+  if (group.assignmentEpoch > member.epoch && member.state !== 'unrevoked')
+    return rebalanceInProgress(group)
   const assignment = writeAssignment(member.assigned, protocol, view.topics)
   const { name } = protocol
   return decided([], { protocolType: consumerProtocolType, protocol: name, assignment })
@@ -116,13 +117,13 @@ export function decideHeartbeatConsumerGroup(
 }
 
 /**
- * Whether a classic-protocol member must rejoin: the group has a new epoch, or the member has partitions to revoke or
+ * Whether a classic-protocol member must rejoin: the group has a new assignment, or the member has partitions to revoke or
  * to acquire.
  */
 export function mustRejoin(group: ConsumerGroup, member: ConsumerMember): boolean {
   const isReleased =
     member.state === 'unreleased' && !waitsForOthers(consumerTarget(group, member), member)
-  return member.epoch < group.epoch || member.state === 'unrevoked' || isReleased
+  return member.epoch < group.assignmentEpoch || member.state === 'unrevoked' || isReleased
 }
 
 /** Handles LeaveGroup. An administrator may identify a static member by its instance ID alone. */
@@ -231,7 +232,8 @@ export function downgradeRecords(group: ConsumerGroup, timeMs: number): readonly
   const protocol = chooseProtocol(members)
   const value: StoredClassicGroup = {
     protocolType: consumerProtocolType,
-    generation: group.epoch,
+    // The departure has raised the group epoch, and the rebalance that follows takes that number.
+    generation: group.epoch - 1,
     protocol,
     leaderId: leader.id,
     changedAtMs: timeMs,

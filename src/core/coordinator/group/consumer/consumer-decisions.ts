@@ -32,6 +32,10 @@ export function decideConsumerGroupHeartbeat(
   if (group?.type !== 'consumer' && memberEpoch !== joiningEpoch) {
     return unknownMember(groupId, memberId)
   }
+  if (isDowngrading(view, groupId)) {
+    const message = `Group ${groupId} is returning to the classic protocol. Retry when its rebalance is complete.`
+    return reject('COORDINATOR_LOAD_IN_PROGRESS', message)
+  }
   const draft = draftOf(view, groupId)
   if (draft === undefined) {
     const message = `Group ${groupId} is not a consumer group.`
@@ -42,6 +46,18 @@ export function decideConsumerGroupHeartbeat(
   const tombstones = group === undefined || group.type === 'consumer' ? [] : groupTombstones(group)
   const downgrade = memberEpoch === leavingEpoch ? downgradeRecords(draft.group, view.timeMs) : []
   return decided([...tombstones, ...draft.records, ...downgrade], response)
+}
+
+/**
+ * A downgrade stores no assignments, although the classic members keep consuming until they rejoin. An upgrade before that
+ * would give their partitions a second owner.
+ */
+function isDowngrading({ groups, classic }: GroupsView, groupId: string): boolean {
+  const group = groups.group(groupId)
+  if (group?.type !== 'classic' || group.members.length === 0) return false
+  const state = classic.get(groupId)?.state()
+  if (state === 'Stable' || state === 'Empty') return false
+  return group.members.every(({ assignment }) => assignment.length === 0)
 }
 
 /**

@@ -17,7 +17,7 @@ import {
   newConsumerGroup,
   replayConsumer,
 } from './consumer-group.ts'
-import { isSameProgress, reconcile } from '../reconcile.ts'
+import { isSameProgress, reconcile, revokeUnsubscribed } from '../reconcile.ts'
 import { type MemberProgress, nextGroupEpoch, withAssignmentEpochs } from '../member-progress.ts'
 import { type ConsumerRecord, type MemberMetadata } from '../records.ts'
 import { areSamePartitions, noPartitions } from '../topic-partitions.ts'
@@ -42,6 +42,7 @@ export class ConsumerDraft {
   readonly #records: ConsumerRecord[] = []
   #group: ConsumerGroup
   #needsEpochBump = false
+  #hasNewSubscription = false
 
   constructor(
     group: ConsumerGroup,
@@ -70,6 +71,7 @@ export class ConsumerDraft {
     // A new member without a subscription changes no assignment.
     const previous = before ?? { ...metadata, topicNames: [], topicPattern: undefined }
     if (!isSameSubscription(previous, metadata)) this.#needsEpochBump = true
+    this.#hasNewSubscription = before !== undefined && !isSameSubscription(before, metadata)
     this.#add({ type: 'member', groupId: this.#group.id, memberId, value: metadata })
   }
 
@@ -136,7 +138,10 @@ export class ConsumerDraft {
     if (isPending && assignmentDelayMs(this.#group, this.config, this.#timeMs) === 0) this.#assign()
     const member = this.#group.members.get(memberId)
     if (member === undefined) return
-    const progress = reconcile(consumerTarget(this.#group, member), member, owned)
+    const next = reconcile(consumerTarget(this.#group, member), member, owned)
+    const progress = this.#hasNewSubscription
+      ? revokeUnsubscribed(next, this.#topics.idsOf(member))
+      : next
     if (progress !== member && !isSameProgress(progress, member)) {
       this.setProgress(memberId, withAssignmentEpochs(member, progress))
     }

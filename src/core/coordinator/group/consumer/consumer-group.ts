@@ -149,7 +149,8 @@ export function consumerTarget(group: ConsumerGroup, { id }: ConsumerMember): Re
     target: group.targets.get(id) ?? noPartitions,
     assignmentEpoch: group.assignmentEpoch,
     groupEpoch: group.epoch,
-    isFree: (topic, partition) => ownerOf(group, topic, partition) === undefined,
+    // A partition that the member has just revoked can return to it at once.
+    isFree: (topic, partition) => (ownerOf(group, topic, partition) ?? id) === id,
   }
 }
 

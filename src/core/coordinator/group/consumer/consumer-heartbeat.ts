@@ -240,12 +240,13 @@ function leave(
   const member = group.members.get(memberId)
   const rejection = validateMember(group, { memberId, instanceId })
   if (member === undefined || rejection !== undefined) return rejection
-  if (memberEpoch === leavingEpoch) draft.removeMember(memberId)
-  else {
+  if (memberEpoch === leavingEpoch) {
+    draft.removeMember(memberId)
+    draft.maybeBumpEpoch()
+  } else {
     const { assigned, epoch: previousEpoch } = member
     const progress = { epoch: staticLeavingEpoch, previousEpoch, assigned, revoking: noPartitions }
     draft.setProgress(memberId, { ...progress, state: 'stable' })
   }
-  draft.maybeBumpEpoch()
   return undefined
 }
