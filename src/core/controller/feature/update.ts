@@ -46,7 +46,7 @@ export function decideUpdateFeatures(
         `${name} is at level ${current}: only a downgrade can lower it to ${level}.`,
       )
     const isLowered = name === metadataVersionFeature && level < current
-    const use = isLowered ? findUseAbove(image, level) : undefined
+    const use = isLowered ? findUseAbove(image, level, current) : undefined
     if (use !== undefined) return invalidRequest(use)
     if (level !== current) records.push({ type: 'feature-level', name, level })
   }

@@ -27,6 +27,8 @@ interface FeatureUse {
   /** The lowest level that supports the feature. */
   readonly level: number
   readonly isUsedIn: (image: MetadataImage) => boolean
+  /** Set if the use cannot be undone. */
+  readonly isPermanent?: true
   /** Says what is in use, and how to stop using it. */
   readonly message: string
 }
@@ -35,6 +37,7 @@ const uses: readonly FeatureUse[] = [
   {
     level: extensionsLevel,
     isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
+    isPermanent: true,
     message: `The level cannot be lowered: scheduled records have been used, and older nodes do not support their topic ${scheduledTopic}.`,
   },
   {
@@ -101,6 +104,7 @@ const uses: readonly FeatureUse[] = [
     // The controller cannot see which kinds of entries the topic holds.
     level: schedulesLevel,
     isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
+    isPermanent: true,
     message: `The level cannot be lowered: ${scheduledTopic} may hold schedules or records with a deduplication ID, which older nodes cannot read.`,
   },
   {
@@ -134,16 +138,28 @@ const uses: readonly FeatureUse[] = [
     // The controller cannot see which versions of the share state the topic holds.
     level: queueLimitsLevel,
     isUsedIn: ({ topicIds }) => topicIds.has(shareStateTopic),
+    isPermanent: true,
     message: `The level cannot be lowered: ${shareStateTopic} may hold the state of ordered, limited or purged queues, which older nodes cannot read.`,
   },
   {
     level: jobOptionsLevel,
     isUsedIn: ({ topicIds }) => topicIds.has(scheduledTopic),
+    isPermanent: true,
     message: `The level cannot be lowered: ${scheduledTopic} may hold deduplication windows or schedules with limits, which older nodes cannot read.`,
   },
 ]
 
-/** Explains why the cluster cannot downgrade to `level`, or returns undefined if it uses nothing newer. */
-export function findUseAbove(image: MetadataImage, level: number): string | undefined {
-  return uses.find((use) => use.level > level && use.isUsedIn(image))?.message
+/**
+ * Explains why the cluster cannot downgrade from `current` to `level`, or returns undefined if it uses nothing newer. A
+ * permanent use comes first, so that an operator deletes nothing in vain.
+ */
+export function findUseAbove(
+  image: MetadataImage,
+  level: number,
+  current: number,
+): string | undefined {
+  const found = uses.filter(
+    (use) => level < use.level && use.level <= current && use.isUsedIn(image),
+  )
+  return (found.find(({ isPermanent }) => isPermanent) ?? found[0])?.message
 }

@@ -122,11 +122,12 @@ export function planJobSave(
     for (const change of jobs?.changes ?? []) {
       const at = { topicId, partition, offset: change.offset }
       const job = change.report.job ?? at
-      const generation = draft.windowOf(groupId, job)?.generation
+      const { generation, purgedEnd = 0 } = draft.windowOf(groupId, job) ?? {}
       if (generation === undefined) continue
       const before = draft.statusOf(groupId, job) ?? { ...emptyStatus, generation }
       const retryState = mayPin ? () => reader.retryStateOf(job, before) : () => undefined
-      const after = changed(before, change, { at, wallMs: context.wallMs, retryState })
+      const isPurged = job.offset < purgedEnd
+      const after = changed(before, change, { at, wallMs: context.wallMs, retryState, isPurged })
       if (after !== undefined) draft.setStatus(groupId, job, after)
     }
   if (table.bytes > context.bytesMax())
@@ -202,6 +203,8 @@ interface ChangeContext {
   readonly wallMs: number
   /** The job's state in the retry topic, if it may be cancelled there. */
   readonly retryState: () => 'running' | 'retrying' | undefined
+  /** Whether a purge under running workers has covered the job's offset. */
+  readonly isPurged: boolean
 }
 
 /** Returns the status after a change, or undefined if the change has no effect. */
@@ -236,6 +239,9 @@ function changed(
     // An unfinished job outlives a short retention for results.
     expiresAtMs: Math.max(dueAtMs, before.retryAtMs) + defaultRetentionMs,
   }
+  // A purge misses the retries that are written while it runs. Their workers report them before they start them.
+  if (event === 'updated' && isOfRetry && context.isPurged)
+    return { ...status, outcome: 'cancelled', cancelledIn: 'retrying', attempts: before.attempts }
   if (event === 'updated' || event === 'moved') return status
   if (event === 'cancelled') {
     const cancelledIn = change.cancelledIn ?? context.retryState()

@@ -114,7 +114,9 @@ export class PendingJobChanges {
     wasFinished: boolean,
   ): void {
     if (report === undefined) {
-      this.#purgedEnd = Math.max(this.#purgedEnd, last + 1)
+      // Only a purge also ends the earlier jobs that have moved to the retry topic.
+      if (first === 0) this.#purgedEnd = Math.max(this.#purgedEnd, last + 1)
+      else this.#droppedEnd = Math.max(this.#droppedEnd, last + 1)
       this.#touch()
       return
     }

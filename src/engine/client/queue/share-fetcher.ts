@@ -21,7 +21,7 @@ import { SluiceError } from '../errors.ts'
 import { type TopicHandle } from '../topic-handle.ts'
 import { BacklogProbe } from './backlog-probe.ts'
 import { type Job, openDelivery } from './job.ts'
-import { type AckDecision } from './job-processor.ts'
+import { type AckDecision, returnUncounted } from './job-processor.ts'
 import { complete, ShareTracing } from './share-tracing.ts'
 import { SharedPartition } from './shared-partition.ts'
 
@@ -124,13 +124,18 @@ export class ShareFetcher<K, V> {
     if (partition.held.get(offset) === job) partition.held.delete(offset)
     if (type === 'return') partition.isSkipped = true
     const ack = { first: offset, last: offset, deliveryCount: job.deliveryCount, type }
+    // A job that fails without a start, such as an expired one, must not count toward the group's rate limit.
+    if (type === 'reject' && job.reportsStart) partition.addAck({ ...ack, type: 'return' })
     const timed = waitMs === undefined ? ack : { ...ack, waitMs }
     partition.addAck(report === undefined ? timed : { ...timed, report })
     this.pollSoon()
   }
 
   /** Tells the leader that a record has started, so that it counts toward the group's rate limit from now on. */
-  reportStart({ source, record: { offset }, deliveryCount }: Job<K, V>): void {
+  reportStart(job: Job<K, V>): void {
+    const { source, deliveryCount } = job
+    const { offset } = job.record
+    job.reportsStart = false
     this.#partitions
       .get(source.key)
       ?.addAck({ first: offset, last: offset, deliveryCount, type: 'start' })
@@ -202,7 +207,9 @@ export class ShareFetcher<K, V> {
         this.#acknowledgements.spawn('tell', async (signal) =>
           this.#sendAcknowledgements(leader, toAcknowledge, signal),
         )
-      if (ready.length > 0 && !this.#fetching.has(leader)) idleLeaders.set(leader, ready)
+      if (this.#fetching.has(leader)) continue
+      const toFetch = ready.filter(({ isResendingReturns }) => !isResendingReturns)
+      if (toFetch.length > 0) idleLeaders.set(leader, toFetch)
     }
     if (recordCountMax > 0) this.#fetchFrom(idleLeaders, { recordCountMax, nowMs })
     this.changed.notify()
@@ -291,6 +298,9 @@ export class ShareFetcher<K, V> {
   ): Promise<void> {
     this.#fetching.add(leader)
     this.#probe?.onSent(leader, this.#deps.cluster.ports.clock.nowMs())
+    const failureCounts = targets.map(({ returnFailureCount }) => returnFailureCount)
+    const mayStart = (partition: SharedPartition<K, V>): boolean =>
+      partition.returnFailureCount === failureCounts[targets.indexOf(partition)]
     try {
       const spec = { partitions: targets.map((one) => entryOf(one, [])), ...limits }
       const outcome = await this.#request(leader, spec, {
@@ -312,7 +322,7 @@ export class ShareFetcher<K, V> {
           unopened.set(partition, response)
       }
       this.#probe?.onResponse(leader, unopened.size > 0)
-      await this.#open(unopened, signal)
+      await this.#open(unopened, mayStart, signal)
     } finally {
       this.#fetching.delete(leader)
       this.pollSoon()
@@ -326,6 +336,7 @@ export class ShareFetcher<K, V> {
    */
   async #open(
     unopened: Map<SharedPartition<K, V>, SharePartitionFetched>,
+    mayStart: (partition: SharedPartition<K, V>) => boolean,
     signal: AbortSignal,
   ): Promise<void> {
     const { cluster, arrived } = this.#deps
@@ -346,6 +357,12 @@ export class ShareFetcher<K, V> {
       for (const range of delivery.unopened) partition.addAck({ ...range, type: 'return' })
       for (const gap of delivery.gaps) partition.addAck({ ...gap, type: 'accept' })
       const jobs = this.#hold(partition, delivery.jobs)
+      if (!mayStart(partition)) {
+        // A resent return may have unlocked these records already, so their returns are as ambiguous as that one.
+        for (const job of jobs) this.acknowledge(job, returnUncounted)
+        partition.isResendingReturns ||= jobs.length > 0
+        continue
+      }
       this.#tracing.received(partition.source, jobs)
       arrived(jobs)
     }

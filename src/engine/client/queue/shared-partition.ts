@@ -2,7 +2,7 @@
  * A queue worker's state for one partition: the records that it holds, and the acknowledgements that it has yet to send
  * to the leader.
  */
-import { type Offset } from '../../../base/id.ts'
+import { offset as offsetOf, type Offset } from '../../../base/id.ts'
 import { type JobReport, reportBytes } from '../../../core/api/jobs.ts'
 import { type Acknowledgement, type OffsetRange } from '../../../core/api/share-groups.ts'
 import { retryBackoffMs } from '../../../core/client/retry-policy.ts'
@@ -26,6 +26,14 @@ export class SharedPartition<K, V> {
   retryAtMs = 0
   /** Time of the first of the consecutive failures. */
   failingSinceMs = 0
+  /**
+   * True from a failed `return` until the leader has confirmed all returns. The failed one may have been applied, and
+   * the next delivery of its record then has the same delivery count, so the resent one would unlock that delivery.
+   * The partition is therefore not fetched meanwhile.
+   */
+  isResendingReturns = false
+  /** Increases whenever a `return` fails. The records of a fetch that was in flight at that time must not start. */
+  returnFailureCount = 0
   #failureCount = 0
   #acks: PendingAcknowledgement[] = []
   /** The next request renews the locks of the records that were acquired at or before this time. */
@@ -95,6 +103,7 @@ export class SharedPartition<K, V> {
     { lost = [], discarded = [] }: Partial<Record<'lost' | 'discarded', readonly OffsetRange[]>>,
   ): readonly Job<K, V>[] {
     this.onResponse()
+    this.isResendingReturns &&= this.#acks.some(isReturn)
     for (const job of this.#reportedBy(acks).keys()) job.isReported = true
     if (lost.length === 0) return []
     const cancelled = new Set(
@@ -132,9 +141,7 @@ export class SharedPartition<K, V> {
     this.#failureCount = 0
   }
 
-  /**
-   * Called when a request has failed. Its acknowledgements are resent, which is harmless if they were already applied.
-   */
+  /** Called when a request has failed. Its acknowledgements are resent, although they may have been applied. */
   failed(
     acks: readonly Acknowledgement[],
     at: { readonly nowMs: number; readonly chance: number },
@@ -142,9 +149,27 @@ export class SharedPartition<K, V> {
     if (this.#failureCount === 0) this.failingSinceMs = at.nowMs
     this.retryAtMs = at.nowMs + retryBackoffMs(this.#failureCount++, at.chance)
     const kept = acks.filter(({ type }) => type !== 'renew')
-    this.#acks = [...kept, ...this.#acks]
+    const resent = this.#withoutAppliedReturns(kept)
+    if (resent.some(isReturn)) {
+      this.isResendingReturns = true
+      this.returnFailureCount += 1
+    }
+    this.#acks = [...resent, ...this.#acks]
     if (kept.length < acks.length) this.renew(at.nowMs)
     for (const [job, report] of this.#reportedBy(acks)) job.report ??= report
+  }
+
+  /** Omits the returns of records that the worker has received again since it sent them. */
+  #withoutAppliedReturns(acks: readonly Acknowledgement[]): readonly Acknowledgement[] {
+    if (!acks.some(isReturn)) return acks
+    const received = new Set([...this.held.keys(), ...this.#acks.flatMap(offsetsOf)])
+    const kept: PendingAcknowledgement[] = []
+    for (const ack of acks) {
+      if (!isReturn(ack)) kept.push(ack)
+      const returned = isReturn(ack) ? offsetsOf(ack).filter((at) => !received.has(at)) : []
+      for (const at of returned) append(kept, { ...ack, first: at, last: at })
+    }
+    return kept
   }
 
   /** The held records whose renewals have a report. */
@@ -156,6 +181,14 @@ export class SharedPartition<K, V> {
     }
     return reports
   }
+}
+
+function isReturn({ type }: Acknowledgement): boolean {
+  return type === 'return'
+}
+
+function offsetsOf({ first, last }: OffsetRange): readonly Offset[] {
+  return Array.from({ length: last - first + 1 }, (_, index) => offsetOf(first + index))
 }
 
 function append(acks: PendingAcknowledgement[], ack: Acknowledgement): void {

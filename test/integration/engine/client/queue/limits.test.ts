@@ -4,6 +4,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { groupBy } from '../../../../../src/base/group-by.ts'
+import { reject } from '../../../../../src/core/api/error-code.ts'
+import { type ShareFetchRequest } from '../../../../../src/core/api/share-groups.ts'
 import { type CompressionName } from '../../../../../src/core/record/compression.ts'
 import { discardJobs } from '../../../../../src/engine/client/admin/discard-jobs.ts'
 import { RetryAfterError } from '../../../../../src/engine/client/handler/retry-after.ts'
@@ -13,7 +15,7 @@ import {
 } from '../../../../../src/engine/client/queue/queue-options.ts'
 import { sleep } from '../../../../../src/engine/runtime/sleep.ts'
 import { onSchedule, secured } from '../../schedule/schedule-fixture.ts'
-import { startCluster } from '../start-cluster.ts'
+import { interceptedClient, startCluster, warningsTo } from '../start-cluster.ts'
 import { jobs, numbers } from './jobs.ts'
 
 let cluster: TestCluster
@@ -153,6 +155,9 @@ test('a job keeps its key through a backoff of a day, and frees it when it is de
     { retry: { attempts: 2 } },
   )
   await cluster.waitUntil(() => seen.done.length === 2)
+  // A running job would keep the testkit from skipping the day.
+  await cluster.advance(1000)
+  expect(seen.started).toHaveLength(3)
   await cluster.advance(86_000_000)
   expect(seen.started.toSorted()).toEqual(['a:fails', 'b:0', 'b:1'])
   await cluster.advance(402_000)
@@ -227,6 +232,66 @@ test('the rate limit is reached and exceeded in no period, even if slow handlers
   expect((seen.startsMs.at(-1) ?? 0) - (seen.startsMs[0] ?? 0)).toBeLessThan(21_000)
 })
 
+test('expired jobs do not count toward the rate limit, so they hold up no live job', async () => {
+  await queues.setLimits('expired', { rateLimit: { max: 2, intervalMs: 3_600_000 } })
+  await send(
+    'expired',
+    numbers(10).map((index) => `${index}:old`),
+  )
+  await cluster.advance(61_000)
+  await send('expired', ['a:live', 'b:live', 'c:live'])
+  await using seen = workers('expired', undefined, { ttlMs: 60_000 })
+  await cluster.advance(5000)
+  expect([seen.done.toSorted(), await lagOf('expired')]).toEqual([['a:live', 'b:live'], 1])
+})
+
+test.each([
+  ['before', { ackMs: 500, fetchMs: 0 }],
+  ['after', { ackMs: 100, fetchMs: 700 }],
+])(
+  'a return that is resent does not unlock the job that came back %s its failure',
+  async (name, { ackMs, fetchMs }) => {
+    await queues.setLimits(name, { keyConcurrency: 1 })
+    await send(name, ['a:0'])
+    let hasFailed = false
+    await using flaky = interceptedClient(
+      cluster,
+      async (api, forward, request) => {
+        const response = await forward()
+        if (api !== 'share-fetch') return response
+        const { partitions, recordCountMax } = request as ShareFetchRequest
+        if (hasFailed && recordCountMax > 0) await pause(fetchMs)
+        if (hasFailed || partitions[0]?.acknowledgements[0]?.type !== 'return') return response
+        hasFailed = true
+        await pause(ackMs)
+        return reject('COORDINATOR_NOT_AVAILABLE', 'the save was not confirmed')
+      },
+      { logger: warningsTo(() => undefined) },
+    )
+    const queue = flaky.queue({ ...jobs, name }, { group: name, stopTimeoutMs: 0 })
+    const events: string[] = []
+    const running = queue.run(
+      async ({ value }, { signal }) => {
+        if (value === 'a:0') return
+        events.push('started')
+        queue.pause() // or this worker would acquire the unlocked job again
+        await once(signal, 'abort')
+        events.push('aborted')
+      },
+      { concurrency: 2 },
+    )
+    await cluster.waitUntil(async () => (await lagOf(name).catch(() => 1)) === 0)
+    // The fetch that is waiting delivers this job to a paused worker, which returns it.
+    queue.pause()
+    await send(name, ['a:1'])
+    await cluster.waitUntil(() => hasFailed)
+    queue.resume()
+    await cluster.advance(5000)
+    expect(events).toEqual(['started'])
+    await Promise.all([queue.close(), running])
+  },
+)
+
 test('removing a limit releases the jobs that wait for it', async () => {
   const limits = {
     concurrency: 2,
@@ -283,6 +348,26 @@ test('a purge under running workers discards waiting and retrying jobs, and a ru
   gate.abort()
   await cluster.waitUntil(async () => (await lagOf('purged')) === 0, { timeoutMs: 30_000 })
   expect(seen.started.slice(2)).toEqual(['b:new', 'a:new'])
+})
+
+test('a job that enters a long backoff during a purge is not retried, and a later job is', async () => {
+  await send('raced', ['a:early', 'b:late'])
+  const gates = { a: new AbortController(), b: new AbortController() }
+  await using seen = workers('raced', async (value, { attempt }) => {
+    if (attempt > 1) return
+    if (value !== 'c:kept') await once(gates[value === 'a:early' ? 'a' : 'b'].signal, 'abort')
+    throw new RetryAfterError(120_000)
+  })
+  await cluster.waitUntil(() => seen.started.length === 2)
+  const { snapshot } = await queues.purge('raced', { group: 'raced', dryRun: true })
+  await send('raced', ['c:kept'])
+  gates.a.abort()
+  await cluster.advance(2000)
+  const purging = queues.purge('raced', { group: 'raced', snapshot })
+  gates.b.abort()
+  await purging
+  await cluster.advance(130_000)
+  expect([seen.done, await lagOf('raced')]).toEqual([['c:kept'], 0])
 })
 
 test('a restore keeps the limits, and a key that waits for a long backoff', async () => {

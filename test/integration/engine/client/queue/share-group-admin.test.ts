@@ -73,7 +73,7 @@ test('a group ID belongs to either a share group or a consumer group, and the ot
   await expect(client.consumer(group).run(jobs, () => 0)).rejects.toThrow('is a share group')
 })
 
-test('share groups and their settings require metadata.version 4, which cannot be lowered once they are used', async () => {
+test('share groups and their settings require metadata.version 4, and prevent a downgrade only from levels 4 and 6', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
@@ -98,6 +98,13 @@ test('share groups and their settings require metadata.version 4, which cannot b
   })
   expect(purge).toMatchObject({ code: 'NON_EMPTY_GROUP' })
   await expect(setLevel(3)).rejects.toThrow('do not support share groups')
+  await setLevel(5)
+  await setLevel(4)
+  await setLevel(6)
+  await cluster.advance(100)
+  await client.admin.queues.pause('g')
+  // Unsetting the config would not help, so the error does not ask for that.
+  await expect(setLevel(5)).rejects.toThrow('The level cannot be lowered')
 })
 
 test('an attempt to set or delete offsets that arrives after a later change has no effect', async () => {
