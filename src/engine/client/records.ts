@@ -70,7 +70,7 @@ export type DelayedRecord<K, V> = ProducerRecord<K, V> &
 export interface SendResult {
   /**
    * The job ID, which a queue handler receives as `record.id`. For a record that is still scheduled it is the
-   * `scheduleId`, and with `acks: 0` it is empty. It is a getter, so `{ ...result }` and `JSON.stringify` omit it.
+   * `scheduleId`, and with `acks: 0` it is empty. It is not enumerable, so `{ ...result }` and `JSON.stringify` omit it.
    */
   readonly id: string
   /** The partition to which the record was written or, if it is scheduled, will be delivered. */

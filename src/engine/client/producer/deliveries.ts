@@ -4,7 +4,7 @@ import { type PartitionProduced } from '../../../core/api/produce.ts'
 import { type Run } from '../../../core/client/partition-queue.ts'
 import { type SluiceError } from '../errors.ts'
 import { type SendResult } from '../records.ts'
-import { SentRecord } from './send-result.ts'
+import { withJobId } from './send-result.ts'
 
 /** The resolve and reject functions of a `send` promise. */
 export interface Delivery {
@@ -36,8 +36,8 @@ function resolveBatch(
     // The base offset was validated when the response was decoded, and the sum stays below the next batch's base
     // offset.
     const offset = (baseOffset === undefined ? -1 : baseOffset + index) as SendResult['offset']
-    const result = new SentRecord(topicId, partition, offset)
-    if (logAppendTimeMs !== undefined) result.logAppendTimeMs = logAppendTimeMs
-    tokens[index]?.resolve(result)
+    const fields =
+      logAppendTimeMs === undefined ? { partition, offset } : { partition, offset, logAppendTimeMs }
+    tokens[index]?.resolve(withJobId(fields, topicId))
   }
 }

@@ -25,7 +25,7 @@ import { SluiceError } from '../errors.ts'
 import { type FullProducerOptions, type ProducerRecord } from '../records.ts'
 import { type ProducerTopic, type ProducerTopics } from './producer-topics.ts'
 import { type SendOutcomes } from './send-outcomes.ts'
-import { SentRecord } from './send-result.ts'
+import { withJobId } from './send-result.ts'
 
 /** A record and the queue to which it is appended. */
 export interface RoutedRecord {
@@ -176,7 +176,7 @@ export class ScheduledRouter {
       resolve: ({ partition: scheduledPartition, offset }) => {
         if (deadlineAtMs === undefined) {
           const scheduleId = scheduleIdOf(scheduledPartition, offset)
-          resolve(Object.assign(new SentRecord('', partition, -1), { scheduleId }))
+          resolve(withJobId({ partition, offset: -1, scheduleId }, ''))
           return
         }
         const stored = { scheduledPartition, id: offsetOf(offset), deadlineAtMs, delivery }

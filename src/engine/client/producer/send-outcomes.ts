@@ -15,7 +15,7 @@ import { ScheduledClient } from '../admin/scheduled-admin.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../errors.ts'
 import { type Delivery } from './deliveries.ts'
-import { SentRecord } from './send-result.ts'
+import { withJobId } from './send-result.ts'
 
 /** A record that `__scheduled` has acknowledged. */
 export interface StoredSend {
@@ -114,9 +114,9 @@ export class SendOutcomes {
       send.delivery.reject(new SluiceError('INVALID_RECORD', message, { outcome: 'unknown' }))
       return
     }
-    const sent = new SentRecord(this.#cluster.cache.topic(send.topic)?.id ?? '', partition, offset)
+    const topicId = this.#cluster.cache.topic(send.topic)?.id ?? ''
     const isDuplicate = originalId !== undefined
-    send.delivery.resolve(Object.assign(sent, { scheduleId, isDuplicate }))
+    send.delivery.resolve(withJobId({ partition, offset, scheduleId, isDuplicate }, topicId))
   }
 
   #fail(send: StoredSend, code: SluiceError['code'], why: string): void {

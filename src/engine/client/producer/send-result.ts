@@ -1,24 +1,13 @@
-/** The result of a send. Most callers never read its `id`, so that string is built on demand. */
-import { type PartitionIndex } from '../../../base/id.ts'
+/** Builds the result of a send. It is a plain object, so that programs can copy, compare and serialize it. */
 import { recordIdOf } from '../../../core/record/record-id.ts'
 import { type SendResult } from '../records.ts'
 
-export class SentRecord implements SendResult {
-  readonly partition: PartitionIndex
-  readonly offset: SendResult['offset']
-  declare logAppendTimeMs?: number
-  declare scheduleId?: string
-  readonly #topicId: string
-
-  /** `topicId` may be empty if the result gets a `scheduleId`. */
-  constructor(topicId: string, partition: PartitionIndex, offset: SendResult['offset']) {
-    this.#topicId = topicId
-    this.partition = partition
-    this.offset = offset
-  }
-
-  get id(): string {
-    if (this.offset < 0 || this.#topicId === '') return this.scheduleId ?? ''
-    return recordIdOf(this.#topicId, this.partition, this.offset)
-  }
+/**
+ * Adds the job ID to `fields`. It is not enumerable, because programs compare and store the other fields as a whole.
+ * `topicId` may be empty if there is a `scheduleId`.
+ */
+export function withJobId(fields: Omit<SendResult, 'id'>, topicId: string): SendResult {
+  const { partition, offset, scheduleId = '' } = fields
+  const value = offset < 0 || topicId === '' ? scheduleId : recordIdOf(topicId, partition, offset)
+  return Object.defineProperty(fields, 'id', { value }) as SendResult
 }
