@@ -3,7 +3,7 @@
  * exits immediately. A bug is logged with the node's state and ends the process.
  */
 import { parseArgs } from 'node:util'
-import { bufferSettings, planMemory } from '../../core/config/memory-plan.ts'
+import { planMemory, sizedSettings } from '../../core/config/memory-plan.ts'
 import { memoryLimits } from '../../edge/system/memory/memory-limits.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type Node, type NodeStatus } from '../../engine/node/node.ts'
@@ -57,7 +57,7 @@ export async function serve(
     sourced.some((one) => one.key === key && one.source !== 'default')
   const { settings, processBytes, brokerHeapMib } = planMemory(given, isExplicit, limits)
   const telemetry = await nodeTelemetry(settings)
-  const buffers = Object.fromEntries(bufferSettings.map((key) => [key, settings[key]]))
+  const buffers = Object.fromEntries(sizedSettings.map((key) => [key, settings[key]]))
   telemetry.log('info', 'memory-sized', { ...limits, processBytes, ...buffers })
   for (const note of notes) telemetry.log('warn', 'settings-remark', { remark: note })
   const supervisor = new BrokerSupervisor(settings, telemetry, brokerHeapMib)

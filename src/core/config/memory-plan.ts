@@ -11,13 +11,20 @@ const mib = 1024 * 1024
 const fullBytes = 2048 * mib
 
 /** The settings that size a buffer or cache outside the JavaScript heap. */
-export const bufferSettings = [
+const bufferSettings = [
   'socket.memory.max.bytes',
   'queued.max.bytes',
   'log.tail.cache.bytes',
   'log.cleaner.dedupe.buffer.size',
   'remote.log.cache.bytes',
 ] as const
+
+const jobStatusKey = 'share.coordinator.job.status.max.bytes'
+/** The share of the heap for job statuses, if one broker has a replica of every partition of `__share_group_state`. */
+const jobStatusHeapRatio = 3 / 16
+
+/** Every setting that the plan may lower. */
+export const sizedSettings = [...bufferSettings, jobStatusKey] as const
 
 /**
  * Heap budget for each item of a request. The most expensive items use 1 to 2 KiB while they are handled, including the
@@ -47,7 +54,7 @@ export interface MemoryPlan {
 /** `isConfigured` returns whether a flag, an environment variable or the config file sets a key. */
 export function planMemory(
   configured: Settings,
-  isConfigured: (key: (typeof bufferSettings)[number]) => boolean,
+  isConfigured: (key: (typeof sizedSettings)[number]) => boolean,
   { totalBytes, heapBytes }: MemoryLimits,
 ): MemoryPlan {
   const processCount = configured['process.roles'].includes('broker')
@@ -55,10 +62,17 @@ export function planMemory(
     : 1
   const processBytes = Math.floor(totalBytes / processCount)
   const scale = Math.min(1, processBytes / fullBytes)
-  const sized = bufferSettings
-    .filter((key) => !isConfigured(key))
-    .map((key) => [key, Math.max(table[key].min, Math.floor(configured[key] * scale))] as const)
   const brokerHeapMib = Math.floor(Math.min(heapBytes, Math.max(128 * mib, processBytes / 2)) / mib)
+  const statusBytes =
+    (jobStatusHeapRatio * brokerHeapMib * mib) /
+    configured['share.coordinator.state.topic.num.partitions']
+  const sized = sizedSettings
+    .filter((key) => !isConfigured(key))
+    .map((key) => {
+      const bytes =
+        key === jobStatusKey ? Math.min(configured[key], statusBytes) : configured[key] * scale
+      return [key, Math.max(table[key].min, Math.floor(bytes))] as const
+    })
   return { settings: { ...configured, ...Object.fromEntries(sized) }, processBytes, brokerHeapMib }
 }
 

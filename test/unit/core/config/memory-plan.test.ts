@@ -2,21 +2,28 @@
 import { totalmem } from 'node:os'
 import { expect, test } from 'vitest'
 import {
-  bufferSettings,
   itemLimitsOf,
   planMemory,
+  sizedSettings,
 } from '../../../../src/core/config/memory-plan.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { memoryLimits } from '../../../../src/edge/system/memory/memory-limits.ts'
 
 const mib = 1024 * 1024
 
-function plan(totalMib: number, values: Record<string, string> = {}) {
+const jobStatusKey = 'share.coordinator.job.status.max.bytes'
+
+function planOf(totalMib: number, values: Record<string, string>, heapMib = 4096) {
   const parsed = parseSettings([{ source: 'flag', where: '--set', values }])
   if (!parsed.ok) throw new Error(parsed.message)
-  const limits = { totalBytes: totalMib * mib, heapBytes: 4096 * mib }
-  const { settings, brokerHeapMib } = planMemory(parsed.settings, (key) => key in values, limits)
-  return { buffersMib: bufferSettings.map((key) => settings[key] / mib), brokerHeapMib }
+  const limits = { totalBytes: totalMib * mib, heapBytes: heapMib * mib }
+  return planMemory(parsed.settings, (key) => key in values, limits)
+}
+
+function plan(totalMib: number, values: Record<string, string> = {}) {
+  const { settings, brokerHeapMib } = planOf(totalMib, values)
+  const buffers = sizedSettings.filter((key) => key !== jobStatusKey)
+  return { buffersMib: buffers.map((key) => settings[key] / mib), brokerHeapMib }
 }
 
 test.each([
@@ -38,6 +45,21 @@ test('the broker processes of a node share its memory', () => {
   expect(plan(4096, { 'broker.processes': '4' })).toEqual({ ...plan(1024), brokerHeapMib: 512 })
   expect(plan(65_536, { 'broker.processes': '2' }).brokerHeapMib).toBe(4096)
 })
+
+test.each([
+  [4096, 4096, {}, 16],
+  [2048, 4096, {}, 16],
+  [512, 4096, {}, 4],
+  [65_536, 256, {}, 4],
+  [65_536, 256, { 'share.coordinator.state.topic.num.partitions': '48' }, 1],
+  [65_536, 256, { 'share.coordinator.state.topic.num.partitions': '10000' }, 1 / 16],
+  [65_536, 256, { [jobStatusKey]: String(16 * mib) }, 16],
+])(
+  'with %d MiB of memory, a heap of %d MiB and %j, a partition holds %d MiB of job statuses',
+  (totalMib, heapMib, values, statusMib) => {
+    expect(planOf(totalMib, values, heapMib).settings[jobStatusKey] / mib).toBe(statusMib)
+  },
+)
 
 test('the container’s memory limit applies if it is below the host’s memory', () => {
   expect(memoryLimits(512 * mib).totalBytes).toBe(512 * mib)
