@@ -8,6 +8,7 @@ import { type ItemError } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { type MutatingApi } from '../api/operations.ts'
 import { scheduleIdOf } from '../api/scheduled.ts'
+import { partitionKey } from '../replica/fetch-session.ts'
 import { type Acl, type RequestOperation, clusterName, type Resource } from '../security/acl.ts'
 import { topicOfSubject } from './guards/schemas.ts'
 
@@ -136,7 +137,26 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
     succeeded(request.groupIds, response.groups).map((name) => onGroup('delete', name)),
 
   'share-group-heartbeat': notAudited,
-  'share-fetch': notAudited,
+  // Of all acknowledgements, only `discard` is administrative. With a report, it cancels one job.
+  'share-fetch': ({ request, response, nameOf }) => {
+    const discards = request.partitions.flatMap((at) =>
+      at.acknowledgements.filter(({ type }) => type === 'discard').map((ack) => ({ at, ...ack })),
+    )
+    if (discards.length === 0) return []
+    const failed = new Set(
+      response.partitions.filter((one) => one.acknowledgeError !== undefined).map(partitionKey),
+    )
+    return discards
+      .filter(({ at }) => !failed.has(partitionKey(at)))
+      .map(({ at: { topicId, partition }, first, last, report }) => {
+        const name = `${nameOf(topicId) ?? topicId}-${partition}`
+        const detail =
+          report === undefined
+            ? `purge ${name} offsets ${first} to ${last}`
+            : `cancel the job at ${name} offset ${first}`
+        return onGroup('read', request.groupId, detail)
+      })
+  },
   'alter-share-offsets': (completed) => {
     const changed = succeeded(completed.request.partitions, completed.response.partitions).map(
       ({ startOffset: offset, ...topicPartition }) => ({ ...topicPartition, offset }),

@@ -11,7 +11,7 @@ import { arbitraries } from '../../edge/grpc/arbitraries.ts'
 const notAudited: readonly ApiName[] = [
   ...(['produce', 'init-producer-id', 'replica-fetch', 'backup-step'] as const),
   ...(['consumer-group-heartbeat', 'streams-group-heartbeat', 'heartbeat'] as const),
-  ...(['share-group-heartbeat', 'share-fetch', 'join-group', 'sync-group'] as const),
+  ...(['share-group-heartbeat', 'join-group', 'sync-group'] as const),
   ...(['claim-share-state', 'save-share-state', 'reset-share-state'] as const),
   ...(['add-partitions-to-transaction', 'add-offsets-to-transaction', 'end-transaction'] as const),
 ]
@@ -89,6 +89,11 @@ const offsets = {
 }
 const secondOnly = { partitions: [failure, {}] }
 const marker = { producerId: 9, isCommit: false, topics: [{ topic: 'orders', partitions: [0, 1] }] }
+const acknowledgements = [
+  { type: 'accept', first: 0, last: 3 },
+  { type: 'discard', first: 4, last: 4, report: {} },
+  { type: 'discard', first: 5, last: 9 },
+]
 
 test.each<[ApiName, object, object, readonly string[]]>([
   ['commit-offsets', offsets, secondOnly, ['offsets: orders-1 to 7']],
@@ -99,6 +104,12 @@ test.each<[ApiName, object, object, readonly string[]]>([
     { groupId: 'g', partitions: [first, second] },
     secondOnly,
     ['offsets: orders-1 removed'],
+  ],
+  [
+    'share-fetch',
+    { groupId: 'g', partitions: [first, second].map((one) => ({ ...one, acknowledgements })) },
+    { partitions: [second, { ...first, acknowledgeError: failure.error }] },
+    ['cancel the job at orders-1 offset 4', 'purge orders-1 offsets 5 to 9'],
   ],
   ['elect-leaders', {}, secondOnly, ['leader election']],
   ['elect-leaders', {}, { partitions: [failure] }, []],
