@@ -148,6 +148,7 @@ export const queueMutants: readonly Mutant[] = [
     file: `${leader}/leader-share-partition.ts`,
     find: 'if (error === undefined) this.jobs.completeSave(',
     replacement: 'this.jobs.completeSave(',
+    stagedIn: 'test/integration/engine/broker/share/leader-share-group.test.ts',
   },
   {
     ...retries,

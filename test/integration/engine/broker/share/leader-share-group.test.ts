@@ -1,6 +1,7 @@
-/** Tests a partition leader that receives the response to its share state claim late. */
+/** Tests a partition leader whose requests to the share coordinator are slow or fail. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
+import { reject } from '../../../../../src/core/api/error-code.ts'
 import { shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
 import { type Acknowledgement } from '../../../../../src/core/api/share-groups.ts'
 import { Notifier } from '../../../../../src/engine/runtime/notifier.ts'
@@ -9,6 +10,10 @@ import { type BrokerFixture, withBrokers } from '../broker-fixture.ts'
 
 const groupId = 'g'
 const partition = partitionIndex(0)
+const settings = {
+  'offsets.topic.num.partitions': '1',
+  'share.coordinator.state.topic.num.partitions': '1',
+}
 
 // Simulator seed 179823146026302, scenario `queues`.
 test('a claim that completes after its partition was reassigned does not redeliver accepted records', async () => {
@@ -62,9 +67,45 @@ test('a claim that completes after its partition was reassigned does not redeliv
     await fixture.produce(2, topicId, { values: ['3'] })
     expect(await fetch(2)).toMatchObject([{ first: 3, last: 3 }])
   }
-  const settings = {
-    'offsets.topic.num.partitions': '1',
-    'share.coordinator.state.topic.num.partitions': '1',
+  await withBrokers(2, play, settings, (_, __, ports) => ({
+    ...ports,
+    transport: interceptedTransport(ports.transport, between),
+  }))
+})
+
+test('a rejected job is reported as dead although the first save of its status failed', async () => {
+  const network = { failsNextSave: false }
+  const between: Interceptor = async (api, forward) => {
+    if (api !== 'save-share-state' || !network.failsNextSave) return forward()
+    network.failsNextSave = false
+    return reject('UNKNOWN_SERVER_ERROR', 'the save failed')
+  }
+  const play = async (fixture: BrokerFixture): Promise<void> => {
+    const topicId = await fixture.topic('jobs', [1])
+    const fetch = async (acknowledgements: readonly Acknowledgement[] = []) => {
+      const partitions = [{ topicId, partition, acknowledgements, from: 'earliest' as const }]
+      const limits = { waitMsMax: 0, bytesMax: 1e6, recordCountMax: 10 }
+      await fixture.request(1, 'share-fetch', { groupId, memberId: 'ann', partitions, ...limits })
+    }
+    await fixture.produce(1, topicId, { values: ['0', '1'] })
+    await fixture.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+    await fixture.sleep(200)
+    await fixture.request(1, 'alter-share-offsets', { groupId, partitions: [] })
+    await fixture.sleep(200)
+    const replicas = [fixture.node(2).planned.id] as never
+    await fixture.request(1, 'alter-reassignments', {
+      partitions: [{ topic: shareStateTopic, partition, replicas }],
+    })
+    await fixture.sleep(500)
+    await fetch()
+    network.failsNextSave = true
+    await fetch([{ type: 'reject', first: offset(0), last: offset(0) }])
+    expect(network.failsNextSave).toBe(false)
+    await fetch([{ type: 'accept', first: offset(1), last: offset(1) }])
+    const jobs = [0, 1].map((at) => ({ partition, offset: offset(at) }))
+    expect(await fixture.request(1, 'describe-jobs', { groupId, topicId, jobs })).toMatchObject({
+      value: { jobs: [{ state: 'dead' }, { state: 'completed' }] },
+    })
   }
   await withBrokers(2, play, settings, (_, __, ports) => ({
     ...ports,
