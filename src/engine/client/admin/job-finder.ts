@@ -131,7 +131,10 @@ export class JobFinder {
     const parsed = parseRecordId(id)
     if (parsed !== undefined) {
       const job = await describe(parsed)
-      return job.description.originId === parsed.originId ? job : undefined
+      // The send of a duplicate names a restored original by the topic's current ID. A missing partition has no origin.
+      const { originId } = job.description
+      const isSame = parsed.originId === originId || parsed.originId === topicId
+      return isSame && originId !== '' ? job : undefined
     }
     const outcome = await this.#scheduled.describe(topic, id, this.callOf(deadline))
     const { state, partition, offset: at, originalId } = outcome

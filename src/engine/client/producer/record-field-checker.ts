@@ -88,7 +88,7 @@ export class RecordFieldChecker {
     for (const name in options) {
       if (callOptionNames.includes(name)) continue
       rejectDelay(`${owner} has no option ${name}`, name, Reflect.get(options, name))
-      if (deduplicationFields.includes(name))
+      if (name === 'ttlMs' || deduplicationFields.includes(name))
         throw new SluiceError(
           'INVALID_ARGUMENT',
           `${owner} has no option ${name}: it is a field of the record`,

@@ -166,7 +166,7 @@ export function checkQueueRun<K, V>(
   checkNames('retry', retry, [...retryNames, 'topic'], hints)
   checkCount('concurrency', concurrency)
   checkCount('ttlMs', options.ttlMs)
-  checkResults(options.results ?? false)
+  if (options.results !== undefined) checkResults(options.results)
   if (rateLimit !== undefined) checkRateLimit(rateLimit)
   checkFailureOptions(options, ignored)
   // A long delay becomes the due time of a scheduled record, so a queue also needs a real upper limit.

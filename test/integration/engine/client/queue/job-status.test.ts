@@ -136,6 +136,23 @@ test('a job reports each state with its attempts and last error, and is listed u
   expect(await queue.get(ids[5] ?? '')).toMatchObject({ attempts: 2 })
 })
 
+test('the result of a send is a plain object, whose copies have the fields of release 0.3.3', async () => {
+  const { jobs, get } = await open('plain')
+  const producer = shared.producer()
+  const sent = await producer.send(jobs, { value: 'now' })
+  const delayed = await producer.send(jobs, { value: 'later', delayMs: 3_600_000 })
+  for (const [result, fields] of [
+    [sent, { partition: 0, offset: 0 }],
+    [delayed, { partition: 0, offset: -1, scheduleId: delayed.id }],
+  ] as const) {
+    expect(Object.getPrototypeOf(result)).toBe(Object.prototype)
+    for (const copy of [result, { ...result }, structuredClone(result)])
+      expect(copy).toStrictEqual(fields)
+    expect(JSON.stringify(result)).toBe(JSON.stringify(fields))
+    expect(await get(result.id)).toMatchObject({ id: result.id })
+  }
+})
+
 test('a job that is cancelled in any unfinished state gets no further attempt, and a running one is aborted', async () => {
   const queue = await open('cancelled')
   const values = ['done', 'waits', 'hangs', 'short', 'long', 'long hangs']
@@ -326,6 +343,15 @@ test('an ID finds only a job that exists, in any priority level', async () => {
           .run(obey as never, { results: { bytesMax: 70_000 } }),
       'results.bytesMax',
     ],
+    [
+      async () =>
+        shared.queue('exists', { group: 'g' }).run(obey as never, { results: null as never }),
+      'results: true',
+    ],
+    [
+      async () => shared.producer().send('exists', { value: '' }, { ttlMs: 1 } as never),
+      'no option ttlMs',
+    ],
   ] as const)
     await expect(call()).rejects.toThrow(message)
 })
@@ -335,8 +361,9 @@ test('after a restore, IDs find their jobs, cancellations hold, and the ID of a 
   await using source = await startCluster(1, { settings: backedUp })
   await using sourceClient = source.client()
   const before = await open('kept', {}, source, sourceClient)
+  const unique = { deduplicationId: 'done', deduplicationWindowMs: 3_600_000 }
   const [done, dead, long] = [
-    await before.send('done'),
+    await before.send('done', unique),
     await before.send('fails'),
     await before.send('long'),
   ]
@@ -361,6 +388,7 @@ test('after a restore, IDs find their jobs, cancellations hold, and the ID of a 
   await target.advance(2000)
   expect(after.started).toEqual(['fresh'])
   expect(await after.result(done)).toBe('done')
+  expect(await after.result(await after.send('duplicate', unique))).toBe('done')
   const jobs = await Promise.all([dead, long, waits, lost].map(after.get))
   expect(jobs.map((job) => job?.state)).toEqual(['dead', 'cancelled', 'cancelled', undefined])
 })
