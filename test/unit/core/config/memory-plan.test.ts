@@ -1,11 +1,7 @@
 /** Tests how buffer sizes, heap limits and request item limits scale with the available memory. */
 import { totalmem } from 'node:os'
 import { expect, test } from 'vitest'
-import {
-  itemLimitsOf,
-  planMemory,
-  sizedSettings,
-} from '../../../../src/core/config/memory-plan.ts'
+import { itemLimitsOf, planMemory, sizedSettings } from '../../../../src/core/config/memory-plan.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
 import { memoryLimits } from '../../../../src/edge/system/memory/memory-limits.ts'
 
