@@ -123,7 +123,7 @@ test('controller_mutation_rate throttles topic creation until the quota is remov
   expect((await client.admin.listTopics()).map(({ name }) => name)).toEqual(['first', 'third'])
 })
 
-test('max.connections.per.ip closes new connections until others close, or until it is raised at a controller', async () => {
+test('max.connections.per.ip closes new connections until others close, and a controller can raise a limit of 0', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const set = ['config', 'set', 'cluster', 'max.connections.per.ip=8', '--bootstrap', bootstrap]
@@ -157,15 +157,15 @@ test('max.connections.per.ip closes new connections until others close, or until
     brokers: [{ brokerId: 1, host, port }],
   })
   expect(await describe(1)).toMatchObject({ errorCode: 114 })
-  await using others = new AsyncDisposableStack()
   const limitTo = async (value: string): Promise<boolean> => {
-    const configs = [{ name: 'max.connections.per.ip', configOperation: 0, value }]
+    const configs = [{ name: 'max.connections', configOperation: 0, value }]
     const resources = [{ resourceType: 4, resourceName: '', configs }]
     tool.send(incrementalAlterConfigsApi, 1, 2, { resources, validateOnly: false })
     expect(await tool.read(incrementalAlterConfigsApi, 1)).toMatchObject({
       responses: [{ errorCode: 0 }],
     })
-    return isServed(others)
+    await using probe = new AsyncDisposableStack()
+    return await isServed(probe)
   }
   await expect.poll(async () => limitTo('0'), { timeout: 30_000 }).toBe(false)
   await expect.poll(async () => limitTo('1000'), { timeout: 30_000 }).toBe(true)

@@ -27,6 +27,7 @@ import { replan } from '../cluster/fencing.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { checkConfig, validateScheduledTopic, validateCompactionLags, settingOf } from './check.ts'
+import { rejectLockout } from './connection-limits.ts'
 import { rejectGroup, rejectGroupChanges } from './group.ts'
 import { tieringToggleRecords, rejectRemoteDefault, rejectRemote } from './tiered-storage.ts'
 import { rejectReceipts } from './receipts.ts'
@@ -91,7 +92,8 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
       ? (validateCompactionLags(after) ??
         validateScheduledTopic(resource.name, after) ??
         rejectRemote(draft.view(), { before: current, after }))
-      : rejectRemoteDefault(draft.view(), records)
+      : (rejectRemoteDefault(draft.view(), records) ??
+        rejectLockout(draft.view(), resource, records))
   if (rejection !== undefined) return rejection
   const groupRejection =
     resource.type === 'group' ? rejectGroupChanges(draft.view(), resource.name, records) : undefined

@@ -179,3 +179,17 @@ test('one invalid key rejects all changes to the resource', () => {
   })
   expect(harness.image().configs.size).toBe(0)
 })
+
+test.each([cluster, broker])(
+  'max.connections.per.ip=0 needs overrides, for a $type',
+  (resource) => {
+    const harness = withTopic()
+    const [limit, overrides] = ['max.connections.per.ip', 'max.connections.per.ip.overrides']
+    expect(codeOf(harness, resource, limit, '0')).toBe('INVALID_CONFIG')
+    expect(codeOf(harness, resource, overrides, '10.0.0.5:100')).toBe('ok')
+    expect(codeOf(harness, resource, limit, '0')).toBe('ok')
+    expect(codeOf(harness, resource, overrides)).toBe('INVALID_CONFIG')
+    expect(codeOf(harness, resource, limit)).toBe('ok')
+    expect(codeOf(harness, resource, overrides)).toBe('ok')
+  },
+)
