@@ -15,6 +15,7 @@ import { hasBrowser, launchBrowser, waitForLogin } from '../processes/browser.ts
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../processes/temporary-cluster.ts'
 import { WebApi } from '../processes/web-api.ts'
+import { controllerApisByOutcome } from './controller-requests.ts'
 
 const securitySettings = [
   'listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
@@ -462,6 +463,14 @@ test('every change and every denial is recorded in the audit topic', async () =>
     if (expected.length === 0) break
   }
   expect(expected).toEqual([])
+})
+
+test('every Kafka API of a controller listener requires authentication and an ACL', async () => {
+  const [address, all] = [running.status.nodes[0]?.quorum ?? '', expect.any(Array) as unknown]
+  expect(await controllerApisByOutcome(address)).toEqual({ closed: all })
+  // A session can expire before its request on a busy host. 31 is CLUSTER_AUTHORIZATION_FAILED.
+  const asAnn = async (): Promise<unknown> => controllerApisByOutcome(address, 'ann', passwords.ann)
+  await expect.poll(asAnn, { timeout: 60_000 }).toEqual({ 31: all })
 })
 
 test('removing an ACL stops a running consumer, even after a controller failover', async () => {
