@@ -236,6 +236,14 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
   },
   {
     difference:
+      'EndTxn below version 5 accepts an abort from a producer that has sent nothing since InitProducerId. Kafka returns `INVALID_TXN_STATE`.',
+    reason:
+      'Some clients, such as @platformatic/kafka, send that abort, and earlier releases accepted it.',
+    consequence: 'The abort succeeds and changes nothing.',
+    signatures: [/^EndTxn nothing-to-abort errorCode: 48 -> 0$/],
+  },
+  {
+    difference:
       'TxnOffsetCommit rejects a negative offset with `OFFSET_OUT_OF_RANGE`. Kafka stores it.',
     reason:
       'The transaction would commit its output and erase the position of its input, which breaks exactly-once processing.',

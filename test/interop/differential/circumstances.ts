@@ -32,6 +32,19 @@ const circumstances: readonly Circumstance[] = [
     holds: ({ api, version }) => version < (api === 'Produce' ? 11 : 4),
   },
   {
+    label: 'nothing-to-abort',
+    difference: /^EndTxn errorCode: 48 /,
+    holds: ({ request }, _sluice, earlier) => {
+      const last = earlier.findLast(
+        (one) =>
+          /^(InitProducerId|Add\w+ToTxn|EndTxn)$/.test(one.api) &&
+          Object.values(one.request).includes(request['transactionalId']) &&
+          isSuccess(one.response),
+      )
+      return request['committed'] === false && last?.api === 'InitProducerId'
+    },
+  },
+  {
     label: 'unusual-pattern',
     difference: /^ConsumerGroupHeartbeat sent\.request\.memberEpoch: 0 /,
     holds: ({ request }) =>

@@ -57,7 +57,7 @@ export function compareSequence(
       const isExplained = differences.some(
         (earlier) =>
           !readOnlyApis.test(earlier.kafka.api) &&
-          earlier.kafka.api !== 'Produce' &&
+          !/^(Produce|EndTxn nothing-to-abort) /.test(earlier.signature) &&
           /rrorCode|acquiredRecords/.test(earlier.signature),
       )
       if (api === 'wait' || pair.sluice.api === 'wait')
@@ -100,6 +100,8 @@ function haveDiverged(kafka: Exchange, sluice: Exchange, fields: readonly string
   const { api, input, response } = kafka
   // Neither writes a resent batch, even if only Sluice recognizes it. If Sluice did write it, the next offset differs.
   if (api === 'Produce' && fields.some((text) => text.endsWith('errorCode: 45 -> 0'))) return false
+  // An abort without a transaction changes nothing. If Sluice did end one, the next DescribeTransactions differs.
+  if (api === 'EndTxn' && fields.includes('errorCode: 48 -> 0')) return false
   if (isAccepted(response) !== isAccepted(sluice.response)) return true
   if (deliveriesOf(response).join(';') !== deliveriesOf(sluice.response).join(';')) return true
   if (fields.some((text) => stateFields.test(text))) return true

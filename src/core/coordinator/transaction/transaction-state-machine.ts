@@ -182,6 +182,8 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
       const value = prepareEnd(known, { isCommit, epoch, newProducerId, nowMs })
       return decided([{ transactionalId, value }], nextIdentityOf(value))
     }
+    // Some clients send an abort although they have sent nothing else.
+    if (known.state === 'empty' && !isCommit) return decided([], identityOf(known))
     const isDone = known.state === (isCommit ? 'complete-commit' : 'complete-abort')
     const isPrepared = known.state === (isCommit ? 'prepare-commit' : 'prepare-abort')
     if (!known.raisesEpoch && isDone) return decided([], identityOf(known))

@@ -97,8 +97,8 @@ class Producer {
       ...this.#versions(5),
     })
     if (this.isImplicit) this.#learn(response)
-    await this.#awaitMarkers()
-    if (!isSuccess(response) || !s.chance(0.2) || s.hasValidWrites) return
+    const hasEnded = (await this.#awaitMarkers()) !== 'Empty' && isSuccess(response)
+    if (!hasEnded || !s.chance(0.2) || s.hasValidWrites) return
     const options = {
       node: s.target.transactionCoordinator,
       ...this.#versions(5),
@@ -135,18 +135,20 @@ class Producer {
     this.#sequences = [0, 0]
   }
 
-  async #awaitMarkers(): Promise<void> {
+  /** Returns the transaction's final state. */
+  async #awaitMarkers(): Promise<string> {
     const s = this.#s
+    let state = ''
     await s.until('transaction markers', async () => {
       const response = await s.call(
         'DescribeTransactions',
         { transactionalIds: [this.transactionalId] },
         { node: s.target.transactionCoordinator },
       )
-      return !valuesAt<string>(response, 'transactionStates.transactionState').some((state) =>
-        state.startsWith('Prepare'),
-      )
+      state = valuesAt<string>(response, 'transactionStates.transactionState').at(0) ?? ''
+      return !state.startsWith('Prepare')
     })
+    return state
   }
 }
 

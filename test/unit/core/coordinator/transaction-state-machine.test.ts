@@ -377,3 +377,11 @@ test('in any history, the newest instance can get an epoch and no older instance
     { numRuns: 1000 },
   )
 })
+
+test('a producer from before KIP-890 can abort its first transaction before it has sent anything', () => {
+  const coordinator = new Coordinator()
+  const identity = coordinator.init()
+  expect(coordinator.end(0, true, { raisesEpoch: false })).toBe('INVALID_TXN_STATE')
+  expect(coordinator.end(0, false, { raisesEpoch: false })).toEqual(identity)
+  expect(coordinator.add(0)).toEqual({})
+})
