@@ -288,15 +288,20 @@ const forwarded = capacity({
   run: async (count, use) => {
     const controller = gate()
     const deps = {
-      ports: { clock: manualClock() },
       forwarded: new FairShare(2 * count),
       adminConnection: { request: async () => controller.wait().then(() => ({ ok: true })) },
     }
     await use({
       add: async (added, principal) =>
-        pendingOf(added, async () =>
-          forward(deps as never, 'describe-quorum', {}, { deadlineAtMs: 1000, principal }),
-        ),
+        pendingOf(added, async () => {
+          // A request that waits for its share reaches its deadline at once.
+          const clock = manualClock()
+          const wait = (): void => {
+            clock.advance(1000)
+          }
+          const own = { ...deps, ports: { clock }, controllerChanged: { wait } }
+          return forward(own as never, 'describe-quorum', {}, { deadlineAtMs: 1000, principal })
+        }),
       end: controller,
     })
   },

@@ -84,12 +84,35 @@ test('a principal beyond its shares is throttled, and the others are served', as
       useUpShares('User:ann')
       expect(await throttled('User:ann')).toEqual(Object.keys(requests))
       expect(await throttled('User:bob')).toEqual([])
-      expect(await fetch('User:ann', 0)).toEqual({ hasRecords: false, hasWaited: false })
-      expect(await fetch('User:bob', 0)).toEqual({ hasRecords: true, hasWaited: false })
+      expect(await fetch('User:ann', 1)).toEqual({ hasRecords: false, hasWaited: false })
       expect(await fetch('User:bob', 1)).toEqual({ hasRecords: false, hasWaited: true })
+      // A record in memory needs no share of the disk reads. After a restart it is only on disk.
+      expect(await fetch('User:ann', 0)).toEqual({ hasRecords: true, hasWaited: false })
+      const node = fixture.node(1)
+      await node.node?.shutdown()
+      fixture.cluster.stop(node, 'kill')
+      fixture.cluster.start(node)
+      await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
+      await fixture.sleep(2000)
+      expect(await fetch('User:bob', 1)).toEqual({ hasRecords: false, hasWaited: true })
+      expect(await fetch('User:ann', 0)).toMatchObject({ hasRecords: false })
+      expect(await fetch('User:bob', 0)).toEqual({ hasRecords: true, hasWaited: false })
     },
     settings,
   )
+})
+
+test('a request for the controller waits for its share, because Kafka’s admin clients do not retry it', async () => {
+  await withBrokers(1, async (fixture) => {
+    const hello = { protocolMin: 1, protocolMax: 1, clientId: 'User:ann', features: [] }
+    useUpShares('User:ann')
+    const request = { topics: [{ name: 't', configs: {} }], validateOnly: false }
+    const waiting = fixture.request(1, 'create-topics', request, { hello })
+    await fixture.sleep(2000)
+    expect(fixture.replica(1, 't')).toBeUndefined()
+    vi.restoreAllMocks()
+    expect(await waiting).toMatchObject({ ok: true })
+  })
 })
 
 test('a principal beyond its share of the registry waits, and the others are served', async () => {

@@ -82,7 +82,7 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly producerIds: ProducerIdManager
   readonly schedules: ScheduleManager
   readonly purgatoryReserve: PurgatoryReserve
-  /** The reads of consumer fetches that wait for a disk or the object store. */
+  /** The reads of consumer fetches that wait for a disk. */
   readonly diskReads: FairShare
   /** The client requests that wait for the controller. */
   readonly forwarded: FairShare

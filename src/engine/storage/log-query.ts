@@ -28,6 +28,8 @@ export interface LogQuery {
   readonly verifiesBodies?: boolean
   /** The reader will request the following batches next, so prefetch them from disk. Default: false. */
   readonly readsAhead?: boolean
+  /** Returns no batches instead of reading the disk. Default: false. */
+  readonly isMemoryOnly?: boolean
 }
 
 /**

@@ -77,11 +77,12 @@ function readRest(
     const plans = planNext(deps, pass)
     const { bytesLeft, bytesMax } = pass.budget
     const { principal } = pass.context
-    const hasBudget = bytesLeft >= bytesMax * freeFractionMin && deps.diskReads.admits(principal)
+    const hasBudget = bytesLeft >= bytesMax * freeFractionMin
+    const isMemoryOnly = !deps.diskReads.admits(principal)
     const reads = plans.map(({ entry, hosted, upTo }): PartitionRead | Promise<PartitionRead> =>
       hosted === undefined || upTo === undefined || !hasBudget
         ? undefined
-        : readOne(deps, hosted, { entry, upTo, bytesMax: bytesLeft }),
+        : readOne(deps, hosted, { entry, upTo, bytesMax: bytesLeft, isMemoryOnly }),
     )
     if (reads.every(isRead)) addReads(deps, pass, plans, reads)
     else
@@ -258,9 +259,14 @@ function resultOf(
 function readOne(
   deps: BrokerDeps,
   hosted: HostedPartition,
-  what: { readonly entry: PartitionFetch; readonly upTo: Offset; readonly bytesMax: number },
+  what: {
+    readonly entry: PartitionFetch
+    readonly upTo: Offset
+    readonly bytesMax: number
+    readonly isMemoryOnly: boolean
+  },
 ): PartitionRead | Promise<PartitionRead> {
-  const { entry, upTo } = what
+  const { entry, upTo, isMemoryOnly } = what
   const query = {
     from: entry.fetchOffset,
     upTo,
@@ -268,12 +274,14 @@ function readOne(
     verifiesBodies: entry.isSuspect === true,
     // Kafka's consumers request the same amount per partition each time, with one fetch in flight.
     readsAhead: entry.bytesMax < what.bytesMax,
+    isMemoryOnly,
   }
   const remote = readRemote(hosted, query)
   if (remote !== undefined) return remote
   try {
     const read = hosted.log.read(query)
-    if (!(read instanceof Promise)) return read
+    // Beyond its share of the disk reads, a consumer still gets the offsets, so that it knows that it is behind.
+    if (!(read instanceof Promise)) return isMemoryOnly && read.bytes === 0 ? undefined : read
     return read.catch((cause: unknown) => readFailure(deps, hosted, query, cause))
   } catch (cause) {
     return readFailure(deps, hosted, query, cause)

@@ -55,6 +55,7 @@ export class LogReader {
     }
     const fromMemory = log.tail.read(query, upTo)
     if (fromMemory !== undefined) return fromMemory
+    if (query.isMemoryOnly === true) return emptyRead(query.from)
     const readsAhead = query.readsAhead === true && query.verifiesBodies !== true
     return readsAhead ? this.#readAndPrefetch(log, query) : this.#fromDisk(log, query)
   }
