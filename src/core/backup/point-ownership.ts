@@ -44,23 +44,35 @@ export function queuesOf({ document, shares }: PointState): readonly GroupFacts[
   )
 }
 
+const overridesKey = 'max.connections.per.ip.overrides'
+const addressLimitKeys = ['max.connections.per.ip', overridesKey]
+
 /**
  * The configs that a new cluster accepts. A group's config can name only a dead-letter topic that exists and is enabled
- * for that, so the key is dropped for the groups in `withoutDeadLetters`.
+ * for that, so the key is dropped for the groups in `withoutDeadLetters`. The connection limits in `addressLimits` are
+ * dropped too: their exceptions name the hosts of the source cluster, so they could lock out the new brokers and clients.
  */
 export function restorableConfigs({ topics, configs }: PointDocument): {
   readonly configs: PointDocument['configs']
   readonly withoutDeadLetters: readonly string[]
+  readonly addressLimits: readonly (readonly [key: string, value: string])[]
 } {
   const enabled = new Set(
     topics.flatMap((one) => (one.configs[deadLetterEnableKey] === 'true' ? one.name : [])),
   )
   const withoutDeadLetters: string[] = []
+  const addressLimits: (readonly [string, string])[] = []
   const restorable = configs.map((config) => {
+    if (config.resource.type === 'cluster' && (config.values[overridesKey] ?? '') !== '') {
+      const entries = Object.entries(config.values)
+      addressLimits.push(...entries.filter(([key]) => addressLimitKeys.includes(key)))
+      const others = entries.filter(([key]) => !addressLimitKeys.includes(key))
+      return { ...config, values: Object.fromEntries(others) }
+    }
     const { [deadLetterKey]: topic = '', ...values } = config.values
     if (config.resource.type !== 'group' || topic === '' || enabled.has(topic)) return config
     withoutDeadLetters.push(config.resource.name)
     return { ...config, values }
   })
-  return { configs: restorable, withoutDeadLetters }
+  return { configs: restorable, withoutDeadLetters, addressLimits }
 }

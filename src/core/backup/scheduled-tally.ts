@@ -1,12 +1,15 @@
-/** Counts the scheduled records and lists the schedules of some topics, from the records of `__scheduled` in a backup. */
+/** Counts the scheduled records and deduplication windows, and lists the schedules of some topics, from the records of `__scheduled` in a backup. */
 import { groupBy } from '../../base/group-by.ts'
 import { decodeEntry } from '../schedule/entry.ts'
+import { hasWindow } from '../schedule/receipts.ts'
 import { scheduleCodec } from '../schedule/records.ts'
 import { type KeyedRecord } from '../state-machine/state-machine.ts'
 
 interface Tallied {
   readonly topic: string
   readonly name?: string
+  /** A receipt that keeps a deduplication ID taken. */
+  readonly isWindow: boolean
 }
 
 export class ScheduledTally {
@@ -26,20 +29,27 @@ export class ScheduledTally {
     this.#byTopic = undefined
     const key = `${partition}-${record.id}`
     const entry = record.bytes && decodeEntry(record.bytes)
-    if (entry === undefined || entry.kind === 'receipt' || !this.#topics.has(entry.topic))
-      this.#entries.delete(key)
+    const isWindow = entry?.receipt?.outcome === 'delivered' && hasWindow(entry)
+    const isSpent = entry?.kind === 'receipt' && !isWindow
+    if (entry === undefined || isSpent || !this.#topics.has(entry.topic)) this.#entries.delete(key)
     else
       this.#entries.set(key, {
         topic: entry.topic,
+        isWindow,
         ...(entry.repeat && { name: entry.name ?? '' }),
       })
   }
 
-  /** `pendingCount` includes the records that could not be delivered. */
-  of(topic: string): { readonly pendingCount: number; readonly schedules: readonly string[] } {
+  /** `pendingCount` includes the records that could not be delivered, and `windowCount` the windows that had just ended. */
+  of(topic: string): {
+    readonly pendingCount: number
+    readonly windowCount: number
+    readonly schedules: readonly string[]
+  } {
     this.#byTopic ??= groupBy([...this.#entries.values()], (entry) => entry.topic)
     const entries = this.#byTopic.get(topic) ?? []
     const schedules = entries.flatMap(({ name }) => name ?? []).toSorted()
-    return { pendingCount: entries.length - schedules.length, schedules }
+    const windowCount = entries.filter(({ isWindow }) => isWindow).length
+    return { pendingCount: entries.length - schedules.length - windowCount, windowCount, schedules }
   }
 }

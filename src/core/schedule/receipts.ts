@@ -7,6 +7,9 @@
  */
 import { type Offset } from '../../base/id.ts'
 import { type ScheduledOutcome } from '../api/scheduled.ts'
+import { topicResource } from '../config/effective-config.ts'
+import { originsKey, parseOrigins, partitionOrigins } from '../config/record-origins.ts'
+import { type MetadataImage } from '../metadata/image/image.ts'
 import { type Entry, type Receipt, type Sender } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { type ClockStamp } from './records.ts'
@@ -67,29 +70,37 @@ export interface OutcomeQuery {
  * sender, or have read permission on the topic.
  */
 export function outcomeOfEntry(id: Offset, query: OutcomeQuery): ScheduledOutcome {
-  const { topic, caller, validator, now, read } = query
+  const { topic, caller, validator, read } = query
   const entry = read(id)
   if (entry?.topic !== topic) return { state: 'unknown' }
   if (entry.principal !== caller.principal && validator.authorize(caller, 'read', topic))
     return { state: 'unknown' }
-  if (entry.receipt?.outcome !== 'duplicate') return stateOf(entry, now)
+  if (entry.receipt?.outcome !== 'duplicate') return stateOf(entry, query)
   const { originalId } = entry.receipt
-  return { ...stateOf(read(originalId), now), originalId }
+  return { ...stateOf(read(originalId), query), originalId }
 }
 
-function stateOf(entry: Entry | undefined, now: ClockStamp): ScheduledOutcome {
+function stateOf(entry: Entry | undefined, { validator, now }: OutcomeQuery): ScheduledOutcome {
   if (entry === undefined || entry.kind === 'repeat') return { state: 'unknown' }
   const { kind, dueMs, partition, receipt, reason } = entry
   if (kind === 'dead') return { state: 'dead', partition, reason }
-  if (receipt?.outcome === 'delivered')
-    return {
-      state: 'delivered',
-      partition,
-      ...(receipt.offset !== undefined && { offset: receipt.offset }),
-    }
+  if (receipt?.outcome === 'delivered') {
+    const { offset } = receipt
+    const isThere = offset !== undefined && isInCurrentTopic(validator.image, entry, offset)
+    return { state: 'delivered', partition, ...(isThere && { offset }) }
+  }
   if (receipt !== undefined) return { state: 'cancelled', partition }
   // A new leader's elapsed time can be slightly behind that of the leader that admitted the record.
   const wasDueAtOnce = kind === 'delay' && dueMs <= (entry.deduplication?.sentAtMs ?? -1)
   const isDue = kind !== 'incoming' && (wasDueAtOnce || dueMs <= timeFor(kind, now))
   return { state: isDue ? 'due' : 'pending', partition }
+}
+
+/** A recreated topic uses the offset for another record, unless it was restored with the delivered one. */
+function isInCurrentTopic(image: MetadataImage, entry: Entry, offset: Offset): boolean {
+  if (image.topics.has(entry.topicId)) return true
+  const origins = parseOrigins(image.configs.get(topicResource(entry.topic))?.[originsKey] ?? '')
+  return partitionOrigins(origins ?? [], entry.partition).some(
+    ({ topicId, endOffset }) => topicId === entry.topicId && offset < endOffset,
+  )
 }

@@ -132,7 +132,9 @@ export async function readPoint(series: StoredSeries, entry: PointEntry): Promis
     parts.flatMap((part) => part.offsets),
     ({ topicId }): string => topicId,
   )
-  const shares = parts.flatMap((part) => part.shares)
+  // A job can be cancelled for a name that a consumer group takes later. No cluster would accept that state.
+  const consumers = new Set(parts.flatMap((part) => part.offsets.map(({ group }) => group)))
+  const shares = parts.flatMap((part) => part.shares.filter(({ group }) => !consumers.has(group)))
   return { id: pointId(series, entry), series, atMs: entry.atMs, document, offsets, shares }
 }
 

@@ -297,6 +297,7 @@ export function omissionsOf(
 ): readonly NotRestored[] {
   const { document } = point
   const { topics, mirrorCount, brokerConfigs } = document.omitted
+  const { addressLimits } = restorableConfigs(document)
   const message = `Mirrors are not backed up: the source cluster had ${mirrorCount}. Their topics are restored as ordinary topics.`
   return [
     ...listing('topics', 'The restore point does not include these topics', topics),
@@ -316,6 +317,12 @@ export function omissionsOf(
       'cluster-config',
       'The dynamic configs of single brokers are not backed up',
       brokerConfigs,
+    ),
+    ...listing(
+      'cluster-config',
+      'These connection limits are made for the hosts of the source cluster, and are not restored',
+      addressLimits.map(([key]) => key),
+      `Set them again for the new hosts. They were: ${addressLimits.map((entry) => entry.join('=')).join(' ')}`,
     ),
     ...(skipsAcls && document.acls.length > 0
       ? [

@@ -101,11 +101,15 @@ async function scheduledState(
   const tally = await scheduledOf(compressor, { backups, point }, names.keys())
   const found: NotRestored[] = []
   for (const [old, name] of names) {
-    const { pendingCount, schedules } = tally.of(old)
+    const { pendingCount, windowCount, schedules } = tally.of(old)
     const what =
       ownership.ownerOf(old)?.role === 'retry' ? 'the jobs in a long backoff' : 'delayed records'
     const message = `Topic ${old} had ${counted(pendingCount, 'scheduled record')} (${what}). Only --whole-cluster restores scheduled records.`
     if (pendingCount > 0) found.push({ kind: 'scheduled-records', names: [name], message })
+    if (windowCount > 0) {
+      const windows = `Topic ${old} had ${counted(windowCount, 'deduplication window')}. Only --whole-cluster restores those, so their IDs are free again.`
+      found.push({ kind: 'scheduled-records', names: [name], message: windows })
+    }
     const live = schedules.length === 0 ? [] : await client.admin.schedules.list()
     const lost = schedules.filter(
       (one) => !live.some((other) => other.topic === name && other.name === one),

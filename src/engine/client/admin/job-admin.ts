@@ -7,10 +7,11 @@ import { receiptKey } from '../../../core/config/settings/schedule-settings.ts'
 import { recordIdOf } from '../../../core/record/record-id.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { sleep } from '../../runtime/sleep.ts'
+import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { checkDeadline, type Deadline, deadlineOf, remainingMs } from '../cluster/deadline.ts'
 import { requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
-import { SluiceError } from '../errors.ts'
+import { errorOfRejection, SluiceError } from '../errors.ts'
 import { topicsById } from '../group/topics-by-id.ts'
 import { rejectOption } from '../handler/options.ts'
 import { checkSelector } from '../option-checks.ts'
@@ -148,6 +149,7 @@ export class JobAdmin {
     const { id, group, deadline } = query
     const { partition, offset: at } = job.position
     const discard = { topic: job.topic, partition, first: at, last: at, report: {} }
+    await this.#rejectConsumerGroup(query)
     await discardJobs(cluster, group, [discard], deadline)
     const after = await this.#finder.refresh(job, query)
     const { state, cancelledIn, retry, originId } =
@@ -165,6 +167,18 @@ export class JobAdmin {
       await discardJobs(cluster, group, [{ topic: retryTopic, ...range, report }], deadline)
     }
     return { isCancelled: true, state: cancelledIn === 'unknown' ? undefined : cancelledIn }
+  }
+
+  /** A leader discards a record for any group name, but only a share group would skip it. The group need not exist. */
+  async #rejectConsumerGroup({ group, deadline }: JobQuery): Promise<void> {
+    const calls = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
+    const outcome = await calls.request('describe-groups', { groupIds: [group] }, deadline)
+    if (!outcome.ok && outcome.code !== 'GROUP_ID_NOT_FOUND') throw errorOfRejection(outcome)
+    const described = outcome.ok ? outcome.value.groups[0] : undefined
+    if (described === undefined || described.error !== undefined || described.type === 'share')
+      return
+    const message = `group ${group} is not a share group, so its records cannot be cancelled: pass the group of a queue`
+    throw new SluiceError('GROUP_ID_NOT_FOUND', message)
   }
 
   /** Rejects if the deadline has passed, or would during the pause. */

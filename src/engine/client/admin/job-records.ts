@@ -3,6 +3,7 @@ import { offset } from '../../../base/id.ts'
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { type Isolation, type PartitionFetched } from '../../../core/api/fetch.ts'
 import { forEachBatch, lastOffset } from '../../../core/record/batch-header.ts'
+import { keepAlive } from '../../runtime/background.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { checkDeadline, type Deadline, remainingMs } from '../cluster/deadline.ts'
@@ -129,5 +130,11 @@ async function fetchAt(
         }
       },
     })
-  return (await retryUntilDone(cluster, [query], deadline, attempt)).get(query)
+  // A fetch alone does not advance the testkit's virtual clock.
+  const keepAliveTimer = keepAlive(cluster.ports.clock)
+  try {
+    return (await retryUntilDone(cluster, [query], deadline, attempt)).get(query)
+  } finally {
+    keepAliveTimer?.cancel()
+  }
 }

@@ -1,6 +1,8 @@
 /** Tests that a whole-cluster restore brings back each kind of state, and that it can be interrupted anywhere. */
 import { beforeAll, expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
 import { restoreCluster } from '../../../../src/engine/backup/restore-cluster.ts'
+import { restoreUnit } from '../../../../src/engine/backup/restore-unit.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
@@ -224,6 +226,60 @@ test('a restore leaves out ACLs or corrupt records only on request, and reports 
     const notRestored = await restoreCluster(fixture.client, from, { ...withoutAcls, onSkipped })
     expect([skipped, notRestored.map(({ kind }) => kind)]).toEqual([['jobs'], ['topics', 'acls']])
     expect(await fixture.values()).toEqual(before.tiered)
+  }
+  await withTieredCluster(1, check, small)
+})
+
+test('a restore leaves out the connection limits that are made for the hosts of the source cluster', async () => {
+  const check = async (fixture: TieredFixture): Promise<void> => {
+    const { backups, point } = await openPoint(frozenStore(objects), fixture.on.cluster.clock, -1)
+    const values = {
+      'max.connections': '500',
+      'max.connections.per.ip': '0',
+      'max.connections.per.ip.overrides': '10.0.0.5:1000',
+    }
+    const document = { ...point.document, configs: [{ resource: cluster, values }] }
+    const from = { backups, point: { ...point, document } }
+    const notRestored = await restoreCluster(fixture.client, from, options)
+    const set = (await fixture.admin.describeConfig(cluster)).filter(
+      ({ key, source }) => key in values && source === 'cluster',
+    )
+    expect(set.map(({ key }) => key)).toEqual(['max.connections'])
+    expect(notRestored.find(({ kind }) => kind === 'cluster-config')?.names).toEqual(
+      Object.keys(values).slice(1),
+    )
+  }
+  await withTieredCluster(1, check, small)
+})
+
+test('a restore of one topic names its lost deduplication windows, and delayed IDs find only restored jobs', async () => {
+  const check = async (fixture: TieredFixture): Promise<void> => {
+    const { admin, client, on } = fixture
+    const config = { 'sluice.scheduled.receipt.ms': '600000' }
+    await admin.createTopic(jobs, { partitions: 1, config })
+    await using producer = client.producer()
+    const sendDelayed = async (value: string): Promise<string> => {
+      const { id } = await producer.send(jobs, { value, delayMs: 1 })
+      await on.sleep(500)
+      return id
+    }
+    await producer.send(jobs, welcome)
+    const kept = await sendDelayed('kept')
+    await enableBackups(fixture, 'jobs')
+    await nextPoint(fixture)
+    const from = await openPoint(frozenStore(new Map(fixture.store.objects)), on.cluster.clock, -1)
+    const lost = [await sendDelayed('lost'), await sendDelayed('lost')]
+    await admin.deleteTopic(jobs)
+    const source = from.point.document.topics.find(({ name }) => name === 'jobs')
+    const [done] = await restoreUnit(client, { ...from, topic: present(source, 'jobs') }, options)
+    expect(done?.notRestored.map(({ message }) => message)).toEqual([
+      expect.stringContaining('1 deduplication window'),
+    ])
+    await using later = on.newClient()
+    await later.producer().sendMany(jobs, [{ value: 'new' }, { value: 'new' }, { value: 'new' }])
+    const offsetOf = async (id: string) =>
+      (await later.admin.queues.getJob(jobs, id, { group: 'work' }))?.offset
+    expect(await Promise.all([kept, ...lost].map(offsetOf))).toEqual([1, undefined, undefined])
   }
   await withTieredCluster(1, check, small)
 })

@@ -356,6 +356,20 @@ test('an ID finds only a job that exists, in any priority level', async () => {
     await expect(call()).rejects.toThrow(message)
 })
 
+test('the ID of a delayed job finds no job of a recreated topic', async () => {
+  const queue = await open('recreated', { 'sluice.scheduled.receipt.ms': '600000' })
+  const delayed = await queue.send('old', { delayMs: 1 })
+  await queue.until(delayed, 'waiting')
+  await shared.admin.deleteTopic(queue.jobs)
+  await using client = cluster.client()
+  const again = await open('recreated', {}, cluster, client)
+  const fresh = await again.send('new')
+  await cluster.advance(1000)
+  expect(await again.get(delayed)).toBeUndefined()
+  expect(await again.cancel(delayed)).toEqual({ isCancelled: false, state: undefined })
+  expect(await again.get(fresh)).toMatchObject({ state: 'waiting', offset: 0 })
+})
+
 test('after a restore, IDs find their jobs, cancellations hold, and the ID of a lost job finds nothing', async () => {
   const backedUp = { ...settings, 'remote.log.storage.url': 's3://backups', 'backup.topics': '.*' }
   await using source = await startCluster(1, { settings: backedUp })
@@ -374,6 +388,13 @@ test('after a restore, IDs find their jobs, cancellations hold, and the ID of a 
   }
   const waits = await before.send('waits')
   for (const id of [long, waits]) await before.cancel(id)
+  // A cancellation for a name that a consumer group takes later must not make the restore fail.
+  const { queues, groups } = sourceClient.admin
+  await queues.cancelJob('kept', done, { group: 'billing' })
+  await groups.resetOffsets('billing', { offset: 0 }, { topic: 'kept' })
+  await expect(queues.cancelJob('kept', dead, { group: 'billing' })).rejects.toThrow(
+    'not a share group',
+  )
   const backup = await source.backup()
   const lost = await before.send('lost')
 
