@@ -6,9 +6,9 @@ import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
 import { type ItemError } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
+import { partitionKeyOf } from '../api/entry-limits.ts'
 import { type MutatingApi } from '../api/operations.ts'
 import { scheduleIdOf } from '../api/scheduled.ts'
-import { partitionKey } from '../replica/fetch-session.ts'
 import { type Acl, type RequestOperation, clusterName, type Resource } from '../security/acl.ts'
 import { topicOfSubject } from './guards/schemas.ts'
 
@@ -144,10 +144,10 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
     )
     if (discards.length === 0) return []
     const failed = new Set(
-      response.partitions.filter((one) => one.acknowledgeError !== undefined).map(partitionKey),
+      response.partitions.filter((one) => one.acknowledgeError !== undefined).map(partitionKeyOf),
     )
     return discards
-      .filter(({ at }) => !failed.has(partitionKey(at)))
+      .filter(({ at }) => !failed.has(partitionKeyOf(at)))
       .map(({ at: { topicId, partition }, first, last, report }) => {
         const name = `${nameOf(topicId) ?? topicId}-${partition}`
         const detail =

@@ -120,6 +120,9 @@ function resourceKeyOf({ type, name, clientId = '' }: ConfigResource): string {
   return JSON.stringify([type, name, type === 'user' ? clientId : ''])
 }
 
-function partitionKeyOf(entry: { readonly topicId: string; readonly partition: number }): string {
+export function partitionKeyOf(entry: {
+  readonly topicId: string
+  readonly partition: number
+}): string {
   return `${entry.topicId}${entry.partition}`
 }

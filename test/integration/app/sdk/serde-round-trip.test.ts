@@ -252,10 +252,7 @@ test('without a validator, data in #private fields is rejected by name, and othe
   for (const price of [new Price(), Object.create(new Price()) as unknown])
     expect(() => json.serialize({ price })).toThrow('price.cents is a #private field')
   expect(() => json.serialize([new Token()])).toThrow('[0] is an object with only #private fields')
-  expect(json.deserialize(json.serialize([new Cached(), encoded]))).toEqual([
-    { id: 'a' },
-    1999,
-  ])
+  expect(json.deserialize(json.serialize([new Cached(), encoded]))).toEqual([{ id: 'a' }, 1999])
 })
 
 test('a default that differs each time is stored, so that all readers agree', () => {
