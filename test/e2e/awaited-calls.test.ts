@@ -83,6 +83,19 @@ const programs: Readonly<Record<string, string>> = {
     await consumer.close()`,
   'queue.run': `const queue = client.queue('ticks', { group: 'NAME', from: 'latest' })
     await queue.run(() => queue.close())`,
+  'jobs and queue limits': `await client.admin.createTopic('NAME', { partitions: 1 })
+    const [{ queues }, group] = [client.admin, { group: 'NAME' }]
+    const send = async () => (await client.producer().send('NAME', { value: '1' })).id
+    const done = await send()
+    const queue = client.queue('NAME', group)
+    await queue.run(() => void queue.close(), { results: true })
+    await queues.waitForResult('NAME', done, group)
+    await queues.pause('NAME')
+    const id = await send()
+    await queues.getJob('NAME', id, group)
+    await queues.listJobs('NAME', { ...group, state: 'waiting' })
+    await queues.cancelJob('NAME', id, group)
+    await queues.purge('NAME', group)`,
   'scheduled records, schemas and mirrors': `await client.admin.createTopic('NAME')
     await client.admin.schemas.takeOver()
     const notes = topic('NAME', { value: serde.avro('string') })

@@ -130,9 +130,10 @@ test('sluice queue purge discards waiting jobs and retries once it is confirmed'
   const job = async (...args: string[]) => cli('job', ...args, '--group', 'resize')
   const { id } = await producer.send('images', { value: 'unwanted' })
   expect((await job('list', 'images')).stdout).toMatch(/unwanted/)
-  expect((await job('cancel', 'images', id)).stdout).toBe(
-    `Cancelled job ${id}, which was waiting.\n`,
-  )
+  expect(await job('cancel', 'images', id)).toMatchObject({
+    stdout: `Cancelled job ${id}, which was waiting.\n`,
+    stderr: '',
+  })
   expect(JSON.parse((await job('get', 'images', id, '--json')).stdout)).toMatchObject({
     id,
     state: 'cancelled',

@@ -3,6 +3,7 @@ import { offset } from '../../../base/id.ts'
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { type JobReport } from '../../../core/api/jobs.ts'
 import { type OffsetRange } from '../../../core/api/share-groups.ts'
+import { keepAlive } from '../../runtime/background.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { type Deadline, remainingMs } from '../cluster/deadline.ts'
 import {
@@ -70,6 +71,8 @@ export async function discardJobs(
   }
   const topics = new Set(discards.map(({ topic }) => topic))
   for (const topic of topics) cluster.use(topic)
+  // A share fetch is a background request, which alone would let the process exit.
+  const keepAliveTimer = keepAlive(cluster.ports.clock)
   try {
     await cluster.refreshUntilReached(deadline)
     const results = await retryUntilDone(cluster, discards, deadline, async (pending) =>
@@ -77,6 +80,7 @@ export async function discardJobs(
     )
     return discards.map((discard) => results.get(discard) ?? [])
   } finally {
+    keepAliveTimer?.cancel()
     for (const topic of topics) cluster.release(topic)
   }
 }

@@ -1,7 +1,7 @@
 /** The public types of the calls that find, list, cancel and await a queue's jobs. */
 import { type CallOptions } from '../records.ts'
 
-/** @internal */
+/** The states of a job, in the order of its life cycle. */
 export const jobStates = [
   'scheduled',
   'waiting',
