@@ -383,6 +383,7 @@ const quorumReplica = object({
   lag: integer,
   lagMs: real,
   lastFetchMs: real,
+  endpoint: nullable(text),
 })
 
 export const quorumView = object({

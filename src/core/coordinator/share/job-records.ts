@@ -1,6 +1,6 @@
 /**
  * The records of `__share_group_state` that describe individual jobs, and their encoding, which
- * `core/coordinator/README.md` describes. A job that succeeds on its first attempt without a result has none.
+ * `core/coordinator/share/README.md` describes. A job that succeeds on its first attempt without a result has none.
  */
 import { type ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 import { offset, type Offset, partitionIndex, topicId } from '../../../base/id.ts'

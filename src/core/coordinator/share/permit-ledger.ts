@@ -1,6 +1,6 @@
 /**
  * What the share coordinator stores about a group's concurrency and rate limits, beside the states of its
- * share-partitions. `core/coordinator/README.md` describes the layout.
+ * share-partitions. `core/coordinator/share/README.md` describes the layout.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 import { type KeyedRecord } from '../../state-machine/state-machine.ts'

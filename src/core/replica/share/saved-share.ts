@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes the persisted state of one share-partition. `core/coordinator/README.md` describes the layout.
- * The partition leader writes the state, and the group coordinator reads it to report the group's progress.
+ * Encodes and decodes the persisted state of one share-partition. `core/coordinator/share/README.md` describes the
+ * layout. The partition leader writes the state, and the group coordinator reads it to report the group's progress.
  */
 import { assert } from '../../../base/assert.ts'
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
