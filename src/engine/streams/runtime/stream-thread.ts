@@ -103,6 +103,7 @@ export class StreamThread {
   #seenLossCount = 0
   #purgeAtMs = 0
   #committedAtMs = 0
+  #isStopping = false
   #failure: { readonly cause: unknown } | undefined
 
   constructor(deps: StreamThreadDeps) {
@@ -211,11 +212,12 @@ export class StreamThread {
     ].sort((one, other) => (one.task < other.task ? -1 : 1))
   }
 
-  /** True once every task that is assigned to this member is running. */
+  /** True once every task that is assigned to this member is running. A member that stops loses its assignment. */
   areTasksRunning(): boolean {
     const { assigned } = this.#group
     const { tasks } = this.#deps.plan
     return (
+      !this.#isStopping &&
       assigned !== undefined &&
       [...assigned].every((at) => at >= tasks.length || this.#tasks.has(at))
     )
@@ -244,6 +246,7 @@ export class StreamThread {
 
   /** Closes everything. Send errors are ignored: they were already reported, or affect only uncommitted records. */
   async #shutDown(stopMember: AbortController): Promise<void> {
+    this.#isStopping = true
     for (const abort of this.#starting.values()) abort.abort()
     await this.#atLeastOnceWriter?.close().catch(() => undefined) // heartbeats must still run, to confirm that it may write
     stopMember.abort()
