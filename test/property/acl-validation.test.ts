@@ -151,7 +151,7 @@ test('a group pattern is rejected exactly when no name matches it, in any alphab
   const piece = fc.tuple(atom, fc.constantFrom('', '?', '+')).map((two) => two.join(''))
   const pattern = fc.array(piece, { minLength: 1, maxLength: 3 }).map((all) => `(${all.join('')})`)
   const longer = (some: readonly string[]): readonly string[] =>
-    some.flatMap((name) => [';', 'ü', '語'].map((letter) => name + letter))
+    some.flatMap((name) => [';', 'ü', '語', '𐐀'].map((letter) => name + letter))
   const names = [...longer(['']), ...longer(longer([''])), ...longer(longer(longer([''])))]
   fc.assert(
     fc.property(pattern, (groups) => {

@@ -71,18 +71,16 @@ test('an offset and the epoch beside it describe the same record', async () => {
     const [latest, earliest, maxTimestamp, earliestLocal] = [-1, -2, -3, -4]
     const old = { offset: 0, leaderEpoch: 0 }
 
-    expect(
-      await viaKafka(listOffsets, at(earliest, earliestLocal, maxTimestamp, 100, latest, 600)),
-    ).toMatchObject(
-      responseOf(
-        old,
-        old,
-        old,
-        old,
-        { offset: 2, leaderEpoch: current },
-        { offset: -1, leaderEpoch: -1 },
-      ),
-    )
+    // One request each, because a request may name a partition only once.
+    for (const [timestamp, expected] of [
+      [earliest, old],
+      [earliestLocal, old],
+      [maxTimestamp, old],
+      [100, old],
+      [latest, { offset: 2, leaderEpoch: current }],
+      [600, { offset: -1, leaderEpoch: -1 }],
+    ] as const)
+      expect(await viaKafka(listOffsets, at(timestamp))).toMatchObject(responseOf(expected))
     expect(
       await viaKafka(offsetForLeaderEpoch, [{ leaderEpoch: current }, { leaderEpoch: -1 }]),
     ).toMatchObject(

@@ -303,7 +303,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     }
     expect(failures).toEqual([
       expect.stringMatching(
-        /^write join, offset 2: .*the row of "ann" in the store joined has 1200101 bytes, but letters-joined-changelog accepts at most 1048576 \(max\.message\.bytes\)$/,
+        /^write join, offset 2: .*the row of "ann" in the store joined has 1200101 bytes, but letters-joined-changelog accepts at most 1048588 \(max\.message\.bytes\)$/,
       ),
     ])
     await app.close()

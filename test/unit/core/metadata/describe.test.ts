@@ -38,7 +38,10 @@ test('an image is a tree of brokers, topics, partitions, configs and features', 
     isr: [2, 1],
   })
   expect(findNode(tree(), '/configs/topic/orders')?.value).toEqual({ flush: 'interval' })
-  expect(findNode(tree(), '/features')?.value).toEqual({ 'metadata.version': 6 })
+  expect(findNode(tree(), '/features')?.value).toEqual({
+    'metadata.version': 6,
+    'transaction.version': 2,
+  })
   expect(findNode(tree(), '/cluster')?.value).toMatchObject({ brokerCount: 3, partitionCount: 2 })
 })
 

@@ -17,6 +17,7 @@ const partition = partitionIndex(0)
 async function onFailedLeader(
   configs: Readonly<Record<string, string>>,
   work: (fixture: BrokerFixture) => Promise<void>,
+  beforeFailure?: (fixture: BrokerFixture) => Promise<void>,
 ): Promise<void> {
   await withBrokers(
     3,
@@ -24,6 +25,7 @@ async function onFailedLeader(
       await fixture.topic('t', [1], configs)
       await fixture.topic('spare', [1]) // Lands in the other directory.
       const neighbour = await fixture.topic('neighbour', [1])
+      await beforeFailure?.(fixture)
       const home = present(fixture.replica(1, 't'), 'a replica').log.directory()
       for (const other of ['node-2', 'node-3']) {
         fixture.cluster.network.links.cut('node-1', other)
@@ -62,11 +64,20 @@ test.each([
   ['the final request', { records: [], finalStart: offset(0) }],
   ['records with the final request', { records: [batchOf(['old'])], finalStart: offset(0) }],
 ])('a restore gets an unknown outcome when the log rejects %s', async (_, what) => {
-  await onFailedLeader({ [restoreKey]: 'backup' }, async (fixture) => {
+  const restore = async (fixture: BrokerFixture, fields: typeof what): Promise<unknown> => {
     const { topicId } = present(fixture.replica(1, 't'), 'a replica')
-    const request = { topicId, partition, reached: offset(0), ...what }
-    expect(await fixture.request(1, 'restore-records', request)).toMatchObject({
-      code: 'UNKNOWN_OUTCOME',
-    })
-  })
+    const request = { topicId, partition, reached: offset(0), ...fields }
+    return fixture.request(1, 'restore-records', request)
+  }
+  await onFailedLeader(
+    { [restoreKey]: 'backup' },
+    async (fixture) => {
+      expect(await restore(fixture, what)).toMatchObject({ code: 'UNKNOWN_OUTCOME' })
+    },
+    // The final request appends nothing to an empty log.
+    async (fixture) => {
+      if (what.records.length > 0) return
+      expect(await restore(fixture, { records: [batchOf(['old'])] })).toMatchObject({ ok: true })
+    },
+  )
 })
