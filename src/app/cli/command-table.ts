@@ -144,7 +144,7 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
   },
   backup: {
     summary: 'Check and restore the backups in an object store',
-    load: async () => import('./commands/migration/backup.ts'),
+    load: async () => import('./commands/backup/backup.ts'),
   },
   doctor: {
     summary: 'Diagnose problems and suggest fixes',

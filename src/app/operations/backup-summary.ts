@@ -5,8 +5,8 @@ import {
   type BackupLoss,
   type BackupReader,
   type TopicBackup,
-} from '../../engine/backup/backup-reader.ts'
-import { describeBackupLoss } from '../../engine/backup/restore.ts'
+} from '../../engine/restore/backup-reader.ts'
+import { describeBackupLoss } from '../../engine/restore/restore.ts'
 import { formatBytes, formatDuration } from '../doctor/format-units.ts'
 
 /** Timestamps up to this far in the future are treated as ordinary clock skew. */

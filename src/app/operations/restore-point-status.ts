@@ -10,7 +10,7 @@ import {
   orDamage,
   pointId,
   type RestorePoint,
-} from '../../engine/backup/point-reader.ts'
+} from '../../engine/restore/point-reader.ts'
 import { mapBounded } from '../../engine/runtime/semaphore.ts'
 
 /** The part of a status that depends neither on the current time nor on the caller's ACLs. */

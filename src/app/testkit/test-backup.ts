@@ -1,9 +1,9 @@
 /** Finds a test cluster's restore points and restores them into another one. Loaded only when a test does so. */
 import { storeAddressOf, openObjectStore } from '../../edge/object-store/open-store.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { BackupReader } from '../../engine/backup/backup-reader.ts'
-import { listSeries, readPoint } from '../../engine/backup/point-reader.ts'
-import { restoreCluster, targetStateOf } from '../../engine/backup/restore-cluster.ts'
+import { BackupReader } from '../../engine/restore/backup-reader.ts'
+import { listSeries, readPoint } from '../../engine/restore/point-reader.ts'
+import { restoreCluster, targetStateOf } from '../../engine/restore/restore-cluster.ts'
 import { ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { type Ports } from '../../engine/ports/ports.ts'
 import { Bucket } from '../../engine/tiered/bucket.ts'

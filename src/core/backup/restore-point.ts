@@ -99,10 +99,10 @@ export interface UploadedCut {
 /** Builds a restore point without credentials. The cut must cover all partitions of its topics. */
 export function pointDocumentOf(
   image: MetadataImage,
-  viewer: NodeConfigContext,
+  nodeConfig: NodeConfigContext,
   cut: UploadedCut,
 ): PointDocument {
-  const inventory = inventoryOf(image, viewer)
+  const inventory = inventoryOf(image, nodeConfig)
   const copies = new Map(cut.partitions.map((copy) => [partitionKey(copy), copy]))
   const topics = cut.topics.map((topic): PointTopic => {
     const { name, replicationFactor, configs } = topicSpecOf(image, topic)

@@ -75,17 +75,17 @@ const deciders: Deciders = {
 
 /** The controller's state during one leader term. */
 export class Controller {
-  readonly #viewer: NodeConfigContext
+  readonly #nodeConfig: NodeConfigContext
   readonly #context: DecisionContext
   #image: MetadataImage
 
   constructor(options: {
     readonly image: MetadataImage
-    readonly viewer: NodeConfigContext
+    readonly nodeConfig: NodeConfigContext
     readonly context: DecisionContext
   }) {
     this.#image = options.image
-    this.#viewer = options.viewer
+    this.#nodeConfig = options.nodeConfig
     this.#context = options.context
   }
 
@@ -131,6 +131,10 @@ export class Controller {
   }
 
   #view(): ClusterView {
-    return { image: this.#image, viewer: this.#viewer, logReports: this.#context.logReports }
+    return {
+      image: this.#image,
+      nodeConfig: this.#nodeConfig,
+      logReports: this.#context.logReports,
+    }
   }
 }

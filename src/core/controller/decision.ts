@@ -16,7 +16,7 @@ export type Decision<T> = MachineDecision<MetadataRecord, T>
 /** The input of a decision: an image and the settings of the deciding node. */
 export interface ClusterView {
   readonly image: MetadataImage
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   /** Absent when the caller has only an image. Elections then know logs only from broker registrations. */
   readonly logReports?: LogReports | undefined
 }

@@ -64,11 +64,11 @@ export function pointContentsOf({
 /** For a broker on which `backup.topics` is set. */
 export function backupHealth(
   image: MetadataImage,
-  viewer: NodeConfigContext,
+  nodeConfig: NodeConfigContext,
   state: BackupState,
 ): DutyHealth {
   const { ageMs, corruption, failure } = state
-  const intervalMs = dynamicSetting(image, viewer, 'backup.interval.ms')
+  const intervalMs = dynamicSetting(image, nodeConfig, 'backup.interval.ms')
   const symptoms: Symptom<'backups'>[] = []
   if (ageMs === 'none') symptoms.push({ condition: 'missing' })
   else if (ageMs === 'unknown') symptoms.push({ condition: 'unknown' })
@@ -77,17 +77,19 @@ export function backupHealth(
   if (corruption !== undefined) symptoms.push({ condition: 'corrupt', detail: corruption })
   if (failure !== undefined && (failure.count > 1 || failure.durationMs > singleFailureMsMax))
     symptoms.push({ condition: 'failing', detail: failure.reason, durationMs: failure.durationMs })
-  const coverage = isLowestBroker(image, viewer.nodeId) ? checkCoverage(image, viewer, state) : []
+  const coverage = isLowestBroker(image, nodeConfig.nodeId)
+    ? checkCoverage(image, nodeConfig, state)
+    : []
   return dutyReport('backups', [...symptoms, ...coverage])
 }
 
 /** A cluster without topics has nothing to select, and a topic that is newer than the restore point is not late yet. */
 function checkCoverage(
   image: MetadataImage,
-  viewer: NodeConfigContext,
+  nodeConfig: NodeConfigContext,
   { contents }: BackupState,
 ): readonly Symptom<'backups'>[] {
-  const setting = dynamicSetting(image, viewer, 'backup.topics')
+  const setting = dynamicSetting(image, nodeConfig, 'backup.topics')
   const pattern = parseBackupTopics(setting)
   // An invalid pattern fails every attempt.
   if (!pattern.ok) return []

@@ -25,7 +25,7 @@ export interface SourceEnds {
 
 export interface StatusContext {
   readonly image: MetadataImage
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   readonly mirror: MirrorRecord
   /** Reports from current leaders only, keyed by `partitionKey`. */
   readonly reports: ReadonlyMap<string, MirrorPartitionReport>
@@ -112,7 +112,7 @@ function topicStatus(context: StatusContext, mirrored: MirroredTopicRecord): Mir
     ...(report !== undefined && { report }),
     name,
     phase: mirrored.phase,
-    isCompacted: isCompacted(topicConfig(context.image, context.viewer, name)),
+    isCompacted: isCompacted(topicConfig(context.image, context.nodeConfig, name)),
     areGroupsBehind: mirrored.areGroupsBehind,
     partitions: partitions.map((_, index) =>
       partitionStatus(context, mirrored, { name, partition: partitionIndex(index) }),

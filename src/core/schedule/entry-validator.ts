@@ -25,7 +25,7 @@ import { isInDoubt, markInDoubt, type Entry, type Sender } from './entry.ts'
 
 export interface ValidationContext {
   readonly image: MetadataImage
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
   /** Returns the IDs of a subject's versions, or undefined if they have not been looked up. */
@@ -45,11 +45,12 @@ export class EntryValidator {
   }
 
   delayMsMax(): number {
-    return dynamicSetting(this.image, this.#context.viewer, 'scheduled.delay.max.ms')
+    return dynamicSetting(this.image, this.#context.nodeConfig, 'scheduled.delay.max.ms')
   }
 
   config(topic: string): TopicConfig {
-    const config = this.#configs.get(topic) ?? topicConfig(this.image, this.#context.viewer, topic)
+    const config =
+      this.#configs.get(topic) ?? topicConfig(this.image, this.#context.nodeConfig, topic)
     this.#configs.set(topic, config)
     return config
   }

@@ -1,5 +1,5 @@
 /**
- * Builds the batches that a restore (`engine/backup`) appends in place of offsets lost from a corrupt backup.
+ * Builds the batches that a restore (`engine/restore`) appends in place of offsets lost from a corrupt backup.
  *
  * A lost offset may have held a transaction marker. Without it, the producer's next marker would also decide that
  * transaction, and aborted records could be read as committed. So each transaction that is open before a gap is ended

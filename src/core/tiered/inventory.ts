@@ -1,6 +1,6 @@
 /**
  * The inventory records what a cluster contained, so that a restore can report what the backup lacks. It holds only
- * names and counts, never a secret. `engine/tiered/inventory-backup.ts` writes it, and `engine/backup/not-restored.ts`
+ * names and counts, never a secret. `engine/tiered/inventory-backup.ts` writes it, and `engine/restore/not-restored.ts`
  * reads it.
  */
 import {
@@ -35,16 +35,17 @@ export interface Inventory {
 
 export const countedKinds = ['users', 'acls', 'quotas', 'mirrors'] as const
 
-export function inventoryOf(image: MetadataImage, viewer: NodeConfigContext): Inventory {
+export function inventoryOf(image: MetadataImage, nodeConfig: NodeConfigContext): Inventory {
   const topics = [...image.topics.values()].map(({ name, id }) => ({
     name,
     id,
-    isCompacted: isCompacted(topicConfig(image, viewer, name)),
+    isCompacted: isCompacted(topicConfig(image, nodeConfig, name)),
   }))
   // The built-in min.insync.replicas depends on the replication factor, so it is not a cluster default.
-  const defaults = describeTopicConfig(image, viewer, { name: '', replicaCount: Infinity }).filter(
-    ({ key, source }) => key !== 'min.insync.replicas' || source !== 'default',
-  )
+  const defaults = describeTopicConfig(image, nodeConfig, {
+    name: '',
+    replicaCount: Infinity,
+  }).filter(({ key, source }) => key !== 'min.insync.replicas' || source !== 'default')
   return {
     topics: topics.toSorted((one, other) => (one.name < other.name ? -1 : 1)),
     topicDefaults: Object.fromEntries(defaults.map(({ key, value }) => [key, value])),

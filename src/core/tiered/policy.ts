@@ -60,7 +60,7 @@ function wasRemoteStorageDisabled(image: MetadataImage, topicName: string): bool
 /** Returns undefined for a topic that does not use the object store. */
 export function tierPolicy(
   image: MetadataImage,
-  viewer: NodeConfigContext,
+  nodeConfig: NodeConfigContext,
   { name, config }: { readonly name: string; readonly config: TopicConfig },
 ): TierPolicy | undefined {
   const overrides = image.configs.get(topicResource(name)) ?? {}
@@ -75,7 +75,7 @@ export function tierPolicy(
   }
   if (isCompacted(config)) return undefined
   const localOf = (unit: 'ms' | 'bytes'): number => {
-    const nodeDefault = dynamicSetting(image, viewer, `log.local.retention.${unit}`)
+    const nodeDefault = dynamicSetting(image, nodeConfig, `log.local.retention.${unit}`)
     const value = Number(overrides[`local.retention.${unit}`] ?? nodeDefault)
     return value === inheritTotalRetention ? config[`retention.${unit}`] : value
   }

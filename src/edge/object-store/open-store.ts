@@ -20,7 +20,7 @@ export function storeAddressOf(settings: Settings): StoreAddress {
   }
 }
 
-/** Does not contact the store. Rejects with an `ObjectStoreFault` of code `unfit` if the address is invalid. */
+/** Does not contact the store. Rejects with an `ObjectStoreFault` of code `unusable` if the address is invalid. */
 export async function openObjectStore(address: StoreAddress): Promise<ObjectStore> {
   const { url, endpoint } = address
   // The error message omits both URLs, because one contains a secret.
@@ -46,5 +46,5 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
 }
 
 function unusable(message: string): ObjectStoreFault {
-  return new ObjectStoreFault(message, 'unfit')
+  return new ObjectStoreFault(message, 'unusable')
 }

@@ -80,7 +80,7 @@ export function faultOf(
   if (name === 'NotImplemented')
     return new ObjectStoreFault(
       `${url} does not implement a feature that ${operation} needs: ${message}`,
-      'unfit',
+      'unusable',
     )
   const detail = message.replace(/\.$/, '')
   const reason = name === 'Error' ? detail : `${name}, ${detail}`

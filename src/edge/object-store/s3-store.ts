@@ -79,7 +79,7 @@ export class S3Store implements ObjectStore {
     this.#region = region
   }
 
-  /** Rejects with an `ObjectStoreFault` of code `unfit` if the SDK is not installed. */
+  /** Rejects with an `ObjectStoreFault` of code `unusable` if the SDK is not installed. */
   static async open(address: S3Address): Promise<S3Store> {
     const sdk = (await optionalModule(packageName)) as
       | { readonly S3: new (options: object) => S3Client }
@@ -87,7 +87,7 @@ export class S3Store implements ObjectStore {
     if (sdk === undefined)
       throw new ObjectStoreFault(
         `${address.url} needs the optional package ${packageName}: install Sluice without --omit=optional`,
-        'unfit',
+        'unusable',
       )
     const { endpoint } = address
     const regions = [address.region, process.env['AWS_REGION'], process.env['AWS_DEFAULT_REGION']]
@@ -178,7 +178,7 @@ export class S3Store implements ObjectStore {
       keys.push(...(page?.CommonPrefixes ?? []).map((directory) => directory.Prefix))
       // The timeout restarts with each page, so it would not end such a listing.
       if (token !== undefined && page?.NextContinuationToken === token)
-        throw new ObjectStoreFault(`${this.url} repeats a page when listing /${prefix}`, 'unfit')
+        throw new ObjectStoreFault(`${this.url} repeats a page when listing /${prefix}`, 'unusable')
       token = page?.NextContinuationToken
       onPage?.()
     } while (token !== undefined && token !== '')
@@ -236,7 +236,7 @@ export class S3Store implements ObjectStore {
       if (range !== undefined && response.ContentRange === undefined && count > range.length)
         throw new ObjectStoreFault(
           `${this.url} ignores the Range header: use a store, and a proxy, that support range requests`,
-          'unfit',
+          'unusable',
         )
       if (count !== (length ?? count))
         throw new Error(`the response does not have the expected ${length ?? 0} bytes`)

@@ -1,7 +1,7 @@
 /** Connects a broker's partitions and coordinators to whole-cluster backups, which may not import them. */
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { type TransactionCoordinator } from '../coordinator/transaction-coordinator.ts'
-import { BackupManager } from '../restore-points/backup-manager.ts'
+import { BackupManager } from '../backup/backup-manager.ts'
 import { type BrokerDeps } from './broker-deps.ts'
 import { isHighWatermarkCurrent } from './handlers/leader-checks.ts'
 import { type ShareCoordinator } from './share/share-coordinator.ts'
@@ -17,11 +17,11 @@ export function createBackups(
   deps: BrokerDeps,
   { groups, transactions, shares }: Coordinators,
 ): BackupManager {
-  const { ports, time, viewer, background, metadata } = deps
+  const { ports, time, nodeConfig, background, metadata } = deps
   return new BackupManager({
     ports,
     time,
-    viewer,
+    nodeConfig,
     background,
     metadata,
     clusterId: deps.identity.clusterId,

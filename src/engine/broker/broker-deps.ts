@@ -29,7 +29,7 @@ import { type Notifier } from '../runtime/notifier.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { SteadyTime } from '../runtime/steady-time.ts'
 import { TimerWheel } from '../runtime/timer-wheel.ts'
-import { type ScheduleManager } from '../schedule/schedule-manager.ts'
+import { type ScheduledRecordManager } from '../schedule/scheduled-record-manager.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
 import { LeaderCalls } from '../state-machine/leader-calls.ts'
@@ -80,7 +80,7 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly schemas: SchemaRegistry
   readonly timestampLookup: TimestampLookup
   readonly producerIds: ProducerIdManager
-  readonly schedules: ScheduleManager
+  readonly schedules: ScheduledRecordManager
   readonly purgatoryReserve: PurgatoryReserve
   /** The reads of consumer fetches that wait for a disk. */
   readonly diskReads: FairShare
@@ -100,7 +100,7 @@ interface BaseDeps {
   /** The wall clock that retention and expiry use. */
   readonly time: SteadyTime
   readonly identity: BrokerIdentity
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   readonly directories: LogDirectories
   readonly metadata: MetadataPublisher
   readonly background: Lifecycle
@@ -230,7 +230,7 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     hello: () => helloOf({ identity, registrationState, directories }),
   })
   const background = new Lifecycle(telemetry, options.onFailure)
-  const viewer = { nodeId: identity.nodeId, settings }
+  const nodeConfig = { nodeId: identity.nodeId, settings }
   return {
     ports,
     identity,
@@ -240,11 +240,11 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     registrationState,
     purgatory,
     peers,
-    viewer,
+    nodeConfig,
     time: new SteadyTime(clock),
     throttle: new ReplicationQuotaManager({
       clock,
-      viewer,
+      nodeConfig,
       localId: identity.nodeId,
       layers: () => metadata.current(),
     }),
@@ -301,7 +301,7 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
     background,
     hosted: () => partitions.all(),
     expirationMs: () =>
-      dynamicSetting(base.metadata.current(), base.viewer, 'producer.id.expiration.ms'),
+      dynamicSetting(base.metadata.current(), base.nodeConfig, 'producer.id.expiration.ms'),
     directoryChanged: base.directories.stateChanged,
   })
   const appender = new Appender({
@@ -324,7 +324,7 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
     isr,
     storage,
     throttle: base.throttle,
-    hasFollowerReads: base.viewer.settings['replica.selector.class'] === rackAwareSelector,
+    hasFollowerReads: base.nodeConfig.settings['replica.selector.class'] === rackAwareSelector,
   })
   announcer.addFollowers(sessions)
   return { isr, storage, producerMaintenance, appender, sessions }
@@ -335,8 +335,16 @@ function createReplicationDeps(
   base: BaseDeps,
   { isr, storage, producerMaintenance }: LeaderDeps,
 ): ReplicationDeps {
-  const { ports, identity, partitions, peers, announcer, registrationState, directories, viewer } =
-    base
+  const {
+    ports,
+    identity,
+    partitions,
+    peers,
+    announcer,
+    registrationState,
+    directories,
+    nodeConfig,
+  } = base
   const fetchers = new ReplicaFetcherManager({
     ports,
     registrationState,
@@ -355,7 +363,7 @@ function createReplicationDeps(
   })
   announcer.addLeaders(fetchers)
   const tiers = storeCheck && createTiers({ ...base, storage }, storeCheck)
-  const remote = tiers ?? new MissingStore(() => base.metadata.current(), viewer)
+  const remote = tiers ?? new MissingStore(() => base.metadata.current(), nodeConfig)
   const replicas = new ReplicaManager({
     ...base,
     isr,
@@ -371,7 +379,7 @@ function createReplicationDeps(
     bytesPerSecondMax: () =>
       dynamicSetting(
         base.metadata.current(),
-        viewer,
+        nodeConfig,
         'replica.alter.log.dirs.io.max.bytes.per.second',
       ),
     awaitDirectoryAssignment: async (hosted, signal) =>

@@ -75,7 +75,7 @@ export class Broker {
         const [rejected] = await createTopics(deps, topics, { deadlineAtMs, onTopicCreated })
         return rejected?.[1]
       },
-      configOf: (groupId) => groupConfig(metadata.current(), deps.viewer, groupId),
+      configOf: (groupId) => groupConfig(metadata.current(), deps.nodeConfig, groupId),
       shareStorage: shareStorage(deps),
     })
     const transactions = new TransactionCoordinator({
@@ -279,11 +279,11 @@ export class Broker {
 
   #createLogCleaner(): LogCleaner {
     const { ports } = this.#options
-    const { time, viewer, metadata, partitions, moves } = this.#deps
+    const { time, nodeConfig, metadata, partitions, moves } = this.#deps
     return new LogCleaner({
       ports,
       time,
-      viewer,
+      nodeConfig,
       layers: () => metadata.current(),
       hosted: () => partitions.all(),
       isMoving: ({ key }) => moves.isMoving(key),

@@ -63,7 +63,7 @@ import { TopicConfigs } from './topic-configs.ts'
 export interface ReplicaManagerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly identity: BrokerIdentity
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   readonly directories: LogDirectories
   readonly metadata: MetadataPublisher
   readonly background: Lifecycle
@@ -101,7 +101,7 @@ export class ReplicaManager {
     this.#deps = deps
     this.#partitions = deps.partitions
     this.#absent = new AbsentLogs(deps)
-    this.#configs = new TopicConfigs(deps.viewer)
+    this.#configs = new TopicConfigs(deps.nodeConfig)
     this.#creator = new LogCreator(deps)
     this.leaderless = new LeaderlessLogs(deps.identity.nodeId, (id) =>
       this.isOpening(id) ? 'creating' : this.#partitions.find(id)?.log,

@@ -22,13 +22,13 @@ interface ResolvedTopic {
 const noConfigs = {}
 
 export class TopicConfigs {
-  readonly #viewer: NodeConfigContext
+  readonly #nodeConfig: NodeConfigContext
   /** Keyed by a topic's overrides object. All topics without overrides share one entry. */
   #configs = new WeakMap<object, TopicConfig>()
   #last: ResolvedTopic | undefined
 
-  constructor(viewer: NodeConfigContext) {
-    this.#viewer = viewer
+  constructor(nodeConfig: NodeConfigContext) {
+    this.#nodeConfig = nodeConfig
   }
 
   /** Must be called when the configuration of the cluster or of this broker changes. */
@@ -42,7 +42,7 @@ export class TopicConfigs {
     if (this.#last?.name === name && this.#last.source === configs) return this.#last
     const overrides = configs.get(topicResource(name))
     const config =
-      this.#configs.get(overrides ?? noConfigs) ?? topicConfig(image, this.#viewer, name)
+      this.#configs.get(overrides ?? noConfigs) ?? topicConfig(image, this.#nodeConfig, name)
     this.#configs.set(overrides ?? noConfigs, config)
     this.#last = {
       name,

@@ -17,7 +17,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type ScheduleDeps } from '../schedule/schedule-deps.ts'
-import { ScheduleManager } from '../schedule/schedule-manager.ts'
+import { ScheduledRecordManager } from '../schedule/scheduled-record-manager.ts'
 import { decompressedLog } from '../schemas/decompressed-log.ts'
 import { SchemaRegistry } from '../schemas/schema-registry.ts'
 import { CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
@@ -36,7 +36,7 @@ const timeoutMs = 10_000
 
 interface TieredStorageDeps extends Pick<
   TierBrokerDeps,
-  'ports' | 'time' | 'viewer' | 'background' | 'storage'
+  'ports' | 'time' | 'nodeConfig' | 'background' | 'storage'
 > {
   readonly identity: BrokerIdentity
   readonly metadata: MetadataPublisher
@@ -46,11 +46,11 @@ interface TieredStorageDeps extends Pick<
 }
 
 export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteLogManager {
-  const { ports, time, viewer, background, storage, announcer } = deps
+  const { ports, time, nodeConfig, background, storage, announcer } = deps
   const context: TierBrokerDeps = {
     ports,
     time,
-    viewer,
+    nodeConfig,
     background,
     storage,
     clusterId: deps.identity.clusterId,
@@ -109,7 +109,9 @@ export async function alterCluster(
 }
 
 interface SchedulingDeps
-  extends StateMachineLogDeps, Pick<ScheduleDeps, 'ports' | 'background' | 'viewer' | 'metadata'> {
+  extends
+    StateMachineLogDeps,
+    Pick<ScheduleDeps, 'ports' | 'background' | 'nodeConfig' | 'metadata'> {
   readonly identity: BrokerIdentity
   readonly partitions: Partitions
   readonly leaderCalls: LeaderCalls
@@ -121,12 +123,12 @@ export function createSchedules(
   deps: SchedulingDeps,
   authorizer: Authorizer | undefined,
   isJobFinished: ScheduleDeps['isJobFinished'],
-): ScheduleManager {
-  const { ports, background, viewer, metadata, identity } = deps
-  const schedules = new ScheduleManager({
+): ScheduledRecordManager {
+  const { ports, background, nodeConfig, metadata, identity } = deps
+  const schedules = new ScheduledRecordManager({
     ports,
     background,
-    viewer,
+    nodeConfig,
     metadata,
     authorizer,
     newProducerId: async (signal) =>

@@ -5,11 +5,11 @@ import { validationKeys } from '../../core/config/settings/schema-settings.ts'
 import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 import { isRegistryTopic } from '../../core/metadata/schemas-topic.ts'
 import { type WritePolicySource } from '../partitions/write-policies.ts'
-import { type ScheduleManager } from '../schedule/schedule-manager.ts'
+import { type ScheduledRecordManager } from '../schedule/scheduled-record-manager.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
 
 export function featureWritePolicies(features: {
-  readonly schedules: ScheduleManager
+  readonly schedules: ScheduledRecordManager
   readonly schemas: SchemaRegistry
 }): readonly WritePolicySource[] {
   return [
@@ -48,7 +48,7 @@ function schemaValidation(schemas: SchemaRegistry): WritePolicySource {
 }
 
 /** Scheduled records are decoded one by one, and only then receive their keys (`core/schedule/admit.ts`). */
-function scheduledRecords(schedules: ScheduleManager): WritePolicySource {
+function scheduledRecords(schedules: ScheduledRecordManager): WritePolicySource {
   return ({ topicName, partition }) => {
     if (topicName !== scheduledTopic) return undefined
     return {

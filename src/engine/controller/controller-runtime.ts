@@ -187,7 +187,7 @@ export class ControllerRuntime {
     heartbeats.observe(image, clock.nowMs())
     const controller = new Controller({
       image,
-      viewer: { nodeId, settings },
+      nodeConfig: { nodeId, settings },
       context: {
         clusterId,
         isAlive: (id) => heartbeats.isAlive(id, clock.nowMs()),
@@ -248,8 +248,8 @@ export class ControllerRuntime {
       await sleep(ports.clock, intervalMs, term.signal)
       const image = term.controller.image()
       if (image.offset - offsetBefore >= busyRecordCount) continue
-      const viewer = { nodeId, settings }
-      const isEnabled = dynamicSetting(image, viewer, 'auto.leader.rebalance.enable')
+      const nodeConfig = { nodeId, settings }
+      const isEnabled = dynamicSetting(image, nodeConfig, 'auto.leader.rebalance.enable')
       if (!isEnabled || image === seen || !term.isActive()) continue
       const outcome = await term.perform(() => term.controller.decideRebalance())
       if (!outcome.ok) continue

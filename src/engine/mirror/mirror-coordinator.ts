@@ -170,11 +170,11 @@ export class MirrorCoordinator {
    * Sends the scan to the controller if it would change anything. Returns a message for each item that is not copied.
    */
   async #syncTopics(scan: SourceScan): Promise<readonly string[]> {
-    const { metadata, viewer, ports, callController } = this.#deps
+    const { metadata, nodeConfig, ports, callController } = this.#deps
     const [{ problems }, request] = [scan, syncRequestOf(scan)]
     const image = metadata.current()
     const context = { newTopicId: () => topicId(ports.entropy.uuid()) }
-    const dryRun = decideSyncMirror({ image, viewer }, request, context)
+    const dryRun = decideSyncMirror({ image, nodeConfig }, request, context)
     if (dryRun.ok && dryRun.records.length === 0)
       return [...problems, ...dryRun.reply(image.offset).problems]
     const outcome = await callController('sync-mirror', request, ports.clock.nowMs() + timeoutMs)

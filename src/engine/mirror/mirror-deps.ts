@@ -17,7 +17,7 @@ export interface MirrorDeps {
   readonly ports: Ports
   readonly time: SteadyTime
   readonly identity: { readonly nodeId: NodeId; readonly clusterId: ClusterId }
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   readonly metadata: Pick<MetadataPublisher, 'current' | 'published'>
   /** Notified when the local partitions have applied their roles from a metadata image. */
   readonly applied: Notifier

@@ -250,7 +250,7 @@ export class MirrorManager {
   }
 
   async #status(mirror: MirrorRecord, findsTorn: boolean, msMax: number): Promise<MirrorStatus> {
-    const { metadata, viewer, ports } = this.#deps
+    const { metadata, nodeConfig, ports } = this.#deps
     const { sourceId, settings, phase } = mirror
     const image = metadata.current()
     const aborted = findsTorn ? abortedTransactionsOf(image, sourceId).map(({ cut }) => cut) : []
@@ -266,7 +266,7 @@ export class MirrorManager {
       gatherReports(this.#deps, { sourceId, aborted }, aborted.length > 0 ? msMax : timeoutMs),
       phase === 'stopped' ? undefined : this.#withClient(client, timeoutMs, ends),
     ])
-    const context = { image, viewer, mirror, reports }
+    const context = { image, nodeConfig, mirror, reports }
     if (!(source instanceof TransportFault)) return mirrorStatus({ ...context, source, problems })
     return mirrorStatus({
       ...context,

@@ -132,9 +132,9 @@ export class Node {
       isCaughtUp: () => this.#isCaughtUp(),
     })
     this.#authorizer = security.authorization?.authorizer
-    const viewer = { nodeId: identity.nodeId, settings: options.settings }
+    const nodeConfig = { nodeId: identity.nodeId, settings: options.settings }
     this.#audit = new NodeAudit(options.ports, identity.nodeId, security.authorization, () =>
-      dynamicSetting(this.#images.current(), viewer, 'auto.create.topics.enable'),
+      dynamicSetting(this.#images.current(), nodeConfig, 'auto.create.topics.enable'),
     )
     const telemetry = this.#counters.countingEvents(options.ports.telemetry)
     this.#options = { ...options, ports: { ...options.ports, telemetry } }

@@ -24,7 +24,7 @@ export interface LogCleanerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'compressor' | 'entropy'>
   /** The clock that determines record ages. */
   readonly time: SteadyTime
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   readonly layers: () => ConfigLayers
   readonly hosted: () => Iterable<HostedPartition>
   /** Whether the log is being moved to another directory. */
@@ -209,7 +209,7 @@ export class LogCleaner {
       | 'log.cleaner.dedupe.buffer.size'
       | 'log.cleaner.io.max.bytes.per.second',
   ): number {
-    return dynamicSetting(this.#deps.layers(), this.#deps.viewer, key)
+    return dynamicSetting(this.#deps.layers(), this.#deps.nodeConfig, key)
   }
 }
 

@@ -11,10 +11,10 @@
 export class ObjectStoreFault extends Error {
   override readonly name = 'ObjectStoreFault'
   /**
-   * Only `failed` is retriable. `unfit` means that the store or its URL is unusable. `damaged` means that the store
+   * Only `failed` is retriable. `unusable` means that the store or its URL is unusable. `damaged` means that the store
    * works, but one object is missing, truncated or corrupt.
    */
-  readonly code: 'failed' | 'unfit' | 'damaged'
+  readonly code: 'failed' | 'unusable' | 'damaged'
   /** The cause is probably a wrong address or a missing permission, which waiting does not fix. */
   readonly needsOperator: boolean
 

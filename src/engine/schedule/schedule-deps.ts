@@ -15,7 +15,7 @@ import { type ReplicaLog } from '../state-machine/replica-log.ts'
 export interface ScheduleDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
   readonly background: Lifecycle
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
@@ -42,8 +42,8 @@ export interface ScheduleLog extends ReplicaLog {
 
 /** Creates a validator for the latest metadata image. */
 export function newEntryValidator(
-  { metadata, viewer, authorizer }: ScheduleDeps,
+  { metadata, nodeConfig, authorizer }: ScheduleDeps,
   schemaIds?: ValidationContext['schemaIds'],
 ): EntryValidator {
-  return new EntryValidator({ image: metadata.current(), viewer, authorizer, schemaIds })
+  return new EntryValidator({ image: metadata.current(), nodeConfig, authorizer, schemaIds })
 }

@@ -32,10 +32,10 @@ export class DeletedTopicCleaner {
 
   /** Rejects with `ObjectStoreFault`. */
   async runOnce(): Promise<void> {
-    const { viewer, clusterId, time, ports } = this.#deps
+    const { nodeConfig, clusterId, time, ports } = this.#deps
     const image = this.#deps.image()
-    if (!isLowestBroker(image, viewer.nodeId)) return
-    const keepMs = dynamicSetting(image, viewer, 'remote.log.keep.after.delete.ms')
+    if (!isLowestBroker(image, nodeConfig.nodeId)) return
+    const keepMs = dynamicSetting(image, nodeConfig, 'remote.log.keep.after.delete.ms')
     for (const [key, topic] of Object.entries(image.configs.get(clusterResource) ?? {})) {
       const topicId = key.slice(deletedTopicPrefix.length)
       if (!key.startsWith(deletedTopicPrefix) || !isUuid(topicId)) continue

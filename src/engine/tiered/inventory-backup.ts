@@ -45,15 +45,15 @@ export class InventoryBackup {
 
   /** Rejects with `ObjectStoreFault`. */
   async runOnce(): Promise<void> {
-    const { viewer, clusterId } = this.#deps
+    const { nodeConfig, clusterId } = this.#deps
     const image = this.#deps.image()
     if (!isStoreRequired(image)) return
     const inventory = inventoryKey(clusterId)
-    if (!isLowestBroker(image, viewer.nodeId)) this.#written.delete(inventory)
+    if (!isLowestBroker(image, nodeConfig.nodeId)) this.#written.delete(inventory)
     else if (this.#fresh(inventory)?.source !== image)
-      await this.#write(inventory, image, encodeInventory(inventoryOf(image, viewer)))
+      await this.#write(inventory, image, encodeInventory(inventoryOf(image, nodeConfig)))
     if (!image.topicIds.has(shareStateTopic)) return
-    const key = `${shareGroupsPrefix(clusterId)}${viewer.nodeId}.json`
+    const key = `${shareGroupsPrefix(clusterId)}${nodeConfig.nodeId}.json`
     const revision = JSON.stringify([...(await this.#readRevisions('shareGroups'))])
     if (this.#fresh(key)?.source === revision) return
     const groups = await this.#shareGroups()

@@ -13,11 +13,11 @@ import { ObjectStoreFault } from '../ports/object-store.ts'
 
 export class MissingStore {
   readonly #image: () => MetadataImage
-  readonly #viewer: NodeConfigContext
+  readonly #nodeConfig: NodeConfigContext
 
-  constructor(image: () => MetadataImage, viewer: NodeConfigContext) {
+  constructor(image: () => MetadataImage, nodeConfig: NodeConfigContext) {
     this.#image = image
-    this.#viewer = viewer
+    this.#nodeConfig = nodeConfig
   }
 
   /** Returns undefined if all records of the replica are in its local log. */
@@ -25,9 +25,9 @@ export class MissingStore {
     const image = this.#image()
     if (!isStoreRequired(image)) return undefined
     const topic = { name: hosted.topicName, config: hosted.config() }
-    const mode = tierPolicy(image, this.#viewer, topic)?.mode
+    const mode = tierPolicy(image, this.#nodeConfig, topic)?.mode
     if (mode === undefined || mode === 'emptying') return undefined
-    const reason = `remote.log.storage.url is not set on broker ${this.#viewer.nodeId}, but the cluster uses tiered storage. Set it and restart the node`
+    const reason = `remote.log.storage.url is not set on broker ${this.#nodeConfig.nodeId}, but the cluster uses tiered storage. Set it and restart the node`
     return unavailableRecords(hosted, reason)
   }
 }

@@ -70,15 +70,15 @@ export class RemoteLogManager {
   #verifiedAtMs = -Infinity
 
   constructor(deps: TierBrokerDeps, check: StoreCheck) {
-    const { ports, viewer, background } = deps
+    const { ports, nodeConfig, background } = deps
     const bucket = new Bucket({
       store: check.store,
       clock: ports.clock,
       entropy: ports.entropy,
-      timeoutMs: viewer.settings['remote.log.request.timeout.ms'],
+      timeoutMs: nodeConfig.settings['remote.log.request.timeout.ms'],
       signal: background.signal,
     })
-    const cacheBytes = viewer.settings['remote.log.cache.bytes']
+    const cacheBytes = nodeConfig.settings['remote.log.cache.bytes']
     this.#deps = {
       ...deps,
       bucket,
@@ -108,13 +108,14 @@ export class RemoteLogManager {
   /** Starts the background work. */
   start(tasks: BrokerTaskDeps): void {
     const { groupOffsets, groupRevisions, schemas, shareGroups, alterCluster } = tasks
-    const { background, viewer, image, ensureChecked } = this.#deps
-    const taskMs = viewer.settings['remote.log.manager.task.interval.ms']
+    const { background, nodeConfig, image, ensureChecked } = this.#deps
+    const taskMs = nodeConfig.settings['remote.log.manager.task.interval.ms']
     const groups = new GroupBackup(this.#deps, groupOffsets, groupRevisions)
     const registry = new SchemaBackup(this.#deps, schemas)
     const deleted = new DeletedTopicCleaner(this.#deps, alterCluster)
     const inventory = new InventoryBackup(this.#deps, shareGroups, groupRevisions)
-    const uploadMs = (): number => dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
+    const uploadMs = (): number =>
+      dynamicSetting(image(), nodeConfig, 'remote.log.upload.interval.ms')
     background.spawn('tiers', async (signal) => this.#run(Math.min(taskMs, pollMsMax), signal))
     const requireStore = async (): Promise<void> => {
       if (isStoreRequired(image()) || !this.#isInUse()) return
@@ -183,7 +184,7 @@ export class RemoteLogManager {
     // A deleted topic's configs are removed before its replicas are, or already belong to a new topic with the same
     // name.
     if (!image.topics.has(hosted.topicId)) return entry
-    const policy = tierPolicy(image, this.#deps.viewer, { name: hosted.topicName, config })
+    const policy = tierPolicy(image, this.#deps.nodeConfig, { name: hosted.topicName, config })
     if (policy !== undefined) entry.tier ??= new TieredPartition(this.#deps, hosted)
     entry.tier?.setPolicy(policy, storeGeneration(image, hosted.topicId))
     this.#detectEnabling(entry, hosted)
@@ -224,9 +225,9 @@ export class RemoteLogManager {
    * change.
    */
   #repeat(name: string, work: () => Promise<void>, everyMs: () => number): void {
-    const { background, ports, isServing, viewer } = this.#deps
+    const { background, ports, isServing, nodeConfig } = this.#deps
     const { clock } = ports
-    const pollMs = viewer.settings['remote.log.manager.task.interval.ms']
+    const pollMs = nodeConfig.settings['remote.log.manager.task.interval.ms']
     background.spawn(name, async (signal) => {
       for (let doneAtMs = -Infinity; !signal.aborted;) {
         const nowMs = clock.nowMs()
@@ -289,7 +290,7 @@ export class RemoteLogManager {
 
 /** The queue needs no limit: a partition has one upload at a time, and the cache limits reads. */
 function transfers(
-  { ports, image, viewer, background }: TierBrokerDeps,
+  { ports, image, nodeConfig, background }: TierBrokerDeps,
   direction: 'copy' | 'fetch',
   concurrencyMax: number,
 ): Transfer {
@@ -297,7 +298,7 @@ function transfers(
   const throttle = new Throttle(ports.clock, () => {
     const rate = dynamicSetting(
       image(),
-      viewer,
+      nodeConfig,
       `remote.log.manager.${direction}.max.bytes.per.second`,
     )
     return rate < 0 ? Infinity : rate

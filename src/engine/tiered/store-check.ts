@@ -28,7 +28,7 @@ export class StoreCheck {
     this.#node = node
   }
 
-  /** Rejects with an `ObjectStoreFault` whose code is `unfit`. Any other fault is logged, and the node starts. */
+  /** Rejects with an `ObjectStoreFault` whose code is `unusable`. Any other fault is logged, and the node starts. */
   static async atStart(store: ObjectStore, node: CheckingNode): Promise<StoreCheck> {
     const check = new StoreCheck(store, node)
     const { clock, entropy, telemetry } = node.ports
@@ -38,7 +38,7 @@ export class StoreCheck {
         new Bucket({ store, clock, entropy, signal, timeoutMs: startTimeoutMs }),
       )
     } catch (cause) {
-      if (!(cause instanceof ObjectStoreFault) || cause.code === 'unfit') throw cause
+      if (!(cause instanceof ObjectStoreFault) || cause.code === 'unusable') throw cause
       telemetry.log('error', 'object-store-failed', { reason: cause.message })
     }
     return check
@@ -69,7 +69,7 @@ async function probe(bucket: Bucket, prefix: string, uuid: string): Promise<void
   // A second process with the same node ID may have removed the key, which explains any problem.
   if (!names.includes(uuid))
     throw new ObjectStoreFault(problem ?? `${bucket.url} does not list the new object ${key}`)
-  if (problem !== undefined) throw new ObjectStoreFault(problem, 'unfit')
+  if (problem !== undefined) throw new ObjectStoreFault(problem, 'unusable')
 }
 
 /** Returns why the store is unusable, if it is. Without conditions, a deposed leader could overwrite its successor's manifest. */

@@ -17,7 +17,7 @@ export interface TierBrokerDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: SteadyTime
   readonly clusterId: ClusterId
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   readonly background: Lifecycle
   readonly storage: Pick<StorageFailureHandler, 'readFailed'>
   readonly image: () => MetadataImage

@@ -148,15 +148,15 @@ export class TierMaintenance {
    * Applies `retention.ms` and `retention.bytes` to the manifest, and drops the preserved manifests that have expired.
    */
   #applyRetention(manifest: Manifest, leader: Leader, { total }: TierPolicy): Manifest {
-    const { partition: hosted, ports, time, viewer, image } = this.#deps
+    const { partition: hosted, ports, time, nodeConfig, image } = this.#deps
     const nowMs = ports.clock.nowMs()
     if (nowMs < this.#retentionAtMs) return manifest
-    this.#retentionAtMs = nowMs + viewer.settings['log.retention.check.interval.ms']
+    this.#retentionAtMs = nowMs + nodeConfig.settings['log.retention.check.interval.ms']
     const ageOf = this.#totalAges.at(time.now())
     const parts = [...manifest.objects, ...notUploaded(manifest, hosted.log.segments())]
     const highWatermark = leader.highWatermark()
     const start = planRetention(parts, { ...total, highWatermark, ageOf }) ?? manifest.start
-    const keepMs = dynamicSetting(image(), viewer, 'remote.log.keep.after.delete.ms')
+    const keepMs = dynamicSetting(image(), nodeConfig, 'remote.log.keep.after.delete.ms')
     const setAside = manifest.setAside.filter(({ name, atMs }) => ageOf(name, atMs) < keepMs)
     this.#totalAges.sweep()
     if (start > manifest.start) {
@@ -168,7 +168,7 @@ export class TierMaintenance {
   }
 
   #isUploadDue(manifest: Manifest, ageOf: AgeOf): boolean {
-    const { partition: hosted, image, viewer } = this.#deps
+    const { partition: hosted, image, nodeConfig } = this.#deps
     const { copiedAtMs } = manifest
     const idleMs = copiedAtMs < 0 ? Infinity : ageOf('upload', copiedAtMs)
     const stable = hosted.lastDecidedOffset()
@@ -180,17 +180,17 @@ export class TierMaintenance {
     const ready = stable < hosted.state.highWatermark() && !isSealed ? [] : waiting
     return (
       isSealed ||
-      bytesOf(ready) >= dynamicSetting(image(), viewer, 'remote.log.object.bytes') ||
-      idleMs >= dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
+      bytesOf(ready) >= dynamicSetting(image(), nodeConfig, 'remote.log.object.bytes') ||
+      idleMs >= dynamicSetting(image(), nodeConfig, 'remote.log.upload.interval.ms')
     )
   }
 
   async #upload(leader: Leader, manifest: Manifest): Promise<Manifest> {
-    const { manifests, partition: hosted, ports, upload, image, viewer } = this.#deps
+    const { manifests, partition: hosted, ports, upload, image, nodeConfig } = this.#deps
     const name = manifests.nameFor(leader, 'records', endOf(manifest))
     const bytes = Math.min(
       bytesOf(notUploaded(manifest, hosted.log.segments())),
-      dynamicSetting(image(), viewer, 'remote.log.object.bytes'),
+      dynamicSetting(image(), nodeConfig, 'remote.log.object.bytes'),
     )
     const uploaded = await upload(bytes, async () => {
       manifests.assertLeader(leader)

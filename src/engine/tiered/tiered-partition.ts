@@ -84,7 +84,7 @@ export class TieredPartition implements RemoteRecords {
       onLoaded,
     })
     this.#reader = new RemoteReader(deps, stored, onLoaded)
-    const intervalMs = deps.viewer.settings['remote.log.manager.task.interval.ms']
+    const intervalMs = deps.nodeConfig.settings['remote.log.manager.task.interval.ms']
     this.#backoff = new Backoff(
       { initialMs: 100, maxMs: Math.max(100, intervalMs) },
       deps.ports.entropy,
@@ -235,7 +235,7 @@ export class TieredPartition implements RemoteRecords {
 
   /** Repeats maintenance while more work is immediately due. Returns the delay until the next run. */
   async #maintain(leader: Leader | undefined, signal: AbortSignal): Promise<number> {
-    const { viewer, storage } = this.#deps
+    const { nodeConfig, storage } = this.#deps
     try {
       for (let hasMore = true; hasMore && this.#policy !== undefined && !signal.aborted;) {
         if (leader === undefined && this.isInUse()) await this.#maintenance.runAsFollower()
@@ -244,7 +244,7 @@ export class TieredPartition implements RemoteRecords {
         this.#problem = undefined
         this.#backoff.reset()
       }
-      return viewer.settings['remote.log.manager.task.interval.ms']
+      return nodeConfig.settings['remote.log.manager.task.interval.ms']
     } catch (cause) {
       if (cause instanceof StorageFault) {
         // `not-found` means that records were deleted, or the log was truncated, during the read.

@@ -57,7 +57,7 @@ export class Uploader {
    * Rejects with `ObjectStoreFault`, or with `StorageFault` if the log cannot be read.
    */
   async upload(manifest: Manifest, name: string): Promise<Uploaded | undefined> {
-    const { image, viewer, ports } = this.#deps
+    const { image, nodeConfig, ports } = this.#deps
     const hosted = this.#hosted
     const producers = await this.#producersAfter(manifest)
     const base = endOf(manifest)
@@ -70,7 +70,7 @@ export class Uploader {
     if (next === undefined) return undefined
     assert(next <= upTo, 'only records below the last stable offset are uploaded')
     const nowMs = ports.clock.nowMs()
-    producers.expire(nowMs, dynamicSetting(image(), viewer, 'producer.id.expiration.ms'))
+    producers.expire(nowMs, dynamicSetting(image(), nodeConfig, 'producer.id.expiration.ms'))
     producers.transactions.startMoved(next)
     const index = encodeIndex({
       blocks,
@@ -103,8 +103,8 @@ export class Uploader {
     upTo: Offset,
     producers: ProducerState,
   ): Promise<readonly Uint8Array[]> {
-    const { image, viewer, ports } = this.#deps
-    const objectBytes = dynamicSetting(image(), viewer, 'remote.log.object.bytes')
+    const { image, nodeConfig, ports } = this.#deps
+    const objectBytes = dynamicSetting(image(), nodeConfig, 'remote.log.object.bytes')
     const blockBytes = Math.min(blockBytesMax, Math.ceil(objectBytes / blockCountMin))
     const runs: Uint8Array[] = []
     for (let from = base, bytes = 0; from < upTo && bytes < objectBytes;) {

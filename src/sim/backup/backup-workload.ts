@@ -6,7 +6,7 @@
 import { present } from '../../base/assert.ts'
 import { type Random } from '../../base/random.ts'
 import { decodeHead, headName, type PointEntry } from '../../core/backup/series.ts'
-import { restoreCluster } from '../../engine/backup/restore-cluster.ts'
+import { restoreCluster } from '../../engine/restore/restore-cluster.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'

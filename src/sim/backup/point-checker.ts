@@ -16,15 +16,15 @@ import { markerKind } from '../../core/record/transaction-marker.ts'
 import { decodeShare } from '../../core/replica/share/saved-share.ts'
 import { decodeEntry } from '../../core/schedule/entry.ts'
 import { keyTypes } from '../../core/schedule/records.ts'
-import { BackupReader, type TopicBackup } from '../../engine/backup/backup-reader.ts'
+import { BackupReader, type TopicBackup } from '../../engine/restore/backup-reader.ts'
 import {
   listSeries,
   readPoint,
   type RestorePoint,
   topicBackupOf,
-} from '../../engine/backup/point-reader.ts'
-import { describeBackupLoss } from '../../engine/backup/restore.ts'
-import { verifyTopic } from '../../engine/backup/verify.ts'
+} from '../../engine/restore/point-reader.ts'
+import { describeBackupLoss } from '../../engine/restore/restore.ts'
+import { verifyTopic } from '../../engine/restore/verify.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type ObjectStore } from '../../engine/ports/object-store.ts'
 import { Bucket } from '../../engine/tiered/bucket.ts'

@@ -68,7 +68,7 @@ export class ControllerHarness {
   constructor(changes: Partial<Settings> = {}) {
     this.#controller = new Controller({
       image: emptyImage,
-      viewer: { nodeId: 1, settings: settingsWith(changes) },
+      nodeConfig: { nodeId: 1, settings: settingsWith(changes) },
       context: {
         clusterId: clusterId(idOf('cluster')),
         isAlive: (id) => this.alive.has(id),

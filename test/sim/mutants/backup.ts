@@ -16,21 +16,21 @@ export const backupMutants: readonly Mutant[] = [
   {
     ...staged,
     name: 'restore point: compaction continues during the upload',
-    file: 'src/engine/restore-points/broker-cut.ts',
+    file: 'src/engine/backup/broker-cut.ts',
     find: 'this.uncopied.add(hosted)',
     replacement: 'void 0',
   },
   {
     ...staged,
     name: 'restore point: a compacted increment extends the earlier copy',
-    file: 'src/engine/restore-points/partition-copier.ts',
+    file: 'src/engine/backup/partition-copier.ts',
     find: 'isIncrement && firstGap(block.run, from) !== undefined',
     replacement: 'false',
   },
   {
     ...staged,
     name: 'restore point: records that were deleted during the upload are ignored',
-    file: 'src/engine/restore-points/partition-copier.ts',
+    file: 'src/engine/backup/partition-copier.ts',
     find: 'hasLostRecords = true',
     replacement: 'void 0',
   },
@@ -51,7 +51,7 @@ export const backupMutants: readonly Mutant[] = [
   {
     ...partial,
     name: 'partial restore point: transactions without a coordinator are included',
-    file: 'src/engine/restore-points/broker-cut.ts',
+    file: 'src/engine/backup/broker-cut.ts',
     find: 'hosted.producers.hasTransactionFrom(stable)',
     replacement: 'false',
   },

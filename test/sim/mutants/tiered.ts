@@ -106,7 +106,7 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a restore looks for an abort marker only in the object before the gap',
-    file: 'src/engine/backup/backup-reader.ts',
+    file: 'src/engine/restore/backup-reader.ts',
     find: '{ ...known, open, aborted }',
     replacement: '{ ...known, open }',
     stagedIn: 'test/integration/engine/backup/restore.test.ts',
@@ -114,14 +114,14 @@ export const tieredMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a restore drops the metadata of committed offsets',
-    file: 'src/engine/backup/restore.ts',
+    file: 'src/engine/restore/restore.ts',
     find: 'offset: at, metadata }',
     replacement: "offset: at, metadata: '' }",
   },
   {
     ...defaults,
     name: 'a restore keeps an offset beyond the end of the backup',
-    file: 'src/engine/backup/restore.ts',
+    file: 'src/engine/restore/restore.ts',
     find: 'restoredPosition(isFromStart === true ? range.start : committed, range)',
     replacement: 'offset(isFromStart === true ? range.start : committed)',
   },

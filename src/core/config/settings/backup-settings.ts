@@ -8,7 +8,7 @@ export const backupLevel = 5
 /** The cluster config that names the directory of this cluster's restore points. */
 export const seriesKey = 'backup.series.id'
 
-/** The cluster config that records the progress of a whole-cluster restore (`engine/backup/restore-cluster.ts`). */
+/** The cluster config that records the progress of a whole-cluster restore (`engine/restore/restore-cluster.ts`). */
 export const clusterRestoreKey = 'backup.restore.from'
 
 /** A shorter key could be guessed by anyone who has the bucket, because keys are not stretched like passwords. */

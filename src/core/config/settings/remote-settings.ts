@@ -97,7 +97,7 @@ export const remoteSettings = {
 } as const
 
 /**
- * A topic with this config is being restored, and accepts records only from the backup (`engine/backup/restore.ts`).
+ * A topic with this config is being restored, and accepts records only from the backup (`engine/restore/restore.ts`).
  */
 export const restoreKey = 'remote.restore.from'
 

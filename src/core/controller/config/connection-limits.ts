@@ -18,7 +18,10 @@ export function rejectLockout(
   const draft = new Draft(view)
   draft.add(records)
   const { image } = draft.view()
-  const node = { ...view.viewer, nodeId: resource.type === 'broker' ? Number(resource.name) : -1 }
+  const node = {
+    ...view.nodeConfig,
+    nodeId: resource.type === 'broker' ? Number(resource.name) : -1,
+  }
   if (dynamicSetting(image, node, limitKey) > 0) return undefined
   if (dynamicSetting(image, node, overridesKey).length > 0) return undefined
   return reject(

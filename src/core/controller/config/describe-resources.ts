@@ -20,7 +20,7 @@ export function decideDescribeResources(
   { checks }: DescribeResourcesRequest,
 ): Decision<DescribeResourcesResponse> {
   const { image } = view
-  const { settings } = view.viewer
+  const { settings } = view.nodeConfig
   const nodeUser = readJaasCredentials(settings['sasl.jaas.config'])?.username
   const rejection = requireSecurityLevel(view)
   return decided([], {

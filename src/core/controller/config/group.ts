@@ -44,8 +44,8 @@ function rejectHeartbeatInterval(
 ): Rejection | undefined {
   const draft = new Draft(view)
   draft.add(changes)
-  const { image, viewer } = draft.view()
-  const config = groupConfig(image, viewer, groupId)
+  const { image, nodeConfig } = draft.view()
+  const config = groupConfig(image, nodeConfig, groupId)
   for (const type of ['consumer', 'streams'] as const) {
     const [key, sessionKey] = [
       `${type}.heartbeat.interval.ms`,

@@ -45,15 +45,15 @@ export function rejectRemote(
 }
 
 /** The controller's configuration file may lack the URL that the brokers have. */
-function hasObjectStore({ image, viewer }: Pick<ClusterView, 'image' | 'viewer'>): boolean {
-  return viewer.settings['remote.log.storage.url'] !== '' || isStoreRequired(image)
+function hasObjectStore({ image, nodeConfig }: Pick<ClusterView, 'image' | 'nodeConfig'>): boolean {
+  return nodeConfig.settings['remote.log.storage.url'] !== '' || isStoreRequired(image)
 }
 
 function rejectStorage(
-  { image, viewer }: ClusterView,
+  { image, nodeConfig }: ClusterView,
   { before, after }: { readonly before: Configs; readonly after: Configs },
 ): Rejection | undefined {
-  const hasStore = hasObjectStore({ image, viewer })
+  const hasStore = hasObjectStore({ image, nodeConfig })
   const wasOn = before[enable] === 'true'
   if (after[enable] !== 'true') {
     const isUsed = wasOn && hasStore && supportsExtensions(image)
@@ -66,7 +66,7 @@ function rejectStorage(
   // Only changed keys are checked, so a topic that got invalid values while they were ignored can still be altered.
   const isNew = (...keys: readonly string[]): boolean =>
     !wasOn || keys.some((key) => before[key] !== after[key])
-  const policy = after['cleanup.policy'] ?? dynamicSetting(image, viewer, 'log.cleanup.policy')
+  const policy = after['cleanup.policy'] ?? dynamicSetting(image, nodeConfig, 'log.cleanup.policy')
   if (isNew('cleanup.policy') && policy.includes('compact'))
     return reject(
       'INVALID_CONFIG',
@@ -75,7 +75,9 @@ function rejectStorage(
   for (const unit of ['ms', 'bytes'] as const) {
     const [localKey, totalKey] = [`local.retention.${unit}`, `retention.${unit}`]
     const local = Number(after[localKey] ?? -2)
-    const total = Number(after[totalKey] ?? dynamicSetting(image, viewer, `log.retention.${unit}`))
+    const total = Number(
+      after[totalKey] ?? dynamicSetting(image, nodeConfig, `log.retention.${unit}`),
+    )
     if (isNew(localKey, totalKey) && total >= 0 && (local === -1 || local > total))
       return reject(
         'INVALID_CONFIG',
@@ -105,11 +107,11 @@ export function rejectRemoteDefault(
  * Rejects a cluster or broker default that would compact a tiered topic, which would make its remote data unreadable.
  */
 function rejectCompactingDefault(
-  { image, viewer }: ClusterView,
+  { image, nodeConfig }: ClusterView,
   records: readonly ConfigRecord[],
 ): Rejection | undefined {
   const policy = records.find(({ key }) => key === 'log.cleanup.policy')?.value ?? ''
-  if (!policy.includes('compact') || !hasObjectStore({ image, viewer })) return undefined
+  if (!policy.includes('compact') || !hasObjectStore({ image, nodeConfig })) return undefined
   const topic = [...image.topics.values()].find(({ name }) => {
     const own = image.configs.get(topicResource(name)) ?? {}
     return own[enable] === 'true' && own['cleanup.policy'] === undefined
@@ -143,7 +145,7 @@ export function deletedTopicRecords(
  * before the objects are deleted. Turning it on again starts a new generation.
  */
 export function tieringToggleRecords(
-  { image, viewer }: ClusterView,
+  { image, nodeConfig }: ClusterView,
   { name, after }: { readonly name: string; readonly after: Configs },
 ): readonly ConfigRecord[] {
   const id = image.topicIds.get(name)
@@ -158,7 +160,7 @@ export function tieringToggleRecords(
     const generation = { ...record, key: generationPrefix + id, value: String(image.offset) }
     return record.key in (image.configs.get(clusterResource) ?? {}) ? [record, generation] : []
   }
-  const isUsed = hasObjectStore({ image, viewer }) && supportsExtensions(image)
+  const isUsed = hasObjectStore({ image, nodeConfig }) && supportsExtensions(image)
   return isUsed ? [{ ...record, value: name }] : []
 }
 

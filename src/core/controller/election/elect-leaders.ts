@@ -106,7 +106,7 @@ export function decideRebalance(
   const misplacedCounts = new Map<NodeId, number>()
   for (const id of misplaced.map(preferredOf))
     misplacedCounts.set(id, (misplacedCounts.get(id) ?? 0) + 1)
-  const imbalanceMax = view.viewer.settings['leader.imbalance.per.broker.percentage'] / 100
+  const imbalanceMax = view.nodeConfig.settings['leader.imbalance.per.broker.percentage'] / 100
   const isImbalanced = (id: NodeId): boolean =>
     (misplacedCounts.get(id) ?? 0) / (counts.get(id) ?? 1) > imbalanceMax
   const imbalanced = new Set([...counts.keys()].filter(isImbalanced))

@@ -56,13 +56,13 @@ export function electionContextOf(
     readonly isForced?: boolean
   },
 ): ElectionContext {
-  const { image, viewer, logReports } = view
+  const { image, nodeConfig, logReports } = view
   const { replicas, leader, isr, elr } = partition
   const isLive = (id: NodeId): boolean => id !== intent.leaving && isEligible(image, partition, id)
   // After a recovery the brokers start one by one, and the setting alone would elect whichever starts first.
   const isAllowedBySetting = (): boolean =>
     replicas.some(isLive) &&
-    topicSetting(image, viewer, {
+    topicSetting(image, nodeConfig, {
       name: target.topic.name,
       key: 'unclean.leader.election.enable',
     }) &&

@@ -21,7 +21,7 @@ export function decideBootstrap(
     level,
   }))
   const key = 'min.insync.replicas'
-  const minIsr = view.viewer.settings[key]
+  const minIsr = view.nodeConfig.settings[key]
   const configs: readonly MetadataRecord[] =
     minIsr === -1 ? [] : [{ type: 'config', resource: clusterResource, key, value: `${minIsr}` }]
   return decided([...levels, ...configs, ...initialRecords], { isFirst: true })

@@ -32,7 +32,7 @@ const firstFetchMsMax = 5000
 
 /** Returns a rejection that names every node that does not support the level, or undefined if all do. */
 export function rejectUnsupportedLevel(
-  { image, viewer }: ClusterView,
+  { image, nodeConfig }: ClusterView,
   requested: RequestedLevel,
   context: Pick<SoftState, 'controllers'>,
 ): Rejection | undefined {
@@ -40,7 +40,7 @@ export function rejectUnsupportedLevel(
   // Only `metadata.version` affects controllers.
   const others =
     requested.name === metadataVersionFeature
-      ? context.controllers().filter(({ nodeId }) => nodeId !== viewer.nodeId)
+      ? context.controllers().filter(({ nodeId }) => nodeId !== nodeConfig.nodeId)
       : []
   const controllers = others
     .flatMap((controller) => blockingController(image, requested, controller))
@@ -54,7 +54,7 @@ export function rejectUnsupportedLevel(
     isNew ? 'NOT_READY' : 'INVALID_REQUEST',
     [
       `Not every node supports ${requested.name} at level ${requested.level}: ${all.map(({ why }) => why).join(', ')}.`,
-      `Run the same version as controller ${viewer.nodeId} on those nodes${commands.length === 0 ? '.' : otherwise}`,
+      `Run the same version as controller ${nodeConfig.nodeId} on those nodes${commands.length === 0 ? '.' : otherwise}`,
       ...commands.map((command) => `  ${command}`),
     ].join('\n'),
   )

@@ -74,7 +74,7 @@ function configDifferences(
 
 /** Compares the ACLs that cover the topic, and those that the mirror copies for groups and transactional IDs. */
 function aclDifferences(
-  { image, viewer }: ClusterView,
+  { image, nodeConfig }: ClusterView,
   { rights, sourceId }: SyncMirrorRequest,
   topic: string,
 ): readonly MirrorDifference[] {
@@ -82,7 +82,7 @@ function aclDifferences(
   const coversTopic = (acl: Acl): boolean =>
     acl.resourceType === 'topic' && matchesResource(acl, topic)
   const source = rights.acls.filter((acl) => acl.resourceType !== 'topic' || coversTopic(acl))
-  if (viewer.settings['authorizer.class.name'] === '') {
+  if (nodeConfig.settings['authorizer.class.name'] === '') {
     const message = 'The ACLs of the source are not copied, because authorization is disabled here.'
     return source.length === 0 ? [] : [{ kind: 'acl', message }]
   }

@@ -241,8 +241,8 @@ function syncAcls(
   mirror: MirrorRecord,
   { acls, topics }: { readonly acls: readonly Acl[]; readonly topics: readonly ScannedTopic[] },
 ): { readonly aclKeys?: readonly string[]; readonly problems: readonly string[] } {
-  const { image, viewer } = draft.view()
-  if (viewer.settings['authorizer.class.name'] === '') {
+  const { image, nodeConfig } = draft.view()
+  if (nodeConfig.settings['authorizer.class.name'] === '') {
     const problem = `The source has ${acls.length} ACLs for the mirrored resources, but authorization is disabled here. They are copied once authorizer.class.name is set on every node.`
     return { problems: acls.length === 0 ? [] : [problem] }
   }

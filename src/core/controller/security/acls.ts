@@ -89,8 +89,8 @@ export function requireSecurityLevel({ image }: ClusterView): Rejection | undefi
 }
 
 /** Without an authorizer, ACLs would appear to protect resources but never be enforced. */
-function requireAuthorizer({ viewer }: ClusterView): Rejection | undefined {
-  if (viewer.settings['authorizer.class.name'] !== '') return undefined
+function requireAuthorizer({ nodeConfig }: ClusterView): Rejection | undefined {
+  if (nodeConfig.settings['authorizer.class.name'] !== '') return undefined
   return reject(
     'SECURITY_DISABLED',
     'Authorization is disabled. To enforce ACLs, set authorizer.class.name on every node.',

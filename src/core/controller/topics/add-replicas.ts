@@ -45,7 +45,7 @@ export function decideAddReplicas(
   view: ClusterView,
   { isStable }: Pick<SoftState, 'isStable'>,
 ): Decision<{ readonly addedCount: number; readonly isWaiting: boolean }> {
-  const { image, viewer } = view
+  const { image, nodeConfig } = view
   const directories = new DirectoryPlacement(image)
   const active = brokersToPlaceOn(image).filter(isActive)
   const brokers = active
@@ -55,7 +55,7 @@ export function decideAddReplicas(
     const id = image.topicIds.get(name)
     const topic = id === undefined ? undefined : image.topics.get(id)
     if (topic === undefined || (name === schemasTopic && takeoverOf(image) === undefined)) return []
-    const replicationFactor = viewer.settings[key]
+    const replicationFactor = nodeConfig.settings[key]
     return grow(topic, {
       image,
       brokers,

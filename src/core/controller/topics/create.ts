@@ -109,9 +109,10 @@ function sizeOf(
     }
   }
   const partitionCount =
-    topic.partitionCount ?? dynamicSetting(view.image, view.viewer, 'num.partitions')
+    topic.partitionCount ?? dynamicSetting(view.image, view.nodeConfig, 'num.partitions')
   const factor =
-    topic.replicationFactor ?? dynamicSetting(view.image, view.viewer, 'default.replication.factor')
+    topic.replicationFactor ??
+    dynamicSetting(view.image, view.nodeConfig, 'default.replication.factor')
   const takesDefault = topic.replicationFactor === undefined && factor === -1
   const brokers = [...view.image.brokers.values()]
   const machineCount = countHosts(brokers.filter(({ id }) => !isCordoned(view.image, id)))

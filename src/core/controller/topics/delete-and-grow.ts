@@ -32,7 +32,7 @@ export function decideDeleteTopics(
   request: DeleteTopicsRequest,
 ): Decision<DeleteTopicsResponse> {
   const draft = new Draft(view)
-  const mayDelete = view.viewer.settings['delete.topic.enable']
+  const mayDelete = view.nodeConfig.settings['delete.topic.enable']
   const topics = request.names.map((name) => {
     if (!mayDelete) return { name, error: deletionDisabled }
     const topic = isInternalTopic(name)

@@ -37,7 +37,7 @@ export function decideTakeOverSchemas(
     const message = `Topic ${schemasTopic} has ${partitionCount} partitions, but the schema registry requires exactly one. Copy its records to a topic with one partition.`
     return reject('INVALID_PARTITIONS', message)
   }
-  const configured = view.viewer.settings['offsets.topic.replication.factor']
+  const configured = view.nodeConfig.settings['offsets.topic.replication.factor']
   const replicationFactor = Math.min(configured, countHosts(image.brokers.values()))
   const topic = { name: schemasTopic, partitionCount: 1, replicationFactor, configs: {} }
   const creation = decideCreateTopics(view, { topics: [topic], validateOnly: false }, context)

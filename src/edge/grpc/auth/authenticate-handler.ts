@@ -19,7 +19,7 @@ export function registerAuthentication(server: Server, service: GrpcListenerServ
     const peer = call.getPeer()
     service.saslSessions.authenticate(peer, call.request).then(
       (outcome) => {
-        if ('isOver' in outcome) callback(sessionExpiredStatus(outcome))
+        if ('isExpired' in outcome) callback(sessionExpiredStatus(outcome))
         else callback(null, outcome)
       },
       (cause: unknown) => {

@@ -34,12 +34,12 @@ export interface Identity {
 }
 
 /**
- * The rejection of a client without a valid session. `isOver` means that its session has expired or is unknown. The
+ * The rejection of a client without a valid session. `isExpired` means that its session has expired or is unknown. The
  * call then ends with a gRPC status that makes clients reconnect and reauthenticate, whereas a rejection would reach
  * the application.
  */
 export interface AuthenticationFailure extends Rejection {
-  readonly isOver?: true
+  readonly isExpired?: true
 }
 
 interface SaslSession {
@@ -271,5 +271,5 @@ function notAuthenticated(): Rejection {
 function sessionExpired(): AuthenticationFailure {
   const message =
     'The SASL session of this connection has expired: reconnect and authenticate again'
-  return { ...reject('SASL_AUTHENTICATION_FAILED', message), isOver: true }
+  return { ...reject('SASL_AUTHENTICATION_FAILED', message), isExpired: true }
 }

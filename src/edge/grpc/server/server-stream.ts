@@ -275,7 +275,7 @@ export class ServerStream<A extends ApiName> {
   }
 
   #rejectUnauthenticated(failure: AuthenticationFailure): void {
-    if (failure.isOver === true) this.#options.call.emit('error', sessionExpiredStatus(failure))
+    if (failure.isExpired === true) this.#options.call.emit('error', sessionExpiredStatus(failure))
     else this.#rejectAndDrain(failure)
   }
 

@@ -59,7 +59,7 @@ export function unaryHandler<A extends ApiName>(
     service.saslSessions.identifyCall(peer, call.metadata, (identity) => {
       if (!identity.ok) {
         releaseBytes()
-        if (identity.isOver === true) callback(sessionExpiredStatus(identity))
+        if (identity.isExpired === true) callback(sessionExpiredStatus(identity))
         else respond(identity)
         return
       }

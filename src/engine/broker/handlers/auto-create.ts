@@ -28,7 +28,8 @@ export function topicsToCreate(
   if (typeof topics === 'string' || createsNothing === true) return []
   const image = deps.metadata.current()
   const missing = topics.filter((name) => !image.topicIds.has(name))
-  const isEnabled = (): boolean => dynamicSetting(image, deps.viewer, 'auto.create.topics.enable')
+  const isEnabled = (): boolean =>
+    dynamicSetting(image, deps.nodeConfig, 'auto.create.topics.enable')
   const needsScheduledTopic = missing.includes(scheduledTopic) && supportsExtensions(image)
   const internal = needsScheduledTopic ? [newScheduledTopic(deps)] : []
   const names = [...new Set(missing)].filter((name) => !hasInternalPrefix(name))
@@ -40,7 +41,7 @@ export function topicsToCreate(
   return [...internal, ...names.map((name) => ({ name, configs: {} }))].slice(0, adminEntryCountMax)
 }
 
-function newScheduledTopic({ viewer: { settings }, metadata }: BrokerDeps): NewTopic {
+function newScheduledTopic({ nodeConfig: { settings }, metadata }: BrokerDeps): NewTopic {
   const machineCount = countHosts(metadata.current().brokers.values())
   return {
     name: scheduledTopic,

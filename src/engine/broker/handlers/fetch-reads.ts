@@ -62,7 +62,7 @@ export function readAll(
   request: FetchRequest,
   context: RequestContext,
 ): readonly PartitionFetched[] | Promise<readonly PartitionFetched[]> {
-  const fetchBytesMax = dynamicSetting(deps.metadata.current(), deps.viewer, 'fetch.max.bytes')
+  const fetchBytesMax = dynamicSetting(deps.metadata.current(), deps.nodeConfig, 'fetch.max.bytes')
   const bytesMax = Math.min(request.bytesMax, fetchBytesMax)
   const budget = { bytesMax, bytesLeft: bytesMax }
   return readRest(deps, { request, context, budget, fetched: [], index: 0 })

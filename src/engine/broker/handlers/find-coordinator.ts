@@ -132,8 +132,11 @@ export async function createCoordinatorTopic(
   )
 }
 
-function creationOf({ metadata, viewer }: BrokerDeps, type: CoordinatorType): CreateTopicsRequest {
-  const { settings } = viewer
+function creationOf(
+  { metadata, nodeConfig }: BrokerDeps,
+  type: CoordinatorType,
+): CreateTopicsRequest {
+  const { settings } = nodeConfig
   const { name, keys } = topics[type]
   const partitionCount = settings[`${keys}.num.partitions`]
   const replicationFactor = settings[`${keys}.replication.factor`]

@@ -5,7 +5,7 @@
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import { type MirrorManager } from '../../mirror/mirror-manager.ts'
-import { type BackupManager } from '../../restore-points/backup-manager.ts'
+import { type BackupManager } from '../../backup/backup-manager.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { type ShareCoordinator } from '../share/share-coordinator.ts'
 import { type SharePartitionManager } from '../share/share-partition-manager.ts'

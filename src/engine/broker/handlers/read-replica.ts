@@ -55,12 +55,12 @@ function isReadable(hosted: HostedPartition): boolean {
 
 /** Returns the follower to which this leader redirects the consumer, if any. */
 export function selectFollower(
-  { metadata, peers, ports, viewer }: BrokerDeps,
+  { metadata, peers, ports, nodeConfig }: BrokerDeps,
   hosted: HostedPartition,
   { fetchOffset }: PartitionFetch,
   { rack, listener }: { readonly rack: string; readonly listener: string },
 ): NodeId | undefined {
-  const { settings } = viewer
+  const { settings } = nodeConfig
   if (settings['replica.selector.class'] !== rackAwareSelector) return undefined
   const leader = hosted.state.leader()
   if (leader === undefined || rack === settings['broker.rack']) return undefined

@@ -23,7 +23,7 @@ import { type Clock } from '../../ports/clock.ts'
 interface ReplicationQuotaManagerDeps {
   readonly clock: Clock
   readonly localId: NodeId
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   /** Called for each request, because the rates are dynamic. */
   readonly layers: () => ConfigLayers
 }
@@ -99,12 +99,12 @@ export class ReplicationQuotaManager {
   }
 
   #budget(side: ThrottleSide): RateLimiter {
-    const { layers, viewer } = this.#deps
+    const { layers, nodeConfig } = this.#deps
     const now = layers()
     if (now.configs !== this.#configs) {
       this.#configs = now.configs
       for (const each of ['leader', 'follower'] as const) {
-        const rate = dynamicSetting(now, viewer, `${each}.replication.throttled.rate` as const)
+        const rate = dynamicSetting(now, nodeConfig, `${each}.replication.throttled.rate` as const)
         this.#budgets[each].setRate(rate < 0 ? undefined : rate)
       }
     }

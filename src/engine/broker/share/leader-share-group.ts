@@ -81,7 +81,7 @@ export class LeaderShareGroup {
   config(): GroupConfig {
     const image = this.#deps.metadata.current()
     if (this.#config?.of !== image.configs) {
-      const value = groupConfig(image, this.#deps.viewer, this.#groupId)
+      const value = groupConfig(image, this.#deps.nodeConfig, this.#groupId)
       this.#config = { of: image.configs, value }
     }
     return this.#config.value

@@ -130,12 +130,12 @@ export class ShareCoordinator {
 
   /** Undefined while the cluster keeps no job statuses. */
   #jobContext(): JobContext | undefined {
-    const { metadata, viewer, ports } = this.#deps
+    const { metadata, nodeConfig, ports } = this.#deps
     const image = metadata.current()
     if (!supportsJobStatus(image)) return undefined
     return {
       wallMs: Math.floor(ports.clock.wallMs()),
-      bytesMax: () => dynamicSetting(image, viewer, 'share.coordinator.job.status.max.bytes'),
+      bytesMax: () => dynamicSetting(image, nodeConfig, 'share.coordinator.job.status.max.bytes'),
       newGeneration: () => ports.entropy.uuid().slice(0, generationLength),
     }
   }

@@ -178,10 +178,10 @@ export class SharePartitionManager {
     partitionCalls: readonly PartitionCall[],
     { request, context, holder, isolation }: ShareCall,
   ): Promise<void> {
-    const { ports, metadata, viewer } = this.#deps
+    const { ports, metadata, nodeConfig } = this.#deps
     const { clock } = ports
     const untilMs = Math.min(context.deadlineAtMs - saveMarginMs, clock.nowMs() + request.waitMsMax)
-    const bytesMax = dynamicSetting(metadata.current(), viewer, 'fetch.max.bytes')
+    const bytesMax = dynamicSetting(metadata.current(), nodeConfig, 'fetch.max.bytes')
     const budget: FetchBudget = {
       holder,
       takesWholeBatches: request.takesWholeBatches === true,

@@ -16,7 +16,7 @@ import { controllerService, type ListenerService, type RequestTargets } from './
 
 export interface AdminToolsDeps {
   readonly identity: { readonly nodeId: NodeId; readonly clusterId: ClusterId }
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   readonly metadata: MetadataPublisher
   readonly targets: RequestTargets
   /** The advertised addresses of this node's controller listeners. */

@@ -71,7 +71,7 @@ export interface ClientQuotasOptions {
   readonly clock: Clock
   /** Called for each request, so that quotas can change. */
   readonly image: () => MetadataImage
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   /** Whether to trust a caller that claims to be a broker. */
   readonly isTrusted: (context: RequestContext) => boolean
   /** Called for each request that is throttled, with the time until the quota allows the next one. */
@@ -221,11 +221,11 @@ export class ClientQuotas {
     { api, request, context }: LimitedCall<MutationName>,
     budget: RateLimiter,
   ): Promise<Outcome<Apis[MutationName]['response']>> {
-    const { clock, image, viewer, onThrottled } = this.#options
+    const { clock, image, nodeConfig, onThrottled } = this.#options
     const nowMs = clock.nowMs()
     const view = {
       image: image(),
-      partitionCount: () => dynamicSetting(image(), viewer, 'num.partitions'),
+      partitionCount: () => dynamicSetting(image(), nodeConfig, 'num.partitions'),
     }
     const rejections = new Map<string, Rejection>()
     for (const [name, count] of mutationsIn(view, request)) {

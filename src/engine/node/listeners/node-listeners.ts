@@ -65,7 +65,7 @@ export class NodeListeners {
     this.#quotas = new ClientQuotas({
       clock: ports.clock,
       image: () => images.current(),
-      viewer: { nodeId: identity.nodeId, settings },
+      nodeConfig: { nodeId: identity.nodeId, settings },
       // Brokers are super users, so any other caller that claims to be a broker is not trusted.
       isTrusted: ({ principal, peer }) =>
         security.authorization?.authorizer.accessOf(principal, peer) === undefined,
@@ -136,11 +136,11 @@ export class NodeListeners {
     listener,
   }: Endpoint): Pick<ListenOptions, 'connectionLimits' | 'connectionThrottleMs'> {
     const { settings, identity, images } = this.#deps
-    const viewer = { nodeId: identity.nodeId, settings }
+    const nodeConfig = { nodeId: identity.nodeId, settings }
     const brokerListeners = planListeners(settings).filter(({ role }) => role === 'broker')
     const scope = { name: listener, isOnlyBrokerListener: brokerListeners.length === 1 }
     return {
-      connectionLimits: () => connectionLimitsOf(images.current(), viewer, scope),
+      connectionLimits: () => connectionLimitsOf(images.current(), nodeConfig, scope),
       connectionThrottleMs: (address) => this.#quotas.connectionDelayMs(address),
     }
   }
@@ -149,7 +149,7 @@ export class NodeListeners {
     const { settings, identity, images, targets } = this.#deps
     const { apis, handler } = adminToolsService({
       identity,
-      viewer: { nodeId: identity.nodeId, settings },
+      nodeConfig: { nodeId: identity.nodeId, settings },
       metadata: images,
       targets,
       endpoints: () => this.endpoints('controller'),

@@ -212,7 +212,7 @@ export class GroupCommit {
   #moveStart(log: LogState, offset: Offset, { generation }: CommittedGroup): void {
     log.moveStart(offset)
     // An exclusive start change has switched the log to a new segment, so the last segment may be dropped too.
-    const act = { type: 'start' as const, offset, mayDropLast: log.phase === 'alone' }
+    const act = { type: 'start' as const, offset, mayDropLast: log.phase === 'exclusive' }
     this.#deps.table.enqueue({ log, act, row: log.row, holds: [generation] })
   }
 

@@ -40,18 +40,18 @@ const directCheckpointFactor = 16
 /**
  * The lifecycle of a log:
  *
- *     replaying ──▶ open ◀──▶ resting ──▶ alone ──▶ dropped
- *                    ▲                      │
- *                    └──────────────────────┘
+ *     replaying ──▶ open ◀──▶ draining ──▶ exclusive ──▶ dropped
+ *                    ▲                         │
+ *                    └─────────────────────────┘
  *
  * - `replaying`: recovery is replaying the journal. There are no background checkpoints.
  * - `open`: appends go to the group commit immediately and are checkpointed in the background.
- * - `resting`: a truncation or a flush mode change is waiting for exclusive access. New appends are deferred, while
+ * - `draining`: a truncation or a flush mode change is waiting for exclusive access. New appends are deferred, while
  *   operations in flight drain and checkpoints continue.
- * - `alone`: the exclusive operation is running, and nothing else is in flight for the log.
+ * - `exclusive`: the exclusive operation is running, and nothing else is in flight for the log.
  * - `dropped`: all records are gone, and appends are rejected.
  */
-export type LogPhase = 'replaying' | 'open' | 'resting' | 'alone' | 'dropped'
+export type LogPhase = 'replaying' | 'open' | 'draining' | 'exclusive' | 'dropped'
 
 /** A journal entry that no table batch covers yet. */
 export interface HeldEntry {
@@ -168,7 +168,7 @@ class MutableLogState {
 
   /** True if the log has held entries and may be checkpointed in the background. */
   mayCheckpoint(): boolean {
-    return this.#held.length > 0 && (this.phase === 'open' || this.phase === 'resting')
+    return this.#held.length > 0 && (this.phase === 'open' || this.phase === 'draining')
   }
 
   /** Opens the log for appends, once recovery has replayed its journal entries. */
@@ -180,22 +180,22 @@ class MutableLogState {
   /** Registers an operation that needs exclusive access. New appends are deferred from now on. */
   requestExclusive(): void {
     this.#exclusiveCount += 1
-    if (this.phase === 'open') this.phase = 'resting'
+    if (this.phase === 'open') this.phase = 'draining'
   }
 
   /** Starts the exclusive operation. The log must be idle. */
   beginExclusive(): void {
     assert(
-      this.isIdle() && this.phase === 'resting',
-      `exclusive access needs an idle, resting log (phase ${this.phase})`,
+      this.isIdle() && this.phase === 'draining',
+      `exclusive access needs an idle, draining log (phase ${this.phase})`,
     )
-    this.phase = 'alone'
+    this.phase = 'exclusive'
   }
 
   /** Ends an exclusive operation, whether it completed or was abandoned. */
   endExclusive(): void {
     this.#exclusiveCount -= 1
-    if (this.phase !== 'dropped') this.phase = this.#exclusiveCount === 0 ? 'open' : 'resting'
+    if (this.phase !== 'dropped') this.phase = this.#exclusiveCount === 0 ? 'open' : 'draining'
     this.changed.notify()
   }
 

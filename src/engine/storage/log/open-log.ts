@@ -90,7 +90,7 @@ export class OpenLog {
   async startAt(offset: Offset): Promise<void> {
     const { state } = this
     assert(offset <= state.end, `start offset ${offset} is beyond the log end offset ${state.end}`)
-    while (state.phase === 'resting' || state.phase === 'alone') await state.changed.wait()
+    while (state.phase === 'draining' || state.phase === 'exclusive') await state.changed.wait()
     this.deps.guard.assertWritable()
     if (offset > state.end)
       throw new StorageFault(
@@ -172,7 +172,7 @@ export class OpenLog {
         await act()
       } finally {
         state.endExclusive()
-        if (state.phase !== 'resting') this.#submit(this.#deferred.splice(0))
+        if (state.phase !== 'draining') this.#submit(this.#deferred.splice(0))
         deps.checkpointer.checkpointSoon(state)
       }
     })

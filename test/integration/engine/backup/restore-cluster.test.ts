@@ -1,8 +1,8 @@
 /** Tests that a whole-cluster restore brings back each kind of state, and that it can be interrupted anywhere. */
 import { beforeAll, expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { restoreCluster } from '../../../../src/engine/backup/restore-cluster.ts'
-import { restoreUnit } from '../../../../src/engine/backup/restore-unit.ts'
+import { restoreCluster } from '../../../../src/engine/restore/restore-cluster.ts'
+import { restoreUnit } from '../../../../src/engine/restore/restore-unit.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'

@@ -5,8 +5,8 @@ import {
   decodeRegistrySnapshot,
   encodeRegistrySnapshot,
 } from '../../../../src/core/schema/registry/snapshot.ts'
-import { BackupReader } from '../../../../src/engine/backup/backup-reader.ts'
-import { restoreSchemas } from '../../../../src/engine/backup/restore-schemas.ts'
+import { BackupReader } from '../../../../src/engine/restore/backup-reader.ts'
+import { restoreSchemas } from '../../../../src/engine/restore/restore-schemas.ts'
 import { Bucket } from '../../../../src/engine/tiered/bucket.ts'
 import { recordOf } from '../schemas/fixture.ts'
 import { withTieredCluster, type TieredFixture } from '../tiered/tiered-fixture.ts'

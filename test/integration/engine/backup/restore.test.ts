@@ -3,12 +3,12 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
-import { type BackupLoss } from '../../../../src/engine/backup/backup-reader.ts'
+import { type BackupLoss } from '../../../../src/engine/restore/backup-reader.ts'
 import {
   type RestoredTopic,
   type RestoreOptions,
   restoreTopic,
-} from '../../../../src/engine/backup/restore.ts'
+} from '../../../../src/engine/restore/restore.ts'
 import { numbers, withTieredCluster, type TieredFixture } from '../tiered/tiered-fixture.ts'
 import { afterDisaster } from './after-disaster.ts'
 

@@ -5,9 +5,12 @@ import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { endOf } from '../../../../src/core/tiered/manifest.ts'
-import { chooseBackups } from '../../../../src/engine/backup/choose-backups.ts'
-import { clusterDifferences, topicDifferences } from '../../../../src/engine/backup/not-restored.ts'
-import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
+import { chooseBackups } from '../../../../src/engine/restore/choose-backups.ts'
+import {
+  clusterDifferences,
+  topicDifferences,
+} from '../../../../src/engine/restore/not-restored.ts'
+import { restoreTopic } from '../../../../src/engine/restore/restore.ts'
 import { CoordinatorClient } from '../../../../src/engine/client/cluster/coordinator-client.ts'
 import { withTieredCluster, tiered, type TieredFixture } from '../tiered/tiered-fixture.ts'
 import { afterDisaster } from './after-disaster.ts'

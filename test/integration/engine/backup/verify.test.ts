@@ -3,12 +3,12 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { encodeManifest, encodeShareGroups } from '../../../../src/core/tiered/documents.ts'
-import { clusterDifferences } from '../../../../src/engine/backup/not-restored.ts'
+import { clusterDifferences } from '../../../../src/engine/restore/not-restored.ts'
 import {
   verifyClusterDocuments,
   verifyRetained,
   verifyTopic,
-} from '../../../../src/engine/backup/verify.ts'
+} from '../../../../src/engine/restore/verify.ts'
 import { type TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
 
 async function problemsOf(fixture: TieredFixture): Promise<string> {

@@ -55,7 +55,7 @@ function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) 
   const limited = new ClientQuotas({
     clock,
     image: () => controller.image(),
-    viewer: { nodeId: 1, settings: settingsWith({ 'num.partitions': 3 }) },
+    nodeConfig: { nodeId: 1, settings: settingsWith({ 'num.partitions': 3 }) },
     isTrusted: ({ principal }) => principal === 'User:node',
     onThrottled: (quota, ms) => throttled.push([quota, ms]),
   }).wrap(handler)

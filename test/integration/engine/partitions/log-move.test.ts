@@ -37,8 +37,11 @@ async function moveWith(
     const [from, to] = directories.all().map((each) => present(each, 'a directory'))
     const log = await createLog(present(from, '/a'), 0)
     await appendTo(log, 'a record')
-    const viewer = { nodeId: 1, settings: settingsWith() }
-    const config = { ...topicConfig({ configs: new Map() }, viewer, 't'), 'cleanup.policy': policy }
+    const nodeConfig = { nodeId: 1, settings: settingsWith() }
+    const config = {
+      ...topicConfig({ configs: new Map() }, nodeConfig, 't'),
+      'cleanup.policy': policy,
+    }
     const { clock } = ports
     const hosted = new HostedPartition({ localId: nodeId(1), topicName: 't', log, config, clock })
     let isFirst = true

@@ -130,7 +130,7 @@ test.each([
     )
     const validator = new EntryValidator({
       image,
-      viewer: { nodeId: 1, settings: settingsWith({}) },
+      nodeConfig: { nodeId: 1, settings: settingsWith({}) },
       authorizer: undefined,
     })
     const now = { elapsedMs: 0, timeOfDayMs: fromMs, acceptedMs: fromMs }

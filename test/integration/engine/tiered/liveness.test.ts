@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
-import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
+import { restoreTopic } from '../../../../src/engine/restore/restore.ts'
 import { numbers, withTieredCluster, type TieredFixture } from './tiered-fixture.ts'
 
 async function problemOf(fixture: TieredFixture): Promise<string | undefined> {

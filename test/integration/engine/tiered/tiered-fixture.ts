@@ -5,7 +5,7 @@
 import { present } from '../../../../src/base/assert.ts'
 import { restoreKey } from '../../../../src/core/config/settings/remote-settings.ts'
 import { type Manifest } from '../../../../src/core/tiered/manifest.ts'
-import { BackupReader, type TopicBackup } from '../../../../src/engine/backup/backup-reader.ts'
+import { BackupReader, type TopicBackup } from '../../../../src/engine/restore/backup-reader.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { type HostedPartition } from '../../../../src/engine/partitions/hosted-partition.ts'

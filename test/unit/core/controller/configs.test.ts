@@ -28,8 +28,8 @@ function codeOf(
 
 test('config precedence is topic, then broker, then cluster, then the configuration file', () => {
   const harness = withTopic()
-  const viewer = { nodeId: 1, settings: settingsWith({ 'message.max.bytes': 2000 }) }
-  const value = (): number => topicConfig(harness.image(), viewer, 't')['max.message.bytes']
+  const nodeConfig = { nodeId: 1, settings: settingsWith({ 'message.max.bytes': 2000 }) }
+  const value = (): number => topicConfig(harness.image(), nodeConfig, 't')['max.message.bytes']
   expect(value()).toBe(2000)
   harness.configure(cluster, 'message.max.bytes', '3000')
   expect(value()).toBe(3000)
@@ -37,7 +37,7 @@ test('config precedence is topic, then broker, then cluster, then the configurat
   expect(value()).toBe(4000)
   harness.configure(topic, 'max.message.bytes', '5000')
   expect(value()).toBe(5000)
-  const described = describeTopicConfig(harness.image(), viewer, { name: 't', replicaCount: 1 })
+  const described = describeTopicConfig(harness.image(), nodeConfig, { name: 't', replicaCount: 1 })
   expect(described.find(({ key }) => key === 'max.message.bytes')).toMatchObject({
     value: '5000',
     source: 'topic',

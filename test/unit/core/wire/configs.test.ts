@@ -69,7 +69,7 @@ const sluiceDefaults = {
 }
 
 const topic: ConfigResource = { type: 'topic', name: 't' }
-const viewer = { nodeId: 1, settings: settingsWith() }
+const nodeConfig = { nodeId: 1, settings: settingsWith() }
 
 interface Described {
   readonly name: string
@@ -90,8 +90,8 @@ function described(
   const layers = { configs: new Map(Object.entries(configs)) }
   const entries =
     resource.type === 'topic'
-      ? describeTopicConfig(layers, viewer, { name: 't', replicaCount: 3 })
-      : describeNodeConfig(layers, viewer)
+      ? describeTopicConfig(layers, nodeConfig, { name: 't', replicaCount: 3 })
+      : describeNodeConfig(layers, nodeConfig)
   const resources = [
     {
       resourceType: resource.type === 'topic' ? 2 : 4,
@@ -165,7 +165,7 @@ test.each([
 ])(
   '%s: operation %i with %s applies to the effective value',
   (name, configOperation, value, after) => {
-    const entries = describeTopicConfig({ configs: new Map() }, viewer, {
+    const entries = describeTopicConfig({ configs: new Map() }, nodeConfig, {
       name: 't',
       replicaCount: 3,
     })
@@ -183,7 +183,7 @@ test.each([
 
 test('CreateTopics returns the same configs as DescribeConfigs', () => {
   const configs = { 'cluster/': { 'log.retention.ms': '5' }, 'topic/t': { 'segment.ms': '7' } }
-  const entries = describeNodeConfig({ configs: new Map(Object.entries(configs)) }, viewer)
+  const entries = describeNodeConfig({ configs: new Map(Object.entries(configs)) }, nodeConfig)
   const brokerConfigs = {
     ok: true,
     value: { resources: [{ resource: { type: 'broker', name: '1' }, entries }] },

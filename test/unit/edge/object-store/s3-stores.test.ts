@@ -148,7 +148,7 @@ test.each<[string, Deviation, RegExp]>([
 ])('a node does not start on a store that %s', async (_, how, message) => {
   using mock = new S3Mock()
   await expect(start(await open(mock, how))).rejects.toMatchObject({
-    code: 'unfit',
+    code: 'unusable',
     message: expect.stringMatching(message) as unknown,
   })
 })

@@ -19,7 +19,7 @@ import { describeGroupConfig } from '../../../../core/config/settings/group-sett
 import { originalReplicas } from '../../../../core/metadata/image/reassignment.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 
-type ConfigDeps = Pick<BrokerDeps, 'metadata' | 'viewer'>
+type ConfigDeps = Pick<BrokerDeps, 'metadata' | 'nodeConfig'>
 
 const noBrokerId = -1
 
@@ -49,7 +49,7 @@ function entitiesOf(
 
 function describe(deps: ConfigDeps, resource: ConfigResource): readonly ConfigEntry[] | ItemError {
   const image = deps.metadata.current()
-  const { nodeId } = deps.viewer
+  const { nodeId } = deps.nodeConfig
   switch (resource.type) {
     case 'topic': {
       const { name } = resource
@@ -59,22 +59,22 @@ function describe(deps: ConfigDeps, resource: ConfigResource): readonly ConfigEn
       if (first === undefined)
         return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `there is no topic ${name}` }
       const replicaCount = originalReplicas(first).length
-      return describeTopicConfig(image, deps.viewer, { name, replicaCount })
+      return describeTopicConfig(image, deps.nodeConfig, { name, replicaCount })
     }
     case 'broker':
       return resource.name === String(nodeId)
-        ? describeNodeConfig(image, deps.viewer)
+        ? describeNodeConfig(image, deps.nodeConfig)
         : {
             code: 'INVALID_REQUEST',
             message: `this is broker ${nodeId}: send the request to broker ${resource.name}`,
           }
     case 'cluster':
       // Only cluster-wide dynamic settings, with the values for a broker without overrides.
-      return describeNodeConfig(image, { ...deps.viewer, nodeId: noBrokerId }).filter(
+      return describeNodeConfig(image, { ...deps.nodeConfig, nodeId: noBrokerId }).filter(
         ({ isReadOnly }) => !isReadOnly,
       )
     case 'group':
-      return describeGroupConfig(image, deps.viewer, resource.name)
+      return describeGroupConfig(image, deps.nodeConfig, resource.name)
     case 'client':
     case 'user':
     case 'ip':

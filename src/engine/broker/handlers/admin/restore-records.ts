@@ -1,5 +1,5 @@
 /**
- * Appends records from a backup to a locally led partition, and completes its restore. `engine/backup` sends these
+ * Appends records from a backup to a locally led partition, and completes its restore. `engine/restore` sends these
  * requests.
  */
 import { concatBytes } from '../../../../base/bytes.ts'

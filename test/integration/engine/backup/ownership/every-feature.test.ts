@@ -19,13 +19,13 @@ import { cutTopics, withCompanionNames } from '../../../../../src/core/backup/se
 import { parseBackupTopics } from '../../../../../src/core/config/backup-topics.ts'
 import { type MetadataImage } from '../../../../../src/core/metadata/image/image.ts'
 import { topicRoles } from '../../../../../src/core/ownership/evidence.ts'
-import { choosePointTopic } from '../../../../../src/engine/backup/choose-backups.ts'
-import { inRestoreOrder, NewTopicIds } from '../../../../../src/engine/backup/new-topic-ids.ts'
-import { clusterDifferences } from '../../../../../src/engine/backup/not-restored.ts'
-import { restoreCluster } from '../../../../../src/engine/backup/restore-cluster.ts'
-import { restorePointSchemas } from '../../../../../src/engine/backup/restore-schemas.ts'
-import { restoreUnit, type UnitOptions } from '../../../../../src/engine/backup/restore-unit.ts'
-import { restoreTopic } from '../../../../../src/engine/backup/restore.ts'
+import { choosePointTopic } from '../../../../../src/engine/restore/choose-backups.ts'
+import { inRestoreOrder, NewTopicIds } from '../../../../../src/engine/restore/new-topic-ids.ts'
+import { clusterDifferences } from '../../../../../src/engine/restore/not-restored.ts'
+import { restoreCluster } from '../../../../../src/engine/restore/restore-cluster.ts'
+import { restorePointSchemas } from '../../../../../src/engine/restore/restore-schemas.ts'
+import { restoreUnit, type UnitOptions } from '../../../../../src/engine/restore/restore-unit.ts'
+import { restoreTopic } from '../../../../../src/engine/restore/restore.ts'
 import { findAppTopics } from '../../../../../src/engine/streams/plan/app-topics.ts'
 import { openPoint } from '../../../../../src/sim/backup/point-checker.ts'
 import { frozenStore } from '../../../../../src/sim/network/frozen-store.ts'
@@ -99,7 +99,7 @@ test('every file that creates a topic is one whose topics the application has', 
     'app/web/api/topics.ts',
     'core/controller/topics/create.ts',
     'core/wire/apis/topics.ts',
-    'engine/backup/restore.ts',
+    'engine/restore/restore.ts',
     'engine/broker/handlers/metadata.ts',
     'engine/client/admin/admin.ts',
     'engine/client/option-checks.ts',

@@ -35,7 +35,7 @@ export interface BackupDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry' | 'cipher'>
   readonly time: SteadyTime
   readonly clusterId: ClusterId
-  readonly viewer: NodeConfigContext
+  readonly nodeConfig: NodeConfigContext
   readonly background: Lifecycle
   readonly metadata: MetadataPublisher
   /** Undefined if no object store is configured. */
@@ -73,9 +73,9 @@ export function reasonOf(cause: unknown): string {
   throw cause
 }
 
-export function requireStore({ store, viewer }: BackupDeps): BackupStore {
+export function requireStore({ store, nodeConfig }: BackupDeps): BackupStore {
   if (store !== undefined) return store
-  throw new AttemptFailure(`remote.log.storage.url is not set on broker ${viewer.nodeId}`)
+  throw new AttemptFailure(`remote.log.storage.url is not set on broker ${nodeConfig.nodeId}`)
 }
 
 export function openSeries(deps: BackupDeps, seriesId: string): StoredSeries {

@@ -116,8 +116,8 @@ export class PartitionCopier {
     job: CopyJob,
     isIncrement: boolean,
   ): Promise<Manifest | 'compacted' | 'deleted'> {
-    const { metadata, viewer, ports } = this.#deps
-    const bytesMax = dynamicSetting(metadata.current(), viewer, 'remote.log.object.bytes')
+    const { metadata, nodeConfig, ports } = this.#deps
+    const bytesMax = dynamicSetting(metadata.current(), nodeConfig, 'remote.log.object.bytes')
     const { bucket, upload } = requireStore(this.#deps)
     const base = endOf(manifest)
     const runs: Uint8Array[] = []
@@ -153,7 +153,7 @@ export class PartitionCopier {
     runs: readonly Uint8Array[],
     base: Offset,
   ): Pick<Parameters<typeof encodeIndex>[0], 'aborted' | 'producers'> {
-    const { metadata, viewer, ports } = this.#deps
+    const { metadata, nodeConfig, ports } = this.#deps
     const nowMs = ports.clock.nowMs()
     for (const run of runs) producers.replayBatches(run, nowMs)
     const [next, { transactions }] = [producers.endOffset(), producers]
@@ -163,7 +163,10 @@ export class PartitionCopier {
     // Both calls make the producer state drop completed transactions.
     transactions.lastStableOffset(next)
     transactions.startMoved(next)
-    producers.expire(nowMs, dynamicSetting(metadata.current(), viewer, 'producer.id.expiration.ms'))
+    producers.expire(
+      nowMs,
+      dynamicSetting(metadata.current(), nodeConfig, 'producer.id.expiration.ms'),
+    )
     return { aborted, producers: encodeProducers(producers, nowMs) }
   }
 

@@ -2,17 +2,17 @@
 import { schemasTopic } from '../../../../core/api/schemas.ts'
 import { pointOwnership } from '../../../../core/backup/point-ownership.ts'
 import { type PointTopic } from '../../../../core/backup/restore-point.ts'
-import { type BackupReader } from '../../../../engine/backup/backup-reader.ts'
-import { choosePointTopic } from '../../../../engine/backup/choose-backups.ts'
-import { type NotRestored, partialGaps } from '../../../../engine/backup/not-restored.ts'
-import { type RestorePoint } from '../../../../engine/backup/point-reader.ts'
-import { type RestoreOptions } from '../../../../engine/backup/restore.ts'
-import { restorePointSchemas } from '../../../../engine/backup/restore-schemas.ts'
+import { type BackupReader } from '../../../../engine/restore/backup-reader.ts'
+import { choosePointTopic } from '../../../../engine/restore/choose-backups.ts'
+import { type NotRestored, partialGaps } from '../../../../engine/restore/not-restored.ts'
+import { type RestorePoint } from '../../../../engine/restore/point-reader.ts'
+import { type RestoreOptions } from '../../../../engine/restore/restore.ts'
+import { restorePointSchemas } from '../../../../engine/restore/restore-schemas.ts'
 import {
   isRestoredCompanion,
   restoreUnit,
   type TopicOutcome,
-} from '../../../../engine/backup/restore-unit.ts'
+} from '../../../../engine/restore/restore-unit.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { CommandError } from '../../../operations/failure.ts'

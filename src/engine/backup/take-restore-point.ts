@@ -39,9 +39,9 @@ export async function takeRestorePoint(
   series: StoredSeries,
   { head, allowsPartial }: { readonly head: SeriesHead; readonly allowsPartial: boolean },
 ): Promise<readonly PointEntry[]> {
-  const { metadata, viewer, ports, time } = deps
+  const { metadata, nodeConfig, ports, time } = deps
   const before = metadata.current()
-  const topics = dynamicSetting(before, viewer, 'backup.topics')
+  const topics = dynamicSetting(before, nodeConfig, 'backup.topics')
   const pattern = parseBackupTopics(topics)
   if (!pattern.ok) throw new AttemptFailure(pattern.message)
   const scope = new CutScope(before, pattern.matches, allowsPartial)
@@ -60,13 +60,13 @@ export async function takeRestorePoint(
     const gaps = scope.gaps && (await withHistory(series, head.points, scope.gaps))
     const partitions = uploaded.flatMap((one) => one.partitions)
     const cut = { topics: scope.included(), partitions, groups, gaps }
-    const document = pointDocumentOf(image, viewer, cut)
+    const document = pointDocumentOf(image, nodeConfig, cut)
     const credentials = encryptedCredentials(deps, image)
     const of = { sequence, atMs, uuid: ports.entropy.uuid() }
     const name = await series.write(gaps ? 'partial' : 'point', { ...document, credentials }, of)
     const added = present(pointEntryOf(name), 'a restore point')
     const keepFromMs =
-      time.bounds().earliestMs - dynamicSetting(image, viewer, 'backup.retention.ms')
+      time.bounds().earliestMs - dynamicSetting(image, nodeConfig, 'backup.retention.ms')
     const points = await nextPoints(series, head.points, { added, keepFromMs })
     if (!(await series.swapHead(points, head.version)))
       throw new AttemptFailure('another broker has taken a restore point meanwhile')
@@ -112,7 +112,9 @@ class Brokers {
   }
 
   async perform(step: CutStep): Promise<readonly BackupStepResponse[]> {
-    return Promise.all(this.#ids.map(async (id) => (await this.#call(id, step)) ?? silent(id)))
+    return Promise.all(
+      this.#ids.map(async (id) => (await this.#call(id, step)) ?? failUnresponsive(id)),
+    )
   }
 
   /** Waits for every broker even if one fails, because the next attempt would interrupt the other uploads. */
@@ -136,7 +138,7 @@ class Brokers {
       lostCount = response === undefined ? lostCount + 1 : 0
       if (response === undefined) await sleep(ports.clock, pollRetryMs, background.signal)
     }
-    return silent(id)
+    return failUnresponsive(id)
   }
 
   async #call(id: NodeId, step: CutStep): Promise<BackupStepResponse | undefined> {
@@ -147,7 +149,7 @@ class Brokers {
   }
 }
 
-function silent(id: NodeId): never {
+function failUnresponsive(id: NodeId): never {
   throw new AttemptFailure(`broker ${id} does not respond`)
 }
 
@@ -161,11 +163,11 @@ async function imageAtLeast(deps: BackupDeps, offset: number): Promise<MetadataI
 
 /** Omits the credentials if the key is too short. Failing instead would leave the records without a backup too. */
 function encryptedCredentials(
-  { viewer, ports }: BackupDeps,
+  { nodeConfig, ports }: BackupDeps,
   image: MetadataImage,
 ): Uint8Array | undefined {
   if (image.users.size === 0) return undefined
-  const key = viewer.settings['backup.encryption.key']
+  const key = nodeConfig.settings['backup.encryption.key']
   if (key.trim().length >= encryptionKeyLengthMin && ports.cipher !== undefined)
     return ports.cipher.encrypt(key, encodeDocument(credentialsOf(image)))
   const reason = `Set backup.encryption.key to at least ${encryptionKeyLengthMin} random characters on all nodes to back up the credentials of users.`

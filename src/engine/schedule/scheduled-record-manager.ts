@@ -57,7 +57,7 @@ interface LedSchedule {
   readonly problem: string | undefined
 }
 
-export class ScheduleManager {
+export class ScheduledRecordManager {
   readonly #deps: ScheduleDeps
   readonly #wallClock: AcceptedWallClock
   readonly #replicas = new Map<PartitionIndex, ScheduleReplica>()
@@ -120,8 +120,8 @@ export class ScheduleManager {
     if (replica === undefined) return notLeader(partition)
     const dispatcher = replica.dispatcher()
     if (!dispatcher.ok) return dispatcher
-    const { metadata, viewer } = this.#deps
-    const countMax = dynamicSetting(metadata.current(), viewer, 'scheduled.pending.max.records')
+    const { metadata, nodeConfig } = this.#deps
+    const countMax = dynamicSetting(metadata.current(), nodeConfig, 'scheduled.pending.max.records')
     const full = dispatcher.value.index.schedule.senders.rejectSender(sender.principal, countMax)
     if (full !== undefined) return full
     const logState = { now: replica.now(), endOffset: replica.log.endOffset() }

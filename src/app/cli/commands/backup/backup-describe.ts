@@ -2,7 +2,7 @@
 import { type Command } from 'commander'
 import { summarizeNames } from '../../../../core/mirror/names.ts'
 import { nativeCompressor } from '../../../../edge/compression/codecs.ts'
-import { type PointContents, pointContents } from '../../../../engine/backup/point-contents.ts'
+import { type PointContents, pointContents } from '../../../../engine/restore/point-contents.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
 import { agoText } from '../../../operations/backup-summary.ts'
 import { CommandError } from '../../../operations/failure.ts'

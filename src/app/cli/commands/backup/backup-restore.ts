@@ -6,17 +6,17 @@ import {
   type BackupReader,
   type BackupListing,
   type TopicBackup,
-} from '../../../../engine/backup/backup-reader.ts'
-import { chooseBackups, describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
-import { inRestoreOrder, NewTopicIds } from '../../../../engine/backup/new-topic-ids.ts'
+} from '../../../../engine/restore/backup-reader.ts'
+import { chooseBackups, describeUnreadable } from '../../../../engine/restore/choose-backups.ts'
+import { inRestoreOrder, NewTopicIds } from '../../../../engine/restore/new-topic-ids.ts'
 import {
   clusterDifferences,
   type NotRestored,
   topicDifferences,
-} from '../../../../engine/backup/not-restored.ts'
-import { type RestoreOptions, restoreTopic } from '../../../../engine/backup/restore.ts'
-import { restoreSchemas } from '../../../../engine/backup/restore-schemas.ts'
-import { type TopicOutcome } from '../../../../engine/backup/restore-unit.ts'
+} from '../../../../engine/restore/not-restored.ts'
+import { type RestoreOptions, restoreTopic } from '../../../../engine/restore/restore.ts'
+import { restoreSchemas } from '../../../../engine/restore/restore-schemas.ts'
+import { type TopicOutcome } from '../../../../engine/restore/restore-unit.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { parseKeyValue } from '../../../config/read-config.ts'

@@ -7,7 +7,7 @@ import { openObjectStore, storeAddressOf } from '../../../../edge/object-store/o
 import { systemCipher } from '../../../../edge/system/security/system-cipher.ts'
 import { systemClock } from '../../../../edge/system/system-clock.ts'
 import { systemEntropy } from '../../../../edge/system/system-entropy.ts'
-import { BackupReader, type BackupListing } from '../../../../engine/backup/backup-reader.ts'
+import { BackupReader, type BackupListing } from '../../../../engine/restore/backup-reader.ts'
 import {
   choosePoint,
   decryptCredentials,
@@ -16,7 +16,7 @@ import {
   pointsUntil,
   readPointOrAdvice,
   type RestorePoint,
-} from '../../../../engine/backup/point-reader.ts'
+} from '../../../../engine/restore/point-reader.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { Bucket } from '../../../../engine/tiered/bucket.ts'
 import { readNodeConfig } from '../../node-config.ts'

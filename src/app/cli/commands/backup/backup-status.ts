@@ -3,7 +3,7 @@ import { type Command } from 'commander'
 import { groupBy } from '../../../../base/group-by.ts'
 import { hasUserTopics } from '../../../../core/backup/restore-point.ts'
 import { summarizeNames } from '../../../../core/mirror/names.ts'
-import { type FoundSeries } from '../../../../engine/backup/point-reader.ts'
+import { type FoundSeries } from '../../../../engine/restore/point-reader.ts'
 import { formatBytes, formatDuration } from '../../../doctor/format-units.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import {

@@ -86,8 +86,8 @@ export class BackupManager {
   /** Undefined while backups are off. */
   health(): DutyHealth | undefined {
     if (!this.#isEnabled()) return undefined
-    const { metadata, viewer, ports } = this.#deps
-    return backupHealth(metadata.current(), viewer, {
+    const { metadata, nodeConfig, ports } = this.#deps
+    return backupHealth(metadata.current(), nodeConfig, {
       ageMs: this.#ageMs() ?? (this.#isHeadKnown ? 'none' : 'unknown'),
       contents: this.#contents,
       corruption: this.#corruption,
@@ -219,8 +219,8 @@ export class BackupManager {
   }
 
   #sweepIfDue(series: StoredSeries, points: readonly PointEntry[]): void {
-    const { metadata, viewer, ports, background } = this.#deps
-    const retentionMs = dynamicSetting(metadata.current(), viewer, 'backup.retention.ms')
+    const { metadata, nodeConfig, ports, background } = this.#deps
+    const retentionMs = dynamicSetting(metadata.current(), nodeConfig, 'backup.retention.ms')
     const idleMs = ports.clock.nowMs() - this.#sweptAtMs
     const hasExpired = points.length < nextSequence(points) - 1
     const isDue = hasExpired && idleMs >= Math.min(sweepIntervalMsMax, retentionMs / 4)
@@ -249,15 +249,21 @@ export class BackupManager {
   }
 
   #isEnabled(): boolean {
-    return dynamicSetting(this.#deps.metadata.current(), this.#deps.viewer, 'backup.topics') !== ''
+    return (
+      dynamicSetting(this.#deps.metadata.current(), this.#deps.nodeConfig, 'backup.topics') !== ''
+    )
   }
 
   #isCoordinator(): boolean {
-    return isLowestBroker(this.#deps.metadata.current(), this.#deps.viewer.nodeId)
+    return isLowestBroker(this.#deps.metadata.current(), this.#deps.nodeConfig.nodeId)
   }
 
   #intervalMs(): number {
-    return dynamicSetting(this.#deps.metadata.current(), this.#deps.viewer, 'backup.interval.ms')
+    return dynamicSetting(
+      this.#deps.metadata.current(),
+      this.#deps.nodeConfig,
+      'backup.interval.ms',
+    )
   }
 
   #clusterConfig(key: string): string {

@@ -6,19 +6,19 @@ import { type Command } from 'commander'
 import { describeGaps } from '../../../../core/backup/partial-point.ts'
 import { hasUserTopics } from '../../../../core/backup/restore-point.ts'
 import { type PointEntry } from '../../../../core/backup/series.ts'
-import { type TopicBackup } from '../../../../engine/backup/backup-reader.ts'
-import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
+import { type TopicBackup } from '../../../../engine/restore/backup-reader.ts'
+import { describeUnreadable } from '../../../../engine/restore/choose-backups.ts'
 import {
   type FoundSeries,
   pointId,
   readPointOrAdvice,
   topicBackupOf,
-} from '../../../../engine/backup/point-reader.ts'
+} from '../../../../engine/restore/point-reader.ts'
 import {
   verifyClusterDocuments,
   verifyRetained,
   verifyTopic,
-} from '../../../../engine/backup/verify.ts'
+} from '../../../../engine/restore/verify.ts'
 import { type StoredSeries } from '../../../../engine/tiered/stored-series.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
 import { describeLoss } from '../../../operations/backup-summary.ts'

@@ -163,8 +163,10 @@ export class BrokerCut {
   }
 
   async #pauseCommits(): Promise<void> {
-    const { metadata, viewer, pauseCommits } = this.#deps
-    this.#pause = pauseCommits(dynamicSetting(metadata.current(), viewer, 'backup.pause.max.ms'))
+    const { metadata, nodeConfig, pauseCommits } = this.#deps
+    this.#pause = pauseCommits(
+      dynamicSetting(metadata.current(), nodeConfig, 'backup.pause.max.ms'),
+    )
     const shards = this.led.flatMap(({ hosted }) =>
       hosted.topicName === transactionsTopic ? hosted.partition : [],
     )

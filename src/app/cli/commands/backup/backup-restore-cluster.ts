@@ -2,15 +2,15 @@
 import { describeGaps } from '../../../../core/backup/partial-point.ts'
 import { type PointEntry } from '../../../../core/backup/series.ts'
 import { bytesOf } from '../../../../core/tiered/manifest.ts'
-import { type NotRestored } from '../../../../engine/backup/not-restored.ts'
-import { pointId, type RestorePoint } from '../../../../engine/backup/point-reader.ts'
+import { type NotRestored } from '../../../../engine/restore/not-restored.ts'
+import { pointId, type RestorePoint } from '../../../../engine/restore/point-reader.ts'
 import {
   type ClusterRestoreOptions,
   restoreCluster,
   targetStateOf,
-} from '../../../../engine/backup/restore-cluster.ts'
-import { restoreMissingUsers, targetOf } from '../../../../engine/backup/restore-metadata.ts'
-import { type RestoreOptions, type RestoringClient } from '../../../../engine/backup/restore.ts'
+} from '../../../../engine/restore/restore-cluster.ts'
+import { restoreMissingUsers, targetOf } from '../../../../engine/restore/restore-metadata.ts'
+import { type RestoreOptions, type RestoringClient } from '../../../../engine/restore/restore.ts'
 import { ObjectStoreFault } from '../../../../engine/ports/object-store.ts'
 import { formatBytes } from '../../../doctor/format-units.ts'
 import { agoText, describeLoss, expiredBytes } from '../../../operations/backup-summary.ts'

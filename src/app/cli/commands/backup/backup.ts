@@ -4,7 +4,7 @@
  */
 import { type Command, Option } from 'commander'
 import { counted } from '../../../../base/counted.ts'
-import { describeUnreadable } from '../../../../engine/backup/choose-backups.ts'
+import { describeUnreadable } from '../../../../engine/restore/choose-backups.ts'
 import { formatBytes, formatDuration } from '../../../doctor/format-units.ts'
 import { describe } from './backup-describe.ts'
 import { restore } from './backup-restore.ts'
