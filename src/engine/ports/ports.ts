@@ -11,6 +11,7 @@ import { type KeyValueStores } from './key-value-store.ts'
 import { type ObjectStore } from './object-store.ts'
 import { type Passwords } from './security/passwords.ts'
 import { type Secrets } from './security/secrets.ts'
+import { type TableEncoder } from './table-encoder.ts'
 import { type Metric, type Telemetry } from './telemetry.ts'
 import { type Threads } from './threads.ts'
 import { type TokenValidator } from './security/token-validator.ts'
@@ -36,6 +37,8 @@ export interface Ports {
   readonly threads?: Threads
   /** If absent, the node cannot lead the schema registry. */
   readonly schemaChecker?: SchemaChecker
+  /** If absent, the node cannot write Iceberg tables. */
+  readonly tableEncoder?: TableEncoder
   /** If absent, clients cannot authenticate. */
   readonly passwords?: Passwords
   /** If absent, backups leave out the credentials of users. */

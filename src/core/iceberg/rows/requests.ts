@@ -1,0 +1,103 @@
+/**
+ * The requests and results of the table encoder (`engine/ports/table-encoder.ts`). All are plain data, so they can be
+ * sent to and from a worker thread.
+ */
+import { type TypedSource } from '../../schema/check-request.ts'
+import { type TableSchema, type ValueMode } from '../schema.ts'
+import { type Partitioning } from './partitioning.ts'
+
+/** Consecutive records of one topic partition. */
+export interface BatchRun {
+  readonly partition: number
+  /** Whole record batches, compressed or not, without those of aborted transactions. Control batches are skipped. */
+  readonly batches: Uint8Array
+  /** Records before this offset are skipped, because the first batch may start earlier. */
+  readonly fromOffset: number
+}
+
+export interface EncodeRequest {
+  /** The table's current schema, which also decides the type of the key. */
+  readonly schema: TableSchema
+  readonly mode: ValueMode
+  readonly partitioning: Partitioning
+  readonly invalidRecords: 'keep' | 'pause'
+  /** Encoded in this order. A partition may have several runs. */
+  readonly runs: readonly BatchRun[]
+  /** The schemas by registry ID, for the mode `schema`. Null means that the ID is not in the subject `TOPIC-value`. */
+  readonly sources: ReadonlyMap<number, TypedSource | null>
+}
+
+/** The first record that was not encoded. All earlier records of the request are in the files, and no later one is. */
+export type EncodeStop = {
+  readonly runIndex: number
+  readonly offset: number
+} & (
+  | /** A limit of one request was reached, after at least one record. Send the rest again. */ {
+      readonly reason: 'full'
+    }
+  | /** The record is invalid, and `invalidRecords` is `pause`. */ {
+      readonly reason: 'invalid'
+      readonly error: string
+    }
+)
+
+export type EncodeResult =
+  /** Nothing was encoded. Add these IDs to `sources`, and repeat the request. */
+  | { readonly type: 'needs-schemas'; readonly schemaIds: readonly number[] }
+  | {
+      readonly type: 'encoded'
+      /** The schema to commit with the files. If it changed, its `id` is one higher than the request's. */
+      readonly schema: TableSchema
+      /** One file per table partition. */
+      readonly files: readonly EncodedFile[]
+      /** The number of rows with a `_kafka_error`. */
+      readonly invalidCount: number
+      /** The error of the last such row. */
+      readonly lastInvalid?: {
+        readonly partition: number
+        readonly offset: number
+        readonly error: string
+      }
+      /** Absent if every record was encoded. */
+      readonly stop?: EncodeStop
+    }
+
+/** A Parquet file, and what a manifest entry says about it. */
+export interface EncodedFile {
+  readonly bytes: Uint8Array
+  readonly rowCount: number
+  /** See `partitionValueOf`. */
+  readonly partitionValue: number | null
+  /** Covers only some columns: Iceberg's readers assume nothing about the others. */
+  readonly columns: readonly ColumnMetrics[]
+}
+
+export interface ColumnMetrics {
+  readonly fieldId: number
+  /** Includes nulls and NaNs. */
+  readonly valueCount: number
+  readonly nullCount: number
+  /** Only for `float` and `double`. */
+  readonly nanCount?: number
+  /** In Iceberg's single-value serialization, as a manifest stores it. */
+  readonly lowerBound?: Uint8Array
+  readonly upperBound?: Uint8Array
+}
+
+export interface MergeRequest {
+  /** The table's current schema. The files may have been written with earlier ones. */
+  readonly schema: TableSchema
+  /** Files of one table partition, with at most 64 MiB in total. */
+  readonly files: readonly Uint8Array[]
+  readonly partitionValue: number | null
+}
+
+/**
+ * A value of a column. `int`, `date`, `float` and `double` are numbers. `long`, times, timestamps and the unscaled value
+ * of a decimal are bigints. A struct is an array in the order of its fields, a list is an array, and a map is an array
+ * of `[key, value]`. A struct may be shorter than its type: the remaining fields are null.
+ */
+export type Cell = null | boolean | number | bigint | string | Uint8Array | readonly Cell[]
+
+/** The cells of a row, in the order of the schema's fields. */
+export type Row = readonly Cell[]

@@ -1,0 +1,117 @@
+/**
+ * Iceberg's type model, limited to the types that Sluice writes, and the columns that every table has. A schema is plain
+ * data. Only `schema-evolution.ts` changes one, and it never removes a field or reuses an ID.
+ */
+
+/** `time`, `timestamp` and `timestamptz` count microseconds. */
+export const primitiveKinds = [
+  'boolean',
+  'int',
+  'long',
+  'float',
+  'double',
+  'date',
+  'time',
+  'timestamp',
+  'timestamptz',
+  'string',
+  'binary',
+] as const
+
+export type PrimitiveType =
+  | { readonly kind: (typeof primitiveKinds)[number] }
+  | { readonly kind: 'decimal'; readonly precision: number; readonly scale: number }
+
+/** Every field, list element and map value is optional. A map's key is required. */
+export type IcebergType =
+  | PrimitiveType
+  | { readonly kind: 'struct'; readonly fields: readonly Field[] }
+  | { readonly kind: 'list'; readonly element: Field }
+  | { readonly kind: 'map'; readonly key: Field; readonly value: Field }
+
+export interface Field {
+  readonly id: number
+  readonly name: string
+  readonly type: IcebergType
+  /** Identifies the field of the records' schema that fills this one, unless `name` does. Stored as Iceberg's `doc`. */
+  readonly source?: string
+}
+
+export interface TableSchema {
+  /** Iceberg's `schema-id`. Each change increments it. */
+  readonly id: number
+  readonly fields: readonly Field[]
+}
+
+export type ValueMode = 'bytes' | 'string' | 'schema'
+export type KeyMode = 'bytes' | 'string'
+
+/** The field ID of `_kafka_timestamp`, which is the source of the partition field. */
+export const timestampFieldId = 3
+
+/** The names of the columns that every table starts with, in order. */
+export const builtInColumns = [
+  '_kafka_partition',
+  '_kafka_offset',
+  '_kafka_timestamp',
+  '_kafka_key',
+  '_kafka_headers',
+  '_kafka_error',
+  '_kafka_raw_key',
+  '_kafka_raw_value',
+] as const
+
+/** The schema of a new table. The type of `_kafka_key` never changes afterwards. */
+export function initialSchema(modes: {
+  readonly mode: ValueMode
+  readonly key: KeyMode
+}): TableSchema {
+  const header: IcebergType = {
+    kind: 'struct',
+    fields: [
+      { id: 10, name: 'key', type: { kind: 'string' } },
+      { id: 11, name: 'value', type: { kind: 'binary' } },
+    ],
+  }
+  const types: Record<(typeof builtInColumns)[number], IcebergType> = {
+    _kafka_partition: { kind: 'int' },
+    _kafka_offset: { kind: 'long' },
+    _kafka_timestamp: { kind: 'timestamptz' },
+    _kafka_key: typeOfMode(modes.key),
+    _kafka_headers: { kind: 'list', element: { id: 9, name: 'element', type: header } },
+    _kafka_error: { kind: 'string' },
+    _kafka_raw_key: { kind: 'binary' },
+    _kafka_raw_value: { kind: 'binary' },
+  }
+  const fields: Field[] = builtInColumns.map((name, at) => ({ id: at + 1, name, type: types[name] }))
+  if (modes.mode !== 'schema') fields.push({ id: 12, name: 'value', type: typeOfMode(modes.mode) })
+  return { id: 0, fields }
+}
+
+export function typeOfMode(mode: KeyMode): PrimitiveType {
+  return { kind: mode === 'bytes' ? 'binary' : 'string' }
+}
+
+/** The fields directly inside a type. */
+export function childrenOf(type: IcebergType): readonly Field[] {
+  if (type.kind === 'struct') return type.fields
+  if (type.kind === 'list') return [type.element]
+  return type.kind === 'map' ? [type.key, type.value] : []
+}
+
+/** Iceberg's `last-column-id`. Fields are never removed, so it is the highest ID in the schema. */
+export function lastColumnId({ fields }: Pick<TableSchema, 'fields'>): number {
+  return fields.reduce(
+    (last, { id, type }) => Math.max(last, id, lastColumnId({ fields: childrenOf(type) })),
+    0,
+  )
+}
+
+/** Formats a type for people, such as `list<decimal(9, 2)>`. A primitive type has the same text in Iceberg's JSON. */
+export function formatType(type: IcebergType): string {
+  if (type.kind === 'decimal') return `decimal(${type.precision}, ${type.scale})`
+  const parts = childrenOf(type).map(
+    (field) => (type.kind === 'struct' ? `${field.name}: ` : '') + formatType(field.type),
+  )
+  return parts.length === 0 ? type.kind : `${type.kind}<${parts.join(', ')}>`
+}
