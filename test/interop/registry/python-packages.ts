@@ -1,8 +1,8 @@
-/** Installs the Python packages of the registry tests. Each function returns a directory for `PYTHONPATH`. */
+/** Installs the Python packages of the interoperability tests. Each function returns a directory for `PYTHONPATH`. */
 import { cachedDownload } from '../download-cache.ts'
 import { outputOf } from '../external-programs.ts'
 
-async function installed(name: string, ...args: readonly string[]): Promise<string> {
+export async function installed(name: string, ...args: readonly string[]): Promise<string> {
   return cachedDownload(name, async (dir) => {
     const pip = ['-m', 'pip', 'install', '--quiet', '--no-compile', '--target', dir]
     await outputOf('python3', [...pip, ...args], { limitMs: 280_000 })
