@@ -51,5 +51,6 @@ export const typeCheckedPages = [
   'docs/migration/from-job-queues.md',
   'docs/migration/from-kafkajs.md',
   'docs/recipes/graceful-shutdown.md',
+  'docs/recipes/nestjs.md',
   'docs/tutorial.md',
 ]

@@ -58,7 +58,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.directory }} on {{ $labels.instance }} is nearly full, or will be within 4 hours.
           action: Shorten retention or add disk space; sluice logdirs list shows the largest replicas.
-          runbook_url: docs/operations/alerts.md#a-disk-is-filling
+          runbook_url: docs/operations/alerts-cluster.md#a-disk-is-filling
       - alert: SluiceConsumerLag
         # Compares the lag with the group's own rate. The node's labels are dropped, because the coordinator may move.
         # Transaction markers leave a small lag in a group that has read everything.
@@ -75,7 +75,7 @@ groups:
         annotations:
           summary: Group {{ $labels.consumergroup }} has stopped, or is more than 10 minutes behind on {{ $labels.topic }}.
           action: Check that its consumers run and commit; sluice group describe shows the members and offsets.
-          runbook_url: docs/operations/alerts.md#a-consumer-group-is-behind
+          runbook_url: docs/operations/alerts-cluster.md#a-consumer-group-is-behind
       - alert: SluiceCertificateExpiring
         expr: min without (process) (sluice_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 5m
@@ -83,7 +83,7 @@ groups:
         annotations:
           summary: A certificate in the {{ $labels.store }} of listener {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days, or has expired.
           action: Replace the file. The node loads it without a restart.
-          runbook_url: docs/operations/alerts.md#a-certificate-is-expiring
+          runbook_url: docs/operations/alerts-cluster.md#a-certificate-is-expiring
       - alert: SluiceObjectStoreFailing
         expr: sluice_object_store_failing_seconds > 0 or sluice_object_store_affected_topics > 0
         for: 5m
@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: Tiered storage does not work on {{ $labels.instance }}. Uploads and remote reads may fail.
           action: Check the store and its credentials; sluice doctor shows the error and the affected topics.
-          runbook_url: docs/operations/alerts.md#the-object-store-is-failing
+          runbook_url: docs/operations/alerts-backups.md#the-object-store-is-failing
       - alert: SluiceUploadLag
         expr: sluice_object_store_upload_lag_seconds > 30 * 60
         for: 5m
@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: Records on {{ $labels.instance }} have been waiting for their upload for more than 30 minutes.
           action: Look for a failing store, an upload rate limit or an open transaction; sluice doctor shows the backlog.
-          runbook_url: docs/operations/alerts.md#uploads-are-behind
+          runbook_url: docs/operations/alerts-backups.md#uploads-are-behind
       - alert: SluiceBackupStale
         # A broker that knows no restore point reports +Inf. last_over_time keeps the alert firing while brokers restart.
         # The second condition covers brokers that disagree, with a margin for their clocks.
@@ -112,7 +112,7 @@ groups:
         annotations:
           summary: The newest restore point is older than three backup intervals, or none is known.
           action: Run sluice doctor for the reason; sluice backup status shows the newest restore point.
-          runbook_url: docs/operations/alerts.md#backups-are-stale
+          runbook_url: docs/operations/alerts-backups.md#backups-are-stale
       - alert: SluiceBackupFailing
         expr: max(sluice_health_problems{duty="backups",condition="failing"}) > 0
         for: 10m
@@ -120,7 +120,7 @@ groups:
         annotations:
           summary: Attempts to take a restore point keep failing.
           action: Run sluice doctor for the reason.
-          runbook_url: docs/operations/alerts.md#backups-are-stale
+          runbook_url: docs/operations/alerts-backups.md#backups-are-stale
       - alert: SluiceBackupUnusable
         expr: max(sluice_health_problems{duty="backups",condition=~"empty|corrupt"}) > 0
         for: 5m
@@ -128,7 +128,7 @@ groups:
         annotations:
           summary: The newest restore point is corrupt, or backup.topics matches no topic.
           action: Run sluice doctor to see which; sluice backup verify checks the store.
-          runbook_url: docs/operations/alerts.md#a-restore-point-is-unusable-or-partial
+          runbook_url: docs/operations/alerts-backups.md#a-restore-point-is-unusable-or-partial
       - alert: SluiceBackupPartial
         expr: max(sluice_health_problems{duty="backups",condition="partial"}) > 0
         for: 15m
@@ -136,7 +136,7 @@ groups:
         annotations:
           summary: The newest restore point lacks topics or state that it should have.
           action: Run sluice doctor to see what is missing.
-          runbook_url: docs/operations/alerts.md#a-restore-point-is-unusable-or-partial
+          runbook_url: docs/operations/alerts-backups.md#a-restore-point-is-unusable-or-partial
       - alert: SluiceRestoreUnfinished
         expr: max(sluice_health_problems{duty="restores",condition="unfinished"}) > 0
         for: 30m
@@ -144,7 +144,7 @@ groups:
         annotations:
           summary: A restore has not finished, and its topics reject writes.
           action: If sluice backup restore is no longer running, repeat the command to resume it.
-          runbook_url: docs/operations/alerts.md#a-restore-is-unfinished
+          runbook_url: docs/operations/alerts-backups.md#a-restore-is-unfinished
       - alert: SluiceMirrorStopped
         expr: max without (instance, pod, process, partition) (sluice_mirror_stopped) > 0
         for: 1m
@@ -152,7 +152,7 @@ groups:
         annotations:
           summary: Mirroring of {{ $labels.topic }} has stopped and will not resume automatically.
           action: Restart or promote the topic; sluice mirror status shows the reason.
-          runbook_url: docs/operations/alerts.md#a-mirror-has-stopped
+          runbook_url: docs/operations/alerts-mirrors.md#a-mirror-has-stopped
       - alert: SluiceMirrorWaiting
         expr: max without (instance, pod, process, partition) (sluice_mirror_waiting) > 0
         for: 5m
@@ -160,7 +160,7 @@ groups:
         annotations:
           summary: Mirroring of {{ $labels.topic }} cannot read from the source or write to this cluster.
           action: Check the source and its credentials; sluice mirror status shows the reason.
-          runbook_url: docs/operations/alerts.md#a-mirror-is-waiting
+          runbook_url: docs/operations/alerts-mirrors.md#a-mirror-is-waiting
       - alert: SluiceMirrorLag
         expr: max without (instance, pod, process, partition) (sluice_mirror_lag_seconds) > 15 * 60
         for: 5m
@@ -168,7 +168,7 @@ groups:
         annotations:
           summary: The mirror of {{ $labels.topic }} is more than 15 minutes behind its source.
           action: Raise the throttle or add bandwidth; sluice mirror status shows the lag of each topic.
-          runbook_url: docs/operations/alerts.md#a-mirror-is-behind
+          runbook_url: docs/operations/alerts-mirrors.md#a-mirror-is-behind
       - alert: SluiceMirrorPartial
         expr: max(sluice_health_problems{duty="mirrors",condition="partial"}) > 0
         for: 15m
@@ -176,7 +176,7 @@ groups:
         annotations:
           summary: A mirror fails to copy some of its topics or committed offsets.
           action: Run sluice mirror status for the reason.
-          runbook_url: docs/operations/alerts.md#a-mirror-is-partial
+          runbook_url: docs/operations/alerts-mirrors.md#a-mirror-is-partial
       - alert: SluiceScheduleBlocked
         expr: max(sluice_health_problems{duty="schedules",condition="blocked"}) > 0
         for: 5m
@@ -184,7 +184,7 @@ groups:
         annotations:
           summary: Schedules cannot deliver their records.
           action: Fix the cause, or pause or remove them; sluice schedule list shows the reason.
-          runbook_url: docs/operations/alerts.md#schedules-do-not-deliver
+          runbook_url: docs/operations/alerts-cluster.md#schedules-do-not-deliver
       - alert: SluiceScheduleSkipped
         # Skips usually follow a restart, and increase() of a counter would miss the first one.
         expr: max(sluice_health_problems{duty="schedules",condition="skipped"}) > 0
@@ -193,7 +193,7 @@ groups:
         annotations:
           summary: Schedules have skipped occurrences in the last hour.
           action: Look for schedule-occurrences-skipped in the brokers' logs, and run the missed jobs if they matter.
-          runbook_url: docs/operations/alerts.md#schedules-do-not-deliver
+          runbook_url: docs/operations/alerts-cluster.md#schedules-do-not-deliver
       - alert: SluiceScheduledDeadLetters
         expr: sum without (instance, pod, process) (sluice_scheduled_dead_letters) > 0
         for: 5m
@@ -201,7 +201,7 @@ groups:
         annotations:
           summary: Scheduled records for {{ $labels.topic }} could not be delivered.
           action: Retry or delete them; sluice dlq list shows the reason.
-          runbook_url: docs/operations/alerts.md#schedules-do-not-deliver
+          runbook_url: docs/operations/alerts-cluster.md#schedules-do-not-deliver
       - alert: SluiceScheduledLate
         expr: max(sluice_scheduled_late_seconds) > 1 * 60
         for: 5m
@@ -209,7 +209,7 @@ groups:
         annotations:
           summary: Scheduled records are more than a minute overdue.
           action: Check that their partitions accept writes; sluice doctor names the topics.
-          runbook_url: docs/operations/alerts.md#schedules-do-not-deliver
+          runbook_url: docs/operations/alerts-cluster.md#schedules-do-not-deliver
       - alert: SluiceQueueLookaheadFull
         expr: max(sluice_health_problems{duty="queues",condition="lookahead-full"}) > 0
         for: 15m
@@ -217,4 +217,4 @@ groups:
         annotations:
           summary: In a queue that is ordered by key, a few keys hold up all others.
           action: Let the blocking jobs finish, cancel them, or raise sluice.share.key.lookahead; sluice doctor names the topics.
-          runbook_url: docs/operations/alerts.md#a-key-holds-up-its-queue
+          runbook_url: docs/operations/alerts-cluster.md#a-key-holds-up-its-queue

@@ -68,7 +68,7 @@ test('on SIGTERM, the guide’s NestJS worker finishes its job, which still send
     await client.admin.createTopic(name, { partitions: 1 })
   const producer = client.producer()
   await producer.send('mails', { value: '{"to":"ann"}' })
-  const examples = snippetsOf('docs/migration/from-job-queues.md')
+  const examples = snippetsOf('docs/recipes/nestjs.md')
     .filter((code) => code.includes('@nestjs/core'))
     .map((code) => code.replace('127.0.0.1:7092', bootstrap))
   expect(examples).toHaveLength(1)

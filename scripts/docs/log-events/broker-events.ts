@@ -199,7 +199,7 @@ export const schedulesEvents: LogEvents = {
 export const objectStoreEvents: LogEvents = {
   'object-store-failed': error(
     'Requests to the object store fail. It is an error at startup, and a warning later.',
-    'Read `reason`. See [The object store is failing](../operations/alerts.md#the-object-store-is-failing).',
+    'Read `reason`. See [The object store is failing](../operations/alerts-backups.md#the-object-store-is-failing).',
   ),
   'old-records-not-read': warn(
     'Remote data could not be read. Its consumers wait.',
@@ -219,7 +219,7 @@ export const objectStoreEvents: LogEvents = {
   ),
   'restore-point-failed': warn(
     'Attempts to take a restore point failed. The first failure has the level `info`.',
-    'Read `reason`. See [Backups are stale](../operations/alerts.md#backups-are-stale).',
+    'Read `reason`. See [Backups are stale](../operations/alerts-backups.md#backups-are-stale).',
   ),
   'restore-point-partial': warn(
     'A restore point lacks topics or groups, because partitions were unavailable.',
@@ -235,15 +235,15 @@ export const objectStoreEvents: LogEvents = {
   ),
   'mirror-stopped': error(
     'A mirror partition stopped, and does not resume.',
-    'See [A mirror has stopped](../operations/alerts.md#a-mirror-has-stopped).',
+    'See [A mirror has stopped](../operations/alerts-mirrors.md#a-mirror-has-stopped).',
   ),
   'mirror-waits': warn(
     'A mirror partition cannot copy records, and keeps trying.',
-    'Read `reason`. See [A mirror is waiting](../operations/alerts.md#a-mirror-is-waiting).',
+    'Read `reason`. See [A mirror is waiting](../operations/alerts-mirrors.md#a-mirror-is-waiting).',
   ),
   'mirror-leaves-out': warn(
     'A mirror omits settings, ACLs, groups or other state of its source.',
-    'Create what `reason` names yourself before you promote. See [A mirror is partial](../operations/alerts.md#a-mirror-is-partial).',
+    'Create what `reason` names yourself before you promote. See [A mirror is partial](../operations/alerts-mirrors.md#a-mirror-is-partial).',
   ),
   'object-store-works': info('The object store works again.'),
   'restore-point-taken': info('A restore point is complete.'),

@@ -52,7 +52,7 @@ export const nodeEvents: LogEvents = {
   ),
   'client-refused': warn(
     'A connection was rejected, for example at the connection limit. Repeats from one address are counted instead of logged.',
-    'Read `why`. Run `sluice doctor connect` on the host in `peer`, or see the [connection limits](limits.md#connections).',
+    'Read `why`. Run `sluice doctor connect` on the host in `peer`, or see the [connection limits](limits-requests.md#connections).',
   ),
   'node-asks-again': warn(
     "Another node keeps rejecting this node's requests.",
@@ -82,7 +82,7 @@ export const nodeEvents: LogEvents = {
 export const securityEvents: LogEvents = {
   certificate: warn(
     "A TLS certificate's subject and validity. It is a warning only if the certificate expires soon or is not yet valid.",
-    "[Renew it](../operations/alerts.md#a-certificate-is-expiring), or check the host's clock.",
+    "[Renew it](../operations/alerts-cluster.md#a-certificate-is-expiring), or check the host's clock.",
   ),
   'certificates-unusable': error(
     'A replaced TLS certificate could not be loaded. The old one is still in use.',

@@ -1,4 +1,4 @@
-/** The values in `docs/reference/limits.md` equal the constants that enforce them. */
+/** The values in `docs/reference/limits*.md` equal the constants that enforce them. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { decodedValueCountMax, shownBytesMax } from '../../../src/app/web/records/shown-record.ts'
@@ -23,7 +23,9 @@ import { frameBytesMax } from '../../../src/edge/grpc/limits.ts'
 import { jsonDepthMax } from '../../../src/edge/http/request-body.ts'
 import { requestBytesMax } from '../../../src/edge/kafka/limits.ts'
 
-const page = readFileSync(new URL('../../../docs/reference/limits.md', import.meta.url), 'utf8')
+const page = ['limits', 'limits-requests']
+  .map((name) => readFileSync(`docs/reference/${name}.md`, 'utf8'))
+  .join('')
 const mib = 1024 * 1024
 
 test.each([
