@@ -9,8 +9,10 @@ import { scheduledTopic } from '../api/internal-topics.ts'
 import { partitionKeyOf } from '../api/entry-limits.ts'
 import { type MutatingApi } from '../api/operations.ts'
 import { scheduleIdOf } from '../api/scheduled.ts'
+import { topicOfTable } from '../api/tables.ts'
 import { type Acl, type RequestOperation, clusterName, type Resource } from '../security/acl.ts'
 import { topicOfSubject } from './guards/schemas.ts'
+import { tableActionOperations } from './guards/tables.ts'
 
 /** An administrative change and the permission that it requires. */
 export interface AuditedChange {
@@ -232,6 +234,12 @@ const changesByApi: { readonly [A in MutatingApi]: ChangesOf<A> } = {
   'take-over-schemas': ({ request: { isUndone } }) => [
     onCluster('alter', `schema registry ${isUndone ? 'off' : 'on'}`),
   ],
+
+  'alter-table': ({ request: { name, action }, response }) =>
+    response.isChanged
+      ? [onTopic(tableActionOperations[action], topicOfTable(name), `${action} table ${name}`)]
+      : [],
+  'call-table-writer': interNode,
 
   'create-topics': ({ request: { topics, validateOnly }, response }) =>
     succeeded(validateOnly ? [] : topics, response.topics).map(({ name }) =>

@@ -89,6 +89,7 @@ import {
 } from './transactions.ts'
 import { type Kind, type Value } from './shape.ts'
 import { schemaApis } from './schemas.ts'
+import { tableApis } from './tables.ts'
 
 export const apis = {
   produce,
@@ -166,6 +167,7 @@ export const apis = {
   'sync-mirror': syncMirror,
   'note-copies': noteCopies,
   ...schemaApis,
+  ...tableApis,
   'register-broker': registerBroker,
   'broker-heartbeat': brokerHeartbeat,
   'alter-partition': alterPartition,

@@ -6,6 +6,7 @@
  */
 import { type ApiName, type Apis } from './apis.ts'
 import { schemaOperations } from './schemas.ts'
+import { tableOperations } from './tables.ts'
 
 /** The role of the node that handles an operation. */
 export type HandlerRole = BrokerRole | ControllerRole
@@ -27,6 +28,7 @@ export type ServiceName =
   | 'Transactions'
   | 'Scheduled'
   | 'Schemas'
+  | 'Tables'
   | 'Replication'
   | 'Cluster'
   | 'Mirrors'
@@ -112,6 +114,7 @@ const operations = {
   'list-schedules': { service: 'Scheduled', handledBy: 'partition-leader', isRead: true },
   'change-schedule': { service: 'Scheduled', handledBy: 'partition-leader' },
   ...schemaOperations,
+  ...tableOperations,
 
   'replica-fetch': { service: 'Replication', handledBy: 'partition-leader' },
 

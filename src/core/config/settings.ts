@@ -20,6 +20,7 @@ import { scheduleSettings } from './settings/schedule-settings.ts'
 import { schemaSettings } from './settings/schema-settings.ts'
 import { securitySettings } from './settings/security-settings.ts'
 import { shareSettings } from './settings/share-settings.ts'
+import { tableNodeSettings } from './settings/table-settings.ts'
 import { throttleSettings } from './settings/throttle-settings.ts'
 import { type SettingValue } from './value.ts'
 
@@ -42,6 +43,7 @@ export const settings = {
   ...backupSettings,
   ...mirrorNodeSettings,
   ...schemaSettings,
+  ...tableNodeSettings,
 } as const
 
 /** The key of a per-listener override, with the listener name in lower case: `listener.name.client.ssl.client.auth`. */

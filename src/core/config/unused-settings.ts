@@ -32,8 +32,11 @@ const features: Readonly<Record<string, Feature>> = {
   'ssl.enabled.protocols': tls,
   'ssl.principal.mapping.rules': tls,
   'remote.log.storage.endpoint': {
-    name: 'an s3:// URL in remote.log.storage.url',
-    isOn: (settings) => settings['remote.log.storage.url'].startsWith('s3:'),
+    name: 'an s3:// URL in remote.log.storage.url or iceberg.warehouse.url',
+    isOn: (settings) =>
+      [settings['remote.log.storage.url'], settings['iceberg.warehouse.url']].some((url) =>
+        url.startsWith('s3:'),
+      ),
   },
 }
 

@@ -9,6 +9,7 @@ import { type Guard, needsCluster, needsTransaction, allowAll } from './guard.ts
 import * as log from './log.ts'
 import * as scheduled from './scheduled.ts'
 import * as shareGroups from './share-groups.ts'
+import * as tables from './tables.ts'
 import * as transactions from './transactions.ts'
 import { schemaGuards } from './schemas.ts'
 
@@ -64,6 +65,12 @@ export const guards: { readonly [A in ApiName]: Guard<A> } = {
   'list-schedules': scheduled.listSchedules,
   'change-schedule': scheduled.changeSchedule,
   ...schemaGuards,
+
+  'list-tables': tables.list,
+  'describe-tables': tables.describe,
+  'load-table': tables.load,
+  'alter-table': tables.alter,
+  'call-table-writer': isNode,
 
   'replica-fetch': isNode,
 

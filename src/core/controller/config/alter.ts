@@ -31,6 +31,7 @@ import { rejectLockout } from './connection-limits.ts'
 import { rejectGroup, rejectGroupChanges } from './group.ts'
 import { tieringToggleRecords, rejectRemoteDefault, rejectRemote } from './tiered-storage.ts'
 import { rejectReceipts } from './receipts.ts'
+import { rejectTable } from './tables.ts'
 import { rejectSchemaConfigs } from '../topics/schema-rules.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
@@ -91,6 +92,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
     resource.type === 'topic'
       ? (validateCompactionLags(after) ??
         validateScheduledTopic(resource.name, after) ??
+        rejectTable(draft.view(), { name: resource.name, before: current, after }) ??
         rejectRemote(draft.view(), { before: current, after }))
       : (rejectRemoteDefault(draft.view(), records) ??
         rejectLockout(draft.view(), resource, records))

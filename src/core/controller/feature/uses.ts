@@ -13,12 +13,14 @@ import {
   reassignmentLevel,
   schedulesLevel,
   securityLevel,
+  tablesLevel,
 } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isReassigning } from '../../metadata/image/reassignment.ts'
 import { oauthOptionsLevel } from '../../metadata/mirror-oauth-options.ts'
 import { usesRestorePoints } from '../config/backup.ts'
 import { usesOrigins } from '../config/origins.ts'
+import { usesTables } from '../config/tables.ts'
 import { usesObjectStore } from '../config/tiered-storage.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'
@@ -123,6 +125,12 @@ const uses: readonly FeatureUse[] = [
     isUsedIn: usesOrigins,
     message:
       'Older nodes would change the record IDs of restored and mirrored topics. Delete those topics first.',
+  },
+  {
+    level: tablesLevel,
+    isUsedIn: usesTables,
+    message:
+      'Older nodes would delete records that an Iceberg table has not read. Unset sluice.iceberg.mode on all topics first.',
   },
   {
     level: queueLimitsLevel,

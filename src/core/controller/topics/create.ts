@@ -18,6 +18,7 @@ import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
 import { validateTopicName } from '../../api/topic-name.ts'
 import { validatePartitionCount, validateRequestSize } from './limits.ts'
+import { rejectTable } from '../config/tables.ts'
 import { rejectReceipts } from '../config/receipts.ts'
 import { rejectSchemaConfigs } from './schema-rules.ts'
 
@@ -73,7 +74,10 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
     })
   }
   const after = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
-  const conflict = validateCompactionLags(topic.configs) ?? rejectRemote(view, { after })
+  const conflict =
+    validateCompactionLags(topic.configs) ??
+    rejectRemote(view, { after }) ??
+    rejectTable(view, { name: topic.name, after })
   if (conflict !== undefined) return conflict
   const topicId = context.newTopicId()
   const plan = planAssignment(view.image, {

@@ -33,6 +33,7 @@ import { replicaFetch } from './replica-fetch.ts'
 import { restoreRecords } from './admin/restore-records.ts'
 import { writeTransactionMarkers } from './write-transaction-markers.ts'
 import { type RegistryApi } from '../../../core/api/schemas.ts'
+import { type TableApi } from '../../../core/api/tables.ts'
 
 type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
 
@@ -107,6 +108,11 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'delete-schemas': schemaHandler('delete-schemas'),
   'describe-schema-registry': schemaHandler('describe-schema-registry'),
   'configure-schemas': schemaHandler('configure-schemas'),
+  'list-tables': tableHandler('list-tables'),
+  'describe-tables': tableHandler('describe-tables'),
+  'load-table': tableHandler('load-table'),
+  'alter-table': tableHandler('alter-table'),
+  'call-table-writer': tableHandler('call-table-writer'),
   'write-transaction-markers': writeTransactionMarkers,
   'list-scheduled': async ({ schedules }, request, context) => schedules.list(request, context),
   'describe-scheduled': async ({ schedules }, request, context) =>
@@ -144,6 +150,10 @@ function transactionHandler<A extends TransactionApi>(api: A): Handler<A> {
 
 function schemaHandler<A extends RegistryApi>(api: A): Handler<A> {
   return async ({ schemas }, request, context) => schemas.handle(api, request, context)
+}
+
+function tableHandler<A extends TableApi>(api: A): Handler<A> {
+  return () => reject('UNSUPPORTED_VERSION', `this broker does not serve ${api}`)
 }
 
 const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
