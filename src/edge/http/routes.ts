@@ -5,7 +5,7 @@
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type WebRejection } from '../../core/web/admission.ts'
 
-export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
+export type Method = 'GET' | 'HEAD' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
 
 /** The client on whose behalf a request runs. */
 export type WebCaller = Pick<RequestContext, 'principal' | 'clientId' | 'peer'>
@@ -24,6 +24,8 @@ export interface WebRequest {
    */
   readonly json: () => unknown
   readonly caller: WebCaller
+  /** The credentials with which the request was admitted, in the form of an `Authorization` header. */
+  readonly authorization: string
   /** Aborted when the client disconnects or the port closes. */
   readonly signal: AbortSignal
 }
@@ -83,7 +85,13 @@ export interface RouteFamily<Context> {
    * Builds the JSON body of an error, including the errors that `WebServer` generates itself: 400, 401, 403, 404, 405,
    * 413, 429, 500, 503.
    */
-  readonly errorBody: (rejection: WebRejection) => unknown
+  readonly errorBody: (rejection: WebRejection, path: string) => unknown
+  /** A route that also takes credentials in its body, as an OAuth token endpoint does. */
+  readonly login?: {
+    readonly path: string
+    /** Converts the body's credentials to an `Authorization` header. Returns undefined if it has none. */
+    readonly authorizationOf: (body: Uint8Array) => string | undefined
+  }
   readonly routes: readonly Route<Context>[]
 }
 

@@ -1,7 +1,7 @@
 /**
  * Authenticates HTTP requests by their `Authorization` header. Besides the standard `Basic` and `Bearer` schemes, it
  * accepts `Key` with the one-time key that the node printed, and `Session` with a token that stands for one of the
- * other three.
+ * other three. OAuth clients can only send `Bearer`, so a session token with a prefix is accepted there too.
  *
  * The console keeps its session token in origin-scoped storage and sends it explicitly. A cookie would be sent to every
  * port of the host, and with requests from other pages. The credentials behind a session are verified on every request,
@@ -30,6 +30,8 @@ interface Session {
   usedAtMs: number
 }
 
+/** No JSON Web Token starts like this. */
+const bearerPrefix = 'sluice-session.'
 const sessionCountMax = 1000
 const idleMsMax = 12 * 3_600_000
 
@@ -112,6 +114,16 @@ export class WebAuthenticator {
     return token
   }
 
+  /**
+   * Like `createSession`, but returns a token for the `Bearer` scheme. A client that refreshes its token keeps it,
+   * because its other requests may still be in flight.
+   */
+  createBearerToken(header: string, principal: string): string {
+    const { scheme, value } = parseAuthorization(header)
+    const isLive = scheme === 'session' && this.#session(value) !== undefined
+    return bearerPrefix + (isLive ? value : this.createSession(header, principal))
+  }
+
   endSession(authorization: string): void {
     this.#sessions.delete(hashOf(parseAuthorization(authorization).value))
   }
@@ -141,6 +153,8 @@ function parseAuthorization(authorization: string): {
   readonly value: string
 } {
   const [, scheme = '', value = ''] = /^(\w+) +(\S+)$/.exec(authorization) ?? []
+  if (scheme.toLowerCase() === 'bearer' && value.startsWith(bearerPrefix))
+    return { scheme: 'session', value: value.slice(bearerPrefix.length) }
   return { scheme: scheme.toLowerCase(), value }
 }
 

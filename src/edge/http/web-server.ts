@@ -1,7 +1,7 @@
 /**
  * Dispatches HTTP requests to their routes. It checks the request's origin, the client's network location and its
- * credentials, in that order, and only then reads the body. Concurrent requests and streams are limited, so that
- * connections remain available for health checks and metrics.
+ * credentials, in that order, and only then reads the body, unless the credentials are in it. Concurrent requests and
+ * streams are limited, so that connections remain available for health checks and metrics.
  */
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { TLSSocket } from 'node:tls'
@@ -55,6 +55,8 @@ const requestCountMax = 128
  */
 const authenticationCountMax = 768
 const streamCountMax = 64
+/** A body that contains credentials is read before authentication. */
+const loginBodyBytesMax = 16 * 1024
 /** The requests, and the streams, that a user may have although other users have reached the limit. */
 const reservedCount = 8
 const bodyBytesMax = 1024 * 1024
@@ -69,12 +71,21 @@ interface HttpExchange<Context> {
   readonly request: IncomingMessage
   readonly response: ServerResponse
   readonly family: RouteFamily<Context>
+  readonly path: string
   readonly abort: AbortController
+}
+
+interface Credentials {
+  readonly authorization: string
+  /** The request's body, if it was read to find the credentials. */
+  readonly body?: Uint8Array
 }
 
 export class WebServer<Context> {
   readonly #options: WebServerOptions<Context>
   readonly #authentications = new ConcurrencyLimit(authenticationCountMax, 'logins')
+  /** Separate, so that bodies that never arrive hold no slot of other requests. */
+  readonly #loginBodies = new ConcurrencyLimit(requestCountMax, 'token requests')
   readonly #requests = new ConcurrencyLimit(requestCountMax, 'requests')
   readonly #streams = new ConcurrencyLimit(streamCountMax, 'streams')
 
@@ -89,14 +100,15 @@ export class WebServer<Context> {
     })
     const [path = ''] = (request.url ?? '').split('?')
     const family = await this.#options.familyOf(path)
-    const exchange = { request, response, family, abort }
+    const exchange = { request, response, family, path, abort }
     let principal = anonymous
     try {
+      const credentials = await this.#credentialsOf(exchange)
       principal = await this.#authentications.run(anonymous, async () =>
-        this.#admit(request, family),
+        this.#admit(request, family, credentials.authorization),
       )
       const result = await this.#requests.run(principal, async () =>
-        this.#call(exchange, path, principal),
+        this.#call(exchange, credentials, principal),
       )
       if ('events' in result)
         await this.#streams.run(principal, async () => this.#stream(exchange, result.events))
@@ -111,12 +123,26 @@ export class WebServer<Context> {
     }
   }
 
+  async #credentialsOf(exchange: HttpExchange<Context>): Promise<Credentials> {
+    const { request, family, path, abort } = exchange
+    const authorization = headerOf(request, 'authorization')
+    const { login } = family
+    if (login === undefined || matchPath(login.path, path) === undefined) return { authorization }
+    const budget = this.#options.bodyBudget
+    const limits = { bytesMax: loginBodyBytesMax, budget, signal: abort.signal }
+    return this.#loginBodies.run(anonymous, async () =>
+      withBody(request, limits, async (body) =>
+        Promise.resolve({ authorization: login.authorizationOf(body) ?? authorization, body }),
+      ),
+    )
+  }
+
   async #call(
     exchange: HttpExchange<Context>,
-    path: string,
+    credentials: Credentials,
     principal: string,
   ): Promise<WebResponse> {
-    const { request, response, family, abort } = exchange
+    const { request, response, family, path, abort } = exchange
     const { route, params: inPath } = routeOf(family.routes, request.method ?? '', path, response)
     const { params, query } = takeNamesFromQuery(inPath, [
       ...new URLSearchParams((request.url ?? '').slice(path.length)),
@@ -130,12 +156,14 @@ export class WebServer<Context> {
         body,
         json: () => jsonOf(body, this.#options.bodyBudget.requestCountMax),
         caller: callerOf(request, principal),
+        authorization: credentials.authorization,
         signal: abort.signal,
       }
       return route.handle(webRequest, this.#options.contextOf(webRequest))
     }
     // Pages need no authentication, so any client could hold request slots with a body that never comes.
     if (family.audience === 'page') return call(new Uint8Array(0))
+    if (credentials.body !== undefined) return call(credentials.body)
     const bytesMax = route.bodyBytesMax ?? bodyBytesMax
     return withBody(
       request,
@@ -145,10 +173,13 @@ export class WebServer<Context> {
   }
 
   /** Runs the access checks and returns the client's principal. Throws `HttpError`. */
-  async #admit(request: IncomingMessage, { audience }: RouteFamily<Context>): Promise<string> {
+  async #admit(
+    request: IncomingMessage,
+    { audience }: RouteFamily<Context>,
+    authorization: string,
+  ): Promise<string> {
     const { authenticator } = this.#options
     const requestInfo = requestInfoOf(request)
-    const authorization = headerOf(request, 'authorization')
     const rules = authenticator.hasCredentials(authorization)
       ? this.#options.rules
       : anonymousRules(this.#options.rules)
@@ -167,19 +198,19 @@ export class WebServer<Context> {
   }
 
   async #stream(
-    { request, response, family, abort }: HttpExchange<Context>,
+    { request, response, family, path, abort }: HttpExchange<Context>,
     events: Extract<WebResponse, { readonly events: unknown }>['events'],
   ): Promise<void> {
     const send = beginEvents(response, abort.signal)
     const end = (cause: unknown): void => {
       if (abort.signal.aborted) return
-      const json = JSON.stringify(family.errorBody(this.#refusalOf(cause, 'a stream')))
+      const json = JSON.stringify(family.errorBody(this.#refusalOf(cause, 'a stream'), path))
       response.write(`event: error\ndata: ${json}\n\n`)
       abort.abort()
     }
     const timer = setInterval(() => {
       response.write(':\n\n')
-      this.#admit(request, family).catch(end)
+      this.#admit(request, family, headerOf(request, 'authorization')).catch(end)
     }, recheckMs)
     await events(send).catch(end)
     clearInterval(timer)
@@ -188,7 +219,7 @@ export class WebServer<Context> {
   }
 
   async #sendError(
-    { request, response, family }: HttpExchange<Context>,
+    { request, response, family, path }: HttpExchange<Context>,
     rejection: WebRejection,
   ): Promise<void> {
     const { status } = rejection
@@ -201,7 +232,7 @@ export class WebServer<Context> {
     // Discard the rest of the body instead of closing the connection. A client whose connection closes while it is
     // writing may never read the response.
     request.resume()
-    const result = { status, headers, json: family.errorBody(rejection) }
+    const result = { status, headers, json: family.errorBody(rejection, path) }
     await writeBuffered(response, result, family.contentType)
   }
 
