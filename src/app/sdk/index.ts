@@ -94,6 +94,13 @@ export type {
   HealthProblem,
   RestorePointSummary,
 } from '../../core/api/health.ts'
+export type { TableAdmin } from '../../engine/client/admin/table-admin.ts'
+export type {
+  TableContents,
+  TableDescription,
+  TablePartition,
+  TableState,
+} from '../../core/api/tables.ts'
 export type { MirrorDifference } from '../../core/api/mirrors.ts'
 export type { PromotionResult } from '../../core/mirror/promotion-result.ts'
 export {

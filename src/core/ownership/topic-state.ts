@@ -29,6 +29,8 @@ export interface TopicDependents {
   readonly schedules: readonly string[]
   /** Its subjects in the schema registry. */
   readonly subjects: readonly string[]
+  /** If it has an Iceberg table: the name that the table has once the topic is deleted. */
+  readonly table?: string
   /** The kinds of state that could not be read, each with the reason. The fields above then omit them. */
   readonly unchecked: readonly string[]
 }
@@ -52,6 +54,8 @@ export function deletionEffects(topic: string, dependents: TopicDependents): rea
     schedules.length > 0 &&
       `These schedules stay, and are blocked until the topic is recreated: ${schedules.join(', ')}.`,
     subjects.length > 0 && `These schema subjects stay: ${subjects.join(', ')}.`,
+    dependents.table !== undefined &&
+      `Its Iceberg table keeps its rows, and gets no more. To delete it too: ${commandLine('table delete', [dependents.table])}`,
     ...dependents.unchecked.map((what) => `Cannot check ${what}`),
   ]
   return sentences.filter((sentence) => sentence !== false)

@@ -31,6 +31,8 @@ const reads: Readonly<Record<string, Signature>> = {
   'groups.describe': [1],
   'mirrors.list': [0],
   'mirrors.describe': [0, 'from'],
+  'tables.list': [0],
+  'tables.describe': [1],
   'schemas.describe': [0, 'subject'],
   'schemas.list': [0, 'subject', 'withDeleted'],
   'schemas.version': [1, 'version'],

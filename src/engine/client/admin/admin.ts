@@ -58,6 +58,7 @@ import { ScheduledAdmin, ScheduledClient } from './scheduled-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
 import { type PartitionRef, type NamedTopic, nameOf, topicPartitionFrom } from '../topic-handle.ts'
 import { awaitTopic, retryUnknownTopic } from '../cluster/topic-lookup.ts'
+import { TableAdmin } from './table-admin.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { deadlineOf, remainingMs, type Deadline } from '../cluster/deadline.ts'
 import { SchemaAdmin } from '../schemas/schema-admin.ts'
@@ -96,6 +97,8 @@ export class Admin {
   readonly queues: QueueAdmin
   /** The schema registry. */
   readonly schemas: SchemaAdmin
+  /** The Iceberg tables of topics. */
+  readonly tables: TableAdmin
   readonly #cluster: ClusterView
   readonly #timeoutMs: number
 
@@ -107,6 +110,7 @@ export class Admin {
     this.acls = new AclAdmin(cluster, timeoutMs)
     this.users = new UserAdmin(cluster, timeoutMs)
     this.schemas = new SchemaAdmin(cluster, timeoutMs)
+    this.tables = new TableAdmin(cluster, timeoutMs)
     this.quotas = new QuotaAdmin(cluster, timeoutMs)
     const scheduled = new ScheduledClient(cluster, timeoutMs)
     this.scheduled = new ScheduledAdmin(scheduled)

@@ -43,17 +43,22 @@ export async function topicDependents(
   const { admin, cluster } = deps
   const reader = new Reader(deps, options)
   const { call } = reader
-  if ((await existingTopic(cluster, name, reader.deadline())) === undefined)
+  const found = await existingTopic(cluster, name, reader.deadline())
+  if (found === undefined)
     throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
-  const [groups, counts = [], schedules = [], versions = []] = await Promise.all([
+  const [groups, counts = [], schedules = [], versions = [], listed] = await Promise.all([
     reader.groups(),
     reader.attempt('its scheduled records', async () => admin.scheduled.counts(call)),
     reader.attempt('its schedules', async () => admin.schedules.list(call)),
     reader.attempt('its schemas', async () => admin.schemas.list(call)),
+    reader.attempt('its Iceberg table', async () =>
+      requestAnyBroker(cluster, 'list-tables', {}, { deadline: reader.deadline() }),
+    ),
   ])
   const queues = (groups ?? []).filter(({ topics }) => topics?.includes(name) === true)
   const ownership = await reader.ownership(groups, queues, (byName) => byName.unitOf(name))
   const topics = ownership.missingFrom([name])
+  const table = listed?.tables.find(({ topicId }) => topicId === found.id)
   const waitingIn = (topic: string): number =>
     counts.find((one) => one.topic === topic)?.waitingCount ?? 0
   return {
@@ -66,6 +71,7 @@ export async function topicDependents(
       .reduce((sum, one) => sum + waitingIn(one.name), 0),
     schedules: schedules.filter(({ topic }) => topic === name).map((one) => one.name),
     subjects: subjectsOf(name).filter((subject) => versions.some((one) => one.subject === subject)),
+    ...(table !== undefined && { table: `${name}@${table.topicId}` }),
     unchecked: reader.unchecked.toSorted(),
   }
 }

@@ -46,13 +46,14 @@ export async function retryUnknownTopic<T>(
   clock: Clock,
   deadline: Deadline,
   attempt: () => Promise<T>,
+  codes = unknownTopicCodes,
 ): Promise<T> {
   let missingUntilMs: number | undefined
   for (;;) {
     try {
       return await attempt()
     } catch (cause) {
-      if (!(cause instanceof SluiceError && unknownTopicCodes.includes(cause.code))) throw cause
+      if (!(cause instanceof SluiceError && codes.includes(cause.code))) throw cause
       missingUntilMs ??= Math.min(clock.nowMs() + unknownTopicMs, deadline.atMs)
       if (clock.nowMs() + 2 * unknownTopicPauseMs >= missingUntilMs) throw cause // no time for another attempt
     }

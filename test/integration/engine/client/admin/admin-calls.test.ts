@@ -327,6 +327,8 @@ const otherCalls: Readonly<
   'queues.purge': async (admin, options) => admin.queues.purge('t', { ...options, group: 'g' }),
   'schemas.list': async (admin, options) => admin.schemas.list(options),
   'schemas.register': async (admin, options) => admin.schemas.register('s', text, options),
+  'tables.list': async (admin, options) => admin.tables.list(options),
+  'tables.flush': async (admin, options) => admin.tables.flush('t', options),
   'mirrors.list': async (admin, options) => admin.mirrors.list(options),
   'mirrors.promote': async (admin, options) => admin.mirrors.promote(options),
   'mirrors.stop': async (admin, options) => admin.mirrors.stop(options),
