@@ -13,6 +13,11 @@ export function nodeDirOf(dir: string, id: number): string {
   return join(dir, `node-${id}`)
 }
 
+/** The directory of the Iceberg tables, which all nodes share. */
+export function warehouseDirOf(dir: string): string {
+  return join(dir, 'warehouse')
+}
+
 /** Throws if the directory is neither empty nor a cluster's, or if its path cannot be used in `log.dirs`. */
 export async function requireClusterOrEmpty(dir: string): Promise<void> {
   if (/[,\p{Cc}]/u.test(dir))
@@ -37,6 +42,7 @@ export async function removeCluster(dir: string): Promise<void> {
     dir,
     nodes.map((name) => join(dir, name)),
   )
+  await rm(warehouseDirOf(dir), { recursive: true, force: true })
   await rm(join(dir, `${stateFileName}.new`), { force: true })
   await rm(join(dir, 'LOCK'), { force: true }) // left behind by a killed command
   await rm(join(dir, stateFileName), { force: true }) // last, because it marks the directory as a cluster's

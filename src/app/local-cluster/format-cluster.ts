@@ -4,14 +4,15 @@
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { clusterId, directoryId, nodeId } from '../../base/id.ts'
 import { readProperties, writeProperties } from '../../core/config/properties.ts'
+import { warehouseKey } from '../../core/config/settings/table-settings.ts'
 import { formatNode, type InitialController } from '../../engine/node/format-node.ts'
 import { parseKeyValue, readConfig } from '../config/read-config.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 import { configFileOf } from './node-process.ts'
-import { nodeDirOf, removeNodes } from './cluster-dir.ts'
+import { nodeDirOf, removeNodes, warehouseDirOf } from './cluster-dir.ts'
 import { LocalClusterError } from './local-cluster-error.ts'
 import { type PlannedNode } from './plan.ts'
 import { type LocalClusterState, type LocalNode } from './state-file.ts'
@@ -21,6 +22,8 @@ export interface FormatClusterOptions {
   readonly nodes: readonly PlannedNode[]
   /** Settings for every node, each as `key=value`. */
   readonly set: readonly string[]
+  /** Leaves out the default warehouse, whose setting older releases reject. */
+  readonly withoutWarehouse?: true
 }
 
 const templates = fileURLToPath(new URL('../../../cluster/', import.meta.url))
@@ -43,7 +46,7 @@ export async function formatCluster(options: FormatClusterOptions): Promise<Loca
   const configured = await Promise.all(
     options.nodes.map(async (planned) => {
       const dir = nodeDirOf(options.dir, planned.id)
-      const values = await configOf(dir, planned, { voters, set: options.set })
+      const values = await configOf(dir, planned, { ...options, voters })
       await readConfig({ set: Object.entries(values).map(([key, value]) => `${key}=${value}`) })
       return { dir, planned, values }
     }),
@@ -98,10 +101,13 @@ function rejectSharedDirectories(
 async function configOf(
   dir: string,
   planned: PlannedNode,
-  shared: { readonly voters: readonly InitialController[]; readonly set: readonly string[] },
+  shared: FormatClusterOptions & { readonly voters: readonly InitialController[] },
 ): Promise<Readonly<Record<string, string>>> {
   const { grpc, quorum, http } = planned.ports
   const template = readProperties(await readFile(join(templates, planned.template), 'utf8'))
+  const given = Object.fromEntries(shared.set.map(parseKeyValue))
+  // With an object store, tables go there, as on any other cluster.
+  const needsWarehouse = !shared.withoutWarehouse && (given['remote.log.storage.url'] ?? '') === ''
   return {
     ...template,
     'node.id': String(planned.id),
@@ -116,7 +122,8 @@ async function configOf(
       .join(','),
     ...(planned.roles.includes('broker') && { 'log.dirs': join(dir, 'data') }),
     'metadata.log.dir': join(dir, 'metadata'),
-    ...Object.fromEntries(shared.set.map(parseKeyValue)),
+    ...(needsWarehouse && { [warehouseKey]: pathToFileURL(warehouseDirOf(shared.dir)).href }),
+    ...given,
   }
 }
 

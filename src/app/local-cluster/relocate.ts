@@ -5,8 +5,10 @@
  */
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { dirname, join, relative, resolve, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { readProperties, writeProperties } from '../../core/config/properties.ts'
-import { nodeDirOf } from './cluster-dir.ts'
+import { warehouseKey } from '../../core/config/settings/table-settings.ts'
+import { nodeDirOf, warehouseDirOf } from './cluster-dir.ts'
 import { LocalClusterError } from './local-cluster-error.ts'
 import { configFileOf } from './node-process.ts'
 import { type LocalClusterState, readState, stateFileName, writeState } from './state-file.ts'
@@ -85,6 +87,8 @@ async function rewriteConfig(nodeDir: string, { before, home }: Relocation): Pro
   const text = await readFile(file, 'utf8')
   const lines = text.split('\n').map((line) => {
     const [[key, value] = []] = Object.entries(readProperties(line))
+    if (key === warehouseKey && value === pathToFileURL(warehouseDirOf(before)).href)
+      return writeProperties({ [key]: pathToFileURL(warehouseDirOf(home)).href }).trimEnd()
     if (key === undefined || value === undefined || !pathKeys.includes(key)) return line
     const paths = pathsIn(value).map((path) =>
       isWithin(path, before) ? join(home, relative(before, path)) : path,

@@ -74,7 +74,7 @@ export async function openProcessCluster(
     ...(await options.store?.openAt(host)),
     ...security?.settings(security.directory),
   }).map(([key, value]) => `${key}=${value}`)
-  const state = await formatCluster({ dir, nodes: advertised, set })
+  const state = await formatCluster({ dir, nodes: advertised, set, withoutWarehouse: true })
   await writeState(dir, state)
   const cluster = new ProcessCluster(parent, dir, { state, options, lock: security })
   const listening = await planNodes(shape)
