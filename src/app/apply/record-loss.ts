@@ -58,6 +58,12 @@ export class RecordLoss {
   isCausedBy(resource: ConfigResource, key: string): boolean {
     if (resource.type === 'topic') {
       if (key === 'remote.storage.enable') return this.storedValue(resource, key) === 'true' // any change turns it off
+      if (key === 'sluice.iceberg.retention.ms') {
+        const [after, before] = [this.#after, this.#before].map(
+          (all) => all.get(labelOf(resource))?.[key],
+        )
+        return isLower(after ?? '-1', before ?? '-1')
+      }
       return isRetentionKey(key) && this.#brokers().some((one) => this.#loses(resource, one, key))
     }
     if (resource.type !== 'cluster' && resource.type !== 'broker') return false

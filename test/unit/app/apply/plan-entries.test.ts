@@ -74,6 +74,10 @@ test.each([
   ['1/log.retention.ms=7 retention.ms=9', '1/log.retention.ms=7', 'retention.ms'],
   ['', 'backup.retention.ms=1', 'backup.retention.ms'],
   ['', 'segment.ms=1000', ''],
+  ['', 'sluice.iceberg.retention.ms=7', 'sluice.iceberg.retention.ms'],
+  ['sluice.iceberg.retention.ms=8', 'sluice.iceberg.retention.ms=7', 'sluice.iceberg.retention.ms'],
+  ['sluice.iceberg.retention.ms=7', '', ''],
+  ['sluice.iceberg.mode=string', '', ''],
 ])('from %j to %j, records are deleted by %j', async (before, after, keys) => {
   const entries = await plan(fileOf(before), fileOf(after))
   expect(entries).not.toEqual([])
