@@ -21,6 +21,8 @@ import { Schemas } from './pages/schemas.tsx'
 import { Streams } from './pages/streams.tsx'
 import { Subject } from './pages/subject.tsx'
 import { TieredStorage } from './pages/storage.tsx'
+import { IcebergTable } from './pages/table.tsx'
+import { Tables } from './pages/tables.tsx'
 import { Topic } from './pages/topic.tsx'
 import { Topics } from './pages/topics.tsx'
 import { Transactions } from './pages/transactions.tsx'
@@ -39,6 +41,7 @@ const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = 
     name === undefined ? <Topics /> : <Topic key={name} name={name} tab={tab} />,
   schemas: (name, tab) =>
     name === undefined ? <Schemas /> : <Subject key={name} name={name} tab={tab} />,
+  tables: (name) => (name === undefined ? <Tables /> : <IcebergTable key={name} name={name} />),
   groups: (name) => (name === undefined ? <Groups /> : <Group key={name} name={name} />),
   queues: (name, group) =>
     name === undefined || group === undefined ? (

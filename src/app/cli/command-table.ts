@@ -86,6 +86,10 @@ export const commands: Readonly<Record<string, CommandEntry>> = {
     summary: 'Manage the schema registry',
     load: async () => import('./commands/data/schema.ts'),
   },
+  table: {
+    summary: 'Inspect and manage the Iceberg tables of topics',
+    load: async () => import('./commands/data/table.ts'),
+  },
   user: {
     summary: 'Manage SASL/SCRAM users',
     load: async () => import('./commands/security/user.ts'),

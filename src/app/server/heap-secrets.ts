@@ -48,9 +48,8 @@ function secretInSettings(settings: Settings): string | undefined {
     Object.entries(settingTable).some(([key, setting]) => isSecret(setting) && values[key] !== '')
   if (isSecured) return 'passwords or private keys'
   if (!settings['http.records.enable']) return 'records, which http.records.enable=false hides'
-  return /^(?:file:|$)/.test(settings['remote.log.storage.url'])
-    ? undefined
-    : 'object store credentials'
+  const stores = [settings['remote.log.storage.url'], settings['iceberg.warehouse.url']]
+  return stores.every((url) => /^(?:file:|$)/.test(url)) ? undefined : 'object store credentials'
 }
 
 function secretInMetadata({ mirrors, users }: MetadataImage): string | undefined {

@@ -11,6 +11,7 @@ const icons: Readonly<Record<string, string>> = {
   overview: 'M4 4h7v9H4zM15 4h5v5h-5zM15 13h5v7h-5zM4 17h7v3H4z',
   topics: 'M12 3l9 5-9 5-9-5zM3 12.5l9 5 9-5M3 16.5l9 5 9-5',
   schemas: 'M9 4C4 4 9 12 4 12c5 0 0 8 5 8M15 4c5 0 0 8 5 8-5 0 0 8-5 8',
+  tables: 'M4 5h16v14H4zM4 10h16M4 14.5h16M10 10v9',
   groups:
     'M9 4a3.5 3.5 0 100 7 3.5 3.5 0 000-7M3 20c0-7 12-7 12 0M16 5c3 1 3 5 0 6M18 15c2 1 3 3 3 5',
   queues: 'M3 13l3-8h12l3 8v6H3zM3 13h5l2 3h4l2-3h5',

@@ -29,6 +29,7 @@ import {
 import * as jobViews from './job-views.ts'
 import * as schemaViews from './schema-views.ts'
 import * as operatorViews from './operator-views.ts'
+import * as tableViews from './table-views.ts'
 import * as views from './views.ts'
 
 export interface Endpoint {
@@ -188,6 +189,16 @@ export const endpoints = {
     emptyObject,
     list(operatorViews.mirrorView),
   ),
+  'GET /tables': plainEndpoint('Iceberg tables', emptyObject, list(tableViews.tableRow)),
+  'GET /tables/{table}': plainEndpoint(
+    'One Iceberg table, with its partitions and the lines that query it',
+    tableViews.tableQuery,
+    tableViews.tableView,
+  ),
+  'POST /tables/{table}/flush': changeEndpoint('Commits the acknowledged records', emptyObject),
+  'POST /tables/{table}/resume': changeEndpoint('Resumes the paused partitions', emptyObject),
+  'POST /tables/{table}/rebuild': changeEndpoint('Empties and refills a table', emptyObject),
+  'DELETE /tables/{table}': changeEndpoint('Deletes a table that has no writer', emptyObject),
   'GET /tiered-storage': plainEndpoint(
     'The state of the object store on each broker',
     emptyObject,

@@ -24,6 +24,7 @@ import { queueHandlers } from './queues.ts'
 import { jobHandlers } from './jobs.ts'
 import { scheduleHandlers } from './schedules.ts'
 import { schemaHandlers } from './schemas.ts'
+import { tableHandlers } from './tables.ts'
 import { topicHandlers } from './topics.ts'
 
 const handlers: Handlers = {
@@ -35,6 +36,7 @@ const handlers: Handlers = {
   ...jobHandlers,
   ...scheduleHandlers,
   ...schemaHandlers,
+  ...tableHandlers,
   ...accessHandlers,
 }
 

@@ -3,8 +3,8 @@
  * the metadata, so it is read from the configuration of each broker.
  */
 import { type BrokerDescription } from '../../../core/api/metadata.ts'
-import { addressText } from '../../../core/client/address.ts'
 import { hostIdOf } from '../../../core/metadata/hosts.ts'
+import { httpAddressOf } from '../../operations/http-address.ts'
 import { type ClusterAccess } from '../cluster-access.ts'
 import { brokerTimeoutMs } from '../partition-offsets.ts'
 import { type ClusterStatus } from './cluster-status.ts'
@@ -23,11 +23,8 @@ export async function findConsoles(
     const outcome = await access.requestBroker(id, call, brokerTimeoutMs)
     if (!outcome.ok) return []
     const setting = outcome.value.resources[0]?.entries.find(({ key }) => key === 'http.listener')
-    const [, bound = '', port] = /^\[?(.*?)\]?:([1-9]\d*)$/.exec(setting?.value ?? '') ?? []
-    const host = ['', '0.0.0.0', '::'].includes(bound) ? advertised?.host : bound
-    const isKnown = host !== undefined && port !== undefined
-    const address = isKnown && { address: addressText({ host, port: Number(port) }) }
-    return [[id, { epoch, ...address }] as const]
+    const address = httpAddressOf(setting?.value ?? '', advertised?.host)
+    return [[id, { epoch, ...(address !== undefined && { address }) }] as const]
   })
   return new Map((await Promise.all(found)).flat())
 }

@@ -10,6 +10,7 @@ import { type Command } from 'commander'
 import { addressText, parseAddresses } from '../../../../core/client/address.ts'
 import { readState } from '../../../local-cluster/state-file.ts'
 import { CommandError } from '../../../operations/failure.ts'
+import { defaultHttpPort } from '../../../operations/http-address.ts'
 import { type GlobalOptions, Shell } from '../../shell.ts'
 import { clientTls } from '../../tls.ts'
 
@@ -18,12 +19,11 @@ interface ConsoleOptions {
   readonly open: boolean
 }
 
-const defaultPort = 7080
 const localDirs = ['.sluice/cluster', '.sluice/dev']
 const defaultTimeoutMs = 3000
 
 const help = `
-The default address is a node of the local cluster, or else port ${defaultPort} on the hosts of --bootstrap.
+The default address is a node of the local cluster, or else port ${defaultHttpPort} on the hosts of --bootstrap.
 
 Examples:
   sluice console
@@ -75,7 +75,7 @@ async function candidateAddresses(
   })
   return local.length > 0
     ? local
-    : [...new Set(parsed.addresses.map(({ host }) => addressText({ host, port: defaultPort })))]
+    : [...new Set(parsed.addresses.map(({ host }) => addressText({ host, port: defaultHttpPort })))]
 }
 
 /** The URL of the first address that responds, with a session token if the command has credentials. */

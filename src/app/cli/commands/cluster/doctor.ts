@@ -59,10 +59,14 @@ async function diagnose(
   }
   if (group !== undefined) throw new CommandError('USAGE', '--group needs --no-loss TOPIC.')
   const { checkCluster } = await import('../../../doctor/check-cluster.ts')
-  printFindings(
-    shell,
-    checkCluster(await withClient(shell, async ({ admin }) => gatherCluster(admin))),
+  const { checkTables } = await import('../../../doctor/check-tables.ts')
+  const [cluster, tables] = await withClient(shell, async ({ admin }) =>
+    Promise.all([
+      gatherCluster(admin),
+      checkTables(admin, shell.options.timeoutMs ?? 2 * probeTimeoutMs),
+    ]),
   )
+  printFindings(shell, [...checkCluster(cluster), ...tables])
 }
 
 async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {

@@ -1,0 +1,143 @@
+/** `sluice table …`: lists, describes, flushes, resumes, rebuilds and deletes the Iceberg tables of topics. */
+import { type Command } from 'commander'
+import { commandLine } from '../../../../base/command-line.ts'
+import { counted } from '../../../../base/counted.ts'
+import { type TableDescription } from '../../../../core/api/tables.ts'
+import { formatBytes, formatDuration } from '../../../doctor/format-units.ts'
+import { CommandError } from '../../../operations/failure.ts'
+import { describeTableAction } from '../../../operations/table-status.ts'
+import { confirm } from '../../confirm.ts'
+import { withClient } from '../../connect.ts'
+import { Shell } from '../../shell.ts'
+import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
+import { addDescribeCommand } from './table-describe.ts'
+
+/** A flush also waits for a backfill. */
+const flushTimeoutMs = 600_000
+const yesHelp = 'do not ask for confirmation'
+
+const help = `
+A topic gets a table with the setting sluice.iceberg.mode: bytes, string or schema.
+
+Examples:
+  sluice config set topic orders sluice.iceberg.mode=string
+  sluice table flush orders
+  sluice table list
+  sluice table describe orders
+  sluice table describe orders --for duckdb    # only the SQL to paste
+  sluice table resume orders
+  sluice table rebuild orders --yes
+  sluice table delete orders --yes`
+
+export function addCommand(program: Command): void {
+  const table = program
+    .command('table')
+    .description('Inspect and manage the Iceberg tables of topics.')
+    .addHelpText('after', help)
+  table
+    .command('list')
+    .description('List the tables with their state, lag and invalid rows')
+    .action(list)
+  addDescribeCommand(table)
+  table
+    .command('flush <name>')
+    .description('Wait until all acknowledged records can be queried (default timeout: 10m)')
+    .action(flush)
+  table
+    .command('resume <name>')
+    .description('Resume the partitions that an invalid record or a diverged log has paused')
+    .action(resume)
+  table
+    .command('rebuild <name>')
+    .description('Empty a table, and fill it again from the records that the topic still has')
+    .option('--yes', yesHelp)
+    .action(async (name: string, { yes }: { readonly yes?: boolean }, command: Command) => {
+      const shell = Shell.of(command)
+      await alterIfConfirmed(shell, { name, action: 'rebuild', yes })
+      shell.printResult({ name, rebuilt: true }, `Table ${name} is being rebuilt.`)
+      shell.note(`To wait until it is complete: ${commandLine('table flush', [name])}`)
+    })
+  table
+    .command('delete <name>')
+    .description('Delete the files of a table that is disabled, or whose topic is deleted')
+    .option('--yes', yesHelp)
+    .action(async (name: string, { yes }: { readonly yes?: boolean }, command: Command) => {
+      const shell = Shell.of(command)
+      await alterIfConfirmed(shell, { name, action: 'delete', yes })
+      shell.printResult({ name, deleted: true }, `Table ${name} deleted.`)
+    })
+}
+
+async function list(_: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const tables = await withClientWarnIfStale(shell, async ({ admin }) => admin.tables.list())
+  await shell.printTable(tables, {
+    head: ['TABLE', 'STATE', 'MODE', 'ROWS', 'INVALID', 'SIZE', 'LAG', 'BEHIND'],
+    rows: tables.map(rowOf),
+  })
+  if (tables.length === 0)
+    shell.note('To give a topic a table: sluice config set topic NAME sluice.iceberg.mode=string')
+  for (const { name, reason } of tables) if (reason !== undefined) shell.note(`${name}: ${reason}`)
+}
+
+function rowOf({ name, state, contents, lag, lagMs }: TableDescription): readonly string[] {
+  return [
+    name,
+    state,
+    contents?.mode ?? '-',
+    String(contents?.rowCount ?? '-'),
+    String(contents?.invalidRowCount ?? '-'),
+    contents === undefined ? '-' : formatBytes(contents.sizeBytes),
+    String(lag ?? '-'),
+    lagMs === undefined ? '-' : formatDuration(lagMs),
+  ]
+}
+
+async function flush(name: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const table = await withClient(shell, async ({ admin: { tables } }) => {
+    // This fails within the usual timeout if the cluster is unreachable.
+    const { lag } = await tables.describe(name)
+    shell.progress(`Flushing ${lag === undefined ? name : counted(lag, 'record')}…`)
+    await tables
+      .flush(name, { timeoutMs: shell.options.timeoutMs ?? flushTimeoutMs })
+      .finally(() => {
+        shell.endProgress()
+      })
+    return tables.describe(name)
+  })
+  const { rowCount, invalidRowCount = 0 } = table.contents ?? {}
+  const rows = rowCount === undefined ? '' : `: ${counted(rowCount, 'row')}`
+  const invalid = invalidRowCount === 0 ? '' : `, ${invalidRowCount} invalid`
+  shell.printResult(table, `Table ${name} is up to date${rows}${invalid}.`)
+}
+
+async function resume(name: string, _: object, command: Command): Promise<void> {
+  const shell = Shell.of(command)
+  const wasPaused = await withClient(shell, async ({ admin }) => admin.tables.resume(name))
+  shell.printResult(
+    { name, wasPaused },
+    wasPaused ? `Table ${name} resumed.` : `Table ${name} is not paused.`,
+  )
+}
+
+async function alterIfConfirmed(
+  shell: Shell,
+  change: {
+    readonly name: string
+    readonly action: 'rebuild' | 'delete'
+    readonly yes?: boolean | undefined
+  },
+): Promise<void> {
+  const { name, action, yes = false } = change
+  await withClient(shell, async ({ admin: { tables } }) => {
+    if (!yes) {
+      const effect = describeTableAction(await tables.describe(name), action)
+      const isConfirmed = await confirm(`${effect} Continue?`)
+      if (isConfirmed === undefined)
+        throw new CommandError('USAGE', `${effect} To confirm, add --yes.`)
+      if (!isConfirmed) throw new CommandError('FAILED', 'Nothing was changed.')
+    }
+    await tables[action](name)
+  })
+}

@@ -1,0 +1,45 @@
+/** Lists the lag, invalid rows and location of each Iceberg table in `sluice doctor`. The brokers report its failures. */
+import { counted } from '../../base/counted.ts'
+import { type TableDescription } from '../../core/api/tables.ts'
+import { type Admin } from '../../engine/client/admin/admin.ts'
+import { SluiceError } from '../../engine/client/errors.ts'
+import { type Finding, note, ok } from './finding.ts'
+
+const shownTablesMax = 20
+
+/** It reads the warehouse, so the console's overview, which polls, leaves it to the Tables page. */
+export async function checkTables(admin: Admin, timeoutMs: number): Promise<readonly Finding[]> {
+  try {
+    const tables = await admin.tables.list({ timeoutMs })
+    const moreCount = tables.length - shownTablesMax
+    const more = `${counted(moreCount, 'more table')} can be seen with: sluice table list`
+    return [
+      ...tables.slice(0, shownTablesMax).map(findingOf),
+      ...(moreCount > 0 ? [note('table', more)] : []),
+    ]
+  } catch (cause) {
+    if (!(cause instanceof SluiceError)) throw cause
+    if (cause.code === 'UNSUPPORTED_VERSION') return []
+    return [note('table', `The Iceberg tables cannot be listed: ${cause.message}`)]
+  }
+}
+
+function findingOf({ name, state, lag, contents }: TableDescription): Finding {
+  const facts = [
+    ...(state === 'running' || lag !== undefined ? [`lag ${lag ?? 'unknown'}`] : []),
+    ...(contents === undefined
+      ? []
+      : [
+          counted(contents.rowCount, 'row'),
+          `${contents.invalidRowCount} invalid`,
+          `at ${contents.location}`,
+        ]),
+  ]
+  const message = `The table ${name} ${state === 'topic-deleted' ? 'has no topic' : `is ${state}`}${facts.length === 0 ? '.' : `: ${facts.join(', ')}`}`
+  const isFine =
+    state === 'running' &&
+    lag !== undefined &&
+    contents?.invalidRowCount === 0 &&
+    contents.skippedOffsetCount === 0
+  return isFine ? ok('table', message) : note('table', message)
+}
