@@ -2,80 +2,23 @@
  * Follows the tutorial and the restore drill with real processes, and runs the recipes that need PostgreSQL. Only the
  * ports and the installation of the package differ from what a reader types. `npm run interop` runs it.
  */
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { root } from '../../scripts/docs/page.ts'
 import { type Client } from '../../src/app/sdk/index.ts'
 import { TestCluster } from '../../src/app/testkit/index.ts'
-import { command } from '../processes/bundled.ts'
 import { freePort } from '../processes/free-port.ts'
-import { blocksOf, importSnippet, shellLinesOf, snippetsOf } from '../snippets.ts'
+import { blocksOf, importSnippet, shellLinesOf } from '../snippets.ts'
 import { startPostgres } from './apps/postgres.ts'
 import { cachedDownload } from './download-cache.ts'
 import { isInstalled, outputOf } from './external-programs.ts'
+import { Project } from './manual-project.ts'
 
 const patiently = { timeout: 120_000, interval: 500 }
-
-/** A reader's project directory and terminals. */
-class Project {
-  readonly dir = mkdtempSync(join(tmpdir(), 'sluice-manual-'))
-  readonly #children: ChildProcess[] = []
-  readonly #port: string
-  #bootstrap = '127.0.0.1:1'
-
-  constructor(page: string, port = 0) {
-    this.#port = String(port)
-    mkdirSync(join(this.dir, 'node_modules'))
-    symlinkSync(root, join(this.dir, 'node_modules/sluice'))
-    symlinkSync(join(root, 'node_modules/zod'), join(this.dir, 'node_modules/zod'))
-    writeFileSync(join(this.dir, 'package.json'), '{ "type": "module" }')
-    for (const code of snippetsOf(page)) {
-      const file = code.slice('// '.length, code.indexOf('\n'))
-      writeFileSync(join(this.dir, file), code.replaceAll(/\b3000\b/g, this.#port))
-    }
-    onTestFinished(async () => {
-      for (const child of this.#children) child.kill('SIGKILL')
-      await this.run(['npx sluice cluster wipe --yes']).catch(() => undefined)
-      rmSync(this.dir, { recursive: true })
-    })
-  }
-
-  /** Runs each line in a shell, and returns what they printed. */
-  async run(lines: readonly string[]): Promise<string> {
-    const functions = `node() { "${process.execPath}" "$@"; }; sluice() { node "${command}" "$@"; }; npx() { "$@"; }`
-    let printed = ''
-    for (const line of lines) {
-      const isUp = line.includes('cluster up')
-      const typed = isUp ? `${line} --ports auto --json` : line.replace(':3000', `:${this.#port}`)
-      const shell = ['-c', `${functions}; ${typed}`]
-      const { stdout } = await promisify(execFile)('bash', shell, this.#options())
-      // Like the default address, this names only the first broker.
-      if (isUp) this.#bootstrap = /"bootstrap":\s*"([^,"]+)/.exec(stdout)?.[1] ?? ''
-      else printed += stdout
-    }
-    return printed
-  }
-
-  /** Starts a program that keeps running. */
-  start(file: string): { readonly child: ChildProcess; readonly output: () => string } {
-    const child = spawn(process.execPath, [file], this.#options())
-    this.#children.push(child)
-    let output = ''
-    for (const stream of [child.stdout, child.stderr])
-      stream.on('data', (chunk: Buffer) => (output += chunk.toString()))
-    return { child, output: () => output }
-  }
-
-  #options() {
-    return { cwd: this.dir, env: { ...process.env, SLUICE_BOOTSTRAP: this.#bootstrap } }
-  }
-}
 
 describe.runIf(process.env['INTEROP'] === 'all')('the manual', () => {
   test('each step of the tutorial prints what the page says', async () => {
