@@ -47,7 +47,7 @@ export const clientEvents: LogEvents = {
     'If it repeats, read `cause` and run `sluice doctor`.',
   ),
   'group-not-left': warn(
-    'A member could not tell the coordinator that it is leaving.',
+    'A member could not notify the coordinator that it is leaving.',
     'Nothing. Its partitions move by the session timeout at the latest.',
   ),
   'group-partitions-assigned': info('This member was assigned partitions.'),

@@ -34,6 +34,7 @@ import { type QueueOptions } from '../../engine/client/queue/queue-options.ts'
 import { type Queue } from '../../engine/client/queue/queue.ts'
 import { type CallOptions, type ProducerOptions } from '../../engine/client/records.ts'
 import { type TopicHandle, type TopicSerdes } from '../../engine/client/topic-handle.ts'
+import { withStandardName } from '../../engine/ports/log-event-names.ts'
 import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { optionVariables } from '../config/client-variables.ts'
 import { callerTlsOf, type TlsOptions } from './client-tls.ts'
@@ -249,7 +250,7 @@ function telemetryOf(logger: Logger | undefined): Telemetry {
   if (logger === undefined) return { log: warnProcess }
   return {
     log: (level, event, fields = {}) => {
-      logger[level](fields, event)
+      logger[level](withStandardName(event, fields), event)
     },
   }
 }

@@ -1,5 +1,6 @@
 /** Implements the `Telemetry` port, which writes the engine's log as JSON lines with pino. */
 import { pino, type DestinationStream } from 'pino'
+import { withStandardName } from '../../engine/ports/log-event-names.ts'
 import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
 
 export interface TelemetryOptions {
@@ -20,8 +21,10 @@ export function systemTelemetry(options: TelemetryOptions): Telemetry {
   return {
     log: (level, event, fields = {}) => {
       if (!logger.isLevelEnabled(level)) return
-      const entries = Object.entries(fields).map(([key, value]) => [key, toLogValue(value)])
-      logger[level](Object.fromEntries(entries), event)
+      const entries = Object.entries(fields).map(
+        ([key, value]) => [key, toLogValue(value)] as const,
+      )
+      logger[level](withStandardName(event, Object.fromEntries(entries)), event)
     },
   }
 }

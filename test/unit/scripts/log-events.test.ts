@@ -1,7 +1,7 @@
 /** The check behind the reference of log events. `npm run docs -- --check` applies it to the source. */
 import { expect, test } from 'vitest'
 import { info, type LogEvents, warn } from '../../../scripts/docs/log-events/entry.ts'
-import { catalogProblems } from '../../../scripts/docs/log-events/page.ts'
+import { aliasProblems, catalogProblems } from '../../../scripts/docs/log-events/page.ts'
 
 const full = { 'disk-full': warn('The disk is full.', 'Free some space.') }
 
@@ -28,4 +28,13 @@ test.each<[string, LogEvents, string, string[]]>([
 ])('%s', (_, catalog, source, expected) => {
   const problems = catalogProblems(catalog, new Map([['src/engine/disk.ts', source]]))
   expect(problems).toEqual(expected.map((text) => expect.stringContaining(text) as unknown))
+})
+
+test.each([
+  ['disk-full', 'disk-exhausted', []],
+  ['disk-ful', 'disk-exhausted', ['disk-ful has a standard name, but is not in the catalog']],
+  ['disk-full', 'disk-low', ['disk-low names two events']],
+])('the standard name of %s is %s: %j', (name, standard, expected) => {
+  const catalog = { ...full, 'disk-low': info('The disk is filling.') }
+  expect(aliasProblems(catalog, new Map([[name, standard]]))).toEqual(expected)
 })

@@ -125,3 +125,11 @@ test('an admin call that has no dry run rejects one, and changes nothing', async
   expect((await client.admin.describeTopic('jobs')).partitions).toHaveLength(1)
   await client.close()
 })
+
+test('the logger gets the released name of the warning, and its standard name in the fields', async () => {
+  const names: unknown[] = []
+  const logger = warningsTo((fields, event) => names.push([event, fields['event']]))
+  await using client = cluster.client({ logger })
+  await client.producer().send('later', record, { timeout: 1000 } as object)
+  expect(names).toContainEqual(['argument-passed-over', 'unknown-option-ignored'])
+})
