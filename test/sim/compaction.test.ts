@@ -202,10 +202,10 @@ test('compaction stops when the key map is full, and resumes there', async () =>
 test('readers continue while compaction swaps their files', async () => {
   await withKeyedLog('readers', async ({ world, log, before }) => {
     const expected = valuesByKey(before)
-    let isOver = false
+    let isStopped = false
     let readCount = 0
     const reading = Array.from({ length: 4 }, async () => {
-      while (!isOver) {
+      while (!isStopped) {
         expect(valuesByKey(await readKeyed(log))).toEqual(expected)
         readCount += 1
         // Reads from disk so that virtual time advances. A recently read range would return immediately.
@@ -214,7 +214,7 @@ test('readers continue while compaction swaps their files', async () => {
     })
     for (let count = 0; count < 4; count++) await compact({ world, log }, { from: offset(0) })
     await world.sleep(50)
-    isOver = true
+    isStopped = true
     await Promise.all(reading)
     expect(readCount).toBeGreaterThan(10)
   })

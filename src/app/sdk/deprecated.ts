@@ -1,4 +1,5 @@
 /** The earlier names of exported types. Programs that use them keep compiling. */
+import { type OffsetSpec } from '../../core/api/list-offsets.ts'
 import { type DeadLetterRetryResult } from '../../engine/client/admin/dead-letter-admin.ts'
 import { type DeadLetterSelector } from '../../engine/client/admin/dead-letter-selection.ts'
 import { type MirrorSelector } from '../../engine/client/admin/mirror-admin.ts'
@@ -24,6 +25,9 @@ export type MovedPartition = ReassignmentResult
 
 /** @deprecated Use `PartitionRef`. */
 export type NamedPlace = PartitionRef
+
+/** @deprecated Use `OffsetSpec`. */
+export type OffsetQuestion = OffsetSpec
 
 /** @deprecated Use `NewReassignment`. */
 export type PartitionMove = NewReassignment

@@ -6,6 +6,7 @@ export {
   type MirrorChoice,
   type MovedPartition,
   type NamedPlace,
+  type OffsetQuestion,
   type PartitionMove,
   type RetriedLetters,
   type SluiceErrorFacts,
@@ -233,7 +234,7 @@ export { type GroupState, type GroupType } from '../../core/api/consumer-groups.
 export { type ErrorCode, type ItemError } from '../../core/api/error-code.ts'
 export { type ExplainRequest } from '../../core/api/explain.ts'
 export { type Isolation } from '../../core/api/fetch.ts'
-export { type OffsetQuestion } from '../../core/api/list-offsets.ts'
+export { type OffsetSpec } from '../../core/api/list-offsets.ts'
 export { type Acks } from '../../core/api/produce.ts'
 export { type ListTransactionsRequest } from '../../core/api/transactions.ts'
 export { type ClientQuotaKey, type QuotaKey } from '../../core/config/client-quotas.ts'

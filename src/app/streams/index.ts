@@ -1,8 +1,9 @@
 /** The `./streams` package entry point: the public API of the stream-processing library. */
+export { type ChosenKey, type MadeValue } from './deprecated.ts'
 export {
   type CogroupedKStream,
   type Emit,
-  type ChosenKey,
+  type KeySelector,
   type ForeignKey,
   type GlobalKTable,
   type JoinWithin,
@@ -10,7 +11,7 @@ export {
   type KGroupedTable,
   type KStream,
   type KTable,
-  type MadeValue,
+  type NewValueSerde,
   type MaybeStored,
   type Merge,
   type Named,

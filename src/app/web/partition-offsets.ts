@@ -5,7 +5,7 @@
 import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
-import { type ListOffsetsResponse, type OffsetQuestion } from '../../core/api/list-offsets.ts'
+import { type ListOffsetsResponse, type OffsetSpec } from '../../core/api/list-offsets.ts'
 import { type ClusterAccess } from './cluster-access.ts'
 
 /** The timeout of a request to one broker. */
@@ -33,7 +33,7 @@ export const noLeader = reject(
 export async function offsetsAt(
   access: ClusterAccess,
   targets: readonly PartitionWithLeader[],
-  question: OffsetQuestion,
+  question: OffsetSpec,
   isolation: Isolation = 'uncommitted',
 ): Promise<readonly Outcome<number>[]> {
   const outcomes = targets.map((): Outcome<number> => noLeader)

@@ -68,7 +68,7 @@ export type JobChange = Value<typeof jobChange>
 /** What has happened to the jobs of a partition since its last save. */
 export const jobChanges = shape({
   changes: list(jobChange),
-  /** The leader had no room for changes below this offset. */
+  /** The leader had no capacity for changes below this offset. */
   droppedEnd: count,
   /** Jobs below this offset were purged. */
   purgedEnd: count,

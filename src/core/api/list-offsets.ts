@@ -35,7 +35,7 @@ export const offsetQuery = either(
  *
  * @useDeclaredType
  */
-export type OffsetQuestion = Value<typeof offsetQuery>
+export type OffsetSpec = Value<typeof offsetQuery>
 
 /** The result for one partition. */
 export const listedOffset = shape({

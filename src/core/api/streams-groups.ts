@@ -96,8 +96,8 @@ export const streamsStatus = shape({
 })
 export type StreamsStatus = Value<typeof streamsStatus>
 
+/** Kafka's StreamsGroupHeartbeat. */
 export const streamsGroupHeartbeat = {
-  /** Kafka's StreamsGroupHeartbeat. */
   request: shape({
     ...memberHeartbeat.fields,
     /** Present when the member joins. */

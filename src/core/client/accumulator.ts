@@ -1,10 +1,10 @@
 /**
- * The producer's record accumulator, like Kafka's `RecordAccumulator`: one queue per partition, and one lane per broker
+ * The producer's record accumulator, like Kafka's `RecordAccumulator`: one queue per partition, and one outbox per broker
  * with the partitions that it leads. It decides what goes into the next produce request (a frame). An idle producer
  * sends immediately. A busy one waits until half a frame is ready or the oldest record has lingered for `lingerMs`.
  * Time is an argument, and `ProduceSender` performs the I/O.
  *
- * Invariants: a lane has at most `framesInFlightMax` frames in flight. A queue is in its lane's waiting set exactly
+ * Invariants: an outbox has at most `framesInFlightMax` frames in flight. A queue is in its outbox's waiting set exactly
  * when it has data that may be sent.
  */
 import { assert, present } from '../../base/assert.ts'
@@ -39,7 +39,7 @@ export interface RemovedBatch<T> {
   readonly batch: PendingBatch<T>
 }
 
-interface BrokerLane<T> {
+interface Outbox<T> {
   readonly waiting: Set<PartitionQueue<T>>
   frameCount: number
 }
@@ -169,7 +169,7 @@ export class Accumulator<T> {
   readonly #options: AccumulatorOptions
   readonly #pool: ChunkPool
   readonly #topics = new Map<string, TopicQueues<T>>()
-  readonly #lanes = new Map<NodeId, BrokerLane<T>>()
+  readonly #outboxes = new Map<NodeId, Outbox<T>>()
   /** Queues that have data to send but no known leader. */
   readonly #leaderless = new Set<PartitionQueue<T>>()
   /** Number of incomplete batches by creation time. */
@@ -180,7 +180,7 @@ export class Accumulator<T> {
   #incompleteCount = 0
   #wakeAtMs = Infinity
   /**
-   * True if no request was in flight at the last `beginDrain`. The flag covers all brokers: with one flag per lane,
+   * True if no request was in flight at the last `beginDrain`. The flag covers all brokers: with one flag per outbox,
    * consecutive records would go to one idle broker after another, in tiny requests.
    */
   #isIdle = true
@@ -234,7 +234,7 @@ export class Accumulator<T> {
   /** Brokers that lead a partition with data to send. */
   brokers(): readonly NodeId[] {
     const ids: NodeId[] = []
-    for (const [id, lane] of this.#lanes) if (lane.waiting.size > 0) ids.push(id)
+    for (const [id, outbox] of this.#outboxes) if (outbox.waiting.size > 0) ids.push(id)
     return ids
   }
 
@@ -269,7 +269,7 @@ export class Accumulator<T> {
 
   /**
    * Appends a record to the given partition, or to the sticky partition if none is given. Returns `opened` if a new
-   * batch was started, so that a lane may have data to send, and `full` if the buffer is exhausted and nothing was
+   * batch was started, so that an outbox may have data to send, and `full` if the buffer is exhausted and nothing was
    * appended. The clock is read only when a batch is started.
    */
   append(
@@ -300,14 +300,15 @@ export class Accumulator<T> {
    * `isFlushing`, a caller is waiting for everything to be sent, so nothing lingers.
    */
   drain(brokerId: NodeId, nowMs: number, isFlushing: boolean): Frame<T> | undefined {
-    const lane = this.#lanes.get(brokerId)
-    if (lane === undefined || lane.frameCount >= this.#options.framesInFlightMax) return undefined
+    const outbox = this.#outboxes.get(brokerId)
+    if (outbox === undefined || outbox.frameCount >= this.#options.framesInFlightMax)
+      return undefined
     if (this.wantsProducerId) return undefined
-    const sendsAll = isFlushing || (this.#isIdle && lane.frameCount === 0)
-    const sendsSealed = sendsAll || this.#hasHalfFrame(lane)
+    const sendsAll = isFlushing || (this.#isIdle && outbox.frameCount === 0)
+    const sendsSealed = sendsAll || this.#hasHalfFrame(outbox)
     const runs: Run<T>[] = []
     let bytes = 0
-    for (const queue of lane.waiting) {
+    for (const queue of outbox.waiting) {
       if (bytes >= this.#options.frameBytesMax * fullShare) break
       if (queue.retryAtMs > nowMs) {
         this.#wakeBy(queue.retryAtMs)
@@ -328,10 +329,10 @@ export class Accumulator<T> {
       bytes += run.bytes.length
     }
     if (runs.length === 0) return undefined
-    lane.frameCount += 1
+    outbox.frameCount += 1
     for (const { queue } of runs) {
-      lane.waiting.delete(queue) // moves the queue to the back of the lane if it has more data
-      if (queue.canSend) lane.waiting.add(queue)
+      outbox.waiting.delete(queue) // moves the queue to the back of the outbox if it has more data
+      if (queue.canSend) outbox.waiting.add(queue)
     }
     return { brokerId, runs, bytes }
   }
@@ -339,14 +340,14 @@ export class Accumulator<T> {
   /** Starts a round of `drain` calls, which recompute `wakeAtMs`. */
   beginDrain(): void {
     this.#wakeAtMs = Infinity
-    this.#isIdle = [...this.#lanes.values()].every(({ frameCount }) => frameCount === 0)
+    this.#isIdle = [...this.#outboxes.values()].every(({ frameCount }) => frameCount === 0)
   }
 
   /** Called when the frame's request has ended. Its runs are then completed or re-enqueued individually. */
   finishFrame(frame: Frame<T>): void {
-    const lane = present(this.#lanes.get(frame.brokerId), 'the lane of a frame in flight')
-    lane.frameCount -= 1
-    assert(lane.frameCount >= 0, 'a frame finished twice')
+    const outbox = present(this.#outboxes.get(frame.brokerId), 'the outbox of a frame in flight')
+    outbox.frameCount -= 1
+    assert(outbox.frameCount >= 0, 'a frame finished twice')
   }
 
   /** Completes a run that was acknowledged or has failed permanently. The caller settles its promises. */
@@ -437,7 +438,7 @@ export class Accumulator<T> {
     return { batchBytesMax, sequences }
   }
 
-  /** Updates the queue's place in its lane after a run's request has ended, and performs a pending epoch bump. */
+  /** Updates the queue's place in its outbox after a run's request has ended, and performs a pending epoch bump. */
   #afterRequest(queue: PartitionQueue<T>): void {
     if (queue.isEpochBumpDue) {
       for (const batch of queue.bumpEpoch()) {
@@ -461,9 +462,9 @@ export class Accumulator<T> {
   }
 
   /** Whether half a frame is sealed. This runs for every batch, so it must not scan thousands of partitions. */
-  #hasHalfFrame(lane: BrokerLane<T>): boolean {
+  #hasHalfFrame(outbox: Outbox<T>): boolean {
     let bytes = 0
-    for (const queue of lane.waiting) {
+    for (const queue of outbox.waiting) {
       bytes += queue.sealedBytes
       if (bytes >= this.#options.frameBytesMax / 2) return true
     }
@@ -484,12 +485,12 @@ export class Accumulator<T> {
 
   #waitingOf(queue: PartitionQueue<T>): Set<PartitionQueue<T>> {
     if (queue.leader === undefined) return this.#leaderless
-    let lane = this.#lanes.get(queue.leader)
-    if (lane === undefined) {
-      lane = { waiting: new Set(), frameCount: 0 }
-      this.#lanes.set(queue.leader, lane)
+    let outbox = this.#outboxes.get(queue.leader)
+    if (outbox === undefined) {
+      outbox = { waiting: new Set(), frameCount: 0 }
+      this.#outboxes.set(queue.leader, outbox)
     }
-    return lane.waiting
+    return outbox.waiting
   }
 
   #wakeBy(atMs: number): void {

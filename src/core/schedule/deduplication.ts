@@ -23,7 +23,7 @@ export function resolveIncoming(round: Round, stored: StoredEntry): void {
   const holder = round.named(key, name)
   const isPending =
     holder !== undefined && holder.entry.kind !== 'receipt' && !round.isBeingDelivered(holder)
-  // A record is judged by the time of its send, however long it has waited to be resolved.
+  // A record is compared by the time of its send, however long it has waited to be resolved.
   const sentAtMs = entry.deduplication?.sentAtMs ?? round.now.elapsedMs
   if (holder !== undefined && ifPending === 'keep') {
     if (isPending || sentAtMs < windowEndOf(holder.entry)) {

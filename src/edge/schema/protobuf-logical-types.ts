@@ -1,6 +1,6 @@
 /**
  * Converts the Protobuf messages that stand for a timestamp, date, time or decimal to and from text. A conversion is
- * exact. A message that its text could not express, such as a date without a year, has no text and stays an object.
+ * exact. A message that its text could not express, such as a date without a year, has no text form and stays an object.
  */
 import type { DescField, DescMessage } from '@bufbuild/protobuf'
 import { isBytes, isDate } from '../../base/builtin-types.ts'

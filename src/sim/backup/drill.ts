@@ -1,6 +1,6 @@
 /**
  * The applications of the backup drill, which runs in the simulator and against real nodes. They leave enough evidence
- * in their topics for `drill-rules.ts` to judge any restored state without knowing when it was taken.
+ * in their topics for `drill-rules.ts` to check any restored state without knowing when it was taken.
  *
  *   transfers   each transaction writes its ID to `debits` and `credits`, and then a receipt to `notes`
  *   totals      an exactly-once Streams application counts `debits` by account, through a repartition topic

@@ -52,10 +52,10 @@ export class CounterWorkload {
     this.#deps = deps
   }
 
-  /** Sends bursts of requests until `isOver` returns true. */
-  async run(isOver: () => boolean): Promise<void> {
+  /** Sends bursts of requests until `isStopped` returns true. */
+  async run(isStopped: () => boolean): Promise<void> {
     const { clock, random } = this.#deps
-    while (!isOver()) {
+    while (!isStopped()) {
       const partition = random.below(this.#deps.histories.length)
       const shard = this.shardFor(partition)
       const burst = 1 + random.below(burstMax)

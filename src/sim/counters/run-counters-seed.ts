@@ -37,7 +37,7 @@ interface CountersRun {
   readonly workloads: Map<string, CounterWorkload>
   /** Counters of operator actions. */
   readonly counts: Map<string, number>
-  isOver: boolean
+  isStopped: boolean
 }
 
 interface CountersShape extends ClusterShape {
@@ -95,7 +95,7 @@ function prepare(
       }
       const work = new CounterWorkload({ ...deps, name, clock, random, onDefect, histories })
       workloads.set(host, work)
-      work.run(() => run.isOver).catch(onDefect)
+      work.run(() => run.isStopped).catch(onDefect)
     },
   })
   const faults = new FaultSchedule(cluster, shape, scheduler.random.fork('faults'))
@@ -107,7 +107,7 @@ function prepare(
     histories,
     workloads,
     counts: new Map(),
-    isOver: false,
+    isStopped: false,
   }
   return run
 }
@@ -154,7 +154,7 @@ async function runPhases(run: CountersRun): Promise<readonly Violation[]> {
   cluster.telemetry.note('simulation', 'healed')
   for (const work of operators) work.stop()
   await operating
-  run.isOver = true
+  run.isStopped = true
   await sleep(cluster.clock, drainMs)
   await client.close()
   const violations: Violation[] = []

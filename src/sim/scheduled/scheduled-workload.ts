@@ -300,9 +300,9 @@ export class ScheduledWorkload implements ScenarioWorkload {
   async #drain(works: readonly Promise<unknown>[]): Promise<void> {
     await Promise.all(works)
     this.#pendingWork = 'the cluster has not reported its pending records'
-    for (let isOver = false; !isOver;) {
+    for (let isDrained = false; !isDrained;) {
       await sleep(this.#context.cluster.clock, 4 * pollMs)
-      isOver = (await this.#pollCompletion().catch(assertSdkError)) === true
+      isDrained = (await this.#pollCompletion().catch(assertSdkError)) === true
     }
     this.#pendingWork = undefined
   }

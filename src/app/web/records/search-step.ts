@@ -66,15 +66,15 @@ async function readAll(
   let addedBytes = 0
   // Without search terms, read every partition, so that the result is the newest or oldest records overall.
   const enoughCount = terms.length === 0 ? bufferedCountMax : countMax
-  const isOver = (): boolean =>
+  const isStepComplete = (): boolean =>
     readBytes >= bytesMax ||
     bufferedCount >= enoughCount ||
     clock.nowMs() >= deadlineAtMs ||
     signal?.aborted === true
-  for (let open = searches; open.length > 0 && !isOver();) {
+  for (let open = searches; open.length > 0 && !isStepComplete();) {
     open = open.filter((each) => each.wantsMore())
     await mapBounded(concurrencyMax, open, async (each) => {
-      if (isOver() || !each.wantsMore()) return
+      if (isStepComplete() || !each.wantsMore()) return
       const bytesBefore = each.readBytes
       const added = await each.advance()
       readBytes += each.readBytes - bytesBefore

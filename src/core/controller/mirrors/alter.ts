@@ -95,8 +95,12 @@ export function decideNoteCopies(
       topic.sourceId === sourceId ? nameOf(view.image, topic) : [],
     )
     const after = { ...mirror, promotedNames: [...mirror.promotedNames, ...names] }
-    const isOver = mirror.phase === 'ending' && all.every(({ phase }) => phase === 'promoted')
-    draft.add([isOver ? stopped(after) : after, ...staleReportRecords(view.image, sourceId)])
+    const isFullyPromoted =
+      mirror.phase === 'ending' && all.every(({ phase }) => phase === 'promoted')
+    draft.add([
+      isFullyPromoted ? stopped(after) : after,
+      ...staleReportRecords(view.image, sourceId),
+    ])
   }
   return decided(draft.records(), { storedCount: fresh.length + done.length })
 }

@@ -116,13 +116,13 @@ class Layout {
   }
 
   balanceLeaders(): void {
-    const isOver = (): boolean => {
+    const moveOneLeader = (): boolean => {
       const byCount = this.#brokers.toSorted(
         (left, right) => this.#leaderCountOf(right.id) - this.#leaderCountOf(left.id),
       )
-      return !byCount.some(({ id }) => this.#giveLeaderFrom(id))
+      return byCount.some(({ id }) => this.#giveLeaderFrom(id))
     }
-    while (!isOver());
+    while (moveOneLeader());
   }
 
   changed(): readonly PlacedReplicas[] {

@@ -20,7 +20,7 @@ export interface Named {
 }
 
 /** Serdes for the keys and values that an operator produces. */
-export interface NewSerdes<K, V> extends MadeValue<V> {
+export interface NewSerdes<K, V> extends NewValueSerde<V> {
   /** The serde for the new keys. Required if they are written to a state store or a repartition topic. */
   readonly key?: Serde<K>
 }
@@ -61,13 +61,13 @@ export interface TableLookup extends Named {
  * The serde for the values that an operator produces. Required if they are written to a state store
  * or a repartition topic.
  */
-export interface MadeValue<V> extends Named {
+export interface NewValueSerde<V> extends Named {
   /** The serde for the new values. */
   readonly value?: Serde<V>
 }
 
 /** Options of a join with a global table. */
-export interface ChosenKey<K, V, KG> {
+export interface KeySelector<K, V, KG> {
   /** Returns the key to look up in the global table, or `undefined` for no match. */
   readonly key: (value: Present<V>, key: K) => KG | undefined
 }
@@ -87,14 +87,17 @@ export interface KStream<K, V> {
     options?: NewSerdes<Present<K2>, V2>,
   ): KStream<K2, V2>
   /** Maps each record to a new value and keeps its key. */
-  mapValues<V2>(fn: (value: V, key: K) => V2, options?: MadeValue<V2>): KStream<K, V2>
+  mapValues<V2>(fn: (value: V, key: K) => V2, options?: NewValueSerde<V2>): KStream<K, V2>
   /** Maps each record to zero or more `[key, value]` pairs. */
   flatMap<K2, V2>(
     fn: (value: V, key: K) => Iterable<readonly [K2, V2]>,
     options?: NewSerdes<Present<K2>, V2>,
   ): KStream<K2, V2>
   /** Maps each record to zero or more values with the same key. */
-  flatMapValues<V2>(fn: (value: V, key: K) => Iterable<V2>, options?: MadeValue<V2>): KStream<K, V2>
+  flatMapValues<V2>(
+    fn: (value: V, key: K) => Iterable<V2>,
+    options?: NewValueSerde<V2>,
+  ): KStream<K, V2>
   /** Gives each record a new key of the same type. */
   selectKey(fn: (value: V, key: K) => K | undefined, options?: Named): KStream<K | undefined, V>
   /** Gives each record a key of another type, which requires a serde: `{ key: serde.int64 }`. */
@@ -149,45 +152,45 @@ export interface KStream<K, V> {
   join<V2, VR>(
     other: KStream<K | undefined, V2>,
     joiner: (value: Present<V>, other: Present<V2>, key: Present<K>) => VR,
-    options: Stored & JoinWithin & MadeValue<VR>,
+    options: Stored & JoinWithin & NewValueSerde<VR>,
   ): KStream<K, VR>
   /** Inner join of each record with the table row that has the same key. */
   join<V2, VR>(
     other: KTable<Present<K>, V2>,
     joiner: (value: Present<V>, row: V2, key: Present<K>) => VR,
-    options?: TableLookup & MadeValue<VR>,
+    options?: TableLookup & NewValueSerde<VR>,
   ): KStream<K, VR>
   /** Inner join of each record with the global table row that `options.key` selects. */
   join<KG, V2, VR>(
     other: GlobalKTable<KG, V2>,
     joiner: (value: Present<V>, row: V2, key: K) => VR,
-    options: ChosenKey<K, V, KG> & MadeValue<VR>,
+    options: KeySelector<K, V, KG> & NewValueSerde<VR>,
   ): KStream<K, VR>
 
   /** Windowed left join. Also emits unmatched records of this stream when their window closes. */
   leftJoin<V2, VR>(
     other: KStream<K | undefined, V2>,
     joiner: (value: Present<V>, other: Present<V2> | undefined, key: K) => VR,
-    options: Stored & JoinWithin & MadeValue<VR>,
+    options: Stored & JoinWithin & NewValueSerde<VR>,
   ): KStream<K, VR>
   /** Left join with a table. `row` is `undefined` if the table has no row for the key. */
   leftJoin<V2, VR>(
     other: KTable<Present<K>, V2>,
     joiner: (value: Present<V>, row: V2 | undefined, key: K) => VR,
-    options?: TableLookup & MadeValue<VR>,
+    options?: TableLookup & NewValueSerde<VR>,
   ): KStream<K, VR>
   /** Left join with a global table. `row` is `undefined` if the table has no matching row. */
   leftJoin<KG, V2, VR>(
     other: GlobalKTable<KG, V2>,
     joiner: (value: Present<V>, row: V2 | undefined, key: K) => VR,
-    options: ChosenKey<K, V, KG> & MadeValue<VR>,
+    options: KeySelector<K, V, KG> & NewValueSerde<VR>,
   ): KStream<K, VR>
 
   /** Windowed outer join. Also emits unmatched records of either stream when their window closes. */
   outerJoin<V2, VR>(
     other: KStream<K | undefined, V2>,
     joiner: (value: Present<V> | undefined, other: Present<V2> | undefined, key: K) => VR,
-    options: Stored & JoinWithin & MadeValue<VR>,
+    options: Stored & JoinWithin & NewValueSerde<VR>,
   ): KStream<K, VR>
 
   /** Runs a custom processor, which can use state stores and schedule punctuations. */

@@ -11,7 +11,7 @@ import { joinStreamTable, recordBuffer } from '../operators/stream-table-join.ts
 import { passThrough } from '../operators/stateless.ts'
 import { keyOrNone } from '../record.ts'
 import { requireSync, TopologyError } from '../topology-error.ts'
-import { type ChosenKey, type MadeValue, type TableLookup } from './dsl.ts'
+import { type KeySelector, type NewValueSerde, type TableLookup } from './dsl.ts'
 import {
   checkOtherSide,
   type GlobalKTablePlan,
@@ -27,7 +27,7 @@ type Plan = KStreamPlan<unknown, unknown>
 
 /** The options of all join types. Untyped JavaScript may omit any of them, so each join checks those that it needs. */
 interface JoinOptions
-  extends TableLookup, MadeValue<unknown>, Partial<ChosenKey<unknown, unknown, unknown>> {
+  extends TableLookup, NewValueSerde<unknown>, Partial<KeySelector<unknown, unknown, unknown>> {
   readonly withinMs?: number
   readonly beforeMs?: number
   readonly afterMs?: number

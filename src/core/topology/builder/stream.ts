@@ -17,7 +17,7 @@ import {
   type KGroupedStream,
   type KStream,
   type KTable,
-  type MadeValue,
+  type NewValueSerde,
   type Named,
   type NewSerdes,
 } from './dsl.ts'
@@ -68,7 +68,7 @@ export class Stream<K, V> implements KStream<K, V> {
     })
   }
 
-  mapValues<V2>(fn: (value: V, key: K) => V2, options: MadeValue<V2> = {}): KStream<K, V2> {
+  mapValues<V2>(fn: (value: V, key: K) => V2, options: NewValueSerde<V2> = {}): KStream<K, V2> {
     const { key, isRekeyed } = this.#plan
     const serdes = { key, value: options.value, isRekeyed }
     return this.#addOperator(stateless.mapValues(fn), ['mapValues', options, fn], serdes)
@@ -85,7 +85,7 @@ export class Stream<K, V> implements KStream<K, V> {
 
   flatMapValues<V2>(
     fn: (value: V, key: K) => Iterable<V2>,
-    options: MadeValue<V2> = {},
+    options: NewValueSerde<V2> = {},
   ): KStream<K, V2> {
     const { key, isRekeyed } = this.#plan
     const serdes = { key, value: options.value, isRekeyed }

@@ -1,7 +1,7 @@
 /** ListOffsets: looks up offsets by timestamp. Kafka encodes special positions as negative timestamps. */
 import { epoch } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
-import { type OffsetQuestion } from '../../api/list-offsets.ts'
+import { type OffsetSpec } from '../../api/list-offsets.ts'
 import { type Read } from '../schema.ts'
 import { listOffsetsApi } from '../schemas/log.ts'
 import { mapPartitions } from './partition-mapping.ts'
@@ -10,7 +10,7 @@ import { errorNumber, kafkaApi, noTopicId } from './plan.ts'
 /** The local log start offset, excluding tiered storage (KIP-405). */
 const earliestLocal = -4
 
-const special = new Map<number, OffsetQuestion>([
+const special = new Map<number, OffsetSpec>([
   [-1, { type: 'latest' }],
   [-2, { type: 'earliest' }],
   [-3, { type: 'max-timestamp' }],

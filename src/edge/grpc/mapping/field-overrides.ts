@@ -6,7 +6,7 @@ import { MalformedBytesError } from '../../../base/bytes.ts'
 import { type NodeId } from '../../../base/id.ts'
 import type { DeletionBound } from '../../../core/api/delete-records.ts'
 import type { CommittedOffset, FetchOffsetsRequest } from '../../../core/api/group-offsets.ts'
-import type { OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import type { OffsetSpec } from '../../../core/api/list-offsets.ts'
 import type { MetadataRequest } from '../../../core/api/metadata.ts'
 import type { ProducerIdentity } from '../../../core/api/producer-ids.ts'
 import { type StreamsStatus, streamsStatuses } from '../../../core/api/streams-groups.ts'
@@ -80,7 +80,7 @@ export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>
   'OffsetForLeaderEpochRequest.partitions': { name: 'questions' },
   'InitProducerIdResponse.producerId': identityField('producerId', readProducerId),
   'InitProducerIdResponse.producerEpoch': identityField('producerEpoch', readProducerEpoch),
-  'OffsetQuestion.question': field<OffsetQuestion, wire.OffsetQuestion>(
+  'OffsetQuestion.question': field<OffsetSpec, wire.OffsetQuestion>(
     (question) =>
       question.type === 'at-time'
         ? { atTimeMs: question.timestampMs }

@@ -5,7 +5,7 @@
  */
 import { type Outcome, type Rejection, reject } from '../../../core/api/error-code.ts'
 import type { Isolation, PartitionFetched } from '../../../core/api/fetch.ts'
-import type { OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import type { OffsetSpec } from '../../../core/api/list-offsets.ts'
 import type { RequestContext } from '../../../core/api/request-context.ts'
 import { headerCountMax, RecordCursor, type RecordView } from '../../../core/record/batch-reader.ts'
 import {
@@ -160,7 +160,7 @@ class SubscribedPartition {
     return this.#offsetOf({ type: from === 'OFFSET_POSITION_EARLIEST' ? 'earliest' : 'latest' })
   }
 
-  async #offsetOf(query: OffsetQuestion): Promise<Outcome<Offset>> {
+  async #offsetOf(query: OffsetSpec): Promise<Outcome<Offset>> {
     const { leaders, topicPartition, contextOf } = this.#options
     const entry = {
       topicId: topicPartition.topic.id,

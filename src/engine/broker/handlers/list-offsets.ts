@@ -8,7 +8,7 @@ import {
   type ListedOffset,
   type ListOffsetsRequest,
   type ListOffsetsResponse,
-  type OffsetQuestion,
+  type OffsetSpec,
 } from '../../../core/api/list-offsets.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
@@ -87,7 +87,7 @@ async function find(
   deps: BrokerDeps,
   hosted: HostedPartition,
   query: {
-    readonly question: OffsetQuestion
+    readonly question: OffsetSpec
     readonly deadlineAtMs: number
     readonly isolation: Isolation | undefined
   },

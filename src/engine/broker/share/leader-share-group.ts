@@ -5,7 +5,7 @@
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
-import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import { type OffsetSpec } from '../../../core/api/list-offsets.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
   type ClaimShareStateRequest,
@@ -146,11 +146,11 @@ export class LeaderShareGroup {
     const leader = hosted?.state.leader()
     if (hosted === undefined || leader === undefined) return notLeader
     const rule = from ?? parseStartRule(this.config()['share.auto.offset.reset']) ?? 'latest'
-    const start: OffsetQuestion =
+    const start: OffsetSpec =
       typeof rule === 'string'
         ? { type: rule }
         : { type: 'at-time', timestampMs: Math.floor(deps.ports.clock.wallMs() - rule.agoMs) }
-    const queries: readonly OffsetQuestion[] = [{ type: 'earliest' }, { type: 'latest' }, start]
+    const queries: readonly OffsetSpec[] = [{ type: 'earliest' }, { type: 'latest' }, start]
     const partitions = queries.map((question) => ({ topicId, partition, question }))
     const listed = await listOffsets(deps, { isolation, partitions }, context)
     if (!listed.ok) return listed

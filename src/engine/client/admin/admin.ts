@@ -8,7 +8,7 @@ import { type Apis } from '../../../core/api/apis.ts'
 import { type ConfigEntry, type ConfigResource } from '../../../core/api/cluster-admin.ts'
 import { type ExplainRequest, type PastEvent } from '../../../core/api/explain.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
-import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import { type OffsetSpec } from '../../../core/api/list-offsets.ts'
 import { type FeatureDescription } from '../../../core/api/features.ts'
 import { type BrokerHealth } from '../../../core/api/health.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
@@ -364,7 +364,7 @@ export class Admin {
    */
   async listOffsets(
     given: NamedTopic,
-    question: OffsetQuestion,
+    spec: OffsetSpec,
     options: ListOffsetsOptions = {},
   ): Promise<readonly PartitionOffset[]> {
     const deadline = this.#deadline(options)
@@ -375,7 +375,7 @@ export class Admin {
         ({ partition }) => options.partitions?.includes(partition) ?? true,
       )
       const found = await retryUntilDone(this.#cluster, partitions, deadline, async (pending) =>
-        this.#requestOffsets(name, pending, question, {
+        this.#requestOffsets(name, pending, spec, {
           ...deadline,
           ...(isolation !== undefined && { isolation }),
         }),
@@ -443,21 +443,21 @@ export class Admin {
 
   async #tryOffsets(
     name: string,
-    question: OffsetQuestion,
+    spec: OffsetSpec,
     deadline: Deadline,
   ): Promise<readonly (Offset | undefined)[]> {
     const partitions = this.#cluster.cache.topic(name)?.partitions ?? []
-    const results = await this.#requestOffsets(name, partitions, question, deadline)
+    const results = await this.#requestOffsets(name, partitions, spec, deadline)
     return results.map((result) => (result.ok ? result.value.offset : undefined))
   }
 
   async #requestOffsets(
     topic: string,
     partitions: readonly PartitionDescription[],
-    question: OffsetQuestion,
+    spec: OffsetSpec,
     { isolation, ...deadline }: Deadline & Pick<ListOffsetsOptions, 'isolation'>,
   ): ReturnType<typeof requestOffsets> {
-    const queries = partitions.map(({ partition }) => ({ topic, partition, question }))
+    const queries = partitions.map(({ partition }) => ({ topic, partition, question: spec }))
     const timeoutMs = Math.min(attemptMs, remainingMs(this.#cluster.ports.clock, deadline, 1))
     const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
     return requestOffsets(this.#cluster, queries, {

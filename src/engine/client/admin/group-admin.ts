@@ -9,7 +9,7 @@ import {
   type ListedGroup,
 } from '../../../core/api/consumer-groups.ts'
 import { type HandledBy } from '../../../core/api/operations.ts'
-import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import { type OffsetSpec } from '../../../core/api/list-offsets.ts'
 import { type ShareProgress } from '../../../core/api/share-groups.ts'
 import { type TaskSets } from '../../../core/api/streams-groups.ts'
 import { requestAllBrokers, type ListOptions } from '../cluster/request-all-brokers.ts'
@@ -131,7 +131,7 @@ export interface GroupAdminDeps {
   /** Looks up offsets in some partitions of a topic (`admin.listOffsets`). */
   readonly listOffsets: (
     topic: string,
-    question: OffsetQuestion,
+    question: OffsetSpec,
     options: CallOptions & { readonly partitions?: readonly number[] },
   ) => Promise<readonly { readonly partition: number; readonly offset?: Offset | undefined }[]>
 }
@@ -377,7 +377,7 @@ export class GroupAdmin {
   async #offsets(
     topic: string,
     partitions: readonly number[],
-    question: OffsetQuestion,
+    question: OffsetSpec,
     { signal, timeoutMs }: CallOptions,
   ): Promise<ReadonlyMap<number, Offset | undefined>> {
     const wait = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }

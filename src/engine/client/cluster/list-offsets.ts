@@ -2,14 +2,14 @@
 import { type Offset } from '../../../base/id.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
-import { type ListedOffset, type OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import { type ListedOffset, type OffsetSpec } from '../../../core/api/list-offsets.ts'
 import { type RequestOptions } from '../../ports/transport.ts'
 import { requestLeaders, type PartitionQuery } from './request-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 
 /** An offset lookup in one partition. */
 export interface OffsetQuery extends PartitionQuery {
-  readonly question: OffsetQuestion
+  readonly question: OffsetSpec
 }
 
 /** The result of a lookup. `offset` is undefined if no record is at or after the timestamp. */

@@ -164,7 +164,7 @@ export class Consumer {
         this.#collector
           .nextReader(ending?.signal, ends)
           .catch(async (cause: unknown) => this.#fail(cause, handles)),
-      isOver: () => this.#lifecycle.isClosing || ending?.signal.aborted === true,
+      isStopped: () => this.#lifecycle.isClosing || ending?.signal.aborted === true,
       end: () => {
         this.#isIterating = false
         loopExit.abort()

@@ -14,7 +14,7 @@ import {
   type Isolation,
   type PartitionFetched,
 } from '../../../core/api/fetch.ts'
-import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
+import { type OffsetSpec } from '../../../core/api/list-offsets.ts'
 import {
   planFetches,
   type FetchGroup,
@@ -42,7 +42,7 @@ export interface FetcherOptions {
 }
 
 /** Where a reader starts: at an offset, or at the result of an offset lookup. */
-export type StartSpec = OffsetQuestion | { readonly type: 'offset'; readonly offset: Offset }
+export type StartSpec = OffsetSpec | { readonly type: 'offset'; readonly offset: Offset }
 
 /** A request to a leader that is in flight. */
 interface LeaderRequest {
@@ -81,7 +81,7 @@ export class Fetcher {
   readonly #changed = new Notifier()
   readonly #readers = new Set<PartitionReader>()
   /** Readers whose start offset is not yet resolved. */
-  readonly #starting = new Map<PartitionReader, OffsetQuestion>()
+  readonly #starting = new Map<PartitionReader, OffsetSpec>()
   readonly #inFlight = new Set<LeaderRequest & FetchInFlight>()
   /** In-flight lookups of start offsets. */
   readonly #offsetLookups = new Set<LeaderRequest>()

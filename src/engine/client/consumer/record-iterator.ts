@@ -16,7 +16,7 @@ export interface IteratorHost {
   readonly begin: () => Promise<void>
   /** Returns the next partition with records, or undefined if the consumer is closed. */
   readonly next: () => Promise<PartitionReader | undefined>
-  readonly isOver: () => boolean
+  readonly isStopped: () => boolean
   readonly reading: FetchCollector
   /**
    * Called once. `hasExited` is true if the application exited the loop, most likely while it was processing a record.
@@ -80,7 +80,7 @@ export class RecordIterator<K, V> implements AsyncIterableIterator<ConsumedRecor
     const current = this.#current
     if (current === undefined) return undefined
     const { reader, generation, records, stored, owner } = current
-    if (reader.generation !== generation || reader.isPaused || this.#host.isOver()) {
+    if (reader.generation !== generation || reader.isPaused || this.#host.isStopped()) {
       this.#current = undefined
       return undefined
     }

@@ -121,7 +121,7 @@ export class GroupConsumer {
         collector
           .nextReader(ending?.signal)
           .catch(async (cause: unknown) => this.#fail(cause, handles)),
-      isOver: () => this.#session.isClosed || ending?.signal.aborted === true,
+      isStopped: () => this.#session.isClosed || ending?.signal.aborted === true,
       end: ({ hasExited }) => {
         this.#isIterating = false
         if (hasExited) this.#session.loopExited()

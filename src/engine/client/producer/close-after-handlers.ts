@@ -26,10 +26,10 @@ export async function closeAfterHandlers(
   const isDone = handlersDone.then(() => {
     done.abort()
   })
-  const isOver = (): boolean =>
+  const hasWaitEnded = (): boolean =>
     done.signal.aborted || options.signal?.aborted === true || remainingMs(clock, deadline) === 0
   try {
-    while (!isOver()) {
+    while (!hasWaitEnded()) {
       await producer.drain(optionsNow())
       await sleep(clock, Math.min(pollMs, remainingMs(clock, deadline)), done.signal)
     }

@@ -3,7 +3,7 @@
  * completes or retries their runs according to the responses. A record is retried until its delivery timeout. After an
  * attempt without a response, its outcome is unknown unless a later attempt succeeds.
  *
- *   pump ─▶ drain lanes ─▶ deliver (one request per frame) ─▶ complete | retry later ─▶ pump
+ *   pump ─▶ drain outboxes ─▶ deliver (one request per frame) ─▶ complete | retry later ─▶ pump
  */
 import { present } from '../../../base/assert.ts'
 import { type NodeId } from '../../../base/id.ts'

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset, partitionIndex, type TopicId, topicId } from '../../../../src/base/id.ts'
-import { type OffsetQuestion } from '../../../../src/core/api/list-offsets.ts'
+import { type OffsetSpec } from '../../../../src/core/api/list-offsets.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import {
   batchHeaderBytes,
@@ -114,7 +114,7 @@ test('ListOffsets returns the earliest offset, the latest offset and offsets by 
     const id = await fixture.topic('t', [1])
     await fixture.produce(1, id, { values: ['a', 'b'] })
     await fixture.produce(1, id)
-    const list = async (query: OffsetQuestion, leaderEpoch?: number): Promise<unknown> => {
+    const list = async (query: OffsetSpec, leaderEpoch?: number): Promise<unknown> => {
       const entry = { topicId: id, partition: partitionIndex(0), question: query }
       const fenced =
         leaderEpoch === undefined ? entry : { ...entry, leaderEpoch: epoch(leaderEpoch) }
@@ -162,7 +162,7 @@ test('a timestamp lookup searches inside compressed batches and respects the log
         bytes: withCompressedRecords(plain, 0, { codec: 'lz4', records }),
       })
     }
-    const list = async (query: OffsetQuestion): Promise<unknown> => {
+    const list = async (query: OffsetSpec): Promise<unknown> => {
       const entry = { topicId: id, partition: partitionIndex(0), question: query }
       const outcome = await fixture.request(1, 'list-offsets', { partitions: [entry] })
       const [result] = outcome.ok ? outcome.value.partitions : []
@@ -185,7 +185,7 @@ test('a timestamp lookup stops at a batch that cannot be decoded', async () => {
     const records = new Uint8Array([1, 2, 3])
     const bytes = withCompressedRecords(batchOf(['x', 'y']), 0, { codec: 'lz4', records })
     await fixture.produce(1, id, { bytes })
-    const list = async (query: OffsetQuestion): Promise<unknown> => {
+    const list = async (query: OffsetSpec): Promise<unknown> => {
       const entry = { topicId: id, partition: partitionIndex(0), question: query }
       const outcome = await fixture.request(1, 'list-offsets', { partitions: [entry] })
       return outcome.ok ? outcome.value.partitions[0]?.offset : outcome

@@ -82,7 +82,7 @@ test('an idle producer sends a record at once, and a busy one waits for the ling
   expect(partitionsOf(drained(target, 6))).toEqual([1])
 })
 
-test('a busy lane sends without lingering once sealed batches fill enough of a frame', () => {
+test('a busy outbox sends without lingering once sealed batches fill enough of a frame', () => {
   const target = accumulator({ frameBytesMax: 10_000 })
   target.setTopic('t', leaders(3))
   put(target, 0, new Uint8Array(10))
