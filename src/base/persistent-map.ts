@@ -45,7 +45,8 @@ export class PersistentMap<K extends Key, V> {
       node = childAt(node, bit)
     }
     if (node?.hash !== hash) return undefined
-    return node.pairs.find(([candidate]) => candidate === key)?.[1]
+    for (const pair of node.pairs) if (pair[0] === key) return pair[1]
+    return undefined
   }
 
   has(key: K): boolean {

@@ -114,7 +114,6 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/broker/handlers/admin/explain.ts#eventCountMax',
     'engine/broker/handlers/admin/explain.ts#recordCountMax',
     'engine/broker/replica-manager.ts#movedCountMax',
-    'engine/broker/replication/replica-fetch-sessions.ts#delayedUpdateCountMax',
     'engine/broker/share/leader-share-partition.ts#readCountMax',
     'engine/broker/share/leader-share-partition.ts#keyReadCountMax',
     'engine/broker/share/leader-share-partition.ts#discardRangeCountMax',

@@ -7,6 +7,7 @@
  *   never wait for each other. Positions that do not fit into one request go into the next.
  * - A partition remains a candidate until the leader has checked it for updates. Candidates are served in FIFO order,
  *   so a busy partition cannot starve the others by filling every response.
+ * - A partition that has only newer offsets is deferred: it becomes a candidate when a response is sent anyway.
  */
 import { type BrokerEpoch, type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type ReplicaFetchRequest, type ReplicaPosition } from '../api/replica-fetch.ts'
@@ -127,6 +128,7 @@ export class LeaderSession {
   #sequence = -1
   readonly #entries = new PartitionMap<SessionEntry>()
   readonly #candidates = new Set<SessionEntry>()
+  readonly #deferred = new Set<SessionEntry>()
 
   constructor(request: ReplicaFetchRequest) {
     this.replicaId = request.replicaId
@@ -154,6 +156,7 @@ export class LeaderSession {
       if (!isNewer) return false
       this.#entries.clear()
       this.#candidates.clear()
+      this.#deferred.clear()
     } else if (
       request.sequence !== this.#sequence + 1 ||
       sessionEpoch !== this.#sessionEpoch ||
@@ -187,14 +190,34 @@ export class LeaderSession {
     return true
   }
 
+  /** Notes that the follower lacks a partition's newest offsets. Returns its position, if it is in this session. */
+  defer(id: PartitionId): ReplicaPosition | undefined {
+    const entry = this.#entries.get(id)
+    if (entry !== undefined) this.#deferred.add(entry)
+    return entry?.position
+  }
+
+  /** Makes the deferred partitions candidates. An iteration of `candidates` in progress reaches them. */
+  markDeferred(): void {
+    if (this.#deferred.size === 0) return
+    for (const entry of this.#deferred) this.#candidates.add(entry)
+    this.#deferred.clear()
+  }
+
+  hasCandidates(): boolean {
+    return this.#candidates.size > 0
+  }
+
   /** The partitions that may have updates, longest waiting first. */
   candidates(): Iterable<Readonly<SessionEntry>> {
     return this.#candidates
   }
 
-  /** Removes a candidate that was served or had no updates, until `mark` is called for it again. */
+  /** Removes a partition that was served or had no updates, until it is marked or deferred again. */
   unmark(id: PartitionId): void {
     const entry = this.#entries.get(id)
-    if (entry !== undefined) this.#candidates.delete(entry)
+    if (entry === undefined) return
+    this.#candidates.delete(entry)
+    this.#deferred.delete(entry)
   }
 }

@@ -428,11 +428,20 @@ export class KafkaConnection {
       this.#markActive()
       for (const part of parts) releaseSlice(part)
     }
+    // One commit often completes several requests of a connection, whose responses can then share a system call.
+    if (this.#responses.count > 0 && socket.writableCorked === 0) {
+      socket.cork()
+      queueMicrotask(this.#uncork)
+    }
     const isCorked = parts.length > 1
     if (isCorked) socket.cork()
     let leftCount = parts.length
     for (const part of parts) socket.write(part, --leftCount === 0 ? onSent : this.#markActive)
     if (isCorked) socket.uncork()
+  }
+
+  readonly #uncork = (): void => {
+    this.#socket.uncork()
   }
 
   readonly #markActive = (): void => {

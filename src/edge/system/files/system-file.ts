@@ -128,17 +128,24 @@ export class SystemFile implements File {
       onDone(this.#isClosed ? this.#closedFault('write') : this.#readOnlyFault())
       return
     }
-    writev(this.#handle.fd, firstWriteOf(slices), position, (cause, writtenBytes) => {
-      this.#writingCount -= 1
-      if (this.#isClosed) this.#written.notify()
-      if (cause !== null || writtenBytes === 0) {
-        onDone(cause ?? new StorageFault('io', `write ${this.#path}: nothing written`))
-        return
-      }
-      const rest = skipBytes(slices, writtenBytes)
-      if (rest.length === 0) onDone()
-      else this.#writeAll(position + writtenBytes, rest, onDone)
-    })
+    let totalBytes = 0
+    for (const { length } of slices) totalBytes += length
+    const fits = totalBytes <= writeBytesMax && slices.length <= slicesMax
+    writev(
+      this.#handle.fd,
+      fits ? slices : firstWriteOf(slices),
+      position,
+      (cause, writtenBytes) => {
+        this.#writingCount -= 1
+        if (this.#isClosed) this.#written.notify()
+        if (cause !== null || writtenBytes === 0) {
+          onDone(cause ?? new StorageFault('io', `write ${this.#path}: nothing written`))
+          return
+        }
+        if (writtenBytes === totalBytes) onDone()
+        else this.#writeAll(position + writtenBytes, skipBytes(slices, writtenBytes), onDone)
+      },
+    )
     this.#writingCount += 1
   }
 

@@ -23,14 +23,11 @@ export function readUpdate(
     readonly followerId: NodeId
   },
 ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
-  const { fetchOffset, highWatermark, logStartOffset } = target.position
-  if (hosted.log.endOffset() <= fetchOffset) {
-    const hasMoved =
-      hosted.state.highWatermark() > highWatermark || hosted.log.startOffset() > logStartOffset
-    return hasMoved || hasPendingRound(hosted, target.followerId)
+  const { fetchOffset } = target.position
+  if (hosted.log.endOffset() <= fetchOffset)
+    return lacksOffsets(hosted, target.position) || hasPendingRound(hosted, target.followerId)
       ? recordsOf(hosted, [])
       : undefined
-  }
   try {
     // Verify the CRCs of batches read from disk, so that corruption is not replicated.
     const query = { from: fetchOffset, bytesMax: target.bytesMax, verifiesBodies: true }
@@ -76,6 +73,22 @@ function readError(deps: UpdateDeps, hosted: HostedPartition, cause: unknown): R
   if (!(cause instanceof StorageFault)) throw cause
   deps.storage.readFailed(hosted, cause)
   return fetchedOf(hosted, { error: { code: 'KAFKA_STORAGE_ERROR', message: cause.message } })
+}
+
+/** Whether the follower's high watermark or log start offset is behind the leader's. */
+export function lacksOffsets({ state, log }: HostedPartition, position: ReplicaPosition): boolean {
+  return (
+    state.highWatermark() > position.highWatermark || log.startOffset() > position.logStartOffset
+  )
+}
+
+/** Whether a follower with a valid position has every record on disk, and no read waits for its confirmation. */
+export function isCaughtUp(
+  hosted: HostedPartition,
+  followerId: NodeId,
+  { durableOffset }: ReplicaPosition,
+): boolean {
+  return durableOffset >= hosted.log.endOffset() && !hasPendingRound(hosted, followerId)
 }
 
 /**

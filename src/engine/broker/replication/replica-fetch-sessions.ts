@@ -5,6 +5,7 @@
  *
  * Invariants:
  * - A session has at most one delayed fetch. A newer request completes the older one.
+ * - While a session has deferred partitions, its watermark timer is set.
  * - A fetch's acknowledgements are applied before any response with updates is sent.
  * - A position confirms only a round that began before the session's last response was sent, because the follower sent
  *   the position after that response.
@@ -33,8 +34,10 @@ import {
   fetchedOf,
   hasOnlyOffsets,
   hasPendingRound,
+  isCaughtUp,
   isCorruptBeforeDivergence,
   isUrgentFor,
+  lacksOffsets,
   mayRebuild,
   readUpdate,
   type UpdateDeps,
@@ -70,8 +73,8 @@ interface PendingRound {
 interface CollectedUpdates {
   readonly updates: readonly ReplicaFetched[]
   readonly reading?: Promise<ReplicaFetched>
-  /** Whether anything waits for the updates, even if they have only offsets. */
-  readonly isUrgent: boolean
+  /** False if there are no updates, or if they have only offsets and nothing waits for them. */
+  readonly isDue: boolean
   readonly pendingRounds: readonly (readonly [string, PendingRound])[]
 }
 
@@ -95,12 +98,6 @@ interface SessionState {
  * with records, so it waits much longer when nothing depends on it.
  */
 const watermarkDelayMs = { urgent: 10, relaxed: 200 } as const
-
-/**
- * This many high watermark updates are sent without delay. Every attempt to complete the fetch collects the delayed
- * updates again, which would take quadratic time when all partitions of a large broker change at once.
- */
-const delayedUpdateCountMax = 1000
 
 /** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
 const throttleRecheckMs = 1000
@@ -144,9 +141,12 @@ export class ReplicaFetchSessions {
     for (const position of request.positions) {
       // Confirm first, because a follower with an overdue confirmation may not join the ISR.
       if (state.pendingRounds.size > 0) this.#confirm(state, position)
-      this.#acknowledge(state, position, nowMs)
+      const hosted = this.#acknowledge(state, position, nowMs)
+      if (hosted === undefined || !isCaughtUp(hosted, request.replicaId, position)) continue
+      state.session.unmark(position)
+      if (lacksOffsets(hosted, position)) this.#defer(state, hosted, nowMs)
     }
-    this.#ready.add(state)
+    if (state.session.hasCandidates()) this.#ready.add(state)
     this.flush()
     return response
   }
@@ -227,11 +227,15 @@ export class ReplicaFetchSessions {
     return state
   }
 
-  /** Records the follower's durable offset, if its position is valid for the leader's log. */
-  #acknowledge(state: SessionState, position: ReplicaPosition, nowMs: number): void {
+  /** Records the follower's durable offset and returns the partition, if the position is valid for the leader's log. */
+  #acknowledge(
+    state: SessionState,
+    position: ReplicaPosition,
+    nowMs: number,
+  ): HostedPartition | undefined {
     const hosted = this.#deps.partitions.find(position)
     const leader = hosted?.state.leader()
-    if (hosted === undefined || leader === undefined || position.isFull === true) return
+    if (hosted === undefined || leader === undefined || position.isFull === true) return undefined
     const fetcher = state.session
     const { replicaId, brokerEpoch: epoch } = fetcher
     const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
@@ -246,11 +250,22 @@ export class ReplicaFetchSessions {
     }
     const hasMoved = verdict.type === 'serve' && leader.followerFetched(fetch)
     if (isCorruptBeforeDivergence(verdict, position)) leader.followerReportedCorruption(fetch)
-    else if (verdict.type !== 'serve') return
+    else if (verdict.type !== 'serve') return undefined
     this.#deps.isr.maybeUpdateIsr(hosted)
-    if (!hasMoved) return
-    this.#deps.purgatory.checkAndComplete(hosted)
-    this.mark(hosted)
+    if (hasMoved) {
+      this.#deps.purgatory.checkAndComplete(hosted)
+      for (const each of this.#sessions.values()) this.#defer(each, hosted, nowMs)
+    }
+    return verdict.type === 'serve' ? hosted : undefined
+  }
+
+  /** Sends a partition's offsets with the session's next records, or alone after a delay. */
+  #defer({ session, watermarkTimer }: SessionState, hosted: HostedPartition, nowMs: number): void {
+    const position = session.defer(hosted)
+    if (position === undefined) return
+    const isUrgent = this.#deps.hasFollowerReads || isUrgentFor(hosted, position)
+    const atMs = nowMs + (isUrgent ? watermarkDelayMs.urgent : watermarkDelayMs.relaxed)
+    if (atMs < watermarkTimer.deadlineAtMs) watermarkTimer.set(atMs)
   }
 
   /** Counts a position as the follower's confirmation of the current leader epoch. */
@@ -267,22 +282,20 @@ export class ReplicaFetchSessions {
   }
 
   #tryComplete(state: SessionState, isForced = false): void {
-    const { delayed } = state
+    const { delayed, session } = state
+    if (isForced) session.markDeferred()
     if (delayed === undefined) return
-    const { updates, reading, isUrgent, pendingRounds: pending } = this.#collect(state, delayed)
-    if (updates.length === 0 && reading === undefined) return
-    if (
-      reading === undefined &&
-      !isForced &&
-      pending.length === 0 &&
-      updates.length < delayedUpdateCountMax &&
-      updates.every(hasOnlyOffsets)
-    ) {
-      for (const partition of updates) state.session.mark(partition)
-      const atMs = this.#deps.clock.nowMs() + watermarkDelayMs[isUrgent ? 'urgent' : 'relaxed']
-      state.watermarkTimer.set(Math.min(state.watermarkTimer.deadlineAtMs, atMs))
+    const { updates, reading, isDue, pendingRounds: pending } = this.#collect(state, delayed)
+    if (!isDue && updates.length === 0) return
+    if (!isDue && !isForced) {
+      const nowMs = this.#deps.clock.nowMs()
+      for (const update of updates) {
+        const hosted = this.#deps.partitions.find(update)
+        if (hosted !== undefined) this.#defer(state, hosted, nowMs)
+      }
       return
     }
+    session.markDeferred() // Any that did not fit wait for the next fetch, because the timer is cleared below.
     // The updates are no longer marked in the session, so this fetch must not expire without them.
     state.delayed = undefined
     state.expiryTimer.set(Infinity)
@@ -301,7 +314,7 @@ export class ReplicaFetchSessions {
     const updates: ReplicaFetched[] = []
     const pending: [string, PendingRound][] = []
     let bytesLeft = bytesMax
-    let isUrgent = this.#deps.hasFollowerReads
+    let isDue = false
     const mayThrottle = acceptsAtMs !== 0 || this.#deps.throttle.limitsLeader()
     for (const { position } of state.session.candidates()) {
       if (bytesLeft <= 0) break
@@ -317,16 +330,18 @@ export class ReplicaFetchSessions {
           : this.#fetchPartition(state, hosted, { position, bytesMax: bytesLeft })
       state.session.unmark(position)
       if (update === undefined || hosted === undefined) continue
-      isUrgent ||= isUrgentFor(hosted, position)
       const confirmations = hosted.state.leader()?.confirmations
       const round = confirmations?.pendingRound(state.session.replicaId)
       if (confirmations && round !== undefined) pending.push([hosted.key, { confirmations, round }])
       if (update instanceof Promise)
-        return { updates, reading: update, isUrgent, pendingRounds: pending }
+        return { updates, reading: update, isDue: true, pendingRounds: pending }
       updates.push(update)
+      if (round === undefined && hasOnlyOffsets(update)) continue
+      isDue = true
+      state.session.markDeferred()
       for (const slice of update.records) bytesLeft -= slice.length
     }
-    return { updates, isUrgent, pendingRounds: pending }
+    return { updates, isDue, pendingRounds: pending }
   }
 
   /** Postpones a throttled partition. Returns true if it did. */

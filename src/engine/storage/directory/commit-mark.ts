@@ -100,6 +100,8 @@ export class CommitMark {
   readonly #next: { file: number; log: number; generation: number }
   #state: MarkState
   #written: MarkState
+  /** The last acknowledged group of each ring. Every group changes it, so `state` applies it only when it is called. */
+  readonly #acknowledged: Record<FlushMode, number>
   #needsBothSlots = false
 
   private constructor(file: TwoSlotFile, deps: CommitMarkDeps) {
@@ -108,6 +110,8 @@ export class CommitMark {
     this.#state = loadState(file)
     this.#written = this.#state
     this.#next = { ...this.#state.ids }
+    const { ack, interval } = this.#state.rings
+    this.#acknowledged = { ack: ack.acknowledged, interval: interval.acknowledged }
     this.#writes = new Coalescer(async () => deps.guard.run(this.#write.bind(this)))
   }
 
@@ -128,23 +132,34 @@ export class CommitMark {
 
   /** Returns the current state, including updates that are not yet written. */
   state(): MarkState {
+    const { ack, interval } = this.#acknowledged
+    const { rings } = this.#state
+    if (rings.ack.acknowledged !== ack || rings.interval.acknowledged !== interval)
+      this.#state = {
+        ...this.#state,
+        rings: {
+          ack: { acknowledged: ack, floor: rings.ack.floor },
+          interval: { acknowledged: interval, floor: rings.interval.floor },
+        },
+      }
     return this.#state
   }
 
+  acknowledged(mode: FlushMode): number {
+    return this.#acknowledged[mode]
+  }
+
   /** Records a ring's progress. It is written soon, together with other pending updates. */
-  recordRing(mode: FlushMode, reached: Partial<RingMark>): void {
-    const { rings, tableNumber, ids, end } = this.#state
-    const { acknowledged = rings[mode].acknowledged, floor = rings[mode].floor } = reached
-    const next = { ack: rings.ack, interval: rings.interval }
-    next[mode] = { acknowledged, floor }
-    this.#state = { rings: next, tableNumber, ids, end }
+  recordRing(mode: FlushMode, reached: RingMark): void {
+    this.#acknowledged[mode] = reached.acknowledged
+    this.#state = { ...this.#state, rings: { ...this.#state.rings, [mode]: reached } }
     this.#changed.notify()
   }
 
   /** Like `recordRing`, for the last acknowledged group alone. */
   recordAcknowledged(mode: FlushMode, acknowledged: number): void {
-    if (this.#state.rings[mode].acknowledged !== acknowledged)
-      this.recordRing(mode, { acknowledged })
+    this.#acknowledged[mode] = acknowledged
+    this.#changed.notify()
   }
 
   /** Records that a table batch is synced. */
@@ -171,7 +186,7 @@ export class CommitMark {
   /** Writes pending updates within 100 ms, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (let isDue = false; !signal.aborted;)
-      if (this.#state === this.#written) await this.#changed.wait({ signal })
+      if (this.state() === this.#written) await this.#changed.wait({ signal })
       else if (isDue) {
         isDue = false
         await this.#writes.run()
@@ -198,7 +213,7 @@ export class CommitMark {
   }
 
   async #write(): Promise<void> {
-    const state = this.#state
+    const state = this.state()
     const isBoth = this.#needsBothSlots
     this.#needsBothSlots = false
     await (isBoth ? this.#file.writeBoth(encode(state)) : this.#file.write(encode(state)))

@@ -144,7 +144,7 @@ export class IntervalFlush {
       syncing.run(),
     )
     if (through > mark.state().rings.interval.acknowledged)
-      mark.recordRing('interval', { acknowledged: through })
+      mark.recordAcknowledged('interval', through)
   }
 
   #dirtyOf(file: File): DirtyFile {

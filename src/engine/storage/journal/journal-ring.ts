@@ -204,7 +204,7 @@ export class JournalRing {
     const header: GroupHeader = {
       generation: generation.generation,
       number,
-      acknowledged: this.#deps.mark.state().rings[this.mode].acknowledged,
+      acknowledged: this.#deps.mark.acknowledged(this.mode),
       previousGeneration: this.#previousGeneration,
       keptThrough: this.#keptThrough,
       previousCrc: this.#previousCrc,
@@ -293,7 +293,7 @@ export class JournalRing {
     }
     const next = this.#generations[retired.length]
     if (retired.length === 0 || next === undefined) return false
-    const { acknowledged } = this.#deps.mark.state().rings[this.mode]
+    const acknowledged = this.#deps.mark.acknowledged(this.mode)
     const floor = next.firstGroup
     this.#deps.mark.recordRing(this.mode, {
       acknowledged: Math.max(acknowledged, floor - 1),

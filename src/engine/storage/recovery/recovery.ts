@@ -271,7 +271,7 @@ async function restoreLogs(
   const holding = incarnation.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
   if (rings.some(({ hasGap }) => hasGap)) await checkpointer.checkpoint(holding)
   await table.flush()
-  for (const { ring } of opened) mark.recordRing(ring.mode, { acknowledged: ring.lastGroup() })
+  for (const { ring } of opened) mark.recordAcknowledged(ring.mode, ring.lastGroup())
   await mark.writeBoth()
   for (const { ring } of opened) await ring.beginRetiring()
   incarnation.start()

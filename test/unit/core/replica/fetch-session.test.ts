@@ -101,6 +101,19 @@ test('new and marked positions are candidates until they are unmarked', () => {
   expect(keysOf(session)).toEqual([partitionKey(idOf(1))])
 })
 
+test('a deferred partition becomes a candidate only with the others, unless it was served meanwhile', () => {
+  const session = new LeaderSession(request(0, []))
+  session.accept(request(0, [0, 1, 2]))
+  for (const index of [0, 1, 2]) session.unmark(idOf(index))
+  for (const index of [0, 1]) expect(session.defer(idOf(index))?.partition).toBe(index)
+  expect(session.defer(idOf(9))).toBeUndefined()
+  expect(session.hasCandidates()).toBe(false)
+  session.mark(idOf(2))
+  session.unmark(idOf(1))
+  session.markDeferred()
+  expect(keysOf(session)).toEqual([partitionKey(idOf(2)), partitionKey(idOf(0))])
+})
+
 test('a served partition moves to the back of the queue', () => {
   const session = new LeaderSession(request(0, []))
   session.accept(request(0, [0, 1]))
