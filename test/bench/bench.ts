@@ -19,6 +19,7 @@ import { bullmq } from './suites/bullmq.ts'
 import { clientImport } from './suites/client-import.ts'
 import { clients } from './suites/with-kafka/clients.ts'
 import { codecs } from './suites/codecs.ts'
+import { commits } from './suites/with-kafka/commits.ts'
 import { compact } from './suites/compact.ts'
 import { connections } from './suites/with-kafka/connections.ts'
 import { consoleSuite } from './suites/console.ts'
@@ -91,6 +92,8 @@ const kafkaSuites: Readonly<Record<string, Suite>> = {
   sizing,
   connections,
   transactions,
+  commits: async (options) =>
+    commits(optionalRelease(), positiveNumber(values.pairs, values.quick ? 1 : 4))(options),
   clients,
   streams,
   groups,
@@ -151,6 +154,7 @@ const help = `npm run bench -- [suite…] [options]
   suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those with Kafka
   with Kafka         ${Object.keys(kafkaSuites).join(', ')}: measure both brokers, except sizing and bullmq, and large without --against
   kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
+  commits            the time of an offset commit; takes --against ${lastRelease.name} and --pairs (default 4)
   queues             includes bullmq, unless it has --against ${lastRelease.name}; takes --pairs (default 4)
   bullmq             a queue against BullMQ on Redis, and order per key; needs redis-server, not Kafka; takes --pairs (default 2)
   work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function

@@ -3,18 +3,14 @@ import { Client } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
 import { epoch, offset } from '../../../src/base/id.ts'
 import { encodeBatch } from '../../../src/core/record/batch-writer.ts'
-import { findCoordinatorApi } from '../../../src/core/wire/schemas/groups.ts'
 import { fetchApi, produceApi } from '../../../src/core/wire/schemas/log.ts'
-import { offsetCommitApi } from '../../../src/core/wire/schemas/offsets.ts'
 import { Notifier } from '../../../src/engine/runtime/notifier.ts'
-import { until } from '../../chaos/until.ts'
 import { waitForTopic } from '../../processes/wait-for-metadata.ts'
 import { TestKafkaClient } from '../../unit/edge/kafka/test-kafka-client.ts'
+import { connectCommitter } from '../offset-committer.ts'
 import { type Work, type WorkCounter } from './work-counter.ts'
 
 type Operation = (counter: WorkCounter) => Promise<Work>
-
-const readyLimitMs = 60_000
 
 export const operations = {
   /** 48 records of 1 KiB from a Kafka client, with `acks=all`. */
@@ -44,31 +40,9 @@ export const operations = {
   /** One offset from a Kafka client. */
   'offset commit': async (counter) => {
     await using leader = await connectToLeader(counter, 'commit')
-    const port = await until('the group has a coordinator', readyLimitMs, async () => {
-      leader.send(findCoordinatorApi, 2, 1, { key: 'g', keyType: 0 })
-      const found = await leader.read(findCoordinatorApi, 2)
-      return found.errorCode === 0 ? found.port : undefined
-    })
-    await using coordinator = await TestKafkaClient.connect(port)
-    let committedOffset = 0
-    const commit = async (): Promise<number> => {
-      const partitions = [{ partitionIndex: 0, committedOffset: committedOffset++ }]
-      const topics = [{ name: 'commit', partitions }]
-      coordinator.send(offsetCommitApi, 8, 1, {
-        groupId: 'g',
-        generationIdOrMemberEpoch: -1,
-        topics,
-      })
-      return (await coordinator.read(offsetCommitApi, 8)).topics[0].partitions[0].errorCode
-    }
-    await until(
-      'the coordinator is loaded',
-      readyLimitMs,
-      async () => (await commit()) === 0 || undefined,
-    )
-    return await counter.measure(async () => {
-      check('OffsetCommit', await commit())
-    })
+    const port = present(leader.socket.remotePort, 'a port')
+    await using committer = await connectCommitter(port, 'commit')
+    return await counter.measure(committer.commit)
   },
   /** The SDK sends a job of 100 bytes, and a waiting worker receives and acknowledges it. */
   'queue job': async (counter) => {
