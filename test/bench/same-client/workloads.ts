@@ -22,7 +22,9 @@ export interface Workload {
   readonly hasTailGroup?: boolean
   /** Makes Kafka sync every append before it acknowledges it, as Sluice does by default. */
   readonly isSynced?: boolean
-  /** Too long to be repeated for the warm-up. */
+  /** Repeated for the warm-up. The other workloads run the same code of a broker at another rate. */
+  readonly warmsUp?: boolean
+  /** Gets half as many rounds. */
   readonly isLong?: boolean
 }
 
@@ -34,12 +36,25 @@ const fixedRate = { recordCount: 100_000, recordsPerSecond: 10_000 }
 const lowRate = { recordCount: 6000, recordsPerSecond: 1000 }
 
 export const workloads: readonly Workload[] = [
-  { name: 'full', title: 'Java producer, full speed', ...java, ...fullSpeed },
-  { name: 'rate', title: 'Java producer, 10,000 records/s', ...java, ...fixedRate },
+  { name: 'full', title: 'Java producer, full speed', ...java, ...fullSpeed, warmsUp: true },
+  { name: 'rate', title: 'Java producer, 10,000 records/s', ...java, ...fixedRate, warmsUp: true },
   { name: 'low-rate', title: 'Java producer, 1,000 records/s', ...java, ...lowRate },
-  { name: 'many-full', title: '50 Java producers, full speed', ...many, ...fullSpeed },
+  {
+    name: 'many-full',
+    title: '50 Java producers, full speed',
+    ...many,
+    ...fullSpeed,
+    warmsUp: true,
+  },
   { name: 'many-rate', title: '50 Java producers, 10,000 records/s', ...many, ...fixedRate },
-  { name: 'consume', title: 'Java consumer', ...java, ...fullSpeed, isConsume: true },
+  {
+    name: 'consume',
+    title: 'Java consumer',
+    ...java,
+    ...fullSpeed,
+    isConsume: true,
+    warmsUp: true,
+  },
   {
     name: 'tail',
     title: 'Java consumer group at the tail, 10,000 records/s',
@@ -112,7 +127,6 @@ export async function measure(
   const writeFactor = (writtenBytes() - writtenBefore) / (recordCount * recordBytes)
   const sample = { ...result, cpuSecondsPerGB, residentMiB: peakMiB(), writeFactor }
   await deleteTopic(server, topic)
-  await untilFilesRemoved()
   return sample
 }
 
@@ -120,7 +134,7 @@ export async function measure(
  * Waits until the disk's free space stops growing. Sluice removes files gradually, and freeing space would delay the
  * fsyncs of the next run.
  */
-async function untilFilesRemoved(): Promise<void> {
+export async function untilFilesRemoved(): Promise<void> {
   const freeMiB = async (): Promise<number> => {
     const { bavail, bsize } = await statfs(tmpdir())
     return (bavail * bsize) / 2 ** 20

@@ -6,7 +6,13 @@ import { startReleasedServer } from '../../cases/released-side.ts'
 import { type ClusterPair, startClusterPair } from '../../cluster-pair.ts'
 import { type Row, type Suite } from '../../row.ts'
 import { JavaTools } from '../../same-client/clients.ts'
-import { measure, type Sample, type Workload, workloads } from '../../same-client/workloads.ts'
+import {
+  measure,
+  type Sample,
+  untilFilesRemoved,
+  type Workload,
+  workloads,
+} from '../../same-client/workloads.ts'
 
 export interface KafkaToolsOptions {
   /** The baseline. Default: Apache Kafka. */
@@ -36,10 +42,13 @@ export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): S
     const rows: Row[] = []
     for (const workload of selected) {
       const rounds: Round[] = []
-      for (let round = 0; round < roundCount; round++) {
+      const count = workload.isLong === true ? Math.ceil(roundCount / 2) : roundCount
+      for (let round = 0; round < count; round++) {
         const samples: Partial<Record<keyof Round, Sample>> = {}
-        for (const side of round % 2 === 0 ? sides : sides.toReversed())
+        for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
+          await untilFilesRemoved()
           samples[side] = await measure(pair[side], workload, tools)
+        }
         process.stderr.write(`  ${workload.name}: ${JSON.stringify(samples, oneDecimal)}\n`)
         rounds.push({
           ours: present(samples.ours, 'a sample'),
@@ -68,8 +77,8 @@ async function warmUp(
   selected: readonly Workload[],
   tools: JavaTools,
 ): Promise<void> {
-  const java = selected.filter(({ client, isLong }) => client === 'java' && isLong !== true)
-  const warming = java.length > 0 ? java : selected
+  const marked = selected.filter(({ warmsUp }) => warmsUp === true)
+  const warming = marked.length > 0 ? marked : selected
   const clusters = sides.map((side) => ({ side, cheapest: Infinity, steadyCount: 0 }))
   for (let round = 1; round <= warmUpRoundsMax; round++) {
     for (const cluster of clusters) {

@@ -2,7 +2,12 @@
 import { startSluiceServer } from '../../cluster-pair.ts'
 import { type Row, type Suite } from '../../row.ts'
 import { JavaTools, recordBytes } from '../../same-client/clients.ts'
-import { measure, type Workload, workloads } from '../../same-client/workloads.ts'
+import {
+  measure,
+  untilFilesRemoved,
+  type Workload,
+  workloads,
+} from '../../same-client/workloads.ts'
 
 const brokerCount = 3
 /** In increasing order of cost, because a broker keeps the memory that it needed for an earlier load. */
@@ -17,6 +22,7 @@ export const sizing: Suite = async ({ isQuick }) => {
   for (const name of names)
     for (const workload of workloads.filter((each) => each.name === name)) {
       if (!isQuick) await measure(server, workload, tools) // Warms up the brokers and the client.
+      await untilFilesRemoved()
       const sample = await measure(server, lasting(workload, isQuick ? 1 : 40), tools)
       const megabytesPerSecond = (sample.recordsPerSecond * recordBytes) / 1e6
       const perBroker = megabytesPerSecond / brokerCount
