@@ -103,8 +103,7 @@ export function encodeHead(points: readonly PointEntry[]): Uint8Array {
 export function decodeHead(bytes: Uint8Array): readonly PointEntry[] {
   const names = decodeDocument(head, bytes).points
   const points = names.flatMap((name) => pointEntryOf(name) ?? [])
-  const isAscending = points.every(({ sequence }, at) => sequence > (points[at - 1]?.sequence ?? 0))
-  if (points.length === names.length && isAscending) return points
+  if (points.length === names.length && isAscending(points)) return points
   throw new MalformedBytesError('its list of restore points is invalid')
 }
 
@@ -137,6 +136,17 @@ export function withNeededPoints(
   return [...expired.filter((one) => one === complete || lastPoints.has(one.name)), ...retained]
 }
 
+/** Asserts that `decodeHead` will accept the next head, and that expiry has left a complete restore point in it. */
+export function assertNextHead(points: readonly PointEntry[], next: readonly PointEntry[]): void {
+  const isComplete = ({ isPartial }: PointEntry): boolean => !isPartial
+  assert(isAscending(next), 'the restore points of a head are out of order')
+  assert(nextSequence(next) === nextSequence(points) + 1, 'a head does not add one restore point')
+  assert(
+    next.some(isComplete) || !points.some(isComplete),
+    'the last complete restore point expires',
+  )
+}
+
 /** The newest restore points, as far back as none is missing between them. */
 export function consecutivePoints(points: readonly PointEntry[]): readonly PointEntry[] {
   const next = nextSequence(points)
@@ -153,6 +163,10 @@ export function isExpired(
   oldest: { readonly sequence: number; readonly names: ReadonlySet<string> },
 ): boolean {
   return (sequenceOf(name) ?? Infinity) <= oldest.sequence && !oldest.names.has(name)
+}
+
+function isAscending(points: readonly PointEntry[]): boolean {
+  return points.every(({ sequence }, at) => sequence > (points[at - 1]?.sequence ?? 0))
 }
 
 function checksumOf(bytes: Uint8Array): string {

@@ -2,7 +2,7 @@
  * One broker's part in one attempt to take a restore point. It performs the steps of `core/backup/cut.ts` on the
  * partitions that the broker led when the attempt began. Every step throws `AttemptFailure` if it cannot be completed.
  */
-import { present } from '../../base/assert.ts'
+import { assert, present } from '../../base/assert.ts'
 import { type Offset, partitionIndex } from '../../base/id.ts'
 import { type BackupStepRequest } from '../../core/api/backup.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
@@ -111,6 +111,7 @@ export class BrokerCut {
 
   /** Describes a partition of a complete cut for its copy. */
   sourceOf({ hosted, leader, topic, start, end }: LedPartition): CopySource {
+    assert(this.isComplete(), 'a partition is copied before its leadership is confirmed')
     const { leaderEpoch, uncleanElectionCount } = leader.registration()
     return {
       topic: present(topic, 'the topic of a copied partition'),
@@ -197,6 +198,7 @@ export class BrokerCut {
   }
 
   #readEnd(each: LedPartition): void {
+    assert(this.#pause !== undefined, 'an end offset is read before commits are paused')
     this.check(each)
     if (!this.#deps.isHighWatermarkCurrent(each.hosted))
       throw new AttemptFailure(`the high watermark of ${nameOf(each.hosted)} is not known yet`)

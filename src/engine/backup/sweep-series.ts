@@ -2,6 +2,7 @@
  * Deletes the objects that only expired restore points or failed attempts referenced. `isExpired` holds for any head,
  * however stale, so a sweep may run beside an attempt and on several brokers.
  */
+import { assert } from '../../base/assert.ts'
 import { groupBy } from '../../base/group-by.ts'
 import { isUuid } from '../../base/id.ts'
 import { type PartitionCopy } from '../../core/api/backup.ts'
@@ -35,9 +36,12 @@ export async function sweepSeries(
 ): Promise<void> {
   const kept = await oldestPoints(series, points)
   const sequence = kept.at(-1)?.sequence ?? 0
+  const listed = new Set(points.map(({ name }) => pointsDirectory + name))
   const sweep = async (directory: string, names: readonly string[]): Promise<void> => {
     const references = { sequence, names: new Set(names) }
     const expired = (await series.list(directory)).filter((name) => isExpired(name, references))
+    for (const name of expired)
+      assert(!listed.has(directory + name), 'a sweep deletes a restore point that the head lists')
     await mapBounded(concurrencyMax, expired, async (name) =>
       series.retried(async () => bucket.remove(series.prefix + directory + name)),
     )

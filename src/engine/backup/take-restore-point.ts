@@ -2,7 +2,7 @@
  * One attempt to take a restore point, on the broker that coordinates it: cut, upload, publish. The restore point
  * exists once the head lists it. That write is conditional, so it is harmless if two brokers try at once.
  */
-import { present } from '../../base/assert.ts'
+import { assert, present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../../core/api/backup.ts'
 import { type CutStep, cutSteps, findUncovered } from '../../core/backup/cut.ts'
@@ -10,7 +10,12 @@ import { encodeDocument } from '../../core/backup/json-codec.ts'
 import { describeGaps } from '../../core/backup/partial-point.ts'
 import { credentialsOf, groupsDocument, pointDocumentOf } from '../../core/backup/restore-point.ts'
 import { withCompanionNames } from '../../core/backup/selection.ts'
-import { nextSequence, type PointEntry, pointEntryOf } from '../../core/backup/series.ts'
+import {
+  assertNextHead,
+  nextSequence,
+  type PointEntry,
+  pointEntryOf,
+} from '../../core/backup/series.ts'
 import { parseBackupTopics } from '../../core/config/backup-topics.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { encryptionKeyLengthMin } from '../../core/config/settings/backup-settings.ts'
@@ -58,6 +63,7 @@ export async function takeRestorePoint(
       scope.update(image, { shares: parts.flatMap(({ shares }) => shares) })
     }
     const gaps = scope.gaps && (await withHistory(series, head.points, scope.gaps))
+    assert(allowsPartial || gaps === undefined, 'a restore point that must be complete has gaps')
     const partitions = uploaded.flatMap((one) => one.partitions)
     const cut = { topics: scope.included(), partitions, groups, gaps }
     const document = pointDocumentOf(image, nodeConfig, cut)
@@ -68,6 +74,7 @@ export async function takeRestorePoint(
     const keepFromMs =
       time.bounds().earliestMs - dynamicSetting(image, nodeConfig, 'backup.retention.ms')
     const points = await nextPoints(series, head.points, { added, keepFromMs })
+    assertNextHead(head.points, points)
     if (!(await series.swapHead(points, head.version)))
       throw new AttemptFailure('another broker has taken a restore point meanwhile')
     const reason = describeGaps(document, series.location.seriesId).slice(0, gapCountMax).join(' ')

@@ -2,6 +2,7 @@
  * The state of this broker's registration with the controller. `broker-lifecycle.ts` maintains it. Other components
  * read it to send the broker epoch, or to stop serving when the broker is fenced.
  */
+import { assert } from '../../base/assert.ts'
 import { type BrokerEpoch } from '../../base/id.ts'
 import { Notifier } from '../runtime/notifier.ts'
 
@@ -60,6 +61,10 @@ export class RegistrationState {
   transitionTo(state: BrokerState): void {
     if (this.#state === state) return
     this.#state = state
+    assert(
+      this.#epoch !== undefined || !this.isServing(),
+      'a broker serves before it is registered',
+    )
     if (state === 'running') this.#hasStarted = true
     this.changed.notify()
   }

@@ -14,6 +14,7 @@
  * - The cost of an image is proportional to its changes, because unchanged partitions are skipped by identity.
  * - A log is not opened while it is being deleted. If it is needed again, a new one is created afterwards.
  */
+import { assert } from '../../base/assert.ts'
 import {
   partitionIndex,
   type DirectoryId,
@@ -306,6 +307,7 @@ export class ReplicaManager {
       return
     }
     const { directories, replicas } = registration
+    assert(replicas.includes(this.#deps.identity.nodeId), 'a role is given to a removed replica')
     this.#trackDirectory(hosted, directories[replicas.indexOf(this.#deps.identity.nodeId)])
     hosted.isRestoring = isRestoring
     hosted.hasUpToDateImage = this.#isUpToDate(image)
@@ -394,6 +396,8 @@ export class ReplicaManager {
   }
 
   #drop(hosted: HostedPartition): void {
+    const isDeleted = !this.#image.topics.has(hosted.topicId)
+    assert(isDeleted || this.#isUpToDate(this.#image), 'an old image deletes a reassigned replica')
     this.#release(hosted)
     this.#dropping.add(hosted.key)
     this.#deps.background.spawn('drop-log', async (signal) => {

@@ -1,4 +1,5 @@
 /** The list of all simulator mutants, for `npm run sim -- --mutants` and `test/sim/mutants.test.ts`. */
+import { assertionMutants } from './assertions.ts'
 import { clockMutants } from './clocks.ts'
 import { controllerMutants } from './controller.ts'
 import { followerReadMutants } from './follower-reads.ts'
@@ -49,4 +50,5 @@ export const mutants: readonly Mutant[] = [
   ...scheduledMutants,
   ...clockMutants,
   ...scenarioMutants,
+  ...assertionMutants,
 ]

@@ -11,6 +11,7 @@
  *   that it may return with.
  * - A reassignment completes in the same record that adds its last new replica to the ISR.
  */
+import { assert } from '../../../base/assert.ts'
 import { type NodeId } from '../../../base/id.ts'
 import { minInsyncReplicas } from '../../config/effective-config.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
@@ -18,8 +19,9 @@ import { originalReplicas } from '../../metadata/image/reassignment.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { type ClusterView } from '../decision.ts'
 import { electionContextOf } from '../election/election-context.ts'
-import { elect, type ElectionResult } from '../election/election.ts'
+import { elect } from '../election/election.ts'
 import { completeReassignment, type Assignment } from '../reassignment/completion.ts'
+import { assertMembers, type PlannedMembers } from './assert-members.ts'
 import { isEligible, registrationAt, type ImagePartition } from './eligibility.ts'
 
 /** What the caller wants changed. An absent field requests nothing. */
@@ -75,12 +77,8 @@ interface ChangeTarget {
   readonly partition: PartitionRegistration
 }
 
-interface ChangeOutcome {
+interface ChangeOutcome extends PlannedMembers {
   readonly assignment: Assignment
-  readonly isr: readonly NodeId[]
-  readonly elr: readonly NodeId[]
-  readonly lastKnownElr: readonly NodeId[]
-  readonly elected: ElectionResult | undefined
 }
 
 function outcomeOf(view: ClusterView, target: ChangeTarget, intent: ChangeIntent): ChangeOutcome {
@@ -134,7 +132,10 @@ function membersOf(
   const lastKnownElr = clearsLastKnownElr
     ? []
     : lost.filter((id) => !nextIsr.includes(id) && !nextElr.includes(id))
-  return { assignment: partition, isr: nextIsr, elr: nextElr, lastKnownElr, elected }
+  const outcome = { assignment: partition, isr: nextIsr, elr: nextElr, lastKnownElr, elected }
+  const { unclean } = intent
+  assertMembers(outcome, { image: view.image, partition, minIsr, proposed, unclean })
+  return outcome
 }
 
 const emptyChangeFieldCount = 3
@@ -163,6 +164,10 @@ function recordOf(
     record.lastKnownElr = outcome.lastKnownElr
   if (leader !== before.leader || isReplicaRemoved) record.leader = leader ?? 'none'
   if (outcome.elected?.isUnclean === true) record.isUnclean = true
+  assert(
+    record.leader !== undefined || (leader === before.leader && !isReplicaRemoved),
+    'a leader epoch outlives its leader or one of its replicas',
+  )
   return Object.keys(record).length === emptyChangeFieldCount ? undefined : record
 }
 

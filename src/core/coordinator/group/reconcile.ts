@@ -4,6 +4,7 @@
  * it advance to the assignment epoch and acquire the target partitions that no other member owns. Streams groups
  * reconcile tasks with the same code.
  */
+import { assert } from '../../../base/assert.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { type MemberProgress } from './member-progress.ts'
 import {
@@ -52,6 +53,34 @@ export function reconcile(
       const epoch = Math.min(member.epoch + step, goal.assignmentEpoch)
       return { ...towardsTarget(goal, { ...member, epoch }, owned), previousEpoch: member.epoch }
     }
+  }
+}
+
+/**
+ * Asserts that a step of `reconcile` gives no partition a second owner. It checks only what the step changes, because
+ * the members of an upgraded classic group may already share partitions.
+ */
+export function assertSafeStep(
+  goal: ReconcileTarget,
+  { before, after }: { readonly before: MemberProgress; readonly after: MemberProgress },
+  owned: TopicPartitions | undefined,
+): void {
+  const acquired = without(after.assigned, before.assigned)
+  assert(without(acquired, goal.target).size === 0, 'a member acquires more than its target')
+  assert(
+    areSamePartitions(filterPartitions(acquired, goal.isFree), acquired),
+    'a member acquires a partition that another member owns',
+  )
+  const pending = before.state === 'unrevoked' ? before.revoking : noPartitions
+  for (const held of [before.assigned, pending]) {
+    const released = filterPartitions(
+      without(without(held, after.assigned), after.revoking),
+      (topic, partition) => !hasSuccessorIn(goal, after.assigned, topic, partition),
+    )
+    assert(
+      released.size === 0 || !ownsAny(owned, released),
+      'a partition is released before its owner has revoked it',
+    )
   }
 }
 
@@ -109,10 +138,8 @@ function towardsTarget(
   owned: TopicPartitions | undefined,
 ): MemberProgress {
   const { target, isFree } = goal
-  const hasSuccessor = (by: TopicPartitions, topic: string, partition: number): boolean => {
-    const successors = goal.successorsOf?.(topic) ?? []
-    return successors.some((successor) => by.get(successor)?.includes(partition) === true)
-  }
+  const hasSuccessor = (by: TopicPartitions, topic: string, partition: number): boolean =>
+    hasSuccessorIn(goal, by, topic, partition)
   const revoking = filterPartitions(
     without(member.assigned, target),
     (topic, partition) => !hasSuccessor(target, topic, partition),
@@ -132,6 +159,16 @@ function towardsTarget(
     assigned: union(rest, free),
     revoking: noPartitions,
   }
+}
+
+function hasSuccessorIn(
+  goal: ReconcileTarget,
+  tasks: TopicPartitions,
+  topic: string,
+  partition: number,
+): boolean {
+  const successors = goal.successorsOf?.(topic) ?? []
+  return successors.some((successor) => tasks.get(successor)?.includes(partition) === true)
 }
 
 /** A member that does not report its owned partitions is assumed to still own all of them. */

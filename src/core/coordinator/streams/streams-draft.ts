@@ -8,7 +8,7 @@ import { type GroupConfig } from '../../config/settings/group-settings.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { assignmentDelayMs } from '../group/assignment-delay.ts'
 import { joiningProgress } from '../group/consumer/consumer-group.ts'
-import { isSameProgress, reconcile } from '../group/reconcile.ts'
+import { assertSafeStep, isSameProgress, reconcile } from '../group/reconcile.ts'
 import {
   type MemberProgress,
   nextGroupEpoch,
@@ -142,9 +142,11 @@ export class StreamsDraft {
     if (isPending && delayMs === 0) this.#assign(plan)
     const member = this.#group.members.get(memberId)
     if (member === undefined) return
-    const progress = reconcile(streamsTarget(this.#group, member), member, owned)
-    if (!isSameProgress(progress, member))
-      this.#setProgress(memberId, withAssignmentEpochs(member, progress))
+    const goal = streamsTarget(this.#group, member)
+    const progress = reconcile(goal, member, owned)
+    if (isSameProgress(progress, member)) return
+    assertSafeStep(goal, { before: member, after: progress }, owned)
+    this.#setProgress(memberId, withAssignmentEpochs(member, progress))
   }
 
   /** Whether a member has reported that one of its warm-up tasks has caught up. */

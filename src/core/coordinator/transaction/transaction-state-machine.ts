@@ -41,6 +41,7 @@ import {
   type Transaction,
   type TransactionRecord,
 } from './transaction.ts'
+import { assertTransition } from './transitions.ts'
 
 /** An InitProducerId request for a transactional ID. */
 export interface InitTransactionsRequest {
@@ -103,7 +104,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
     const { transactionalId, current, incarnationId, newProducerId } = request
     const grant = (identity: ProducerIdentity, previousProducerId = -1) => {
       const value = { ...emptyTransaction(request, identity, nowMs), previousProducerId }
-      return decided([{ transactionalId, value }], identity)
+      return this.#decided([{ transactionalId, value }], identity)
     }
     const known = this.#transactions.get(transactionalId)
     if (known === undefined) return grant({ producerId: newProducerId, producerEpoch: 0 })
@@ -120,7 +121,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
       // The old instance must not recover while the new one waits for the markers.
       const replaced = { resumableFrom: identityOf(aborted), incarnationId: undefined }
       const value = current === undefined ? { ...aborted, ...replaced } : aborted
-      return decided([{ transactionalId, value }], 'aborting')
+      return this.#decided([{ transactionalId, value }], 'aborting')
     }
     // The end of its last transaction may have bumped the epoch already, without the producer learning of it.
     const isBumped =
@@ -158,7 +159,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
       updatedAtMs: nowMs,
       startedAtMs: isOngoing ? known.startedAtMs : nowMs,
     }
-    return decided([{ transactionalId, value }], {})
+    return this.#decided([{ transactionalId, value }], {})
   }
 
   /** Handles EndTxn. A producer that retries after a lost response gets the same response. */
@@ -180,7 +181,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
     if (isOpen(known) || mayHaveSent) {
       const epoch = raisesEpoch ? 'next' : 'same'
       const value = prepareEnd(known, { isCommit, epoch, newProducerId, nowMs })
-      return decided([{ transactionalId, value }], nextIdentityOf(value))
+      return this.#decided([{ transactionalId, value }], nextIdentityOf(value))
     }
     // Some clients send an abort although they have sent nothing else.
     if (known.state === 'empty' && !isCommit) return decided([], identityOf(known))
@@ -220,7 +221,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
         ? known.raisesEpoch && !hasNext && { topics: known.topics, startedAtMs: nowMs }
         : next !== undefined && { ...next, state: 'ongoing' }),
     }
-    return decided([{ transactionalId, value }], true)
+    return this.#decided([{ transactionalId, value }], true)
   }
 
   /**
@@ -231,7 +232,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
     const known = this.#transactions.get(transactionalId)
     const mayHaveBegun = known !== undefined && known.state !== 'ongoing' && isOpen(known)
     if (!mayHaveBegun || !isSameProducer(last, known)) return decided([], false)
-    return decided([{ transactionalId, value: { ...known, topics: [] } }], true)
+    return this.#decided([{ transactionalId, value: { ...known, topics: [] } }], true)
   }
 
   /** Aborts the transactions that have exceeded their timeout, and bumps their producer epochs. */
@@ -243,7 +244,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
       transactionalId,
       value: prepareEnd(known, { isCommit: false, epoch: 'fence', nowMs }),
     }))
-    return decided(
+    return this.#decided(
       records,
       timedOut.map(([transactionalId]) => transactionalId),
     )
@@ -256,7 +257,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
     const known = this.#transactions.get(transactionalId)
     if (known === undefined || !isOpen(known)) return decided([], false)
     const value = prepareEnd(known, { isCommit: false, epoch: 'fence', nowMs })
-    return decided([{ transactionalId, value }], true)
+    return this.#decided([{ transactionalId, value }], true)
   }
 
   /** Deletes transactional IDs that have been idle for `idleMsMax`, up to `expiredCountMax` of them. Visits all IDs. */
@@ -266,7 +267,7 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
       if (isActive(known) || ageOf(transactionalId, known.updatedAtMs) < idleMsMax) continue
       if (records.length < expiredCountMax) records.push({ transactionalId })
     }
-    return decided(records, records.length)
+    return this.#decided(records, records.length)
   }
 
   /** Returns the transactions that are prepared but not complete. */
@@ -307,6 +308,15 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
   /** Describes all transactional IDs for operators. */
   all(): readonly DescribedTransaction[] {
     return [...this.#transactions.keys()].flatMap((id) => this.describe(id) ?? [])
+  }
+
+  /** Every decision that writes records ends here. */
+  #decided<T>(records: readonly TransactionRecord[], response: T): TransactionDecision<T> {
+    for (const { transactionalId, value } of records) {
+      const known = this.#transactions.get(transactionalId)
+      if (known !== undefined) assertTransition(known, value)
+    }
+    return decided(records, response)
   }
 
   #find(from: TransactionIdentity): { readonly ok: true; readonly value: Transaction } | Rejection {

@@ -8,7 +8,7 @@
  * - A task is released only after its commit.
  * - A task that may already be running elsewhere commits nothing.
  */
-import { present } from '../../../base/assert.ts'
+import { assert, present } from '../../../base/assert.ts'
 import { copyOf } from '../../../base/deep-copy.ts'
 import { consumerDefaults, producerDefaults } from '../../../core/config/client-defaults.ts'
 import { type Topology } from '../../../core/topology/topology.ts'
@@ -354,6 +354,8 @@ export class StreamThread {
     // closed.
     if (isLost) await this.#transactions?.abort()
     else if (revoked.length > 0) await this.#commit({ withCheckpoint: true })
+    const isCommitted = (index: number): boolean => this.#tasks.get(index)?.isCommitted() !== false
+    assert(isLost || this.#isLost() || revoked.every(isCommitted), 'a task moves before its commit')
     for (const index of revoked) await this.#closeTask(index)
     if (isLost) {
       this.#collector.discard()
@@ -421,6 +423,7 @@ export class StreamThread {
           await task.close()
           return
         }
+        assert(!this.#tasks.has(index), 'a task runs twice in one thread')
         this.#tasks.set(index, task)
         task.start(committed)
       } catch (cause) {

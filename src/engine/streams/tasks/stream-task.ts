@@ -3,6 +3,7 @@
  * collector. Among the next records of its partitions, the oldest is processed first. If a partition has no buffered
  * record but is known to have more, the task waits for it (KIP-695).
  */
+import { assert } from '../../../base/assert.ts'
 import { isError } from '../../../base/builtin-types.ts'
 import { offset, partitionIndex } from '../../../base/id.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
@@ -56,6 +57,9 @@ export class StreamTask {
   readonly #progress: ChangelogProgress
   readonly #flushesEachRecord: boolean
   #recordCount = 0
+  /** `#recordCount` when the stores were last flushed, and when the last commit completed. */
+  #flushedCount = 0
+  #committedCount = 0
   #failedCount = 0
   readonly #droppedRecords: DroppedRecordLog
   /** The record being processed. */
@@ -158,7 +162,14 @@ export class StreamTask {
    * from which the next start resumes restoration.
    */
   async save(ends: ChangelogEnds | undefined): Promise<void> {
+    assert(this.#flushedCount === this.#recordCount, 'offsets are committed ahead of their stores')
+    this.#committedCount = this.#recordCount
     await this.state.save(ends)
+  }
+
+  /** Whether a completed commit covers every processed record. */
+  isCommitted(): boolean {
+    return this.#committedCount === this.#recordCount
   }
 
   /** Returns the task's input partitions, for offset commits. */
@@ -301,6 +312,7 @@ export class StreamTask {
     } catch (error) {
       this.#handleFailure(error, undefined)
     }
+    this.#flushedCount = this.#recordCount
     // New rows change the metadata, so even offsets that have not moved are committed.
     if (this.#progress.commit())
       for (const { partition } of this.#sources) partition.committed = undefined

@@ -11,6 +11,7 @@
  * Invariants: no member learns of a generation before its membership is final, or of an assignment before it is
  * persisted. The generation never decreases.
  */
+import { assert } from '../../../../base/assert.ts'
 import {
   type JoinGroupResponse,
   type LeaveGroupRequest,
@@ -232,9 +233,8 @@ export class ClassicGroup {
       // An administrator identifies a static member by its instance ID alone.
       const id = memberId === '' ? (this.#members.staticMember(instanceId)?.id ?? '') : memberId
       const rejection = this.#members.validateMember({ memberId: id, instanceId })
-      if (rejection !== undefined) {
+      if (rejection !== undefined)
         return { ...identity, error: { code: rejection.code, message: rejection.message } }
-      }
       this.#remove(id)
       return identity
     })
@@ -439,6 +439,7 @@ export class ClassicGroup {
   }
 
   #joinResponseFor(memberId: string): JoinGroupResponse {
+    assert(this.#phase !== 'joining', 'a generation is announced before its members are final')
     const leaderId = this.#members.leaderId ?? ''
     return {
       memberId,
@@ -480,6 +481,7 @@ export class ClassicGroup {
 
   #completeSync(member: ClassicMember, rejection: Rejection | undefined, nowMs: number): void {
     if (member.sync === undefined) return
+    assert(rejection !== undefined || this.#phase === 'stable', 'an assignment is not persisted')
     const { assignment } = member
     const value = { protocolType: this.#protocolType, protocol: this.#protocol ?? '', assignment }
     this.#syncs.push([member.sync, rejection ?? { ok: true, value }])

@@ -17,7 +17,7 @@ import {
   newConsumerGroup,
   replayConsumer,
 } from './consumer-group.ts'
-import { isSameProgress, reconcile, revokeUnsubscribed } from '../reconcile.ts'
+import { assertSafeStep, isSameProgress, reconcile, revokeUnsubscribed } from '../reconcile.ts'
 import { type MemberProgress, nextGroupEpoch, withAssignmentEpochs } from '../member-progress.ts'
 import { type ConsumerRecord, type MemberMetadata } from '../records.ts'
 import { areSamePartitions, noPartitions } from '../topic-partitions.ts'
@@ -138,11 +138,13 @@ export class ConsumerDraft {
     if (isPending && assignmentDelayMs(this.#group, this.config, this.#timeMs) === 0) this.#assign()
     const member = this.#group.members.get(memberId)
     if (member === undefined) return
-    const next = reconcile(consumerTarget(this.#group, member), member, owned)
+    const goal = consumerTarget(this.#group, member)
+    const next = reconcile(goal, member, owned)
     const progress = this.#hasNewSubscription
       ? revokeUnsubscribed(next, this.#topics.idsOf(member))
       : next
     if (progress !== member && !isSameProgress(progress, member)) {
+      assertSafeStep(goal, { before: member, after: progress }, owned)
       this.setProgress(memberId, withAssignmentEpochs(member, progress))
     }
   }
