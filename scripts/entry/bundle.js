@@ -6,7 +6,13 @@ import { rolldown } from 'rolldown'
 import { buildPages } from './pages.js'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
-const programs = ['cli/main', 'server/main', 'server/schema-thread', 'web/search-thread']
+const programs = [
+  'cli/main',
+  'server/main',
+  'server/schema-thread',
+  'server/table-thread',
+  'web/search-thread',
+]
 
 export async function bundle() {
   const directory = `${root}dist/app`

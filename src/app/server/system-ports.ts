@@ -10,6 +10,7 @@ import { GrpcTransport } from '../../edge/grpc/client/transport.ts'
 import { kafkaConnector } from '../../edge/kafka/source-connection.ts'
 import { levelStores } from '../../edge/leveldb/level-stores.ts'
 import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
+import { threadTableEncoder } from '../../edge/parquet/thread-encoder.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
 import { type ServerTls } from '../../edge/tls/tls-acceptor.ts'
 import { openNodeTls } from '../../edge/tls/node-tls.ts'
@@ -37,6 +38,7 @@ export interface OpenedListener {
 /** The bundle is at the same depth in `dist` as this file is in `src`, so the relative path works for both. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const schemaProgram = new URL(`../server/schema-thread.${extension}`, import.meta.url)
+const tableProgram = new URL(`../server/table-thread.${extension}`, import.meta.url)
 
 /**
  * Throws `CertificateError` if a TLS listener is misconfigured. `onListening` is called for each listener that opens.
@@ -98,6 +100,7 @@ export function systemPorts(
     cipher: systemCipher,
     openObjectStore: async (named) => openObjectStore(storeAddressOf(named)),
     schemaChecker: threadSchemaChecker(schemaProgram),
+    tableEncoder: threadTableEncoder(tableProgram),
     ...(auditLog !== '' && { openAudit: auditTopic(auditLog, inner) }),
     tokens: new JwtValidator(nodeSettings, { clock, telemetry }),
   }

@@ -1,4 +1,6 @@
 /** Converts a table schema to and from the JSON of Iceberg's table metadata and manifests. The round trip is exact. */
+import { parseJson, stringsOf } from '../schema/json-value.ts'
+import { SchemaError } from '../schema/limits.ts'
 import {
   type Field,
   formatType,
@@ -7,15 +9,15 @@ import {
   type TableSchema,
 } from './schema.ts'
 
-const sourcePrefix = 'Source: '
+const sourcePrefix = 'Source fields: '
 
 /** Returns a value for `JSON.stringify`. */
 export function schemaToJson(schema: TableSchema): Readonly<Record<string, unknown>> {
   return { type: 'struct', 'schema-id': schema.id, fields: schema.fields.map(fieldToJson) }
 }
 
-function fieldToJson({ id, name, type, source }: Field): unknown {
-  const doc = source === undefined ? {} : { doc: sourcePrefix + source }
+function fieldToJson({ id, name, type, sources }: Field): unknown {
+  const doc = sources === undefined ? {} : { doc: sourcePrefix + JSON.stringify(sources) }
   return { id, name, required: false, type: typeToJson(type), ...doc }
 }
 
@@ -75,8 +77,13 @@ function fieldFromJson(json: unknown): Field | undefined {
   const [id, name, doc] = [member(json, 'id'), member(json, 'name'), member(json, 'doc')]
   const type = typeFromJson(member(json, 'type'))
   if (typeof id !== 'number' || typeof name !== 'string' || type === undefined) return undefined
-  const hasSource = typeof doc === 'string' && doc.startsWith(sourcePrefix)
-  return { id, name, type, ...(hasSource && { source: doc.slice(sourcePrefix.length) }) }
+  if (typeof doc !== 'string' || !doc.startsWith(sourcePrefix)) return { id, name, type }
+  try {
+    return { id, name, type, sources: stringsOf(parseJson(doc.slice(sourcePrefix.length))) }
+  } catch (cause) {
+    if (cause instanceof SchemaError) return undefined
+    throw cause
+  }
 }
 
 function member(json: unknown, name: string): unknown {

@@ -3,7 +3,7 @@
  * data. Only `schema-evolution.ts` changes one, and it never removes a field or reuses an ID.
  */
 
-/** `time`, `timestamp` and `timestamptz` count microseconds. */
+/** Timestamps count microseconds. `time` and `uuid` are left out, because Spark cannot read them. */
 export const primitiveKinds = [
   'boolean',
   'int',
@@ -11,7 +11,6 @@ export const primitiveKinds = [
   'float',
   'double',
   'date',
-  'time',
   'timestamp',
   'timestamptz',
   'string',
@@ -33,8 +32,8 @@ export interface Field {
   readonly id: number
   readonly name: string
   readonly type: IcebergType
-  /** Identifies the field of the records' schema that fills this one, unless `name` does. Stored as Iceberg's `doc`. */
-  readonly source?: string
+  /** The keys of the schema fields that fill this one, unless `name` is the only key. Stored as Iceberg's `doc`. */
+  readonly sources?: readonly string[]
 }
 
 export interface TableSchema {
@@ -83,7 +82,11 @@ export function initialSchema(modes: {
     _kafka_raw_key: { kind: 'binary' },
     _kafka_raw_value: { kind: 'binary' },
   }
-  const fields: Field[] = builtInColumns.map((name, at) => ({ id: at + 1, name, type: types[name] }))
+  const fields: Field[] = builtInColumns.map((name, at) => ({
+    id: at + 1,
+    name,
+    type: types[name],
+  }))
   if (modes.mode !== 'schema') fields.push({ id: 12, name: 'value', type: typeOfMode(modes.mode) })
   return { id: 0, fields }
 }

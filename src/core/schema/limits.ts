@@ -30,6 +30,10 @@ export class StepBudget {
     this.#remainingCount = countMax
   }
 
+  get spentCount(): number {
+    return this.#countMax - this.#remainingCount
+  }
+
   /** Throws `SchemaError` if the budget is exhausted. */
   spend(count = 1): void {
     this.#remainingCount -= count

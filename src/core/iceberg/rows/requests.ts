@@ -32,7 +32,7 @@ export type EncodeStop = {
   readonly runIndex: number
   readonly offset: number
 } & (
-  | /** A limit of one request was reached, after at least one record. Send the rest again. */ {
+  | /** A limit of one request was reached, or this record changes the schema, after at least one record. Send the rest again. */ {
       readonly reason: 'full'
     }
   | /** The record is invalid, and `invalidRecords` is `pause`. */ {
@@ -93,9 +93,9 @@ export interface MergeRequest {
 }
 
 /**
- * A value of a column. `int`, `date`, `float` and `double` are numbers. `long`, times, timestamps and the unscaled value
+ * A value of a column. `int`, `date`, `float` and `double` are numbers. `long`, timestamps and the unscaled value
  * of a decimal are bigints. A struct is an array in the order of its fields, a list is an array, and a map is an array
- * of `[key, value]`. A struct may be shorter than its type: the remaining fields are null.
+ * of `[key, value]`. On its way into a file, a struct may lack its last fields, and a bigint may be a safe integer.
  */
 export type Cell = null | boolean | number | bigint | string | Uint8Array | readonly Cell[]
 

@@ -61,6 +61,11 @@ export function avroDecoder(reader: AvroType, writer: AvroType, model: DecoderMo
   }
 }
 
+/** The result reads one value from within a record. It throws `AvroReadError`, `MalformedBytesError` or `SchemaError`. */
+export function avroPartDecoder(type: AvroType, model: DecoderModel): Decoder {
+  return new DecoderBuilder(model).decoderOf(type, type)
+}
+
 class DecoderBuilder {
   readonly #model: DecoderModel
   readonly #decoders = new Map<AvroType, Map<AvroType, Decoder>>()

@@ -10,7 +10,7 @@ import { isBytes } from '../../../base/builtin-types.ts'
 import { isObject, type Json, JsonNumber } from '../json-value.ts'
 import { SchemaError, StepBudget, stepsOfName } from '../limits.ts'
 import { AvroInput, AvroOutput, hasLengthPrefix } from './binary.ts'
-import { avroDecoder, type Decoder, type DecoderModel } from './decoder.ts'
+import { avroDecoder, avroPartDecoder, type Decoder, type DecoderModel } from './decoder.ts'
 import {
   jsonEncoder,
   type JsonForm,
@@ -54,6 +54,12 @@ export function avroJson(schema: AvroType, logicalTypes: boolean): AvroJson {
       return output.written()
     },
   }
+}
+
+/** Reads one value from within a record as JSON, with logical types. */
+export function avroJsonPart(type: AvroType): (input: AvroInput) => Json {
+  const decode = avroPartDecoder(type, modelOf('logical', { rawDecimals: false }))
+  return (input) => decode(input) as Json
 }
 
 function modelOf(form: JsonForm, seen: { rawDecimals: boolean }): DecoderModel {

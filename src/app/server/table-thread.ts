@@ -1,0 +1,40 @@
+/**
+ * The entry point of the worker thread that encodes the rows of Iceberg tables. `edge/parquet/thread-encoder.ts` starts
+ * it and sends it one call at a time.
+ */
+import { parentPort } from 'node:worker_threads'
+import { type EncodedFile } from '../../core/iceberg/rows/requests.ts'
+import { nativeCompressor } from '../../edge/compression/codecs.ts'
+import { inlineTableEncoder } from '../../edge/parquet/inline-encoder.ts'
+import type { EncoderCall, EncoderReply } from '../../edge/parquet/thread-encoder.ts'
+import { StorageFault } from '../../engine/ports/fault.ts'
+
+const encoder = inlineTableEncoder(nativeCompressor())
+
+async function run(call: EncoderCall): Promise<{ value: unknown; files: readonly EncodedFile[] }> {
+  if (call.type === 'read') return { value: await encoder.read(call.file, call.schema), files: [] }
+  if (call.type === 'merge') {
+    const file = await encoder.merge(call.request)
+    return { value: file, files: [file] }
+  }
+  const result = await encoder.encode(call.request)
+  return { value: result, files: result.type === 'encoded' ? result.files : [] }
+}
+
+function post(reply: EncoderReply, files: readonly EncodedFile[] = []): void {
+  const buffers = files.map(({ bytes }) => bytes.buffer).filter((one) => one instanceof ArrayBuffer)
+  parentPort?.postMessage(reply, buffers)
+}
+
+parentPort?.on('message', (call: EncoderCall) => {
+  run(call).then(
+    ({ value, files }) => {
+      post({ ok: true, value }, files)
+    },
+    (cause: unknown) => {
+      // Anything else is a bug, which ends the thread.
+      if (!(cause instanceof StorageFault)) throw cause
+      post({ ok: false, code: cause.code, message: cause.message })
+    },
+  )
+})

@@ -1,0 +1,74 @@
+/** Implements the `TableEncoder` port with Parquet files, in the calling thread. A node calls it from its worker thread. */
+import { avroRows } from '../../core/iceberg/rows/avro-rows.ts'
+import { measure } from '../../core/iceberg/rows/columns.ts'
+import { type EncodingParts } from '../../core/iceberg/rows/encoding.ts'
+import { jsonRows } from '../../core/iceberg/rows/json-rows.ts'
+import { type EncodedFile, type MergeRequest } from '../../core/iceberg/rows/requests.ts'
+import { type Compressor } from '../../engine/ports/compressor.ts'
+import { StorageFault } from '../../engine/ports/fault.ts'
+import { type TableEncoder } from '../../engine/ports/table-encoder.ts'
+import { encodeBatches } from '../../engine/rows/encode-batches.ts'
+import { protobufRows } from '../schema/protobuf-rows.ts'
+import { ParquetFileReader } from './file-reader.ts'
+import { ParquetFileWriter, rowGroupLimits, type StoredGroup } from './file-writer.ts'
+import { parquetSchemaOf } from './parquet-schema.ts'
+
+const parts: EncodingParts = {
+  formats: { AVRO: avroRows, JSON: jsonRows, PROTOBUF: protobufRows },
+  openFile: (schema) => new ParquetFileWriter(schema),
+}
+
+export function inlineTableEncoder(compressor: Compressor): TableEncoder {
+  return {
+    encode: async (request) => encodeBatches(request, compressor, parts),
+    merge: async (request) => reading(() => merge(request)),
+    read: async (file, schema) =>
+      reading(() => {
+        const reader = new ParquetFileReader(file, schema)
+        return reader.groups.flatMap((group) => [...reader.rowsOf(group)])
+      }),
+  }
+}
+
+/** Small row groups are decoded and combined. Large ones are copied, so a row is not encoded again by every merge. */
+function merge({ schema, files, partitionValue }: MergeRequest): EncodedFile {
+  const { root } = parquetSchemaOf(schema)
+  const writer = new ParquetFileWriter(
+    schema,
+    files.reduce((total, { length }) => total + length, 4096),
+  )
+  for (const file of files) {
+    const reader = new ParquetFileReader(file, schema)
+    for (const group of reader.groups) {
+      if (reader.isCurrent && isLarge(group)) {
+        writer.copyGroup(file, group)
+        continue
+      }
+      for (const row of reader.rowsOf(group)) {
+        const size = { valueCount: 0, bytes: 0 }
+        measure(root, row, size)
+        writer.add(row, size)
+      }
+    }
+  }
+  return { ...writer.finish(), partitionValue }
+}
+
+function isLarge({ rowCount, chunks }: StoredGroup): boolean {
+  const bytes = chunks.reduce((total, chunk) => total + Number(chunk.total_uncompressed_size), 0)
+  const valueCount = chunks.reduce((total, chunk) => total + Number(chunk.num_values), 0)
+  return (
+    rowCount >= rowGroupLimits.rowCount / 4 ||
+    bytes >= rowGroupLimits.bytes / 4 ||
+    valueCount >= rowGroupLimits.valueCount / 4
+  )
+}
+
+async function reading<T>(read: () => T): Promise<T> {
+  try {
+    return await Promise.resolve(read())
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    throw new StorageFault('corrupt', `a Parquet file cannot be read: ${reason}`, { cause })
+  }
+}
