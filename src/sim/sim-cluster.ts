@@ -15,6 +15,7 @@ import { type Clock } from '../engine/ports/clock.ts'
 import { type Ports } from '../engine/ports/ports.ts'
 import { type Violation } from './checker/history.ts'
 import { type NodesShape, type PlannedNode } from './cluster/cluster-shape.ts'
+import { simTableEncoder } from './sim-table-encoder.ts'
 import { simCompressor } from './runtime/sim-compressor.ts'
 import { type ServedRequest } from './network/sim-connection.ts'
 import { simEntropy } from './runtime/sim-entropy.ts'
@@ -240,6 +241,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       ...this.network.portsOf(machine.name, process),
       compressor: simCompressor(),
       schemaChecker: async (request) => Promise.resolve(checkSchema(request)),
+      tableEncoder: simTableEncoder(simCompressor()),
       openObjectStore: async () => Promise.resolve(this.objectStore.portOf(process)),
     }
   }

@@ -8,6 +8,7 @@ import * as client from './client-events.ts'
 import { type LogEvent, type LogEvents } from './entry.ts'
 import { loggedEvents } from './logged-events.ts'
 import * as node from './node-events.ts'
+import { tableEvents } from './table-events.ts'
 
 const sections: Readonly<Record<string, LogEvents>> = {
   'Nodes and connections': node.nodeEvents,
@@ -18,6 +19,7 @@ const sections: Readonly<Record<string, LogEvents>> = {
   'Groups, transactions and schemas': broker.groupsEvents,
   'Scheduled records and schedules': broker.schedulesEvents,
   'Tiered storage, backups and mirrors': broker.objectStoreEvents,
+  'Iceberg tables': tableEvents,
   'SDK: producers and consumers': client.clientEvents,
   'SDK: handlers and queues': client.handlersEvents,
   'SDK: stream processing': client.streamsEvents,

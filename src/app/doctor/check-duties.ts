@@ -116,12 +116,30 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         'Let the blocking jobs finish, cancel them, or raise the group config sluice.share.key.lookahead. The metric sluice_share_group_lookahead_full names the group.',
       ],
     },
+    tables: {
+      failing: ({ topics }) => [
+        `The Iceberg table of ${topics} is failing`,
+        'Its writer keeps retrying, and the topic keeps the records that the table lacks. See: sluice table list',
+      ],
+      paused: ({ topics }) => [
+        `The Iceberg table of ${topics} is paused`,
+        'The topic keeps the records that the table lacks. See: sluice table list',
+      ],
+      offline: ({ topics }) => [
+        `The Iceberg table of ${topics} is waiting for a partition that has no leader`,
+        startBrokers,
+      ],
+      behind: ({ topics, duration }) => [
+        `The Iceberg table of ${topics} is ${duration} behind`,
+        'Unless this is a backfill, check the CPU of its writer and the speed of the warehouse. See: sluice table list',
+      ],
+    },
   }
 
 /** A restore point can also lack the state of groups, which belongs to no topic. */
 const unnamed: Readonly<Record<string, string>> = { backups: 'some topics or groups' }
 const detailCountMax = 3
-const duties = 'backups, uploads, restores, mirrors and schedules'
+const duties = 'backups, uploads, restores, mirrors, schedules and tables'
 
 /** A duty passes only if every running broker has reported. */
 export function checkDuties(
@@ -217,6 +235,7 @@ function passed(
   if (!isInUse) return []
   if (duty === 'mirrors') return [ok(duty, 'Every mirror topic is being copied.')]
   if (duty === 'queues') return [ok(duty, 'No key holds up the other keys of an ordered queue.')]
+  if (duty === 'tables') return [ok(duty, 'Every Iceberg table is being written.')]
   return duty === 'schedules'
     ? [ok(duty, 'Schedules and scheduled records are being delivered.')]
     : []

@@ -4,7 +4,6 @@
  */
 import { present } from '../../base/assert.ts'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
-import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
 import { type ClientPorts } from '../../engine/client/cluster/cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from '../../engine/client/errors.ts'
 import { type Compressor } from '../../engine/ports/compressor.ts'
@@ -24,6 +23,7 @@ import { HostTime } from './host-time.ts'
 import { leaderOf, missingReplicas, progressOf, unreadyNode } from './wait-conditions.ts'
 import { testClientPorts } from './client-ports.ts'
 import { type RealPorts } from './real-ports.ts'
+import { loadTableEncoder, type NewTableEncoder, storesOnDisk } from './store-ports.ts'
 import type { BackupSource, TestBackup } from './test-backup.ts'
 import { type TestTime } from './test-time.ts'
 import { VirtualTime } from './virtual-time.ts'
@@ -70,6 +70,7 @@ export class TestCluster {
     plan: ClusterPlan,
     { logger }: TestClusterOptions,
     realPorts: RealPorts | undefined,
+    newTableEncoder: NewTableEncoder | undefined,
   ) {
     const { clock, shape } = plan
     this.#realPorts = realPorts
@@ -85,11 +86,11 @@ export class TestCluster {
       onResponse: () => undefined,
       portsOf: (node, process, simulated) => {
         const clock = time.withSkips({ ...simulated.clock, wallMs: () => time.wallMs() }, process)
-        const store = this.#isStoreOnDisk && {
-          openObjectStore: async () => openObjectStore(storeAddressOf(node.settings)),
-        }
+        const store = plan.clock === 'real' && storesOnDisk(simulated)
         const transport = asNodeUser(simulated.transport, node.settings)
-        const ports = { ...simulated, clock, transport, compressor: this.#compressor, ...store }
+        const compressor = this.#compressor
+        const tables = newTableEncoder && { tableEncoder: newTableEncoder(compressor) }
+        const ports = { ...simulated, clock, transport, compressor, ...store, ...tables }
         return realPorts?.portsFor(node, process, ports) ?? ports
       },
       onLog: ({ node, level, event, fields }) => {
@@ -111,7 +112,7 @@ export class TestCluster {
     const plan = planCluster(options)
     const realPorts =
       options.ports === undefined ? undefined : new (await import('./real-ports.ts')).RealPorts()
-    const cluster = new TestCluster(plan, options, realPorts)
+    const cluster = new TestCluster(plan, options, realPorts, await loadTableEncoder(plan.shape.settings))
     try {
       await cluster.#runInSimulator(async () => cluster.#cluster.format())
       await cluster.#startNodes(cluster.#cluster.nodes)

@@ -15,6 +15,7 @@ export const dutyConditions = {
   mirrors: ['stopped', 'waiting', 'offline', 'behind', 'partial'],
   schedules: ['blocked', 'dead-lettered', 'skipped', 'offline', 'late'],
   queues: ['lookahead-full'],
+  tables: ['failing', 'paused', 'offline', 'behind'],
 } as const
 
 export type Duty = keyof typeof dutyConditions
@@ -38,7 +39,7 @@ const healthProblem = shape({
 export type HealthProblem = Value<typeof healthProblem>
 
 const dutyHealth = shape({
-  /** `backups`, `object-store`, `restores`, `mirrors`, `schedules` or `queues`. */
+  /** `backups`, `object-store`, `restores`, `mirrors`, `schedules`, `queues` or `tables`. */
   duty: text,
   /** Empty if the duty works on this broker. */
   problems: list(healthProblem),

@@ -83,7 +83,7 @@ const tableContents = shape({
   rowCount: count,
   /** Invalid records that became rows, including rows that the table's retention has removed since. */
   invalidRowCount: count,
-  /** Offsets that the table lacks, because they were deleted before it read them or were skipped by a resume. */
+  /** Offsets that were deleted from the topic before the table read them. */
   skippedOffsetCount: count,
   fileCount: count,
   /** Total size of the data files. */

@@ -11,6 +11,8 @@ import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { supportsExtensions } from '../../core/metadata/features.ts'
 import { rackAwareSelector } from '../../core/config/settings/replication-settings.ts'
+import { TableHolds } from '../iceberg/table-holds.ts'
+import { Warehouse } from '../iceberg/warehouse.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
 import { LogMoveManager } from '../partitions/log-move-manager.ts'
@@ -109,6 +111,8 @@ interface BaseDeps {
   readonly peers: Peers
   readonly partitions: Partitions
   readonly writePolicies: WritePolicies
+  readonly warehouse: Warehouse
+  readonly tableHolds: TableHolds
   readonly purgatory: Purgatory
   readonly announcer: Announcer
   readonly throttle: ReplicationQuotaManager
@@ -231,6 +235,8 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
   })
   const background = new Lifecycle(telemetry, options.onFailure)
   const nodeConfig = { nodeId: identity.nodeId, settings }
+  const warehouseDeps = { ports, identity, nodeConfig, metadata, background }
+  const warehouse = new Warehouse(warehouseDeps, options.storeCheck)
   return {
     ports,
     identity,
@@ -258,6 +264,8 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     }),
     partitions: new Partitions(),
     writePolicies: new WritePolicies(() => metadata.current()),
+    warehouse,
+    tableHolds: new TableHolds(warehouseDeps, warehouse),
     announcer: new Announcer(purgatory),
     adminConnection: newConnection(),
     isrConnection: newConnection(),

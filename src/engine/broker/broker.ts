@@ -37,6 +37,7 @@ import { ShareCoordinator, shareStatePlan } from './share/share-coordinator.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { shareStorage } from './share/share-storage.ts'
 import { groupConfig } from '../../core/config/settings/group-settings.ts'
+import { createTables } from './table-wiring.ts'
 import { createMirrors, createTierTasks } from './wiring.ts'
 import { isJobFinished } from './share/job-finished.ts'
 
@@ -105,7 +106,8 @@ export class Broker {
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
     const backups = createBackups(deps, { groups, transactions, shares: shares.coordinator })
     const services = { shares, mirrors, backups, groups, transactions, transactionTimeoutMsMax }
-    this.#deps = { ...deps, ...services, missingTopics: new MissingTopicLog(ports) }
+    const tables = createTables(deps)
+    this.#deps = { ...deps, ...services, tables, missingTopics: new MissingTopicLog(ports) }
     deps.peerConnections.setLocalHandler(async (...call) => this.handle(...call))
     const { replicas, registrationState, heartbeatConnection, controllerChanged } = this.#deps
     this.#lifecycle = new BrokerLifecycle({
@@ -148,6 +150,7 @@ export class Broker {
     background.spawn('mirrors', async (signal) => this.#deps.mirrors.run(signal))
     background.spawn('schemas', async (signal) => this.#deps.schemas.run(signal))
     background.spawn('backups', async (signal) => this.#deps.backups.run(signal))
+    background.spawn('tables', async (signal) => this.#deps.tables.manager.run(signal))
     background.spawn('unclean-logs', async (signal) => this.#clearUncleanReport(signal))
     this.#deps.tiers?.start(
       createTierTasks(
@@ -229,6 +232,11 @@ export class Broker {
     return this.#deps.mirrors.metrics()
   }
 
+  /** Metrics of the Iceberg tables that this broker writes. */
+  tableMetrics(): readonly Metric[] {
+    return this.#deps.tables.manager.metrics()
+  }
+
   /** Metrics of whole-cluster backups. */
   backupMetrics(): readonly Metric[] {
     return this.#deps.backups.metrics()
@@ -287,6 +295,7 @@ export class Broker {
       layers: () => metadata.current(),
       hosted: () => partitions.all(),
       isMoving: ({ key }) => moves.isMoving(key),
+      limitRemoval: (hosted, limit) => this.#deps.tableHolds.limit(hosted, limit),
       isPaused: (hosted) => this.#deps.backups.participant.pausesCompaction(hosted),
     })
   }
@@ -345,6 +354,7 @@ export class Broker {
         time,
         intervalMs: this.#options.settings['log.retention.check.interval.ms'],
         hosted: () => partitions.all(),
+        limitRemoval: (hosted, limit) => this.#deps.tableHolds.limit(hosted, limit),
         onChanged: (hosted) => {
           announcer.partitionChanged(hosted)
           announcer.flush()

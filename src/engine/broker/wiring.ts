@@ -6,6 +6,7 @@ import { type Authorizer } from '../../core/access/authorizer.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { localNodePrincipal } from '../../core/api/request-context.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
+import { type TableHolds } from '../iceberg/table-holds.ts'
 import { type MirrorDeps } from '../mirror/mirror-deps.ts'
 import { MirrorManager } from '../mirror/mirror-manager.ts'
 import { type Announcer } from '../partitions/announcer.ts'
@@ -43,6 +44,7 @@ interface TieredStorageDeps extends Pick<
   readonly partitions: Partitions
   readonly registrationState: RegistrationState
   readonly announcer: Announcer
+  readonly tableHolds: TableHolds
 }
 
 export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteLogManager {
@@ -56,6 +58,7 @@ export function createTiers(deps: TieredStorageDeps, check: StoreCheck): RemoteL
     clusterId: deps.identity.clusterId,
     image: () => deps.metadata.current(),
     hosted: () => deps.partitions.all(),
+    limitRemoval: (hosted, limit) => deps.tableHolds.limit(hosted, limit),
     isServing: () => deps.registrationState.isServing(),
     onPartitionChanged: (hosted) => {
       announcer.partitionChanged(hosted)

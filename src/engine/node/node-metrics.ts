@@ -101,6 +101,7 @@ export async function brokerMetrics(
     ...broker.scheduleMetrics(),
     ...broker.shareMetrics(),
     ...broker.mirrorMetrics(),
+    ...broker.tableMetrics(),
     ...broker.backupMetrics(),
     ...(await healthMetrics(broker)),
     ...groupMetrics(await broker.groupPositions()),

@@ -19,6 +19,7 @@ import { type SteadyTime } from '../runtime/steady-time.ts'
 import { Throttle } from '../runtime/throttle.ts'
 import { type ParentDirectory, type PartitionLog } from '../storage/partition-log.ts'
 import { type HostedPartition, logPolicy } from './hosted-partition.ts'
+import { type LimitRemoval } from './log-retention.ts'
 
 export interface LogCleanerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'compressor' | 'entropy'>
@@ -31,6 +32,7 @@ export interface LogCleanerDeps {
   readonly isMoving: (hosted: HostedPartition) => boolean
   /** Whether a backup needs the log to stay as it is. */
   readonly isPaused?: (hosted: HostedPartition) => boolean
+  readonly limitRemoval?: LimitRemoval
 }
 
 interface DueCompaction {
@@ -133,9 +135,10 @@ export class LogCleaner {
     if (this.#deps.isPaused?.(hosted) === true) return undefined
     const { log } = hosted
     const maxLagMs = config['max.compaction.lag.ms']
+    const decided = hosted.lastDecidedOffset()
     return planCompaction(log.segments(), {
       cleanedTo: log.cleanedTo(),
-      highWatermark: hosted.lastDecidedOffset(),
+      highWatermark: this.#deps.limitRemoval?.(hosted, decided) ?? decided,
       ageOf: this.#agesOf(hosted),
       minLagMs: config['min.compaction.lag.ms'],
       maxLagMs: maxLagMs < 0 ? Infinity : maxLagMs,

@@ -13,12 +13,16 @@ import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
+/** Lowers the offset before which records may be removed, while an Iceberg table has yet to read them. */
+export type LimitRemoval = (hosted: HostedPartition, limit: Offset) => Offset
+
 export interface LogRetentionDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   /** The clock that determines record ages. */
   readonly time: SteadyTime
   readonly intervalMs: number
   readonly hosted: () => Iterable<HostedPartition>
+  readonly limitRemoval?: LimitRemoval
   readonly onChanged: (hosted: HostedPartition) => void
 }
 
@@ -41,7 +45,7 @@ async function enforceRetention(
 ): Promise<void> {
   const { log } = hosted
   const start = log.startOffset()
-  const planned = planLogStart(hosted, ageOf) ?? start
+  const planned = planLogStart(deps, hosted, ageOf) ?? start
   const [oldest] = log.segments()
   if (planned <= start && (oldest === undefined || oldest.next > start)) return
   const fields = { topic: hosted.topicName, partition: hosted.partition, from: start, to: planned }
@@ -57,16 +61,21 @@ async function enforceRetention(
   deps.onChanged(hosted)
 }
 
-function planLogStart(hosted: HostedPartition, ageOf: AgeOf): Offset | undefined {
+function planLogStart(
+  deps: LogRetentionDeps,
+  hosted: HostedPartition,
+  ageOf: AgeOf,
+): Offset | undefined {
   const leader = hosted.state.leader()
   const config = hosted.config()
   if (leader === undefined || !config['cleanup.policy'].includes('delete')) return undefined
   // For a tiered log, `engine/tiered` advances the start offset, because it knows what has been uploaded.
   if (hosted.remote() !== undefined) return undefined
+  const committed = leader.highWatermark()
   return planRetention(hosted.log.segments(), {
     retentionMs: config['retention.ms'],
     retentionBytes: config['retention.bytes'],
-    highWatermark: leader.highWatermark(),
+    highWatermark: deps.limitRemoval?.(hosted, committed) ?? committed,
     ageOf: (segment, storedAtMs) => ageOf(`${hosted.key}/${segment}`, storedAtMs),
   })
 }

@@ -283,6 +283,25 @@ export const metricCatalog = {
     'partition',
   ),
 
+  sluice_table_lag_seconds: gauge(
+    'Time since an Iceberg table last had all committed records of its topic. It normally stays below the commit interval. A new writer starts at 0.',
+    'topic',
+  ),
+  sluice_table_rows: gauge('Rows in the current snapshot of the table.', 'topic'),
+  sluice_table_invalid_rows: gauge(
+    'Invalid records that became rows with an error, since the table was created or rebuilt.',
+    'topic',
+  ),
+  sluice_table_skipped_offsets: gauge(
+    'Offsets that were deleted from the topic before the table read them, since the table was created or rebuilt.',
+    'topic',
+  ),
+  sluice_table_files: gauge('Data files in the current snapshot of the table.', 'topic'),
+  sluice_table_bytes: gauge(
+    'Size of the data files in the current snapshot of the table, in bytes.',
+    'topic',
+  ),
+
   sluice_broker_process_up: gauge(
     '1 while an additional broker process of this node is running and responding.',
     'process',

@@ -23,7 +23,7 @@ export class StoreCheck {
   readonly #node: CheckingNode
   #checking: Promise<void> | undefined
 
-  private constructor(store: ObjectStore, node: CheckingNode) {
+  constructor(store: ObjectStore, node: CheckingNode) {
     this.store = store
     this.#node = node
   }

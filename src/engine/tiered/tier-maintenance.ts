@@ -154,7 +154,7 @@ export class TierMaintenance {
     this.#retentionAtMs = nowMs + nodeConfig.settings['log.retention.check.interval.ms']
     const ageOf = this.#totalAges.at(time.now())
     const parts = [...manifest.objects, ...notUploaded(manifest, hosted.log.segments())]
-    const highWatermark = leader.highWatermark()
+    const highWatermark = this.#deps.limitRemoval(hosted, leader.highWatermark())
     const start = planRetention(parts, { ...total, highWatermark, ageOf }) ?? manifest.start
     const keepMs = dynamicSetting(image(), nodeConfig, 'remote.log.keep.after.delete.ms')
     const setAside = manifest.setAside.filter(({ name, atMs }) => ageOf(name, atMs) < keepMs)

@@ -153,7 +153,8 @@ function schemaHandler<A extends RegistryApi>(api: A): Handler<A> {
 }
 
 function tableHandler<A extends TableApi>(api: A): Handler<A> {
-  return () => reject('UNSUPPORTED_VERSION', `this broker does not serve ${api}`)
+  return async ({ tables }, request, context) =>
+    tables.requests.handle(api, request, context.deadlineAtMs)
 }
 
 const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {

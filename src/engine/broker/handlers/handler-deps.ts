@@ -9,6 +9,7 @@ import { type BackupManager } from '../../backup/backup-manager.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { type ShareCoordinator } from '../share/share-coordinator.ts'
 import { type SharePartitionManager } from '../share/share-partition-manager.ts'
+import { type Tables } from '../table-wiring.ts'
 import { type MissingTopicLog } from './missing-topic-log.ts'
 
 /** Adds the coordinators, which are built on top of the broker's other components. */
@@ -17,6 +18,7 @@ export interface HandlerDeps extends BrokerDeps {
   readonly missingTopics: MissingTopicLog
   readonly mirrors: MirrorManager
   readonly backups: BackupManager
+  readonly tables: Tables
   readonly groups: GroupCoordinator
   readonly shares: {
     readonly coordinator: ShareCoordinator

@@ -6,6 +6,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { ClusterClient, type ClientOptions } from '../../../../src/engine/client/client.ts'
 import { type ClientPorts } from '../../../../src/engine/client/cluster/cluster-view.ts'
+import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type Violation } from '../../../../src/sim/checker/history.ts'
 import { type ClusterMonitor } from '../../../../src/sim/cluster/cluster-monitor.ts'
@@ -43,6 +44,8 @@ interface FixtureOptions {
   readonly wallSkewMsMax?: number
   /** Inspects the nodes after each event, from their startup on. */
   readonly watch?: ClusterMonitor
+  /** Replaces these ports of every node. */
+  readonly ports?: Partial<Ports>
   /** Clusters with the same seed give their topics the same IDs. Default: one for each node count. */
   readonly seed?: string
 }
@@ -60,6 +63,7 @@ export async function onCluster(
     directories = ['/data'],
     wallSkewMsMax = 120_000,
     watch,
+    ports: replaced = {},
     seed = `client/${nodeCount}`,
   }: FixtureOptions = {},
 ): Promise<void> {
@@ -71,6 +75,7 @@ export async function onCluster(
     {
       violate: (violation) => violations.push(violation),
       onResponse: () => undefined,
+      portsOf: (_node, _process, ports) => ({ ...ports, ...replaced }),
     },
   )
   if (watch !== undefined)
@@ -135,7 +140,7 @@ function shapeOf(
     racks,
     directories,
     wallSkewMsMax,
-  }: Required<Omit<FixtureOptions, 'watch' | 'seed'>>,
+  }: Required<Omit<FixtureOptions, 'watch' | 'seed' | 'ports'>>,
 ): ConstructorParameters<typeof SimCluster>[1] {
   return {
     nodes: Array.from({ length: nodeCount + (isSplit ? 3 : 0) }, (_, index) => ({

@@ -21,6 +21,7 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
     mirrorHealth(image, mirrors.healthState()),
     scheduleHealth(image, scheduled),
     queueHealth(deps.shares.leader.orderedShares()),
+    deps.tables.manager.health(),
   ].filter((duty) => duty !== undefined)
   const restorePoint = backups.newestPoint()
   return { ok: true, value: { duties, ...(restorePoint && { restorePoint }) } }

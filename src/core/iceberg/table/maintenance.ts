@@ -1,0 +1,125 @@
+/** Plans a table's maintenance: which data files to merge or expire, which manifests to merge, and what is garbage. */
+import { timestampFieldId } from '../schema.ts'
+import { versionOfPath } from './layout.ts'
+import { liveFileCount, type ManifestSummary } from './manifest-list.ts'
+import { type DataFile, type ManifestEntry, sumFiles } from './manifest.ts'
+
+/** What a writer keeps in memory for each data file. */
+export interface LiveFile extends Omit<DataFile, 'columns'> {
+  readonly version: number
+  /** Undefined if no row has a timestamp. */
+  readonly newestTimestampMs: number | undefined
+}
+
+/** This many small files of one table partition, or small manifests, are merged. */
+const mergeThreshold = 16
+/** The cost of a merge depends on rows, and a well-compressed file has many. */
+const smallFileRowCount = 250_000
+/** The most files that one maintenance commit removes. */
+const stepFileCount = 2000
+/** A manifest ends at this many column metrics or entries, because the event loop encodes it in one piece. */
+const manifestMetricCount = 20_000
+const manifestEntryCount = 1000
+/** Without its header, which holds the table's schema. */
+const smallManifestEntryCount = 100
+
+export function liveFileOf({ file: { columns, ...file }, version }: ManifestEntry): LiveFile {
+  const bound = columns.find(({ fieldId }) => fieldId === timestampFieldId)?.upperBound
+  const micros = bound && new DataView(bound.buffer, bound.byteOffset, 8).getBigInt64(0, true)
+  return {
+    ...file,
+    version,
+    newestTimestampMs: micros === undefined ? undefined : Number(micros / 1000n),
+  }
+}
+
+/** The files whose newest record is past the retention. A file without timestamps stays. */
+export function planExpiry(
+  files: readonly LiveFile[],
+  { retentionMs, wallMs }: { readonly retentionMs: number; readonly wallMs: number },
+): readonly LiveFile[] {
+  if (retentionMs < 0) return []
+  return files
+    .filter(({ newestTimestampMs = Infinity }) => wallMs - newestTimestampMs > retentionMs)
+    .slice(0, stepFileCount)
+}
+
+/**
+ * Returns groups of files that each become one file. A table partition is merged when it has many small files, or when
+ * it has several and the table's recent commits went elsewhere.
+ */
+export function planMerges(
+  files: readonly LiveFile[],
+  table: { readonly version: number; readonly fileBytes: number },
+): readonly (readonly LiveFile[])[] {
+  const smallBytes = table.fileBytes / 8
+  const byPartition = new Map<string, LiveFile[]>()
+  for (const file of files) {
+    if (file.sizeBytes >= smallBytes || file.rowCount >= smallFileRowCount) continue
+    const key = `${file.partitioning}/${file.partitionValue}`
+    const same = byPartition.get(key) ?? []
+    byPartition.set(key, same)
+    same.push(file)
+  }
+  const groups: (readonly LiveFile[])[] = []
+  let [fileCount, sizeBytes] = [0, 0]
+  for (const small of [...byPartition.values()].sort((a, b) => b.length - a.length)) {
+    if (small.length < 2 || fileCount >= stepFileCount || sizeBytes >= 2 * smallBytes) break
+    const isClosed = small.every(({ version }) => version <= table.version - mergeThreshold)
+    if (!isClosed && small.length < mergeThreshold) continue
+    const group = selectGroup(small, smallBytes, isClosed)
+    groups.push(group)
+    fileCount += group.length
+    sizeBytes += sumFiles(group).sizeBytes
+  }
+  return groups
+}
+
+/** Selects at least two files, smallest first, and returns them in the order in which they were added. */
+function selectGroup(
+  small: readonly LiveFile[],
+  smallBytes: number,
+  isClosed: boolean,
+): readonly LiveFile[] {
+  const group: LiveFile[] = []
+  let [rowCount, sizeBytes] = [0, 0]
+  for (const file of small.toSorted((a, b) => a.rowCount - b.rowCount).slice(0, stepFileCount)) {
+    const isFull =
+      sizeBytes + file.sizeBytes > 2 * smallBytes ||
+      rowCount + file.rowCount > 2 * smallFileRowCount
+    // Otherwise every merge would rewrite the result of the previous one.
+    const isOutsized = !isClosed && group.length >= mergeThreshold / 2 && file.rowCount > rowCount
+    if (isFull || isOutsized) break
+    group.push(file)
+    rowCount += file.rowCount
+    sizeBytes += file.sizeBytes
+  }
+  return group.sort((a, b) => a.version - b.version)
+}
+
+/** The manifests that the next snapshot rewrites as one. */
+export function planManifestMerge(
+  manifests: readonly ManifestSummary[],
+): readonly ManifestSummary[] {
+  const small = manifests.filter((manifest) => liveFileCount(manifest) < smallManifestEntryCount)
+  return small.length < mergeThreshold ? [] : small
+}
+
+/** A full manifest is never small, or it would be merged again and again. */
+export function isManifestFull(entryCount: number, metricCount: number): boolean {
+  if (entryCount < smallManifestEntryCount) return false
+  return entryCount >= manifestEntryCount || metricCount >= manifestMetricCount
+}
+
+/**
+ * The paths that no commit can reference again. `referenced` must belong to a `version` that the store acknowledged. A
+ * file of a higher version may belong to a commit in flight, of this writer or its successor.
+ */
+export function findGarbage(
+  paths: readonly string[],
+  table: { readonly version: number; readonly referenced: ReadonlySet<string> },
+): readonly string[] {
+  return paths.filter(
+    (path) => (versionOfPath(path) ?? Infinity) <= table.version && !table.referenced.has(path),
+  )
+}

@@ -1,0 +1,28 @@
+/** Connects a broker to Iceberg tables, which may not import it. */
+import { type TableDeps } from '../iceberg/table-deps.ts'
+import { TableManager } from '../iceberg/table-manager.ts'
+import { TableRequests } from '../iceberg/table-requests.ts'
+import { type BrokerDeps } from './broker-deps.ts'
+import { isUpToDateImage } from './broker-identity.ts'
+
+export interface Tables {
+  readonly manager: TableManager
+  readonly requests: TableRequests
+}
+
+export function createTables(broker: BrokerDeps): Tables {
+  const { ports, identity, nodeConfig, metadata, background, time, leaderCalls, warehouse } = broker
+  const deps: TableDeps = {
+    ports,
+    identity,
+    nodeConfig,
+    metadata,
+    background,
+    time,
+    leaderCalls,
+    hasUpToDateImage: () => isUpToDateImage(metadata.current(), identity),
+    callRegistry: async (api, request, limits) => broker.schemas.handle(api, request, limits),
+  }
+  const manager = new TableManager(deps, warehouse, broker.tableHolds)
+  return { manager, requests: new TableRequests(deps, warehouse, manager) }
+}

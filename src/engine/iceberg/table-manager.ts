@@ -1,0 +1,132 @@
+/** Runs a writer for each table whose topic's partition 0 this broker leads. It only watches the metadata otherwise. */
+import { type TopicId } from '../../base/id.ts'
+import { type Apis } from '../../core/api/apis.ts'
+import { type Outcome } from '../../core/api/error-code.ts'
+import { type DutyHealth } from '../../core/api/health.ts'
+import { topicResource } from '../../core/config/effective-config.ts'
+import { tableHealth } from '../../core/health/table-health.ts'
+import { type TableMetadata, totalsOf } from '../../core/iceberg/table/table-metadata.ts'
+import { topicsWithTables } from '../../core/iceberg/table/table-policy.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { type Metric, metric } from '../ports/telemetry.ts'
+import { Semaphore } from '../runtime/semaphore.ts'
+import { type TableDeps } from './table-deps.ts'
+import { type TableHolds } from './table-holds.ts'
+import { notWriter, TableWriter, type WriterDeps } from './table-writer.ts'
+import { type Warehouse } from './warehouse.ts'
+
+type WriterCall = Apis['call-table-writer']
+
+/** One round can upload while another encodes. */
+const concurrentRounds = 2
+
+export class TableManager {
+  readonly #deps: WriterDeps
+  readonly #holds: TableHolds
+  readonly #writers = new Map<TopicId, TableWriter>()
+  #enabled: ReadonlySet<TopicId> = new Set()
+  #applied: MetadataImage | undefined
+
+  constructor(deps: TableDeps, warehouse: Warehouse, holds: TableHolds) {
+    // Each table queues at most one round.
+    const rounds = new Semaphore({ concurrencyMax: concurrentRounds, queueCountMax: Infinity })
+    this.#deps = { ...deps, warehouse, rounds }
+    this.#holds = holds
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      this.#apply(this.#deps.metadata.current())
+      await this.#deps.metadata.published.wait({ signal })
+    }
+  }
+
+  async call(
+    { topicId, action }: WriterCall['request'],
+    deadlineAtMs: number,
+  ): Promise<Outcome<WriterCall['response']>> {
+    const writer = this.#writers.get(topicId)
+    if (writer === undefined) return notWriter
+    let outcome: Outcome<boolean> | undefined
+    if (action === 'flush') outcome = await writer.flush(deadlineAtMs)
+    else if (action !== 'report') outcome = await writer.command(action, deadlineAtMs)
+    if (outcome?.ok === false) return outcome
+    return { ok: true, value: { status: writer.status(), isChanged: outcome?.value ?? false } }
+  }
+
+  health(): DutyHealth | undefined {
+    const writers = Array.from(this.#writers.values(), (writer) => ({
+      topic: writer.term.topic,
+      commitIntervalMs: writer.policy()?.commitIntervalMs ?? 0,
+      ...writer.status(),
+    }))
+    const { topics } = this.#deps.metadata.current()
+    return tableHealth(
+      [...this.#enabled].flatMap((id) => topics.get(id) ?? []),
+      writers,
+    )
+  }
+
+  metrics(): readonly Metric[] {
+    if (this.#writers.size === 0) return []
+    const gauge = (
+      name: Metric['name'],
+      valueOf: (writer: TableWriter) => number | undefined,
+    ): Metric =>
+      metric(
+        name,
+        [...this.#writers.values()].flatMap((writer) => {
+          const value = valueOf(writer)
+          return value === undefined ? [] : [{ labels: { topic: writer.term.topic }, value }]
+        }),
+      )
+    const stored = (name: Metric['name'], valueOf: (metadata: TableMetadata) => number): Metric =>
+      gauge(name, (writer) => {
+        const metadata = writer.metadata()
+        return metadata && valueOf(metadata)
+      })
+    return [
+      gauge('sluice_table_lag_seconds', (writer) => writer.status().lagMs / 1000),
+      stored('sluice_table_rows', (metadata) => totalsOf(metadata).rowCount),
+      stored('sluice_table_invalid_rows', (metadata) => metadata.invalidRowCount),
+      stored('sluice_table_skipped_offsets', (metadata) => metadata.skippedOffsetCount),
+      stored('sluice_table_files', (metadata) => totalsOf(metadata).fileCount),
+      stored('sluice_table_bytes', (metadata) => totalsOf(metadata).sizeBytes),
+    ]
+  }
+
+  #apply(image: MetadataImage): void {
+    const { identity, background, hasUpToDateImage } = this.#deps
+    const before = this.#applied
+    this.#applied = image
+    if (image.configs !== before?.configs || image.topicIds !== before.topicIds) {
+      this.#enabled = new Set(topicsWithTables(image).map(({ id }) => id))
+      this.#holds.keepOnly(this.#enabled)
+    }
+    for (const [id, writer] of this.#writers) {
+      const resource = topicResource(writer.term.topic)
+      if (
+        this.#enabled.has(id) &&
+        image.topics.get(id)?.partitions[0]?.leaderEpoch === writer.term.epoch
+      ) {
+        if (image.configs.get(resource) !== before?.configs.get(resource)) writer.wake()
+        continue
+      }
+      writer.stop()
+      this.#writers.delete(id)
+    }
+    for (const topicId of this.#enabled) {
+      const topic = image.topics.get(topicId)
+      const first = topic?.partitions[0]
+      if (topic === undefined || first?.leader !== identity.nodeId) continue
+      if (this.#writers.has(topicId) || !hasUpToDateImage()) continue
+      const writer = new TableWriter(this.#deps, {
+        topicId,
+        topic: topic.name,
+        epoch: first.leaderEpoch,
+      })
+      this.#writers.set(topicId, writer)
+      background.spawn('table-writer', async (signal) => writer.run(signal))
+    }
+  }
+}

@@ -1,0 +1,78 @@
+/** The fixture for Iceberg tables: a simulated cluster with a warehouse, whose tables hold real Parquet files. */
+import { present } from '../../../../src/base/assert.ts'
+import { type TableAction, type TableDescription } from '../../../../src/core/api/tables.ts'
+import { currentSchema } from '../../../../src/core/iceberg/table/table-metadata.ts'
+import { inlineTableEncoder } from '../../../../src/edge/parquet/inline-encoder.ts'
+import { deadlineOf } from '../../../../src/engine/client/cluster/deadline.ts'
+import { requestAnyBroker } from '../../../../src/engine/client/cluster/request-any-broker.ts'
+import { type Apis } from '../../../../src/core/api/apis.ts'
+import { type TableApi } from '../../../../src/core/api/tables.ts'
+import { simCompressor } from '../../../../src/sim/runtime/sim-compressor.ts'
+import { StoredTableView } from '../../../../src/sim/tables/stored-table.ts'
+import { onCluster } from '../client/cluster-fixture.ts'
+import { storeSettings, TieredFixture } from '../tiered/tiered-fixture.ts'
+
+export { numbers } from '../tiered/tiered-fixture.ts'
+
+export const encoder = inlineTableEncoder(simCompressor())
+
+export async function withTables(
+  nodeCount: number,
+  work: (fixture: TableFixture) => Promise<void>,
+  settings: Readonly<Record<string, string>> = {},
+): Promise<void> {
+  await onCluster(nodeCount, async (fixture) => work(new TableFixture(fixture)), {
+    settings: { ...storeSettings, 'iceberg.file.delete.delay.ms': '2000', ...settings },
+    ports: { tableEncoder: encoder },
+    wallSkewMsMax: 0,
+  })
+}
+
+/** Its methods refer to topic `t`, unless another is given. */
+export class TableFixture extends TieredFixture {
+  /** `assignments` has the replicas of each partition. */
+  async createTable(
+    assignments: readonly (readonly number[])[],
+    config: Readonly<Record<string, string>> = {},
+    name = 't',
+  ): Promise<void> {
+    await this.admin.createTopic(name, { assignments, config: { 'sluice.iceberg.mode': 'string', ...config } })
+  }
+
+  async request<A extends TableApi>(api: A, request: Apis[A]['request'], timeoutMs = 30_000): Promise<Apis[A]['response']> {
+    const cluster = this.client.connection()
+    return requestAnyBroker(cluster, api, request, { deadline: deadlineOf(cluster.ports.clock, {}, timeoutMs) })
+  }
+
+  async act(action: TableAction, name = 't', timeoutMs?: number): Promise<boolean> {
+    return (await this.request('alter-table', { name, action }, timeoutMs)).isChanged
+  }
+
+  async describe(name = 't'): Promise<TableDescription> {
+    return present((await this.request('describe-tables', { name })).tables[0], 'a table')
+  }
+
+  table(topic = 't'): StoredTableView {
+    const tables = StoredTableView.all(this.store.objects)
+    return present(tables.findLast(({ metadata }) => metadata.topic === topic), `table ${topic}`)
+  }
+
+  /** The rows by column name, in the order of partitions and offsets. */
+  async rows(topic = 't'): Promise<readonly Record<string, unknown>[]> {
+    const table = this.table(topic)
+    const names = currentSchema(table.metadata).fields.map(({ name }) => name)
+    return (await table.rows(encoder))
+      .toSorted((a, b) => Number(a[0]) - Number(b[0]) || Number(a[1]) - Number(b[1]))
+      .map((row) => Object.fromEntries(names.map((name, at) => [name, row[at]])))
+  }
+
+  /** Flushes the table, and returns its values. */
+  async flushed(topic = 't'): Promise<readonly (string | undefined)[]> {
+    await this.act('flush', topic)
+    return this.stored(topic)
+  }
+
+  async stored(topic = 't'): Promise<readonly (string | undefined)[]> {
+    return (await this.rows(topic)).map(({ value }) => (value as string | null)?.trim())
+  }
+}
