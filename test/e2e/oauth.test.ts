@@ -34,7 +34,7 @@ beforeAll(async () => {
     nodeCount: 1,
     set: [
       'listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
-      'sasl.enabled.mechanisms=SCRAM-SHA-256,OAUTHBEARER',
+      'listener.name.client.sasl.enabled.mechanisms=SCRAM-SHA-256,OAUTHBEARER',
       'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="top secret";',
       'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users=User:admin;User:ann',

@@ -39,7 +39,7 @@ beforeAll(async () => {
     longFetchTimeout,
     'listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
     'super.users=User:admin',
-    'sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER',
+    'listener.name.client.sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER',
     'sasl.oauthbearer.jwks.endpoint.url=file:///nonexistent/keys.json',
     // This has no effect, because every listener requires authentication.
     'http.anonymous.enable=true',

@@ -74,15 +74,15 @@ async function gatherSecurity(
         .catch(() => [])
       const valueOf = (name: string): string => entries.find(({ key }) => key === name)?.value ?? ''
       const listOf = (name: string): readonly string[] => valueOf(name).match(/[^,\s]+/g) ?? []
-      return { id, valueOf, listOf }
+      const mechanisms = entries
+        .filter(({ key }) => key.endsWith('sasl.enabled.mechanisms'))
+        .flatMap(({ key }) => listOf(key))
+      return { id, valueOf, listOf, mechanisms }
     }),
   )
   const authorizing = all.filter(({ valueOf }) => valueOf('authorizer.class.name') !== '')
-  const withoutAudience = all.filter(({ listOf }) =>
-    acceptsAnyAudience(
-      listOf('sasl.enabled.mechanisms'),
-      listOf('sasl.oauthbearer.expected.audience'),
-    ),
+  const withoutAudience = all.filter(({ listOf, mechanisms }) =>
+    acceptsAnyAudience(mechanisms, listOf('sasl.oauthbearer.expected.audience')),
   )
   return {
     superUsers: new Map(authorizing.map(({ id, valueOf }) => [id, valueOf('super.users')])),

@@ -14,6 +14,7 @@ import {
   listenerKeyName,
   type ListenerSetting,
   listenerSettingKey,
+  mechanismOverrides,
   parseListenerKey,
 } from './settings/listener-settings.ts'
 import { topicMarkerSetting } from './settings/remote-settings.ts'
@@ -236,7 +237,13 @@ export function describeNodeConfig(
       const setting = prefixed === undefined ? topicMarkerSetting(key) : settings[prefixed.key]
       return effective([{ key, value, source }], setting ?? ignoredNodeSetting)
     })
-  return [...known, ...ignored]
+  const overrides = mechanismOverrides(node.settings).map(({ key, mechanisms }) =>
+    effective(
+      [{ key, value: printSettingValue(mechanisms), source: 'static' }],
+      settings['sasl.enabled.mechanisms'],
+    ),
+  )
+  return [...known, ...overrides, ...ignored]
 }
 
 /** The values of a node setting from all sources, in order of precedence. */

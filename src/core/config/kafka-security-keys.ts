@@ -6,6 +6,7 @@
  */
 import { listenerNameOf } from '../../base/listener-name.ts'
 import { accessSettings } from './settings/access-settings.ts'
+import { allMechanisms } from './settings/listener-settings.ts'
 import { usesSasl, isEncrypted, protocolOf } from './security-protocol.ts'
 import { securitySettings } from './settings/security-settings.ts'
 import { type Settings } from './settings.ts'
@@ -59,7 +60,7 @@ const unsupportedFeatures: Readonly<Record<string, UnsupportedFeature>> = {
       `${kafka}.oauthbearer.DefaultJwtValidator`,
       `${kafka}.oauthbearer.BrokerJwtValidator`,
     ],
-    applies: (settings) => settings['sasl.enabled.mechanisms'].includes('OAUTHBEARER'),
+    applies: (settings) => allMechanisms(settings).includes('OAUTHBEARER'),
     instead:
       'tokens are validated by signature, validity period, issuer and audience. Remove the setting',
   },

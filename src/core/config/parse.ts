@@ -256,7 +256,7 @@ function listenerKeyOf(word: string, keys: ReadonlyMap<string, string>): string 
   const before = rest.slice(0, -end.length - 1)
   const [, listener = before, mechanism] =
     /^(.+)_(scram_sha_256|scram_sha_512|plain|gssapi|oauthbearer)$/.exec(before) ?? []
-  const hasMechanism = mechanism !== undefined && /^(sasl|connections)_/.test(end)
+  const hasMechanism = mechanism !== undefined && /^(sasl(?!_enabled)|connections)_/.test(end)
   const scope = hasMechanism ? `${listener}.${mechanism.replaceAll('_', '-')}` : before
   return `listener.name.${scope}.${keys.get(end) ?? ''}`
 }

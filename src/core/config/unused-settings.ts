@@ -4,6 +4,7 @@
  */
 import { listenerNameOf } from '../../base/listener-name.ts'
 import { isEncrypted, protocolOf } from './security-protocol.ts'
+import { allMechanisms } from './settings/listener-settings.ts'
 import { type Settings } from './settings.ts'
 
 interface Feature {
@@ -27,7 +28,7 @@ const features: Readonly<Record<string, Feature>> = {
   },
   'sasl.oauthbearer.jwks.endpoint.url': {
     name: 'OAUTHBEARER in sasl.enabled.mechanisms',
-    isOn: (settings) => settings['sasl.enabled.mechanisms'].includes('OAUTHBEARER'),
+    isOn: (settings) => allMechanisms(settings).includes('OAUTHBEARER'),
   },
   'ssl.enabled.protocols': tls,
   'ssl.principal.mapping.rules': tls,

@@ -7,7 +7,7 @@
 export const missingAudienceMessage =
   'OAUTHBEARER is enabled and sasl.oauthbearer.expected.audience is empty, so tokens issued for any other application are accepted. Set it to the audience of this cluster.'
 
-/** Takes the values of `sasl.enabled.mechanisms` and `sasl.oauthbearer.expected.audience`. */
+/** Takes the SASL mechanisms of all listeners, and the value of `sasl.oauthbearer.expected.audience`. */
 export function acceptsAnyAudience(
   mechanisms: readonly string[],
   audiences: readonly string[],

@@ -6,7 +6,7 @@ export const accessSettings = {
   'sasl.enabled.mechanisms': list(
     'static',
     ['SCRAM-SHA-256', 'SCRAM-SHA-512'],
-    'SASL mechanisms that clients may use: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER.',
+    'SASL mechanisms that clients may use: SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER. The prefix listener.name.NAME. overrides it for one listener.',
     { format: formats.saslMechanism, isRequired: true },
   ),
   'sasl.jaas.config': secret(

@@ -1,7 +1,7 @@
 /**
- * Per-listener overrides, as in Kafka: `listener.name.NAME.` followed by an `ssl.` key, `max.connections`,
- * `max.connection.creation.rate` or `connections.max.reauth.ms`. The last can also have a SASL mechanism prefix, as in
- * `listener.name.NAME.plain.`. An override applies to every listener with that name, ignoring case.
+ * Per-listener overrides, as in Kafka: `listener.name.NAME.` followed by an `ssl.` key, `sasl.enabled.mechanisms`,
+ * `max.connections`, `max.connection.creation.rate` or `connections.max.reauth.ms`. The last can also have a SASL
+ * mechanism prefix, as in `listener.name.NAME.plain.`. An override applies to every listener with that name, ignoring case.
  */
 import { findListener, listenerNameOf } from '../../../base/listener-name.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings } from '../settings.ts'
@@ -23,7 +23,7 @@ export function listenerKeyName(listener: string): string {
 }
 
 const keyPattern =
-  /^listener\.name\.([^.]+|[^.]+\.(?:plain|scram[-_]sha[-_](?:256|512))(?=\.con))\.(ssl\..+|max\.connections|max\.connection\.creation\.rate|connections\.max\.reauth\.ms)$/
+  /^listener\.name\.([^.]+|[^.]+\.(?:plain|scram[-_]sha[-_](?:256|512))(?=\.con))\.(ssl\..+|sasl\.enabled\.mechanisms|max\.connections|max\.connection\.creation\.rate|connections\.max\.reauth\.ms)$/
 
 /** Parses `listener.name.NAME.KEY`. Returns undefined for any other key. */
 export function parseListenerKey(text: string): ListenerSetting | undefined {
@@ -65,6 +65,24 @@ export function settingOfListener<K extends SettingKey>(
   // The override was validated against the declaration of the same key.
   const own = settings[listenerSettingKey({ listener, key }, settings)] as Settings[K] | undefined
   return own ?? settings[key]
+}
+
+/** The overrides of `sasl.enabled.mechanisms`, each with its key. */
+export function mechanismOverrides(
+  settings: Settings,
+): readonly { readonly key: string; readonly mechanisms: readonly string[] }[] {
+  return Object.keys(settings).flatMap((key) => {
+    const parsed = parseListenerKey(key)
+    return parsed?.key === 'sasl.enabled.mechanisms'
+      ? [{ key, mechanisms: settingOfListener(settings, parsed.listener, parsed.key) }]
+      : []
+  })
+}
+
+/** The SASL mechanisms that are enabled for the node or for any listener. */
+export function allMechanisms(settings: Settings): readonly string[] {
+  const overridden = mechanismOverrides(settings).flatMap(({ mechanisms }) => mechanisms)
+  return [...settings['sasl.enabled.mechanisms'], ...overridden]
 }
 
 /**

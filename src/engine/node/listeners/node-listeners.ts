@@ -81,7 +81,8 @@ export class NodeListeners {
       ? brokerService(targets, identity.nodeId)
       : controllerService(targets)
     const { endpoint, protocol } = planned
-    const { authorization, authenticator } = security
+    const { authorization } = security
+    const authenticator = security.authenticatorOf(endpoint.listener)
     const connections = new ConnectionCounters(endpoint.listener)
     const audited = (handler: RequestHandler): RequestHandler =>
       audit.wrap(authorized(handler, authorization, counters.recordDenial))

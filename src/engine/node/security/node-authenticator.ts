@@ -37,8 +37,6 @@ export interface AuthenticatorOptions {
   readonly passwords: Passwords
   /** Absent if token authentication is not available. */
   readonly tokens?: TokenValidator
-  /** The setting `sasl.enabled.mechanisms`. */
-  readonly mechanisms: readonly string[]
   /** The inter-node credentials. Absent without `sasl.jaas.config`. */
   readonly nodes: PasswordCredentials | undefined
   /** Looks up a user's credentials in the latest metadata image. */
@@ -74,11 +72,8 @@ const noBytes = new Uint8Array(0)
 /** Password hashing shares its threads with disk I/O, so one hash runs at a time and the queue is limited. One user name gets at most half of it. */
 const hashQueueMax = 2000
 
-export class NodeAuthenticator implements Authenticator {
-  readonly mechanisms: readonly string[]
+export class NodeAuthenticator {
   readonly #options: AuthenticatorOptions
-  /** False if the settings allow only access tokens. The inter-node password is then the only one accepted. */
-  readonly #acceptsPasswords: boolean
   /** The inter-node password is hashed once per mechanism, outside the users' limit. */
   readonly #hashing = new Semaphore({
     concurrencyMax: 1,
@@ -98,22 +93,22 @@ export class NodeAuthenticator implements Authenticator {
   readonly #verified = new WeakMap<ScramCredential, Uint8Array>()
 
   constructor(options: AuthenticatorOptions) {
-    const { passwords, mechanisms } = options
+    const { passwords } = options
     this.#options = options
-    this.mechanisms = mechanisms
-    this.#acceptsPasswords =
-      mechanisms.length === 0 || mechanisms.some((one) => one !== 'OAUTHBEARER')
     this.#nodeSalting = { salt: passwords.random(saltBytes), iterations: iterationsMin }
     this.#secret = passwords.random(saltBytes)
   }
 
-  begin(mechanism: string): SaslExchange | undefined {
-    const login = this.#beginMechanism(mechanism)
-    return login && this.#withSizeLimit(login, mechanism)
-  }
-
-  beginByPassword(): SaslExchange {
-    return this.#withSizeLimit({ evaluate: async (bytes) => this.#checkPlain(bytes) }, 'PLAIN')
+  /** Returns the authenticator of a listener with this `sasl.enabled.mechanisms`. All listeners share the limits on hashing. */
+  accepting(mechanisms: readonly string[]): Required<Authenticator> {
+    return {
+      mechanisms,
+      begin: (mechanism) => {
+        const login = this.#beginMechanism(mechanism, mechanisms)
+        return login && this.#withSizeLimit(login, mechanism)
+      },
+      beginByPassword: () => this.#withSizeLimit(this.#beginPlain(mechanisms), 'PLAIN'),
+    }
   }
 
   #withSizeLimit(login: SaslExchange, mechanism: string): SaslExchange {
@@ -125,16 +120,19 @@ export class NodeAuthenticator implements Authenticator {
     }
   }
 
-  #beginMechanism(mechanism: string): SaslExchange | undefined {
+  #beginMechanism(mechanism: string, enabled: readonly string[]): SaslExchange | undefined {
     const scram = scramMechanisms.find((each) => each === mechanism)
     // SCRAM is always accepted, because nodes and the SDK always use it. It never reveals the password.
-    if (scram !== undefined) return this.#beginScram(scram)
-    if (!this.mechanisms.includes(mechanism)) return undefined
+    if (scram !== undefined) return this.#beginScram(scram, enabled)
+    if (!enabled.includes(mechanism)) return undefined
     const { tokens } = this.#options
     if (mechanism === 'OAUTHBEARER' && tokens !== undefined)
       return { evaluate: async (bytes) => this.#checkToken(tokens, bytes) }
-    const isPlain = mechanism === 'PLAIN'
-    return isPlain ? { evaluate: async (bytes) => this.#checkPlain(bytes) } : undefined
+    return mechanism === 'PLAIN' ? this.#beginPlain(enabled) : undefined
+  }
+
+  #beginPlain(enabled: readonly string[]): SaslExchange {
+    return { evaluate: async (bytes) => this.#checkPlain(bytes, enabled) }
   }
 
   async #checkToken(tokens: TokenValidator, bytes: Uint8Array): Promise<Outcome<SaslStep>> {
@@ -151,7 +149,7 @@ export class NodeAuthenticator implements Authenticator {
     return outcome
   }
 
-  #beginScram(mechanism: ScramMechanism): SaslExchange {
+  #beginScram(mechanism: ScramMechanism, enabled: readonly string[]): SaslExchange {
     let session: { readonly server: ScramServer; readonly known: KnownUser } | undefined
     return {
       evaluate: async (bytes) => {
@@ -164,7 +162,7 @@ export class NodeAuthenticator implements Authenticator {
         }
         const first = readClientFirst(bytes)
         if (first === undefined) return this.#rejectMalformed(mechanism)
-        const known = await this.#findUser(first.username, mechanism)
+        const known = await this.#findUser(first.username, mechanism, enabled)
         if (!('credentials' in known)) return known
         const { passwords } = this.#options
         // Base64 contains no comma, which would terminate the nonce.
@@ -177,7 +175,11 @@ export class NodeAuthenticator implements Authenticator {
     }
   }
 
-  async #findUser(name: string, mechanism: ScramMechanism): Promise<KnownUser | Rejection> {
+  async #findUser(
+    name: string,
+    mechanism: ScramMechanism,
+    enabled: readonly string[],
+  ): Promise<KnownUser | Rejection> {
     const { nodes, user, awaitUsers } = this.#options
     if (name === nodes?.username) {
       const stored = user(name)?.[mechanism]
@@ -191,7 +193,7 @@ export class NodeAuthenticator implements Authenticator {
         credentials: stored === undefined ? [nodeCredential] : [nodeCredential, stored],
       }
     }
-    if (!this.#acceptsPasswords) return passwordsDisabled()
+    if (acceptsOnlyTokens(enabled)) return passwordsDisabled()
     if (!(await awaitUsers())) return notReady()
     const stored = user(name)?.[mechanism]
     return stored === undefined ? this.#rejectCredentials(name) : { name, credentials: [stored] }
@@ -210,7 +212,7 @@ export class NodeAuthenticator implements Authenticator {
     return credential
   }
 
-  async #checkPlain(bytes: Uint8Array): Promise<Outcome<SaslStep>> {
+  async #checkPlain(bytes: Uint8Array, enabled: readonly string[]): Promise<Outcome<SaslStep>> {
     const login = readPlain(bytes)
     if (login === undefined) return this.#rejectMalformed('PLAIN')
     const { username, password } = login
@@ -220,7 +222,7 @@ export class NodeAuthenticator implements Authenticator {
       equalBytes(this.#fingerprint(password), this.#fingerprint(nodes.password))
     )
       return authenticated(username, noBytes)
-    if (!this.#acceptsPasswords) return passwordsDisabled()
+    if (acceptsOnlyTokens(enabled)) return passwordsDisabled()
     if (!(await awaitUsers())) return notReady()
     const credentials = user(username) ?? {}
     for (const mechanism of scramMechanisms) {
@@ -294,10 +296,15 @@ function authenticated(name: string, bytes: Uint8Array): Outcome<SaslStep> {
   return { ok: true, value: { bytes, principal: `User:${name}` } }
 }
 
+/** If so, the inter-node password is the only one accepted. */
+function acceptsOnlyTokens(enabled: readonly string[]): boolean {
+  return enabled.length > 0 && enabled.every((one) => one === 'OAUTHBEARER')
+}
+
 function passwordsDisabled(): Rejection {
   return reject(
     'SASL_AUTHENTICATION_FAILED',
-    'This node accepts only access tokens, not passwords (sasl.enabled.mechanisms).',
+    'This listener accepts only access tokens, not passwords (sasl.enabled.mechanisms).',
   )
 }
 

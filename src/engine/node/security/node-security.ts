@@ -4,6 +4,10 @@
  */
 import { anonymous, localNodePrincipal } from '../../../core/api/request-context.ts'
 import { usesSasl, protocolOf } from '../../../core/config/security-protocol.ts'
+import {
+  allMechanisms,
+  settingOfListener,
+} from '../../../core/config/settings/listener-settings.ts'
 import { type Settings } from '../../../core/config/settings.ts'
 import { Authorizer } from '../../../core/access/authorizer.ts'
 import {
@@ -30,8 +34,8 @@ import { StartFailure } from '../start-failure.ts'
 export interface NodeSecurity {
   /** Undefined if authorization is disabled. */
   readonly authorization: AuthorizationState | undefined
-  /** Undefined if the node cannot authenticate clients. */
-  readonly authenticator: Authenticator | undefined
+  /** Returns undefined if the node cannot authenticate clients. */
+  readonly authenticatorOf: (listener: string) => Authenticator | undefined
 }
 
 export interface SecurityDeps {
@@ -49,7 +53,7 @@ const startupWaitMsMax = 10_000
 export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDeps): NodeSecurity {
   const nodes = readJaasCredentials(settings['sasl.jaas.config'])
   checkSaslSettings(settings, nodes)
-  const mechanisms = settings['sasl.enabled.mechanisms']
+  const mechanisms = allMechanisms(settings)
   if (acceptsAnyAudience(mechanisms, settings['sasl.oauthbearer.expected.audience']))
     ports.telemetry.log('warn', 'oauth-audience-not-checked', { reason: missingAudienceMessage })
   for (const name of readJaasOptions(settings['sasl.jaas.config'])?.keys() ?? []) {
@@ -64,6 +68,17 @@ export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDe
     checkNodesAreSuperUsers(settings, nodes, superUsers)
   }
   const { clock, passwords, tokens } = ports
+  const authenticator =
+    passwords &&
+    new NodeAuthenticator({
+      clock,
+      passwords,
+      ...(tokens && { tokens }),
+      nodes,
+      user: (name) => images.current().users.get(name),
+      awaitUsers: async () =>
+        images.published.until(isCaughtUp, { timeout: { clock, ms: startupWaitMsMax } }),
+    })
   return {
     authorization: hasAuthorizer
       ? {
@@ -75,18 +90,8 @@ export function nodeSecurity({ settings, ports, images, isCaughtUp }: SecurityDe
           }),
         }
       : undefined,
-    authenticator:
-      passwords &&
-      new NodeAuthenticator({
-        clock,
-        passwords,
-        ...(tokens && { tokens }),
-        nodes,
-        mechanisms,
-        user: (name) => images.current().users.get(name),
-        awaitUsers: async () =>
-          images.published.until(isCaughtUp, { timeout: { clock, ms: startupWaitMsMax } }),
-      }),
+    authenticatorOf: (listener) =>
+      authenticator?.accepting(settingOfListener(settings, listener, 'sasl.enabled.mechanisms')),
   }
 }
 
@@ -99,7 +104,7 @@ function interNodeListeners(settings: Settings): readonly string[] {
 }
 
 function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | undefined): void {
-  const mechanisms = settings['sasl.enabled.mechanisms']
+  const mechanisms = allMechanisms(settings)
   const jwksUrl = settings['sasl.oauthbearer.jwks.endpoint.url']
   if (mechanisms.includes('OAUTHBEARER') && jwksUrl === '')
     throw invalid(

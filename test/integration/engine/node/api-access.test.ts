@@ -141,7 +141,7 @@ async function broker(current = image): Promise<{
     settings: defaults.settings,
     identity: { nodeId: nodeId(1), clusterId: clusterId(ids.open) },
     images: { current: () => current } as never,
-    security: { authorization, authenticator: undefined },
+    security: { authorization, authenticatorOf: () => undefined },
     audit: new NodeAudit(ports, nodeId(1), authorization, () => false),
     counters: new NodeCounters(clock),
     targets: { broker: part, controller: part, quorum: part, isCaughtUp: () => true },

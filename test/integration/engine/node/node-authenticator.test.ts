@@ -10,6 +10,7 @@ import { newCredential } from '../../../../src/engine/client/admin/security-admi
 import { NodeAuthenticator } from '../../../../src/engine/node/security/node-authenticator.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import {
+  type Authenticator,
   type SaslExchange,
   type SaslStep,
 } from '../../../../src/engine/ports/security/authenticator.ts'
@@ -28,7 +29,7 @@ async function authenticatorWith(
   hasUsers = true,
   passwords = systemPasswords,
   mechanisms = ['PLAIN'],
-): Promise<NodeAuthenticator> {
+): Promise<Required<Authenticator>> {
   const credential = async (password: string): Promise<UserCredentials[keyof UserCredentials]> =>
     newCredential(systemPasswords, 'SCRAM-SHA-512', { password, iterations: 4096 })
   const users: Readonly<Record<string, UserCredentials>> = {
@@ -38,16 +39,15 @@ async function authenticatorWith(
   return new NodeAuthenticator({
     clock,
     passwords,
-    mechanisms,
     nodes: { username: 'node', password: 'in the file' },
     user: (name) => users[name],
     awaitUsers: async () => Promise.resolve(hasUsers),
-  })
+  }).accepting(mechanisms)
 }
 
 /** Authenticates with SCRAM as gRPC clients do. */
 async function scram(
-  authenticator: NodeAuthenticator,
+  authenticator: Authenticator,
   username: string,
   password: string,
 ): Promise<string> {
@@ -65,7 +65,7 @@ async function scram(
   return outcome.ok ? (principal ?? '') : outcome.code
 }
 
-async function plain(authenticator: NodeAuthenticator, text: string): Promise<string> {
+async function plain(authenticator: Authenticator, text: string): Promise<string> {
   const outcome = await authenticator.begin('PLAIN')?.evaluate(utf8(text))
   if (outcome?.ok !== true) return outcome?.code ?? ''
   expect(textOf(outcome.value.bytes)).toBe('')

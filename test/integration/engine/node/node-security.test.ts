@@ -1,5 +1,8 @@
 /** Tests the validation of a node's security settings at startup. */
 import { expect, test } from 'vitest'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { environmentLayer, parseSettings } from '../../../../src/core/config/parse.ts'
+import { systemPasswords } from '../../../../src/edge/system/security/system-passwords.ts'
 import { type Settings } from '../../../../src/core/config/settings.ts'
 import { nodeSecurity } from '../../../../src/engine/node/security/node-security.ts'
 import { MetadataPublisher } from '../../../../src/engine/quorum/metadata-publisher.ts'
@@ -41,6 +44,44 @@ test('a node whose requests other nodes would reject does not start, and reports
   expect(startError({ ...sasl, 'sasl.jaas.config': '' })).toMatch(
     /set their credentials in sasl.jaas.config/,
   )
+})
+
+test('OAUTHBEARER on one listener needs a JWKS URL', () => {
+  const tokens = { ...sasl, 'listener.name.client.sasl.enabled.mechanisms': ['OAUTHBEARER'] }
+  expect(startError(tokens)).toMatch(/needs sasl.oauthbearer.jwks.endpoint.url/)
+})
+
+test('each listener accepts only its own SASL mechanisms', async () => {
+  const variables = {
+    SLUICE_LISTENERS: 'CLIENT://h:1,OLD_PLAIN://h:2,TOKENS://h:3,CONTROLLER://h:4',
+    SLUICE_LISTENER_NAME_OLD_PLAIN_SASL_ENABLED_MECHANISMS: 'PLAIN',
+    SLUICE_LISTENER_NAME_TOKENS_SASL_ENABLED_MECHANISMS: 'OAUTHBEARER',
+    SLUICE_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL: 'file:///keys.json',
+  }
+  const parsed = parseSettings([environmentLayer(variables, []).layer])
+  if (!parsed.ok) return expect.fail(parsed.message)
+  const { authenticatorOf } = nodeSecurity({
+    settings: parsed.settings,
+    ports: {
+      clock: undefined as never,
+      telemetry: { log: () => undefined },
+      passwords: systemPasswords,
+      tokens: { check: async () => Promise.reject(new Error('unused')) },
+    },
+    images: new MetadataPublisher(),
+    isCaughtUp: () => true,
+  })
+  const acceptedBy = (listener: string): readonly string[] =>
+    ['PLAIN', 'OAUTHBEARER'].filter((name) => authenticatorOf(listener)?.begin(name) !== undefined)
+  expect(['CLIENT', 'OLD_PLAIN', 'TOKENS'].map(acceptedBy)).toEqual([
+    [],
+    ['PLAIN'],
+    ['OAUTHBEARER'],
+  ])
+  const scram = authenticatorOf('TOKENS')?.begin('SCRAM-SHA-256')
+  expect(await scram?.evaluate(utf8('n,,n=ann,r=nonce'))).toMatchObject({
+    message: expect.stringContaining('only access tokens') as unknown,
+  })
 })
 
 test.each([

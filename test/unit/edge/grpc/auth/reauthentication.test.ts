@@ -42,11 +42,10 @@ async function open(
   const auth = new NodeAuthenticator({
     clock,
     passwords: systemPasswords,
-    mechanisms: [],
     nodes: undefined,
     user: () => (hasUser ? { 'SCRAM-SHA-512': credential } : undefined),
     awaitUsers: async () => Promise.resolve(true),
-  })
+  }).accepting([])
   const handlers: Handlers = {
     produce: async () => Promise.resolve(producedAt(5)),
     'unregister-broker': async () => Promise.resolve({ ok: true, value: { brokerId: nodeId(1) } }),
