@@ -93,6 +93,8 @@ export class ClusterView {
   #foreignSinceMs: number | undefined
   #isRecheckScheduled = false
   #lost: SluiceError | undefined
+  /** The address at which a request last failed. A host that has vanished makes each further request wait for a timeout. */
+  #suspect: { readonly key: string; readonly untilMs: number } | undefined
 
   constructor(
     ports: ClientPorts,
@@ -233,6 +235,11 @@ export class ClusterView {
     try {
       return await channel.request(api, request, options)
     } catch (cause) {
+      if (cause instanceof TransportFault && cause.code !== 'cancelled')
+        this.#suspect = {
+          key: keyOf(address),
+          untilMs: this.ports.clock.nowMs() + metadataAgeMsMax,
+        }
       // If the advertised address has never been reachable, the error points to `advertised.listeners`.
       if (!(cause instanceof TransportFault) || channel.peer() !== undefined) throw cause
       if (cause.code === 'cancelled' || cause.code === 'closed') throw cause
@@ -242,12 +249,16 @@ export class ClusterView {
     }
   }
 
-  /** The addresses to try: live brokers, starting at a random one, then the bootstrap list. */
+  /** The addresses to try: live brokers, starting at a random one and ending with one that just failed, then the bootstrap list. */
   candidates(): readonly Address[] {
     const live = this.cache.brokers.filter((broker) => !broker.isFenced)
     const addresses = live.map(addressOf).filter((address) => address !== undefined)
     const start = Math.floor(this.ports.entropy.random() * addresses.length)
-    const all = [...addresses.slice(start), ...addresses.slice(0, start), ...this.#bootstrap]
+    const { key, untilMs = 0 } = this.#suspect ?? {}
+    const rank = (address: Address): number =>
+      Number(keyOf(address) === key && this.ports.clock.nowMs() < untilMs)
+    const brokers = [...addresses.slice(start), ...addresses.slice(0, start)]
+    const all = [...brokers.toSorted((one, other) => rank(one) - rank(other)), ...this.#bootstrap]
     const byKey = new Map(all.map((address) => [keyOf(address), address]))
     return [...byKey.values()]
   }

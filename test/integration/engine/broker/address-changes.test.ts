@@ -1,5 +1,6 @@
 /** Tests restarts at a new address while DNS caches keep the former one for 30 s. */
 import { expect, test } from 'vitest'
+import { present } from '../../../../src/base/assert.ts'
 import { type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
 
@@ -84,4 +85,29 @@ test('a node that vanishes and returns at a new address stalls no write for more
     cluster.stop(node, 'power-loss')
   }
   expect(await longestStallMs({ stop })).toBeLessThan(15_000)
+})
+
+test('after a request has failed, the metadata refresh does not wait for the same broker', async () => {
+  const work = async ({ cluster, newClient, nowMs }: ClusterFixture): Promise<void> => {
+    const client = newClient()
+    const view = client.connection()
+    await view.refreshUntilReached({ atMs: Infinity })
+    const gone = present(cluster.nodes[0], 'a node')
+    const { id } = present(
+      view.cache.brokers.find(({ endpoints }) => endpoints[0]?.host === gone.host),
+      'its broker',
+    )
+    cluster.stop(gone, 'power-loss')
+    await expect(
+      view.request(id, 'metadata', { topics: 'none' }, { timeoutMs: 100 }),
+    ).rejects.toThrow()
+    // Each refresh starts at a random broker.
+    for (let round = 0; round < 20; round++) {
+      const startMs = nowMs()
+      await view.refresh({ atMs: Infinity })
+      expect(nowMs() - startMs).toBeLessThan(100)
+    }
+    await client.close()
+  }
+  await onCluster(3, work, { settings: { 'broker.session.timeout.ms': '9000' } })
 })
