@@ -77,9 +77,7 @@ export function addCommand(program: Command): void {
     .option('--key-file <file>', keyFileHelp)
     .action(verify)
   withStore(backup.command('list'))
-    .description(
-      'List the tiered topics and the age of their newest records; needs no running cluster',
-    )
+    .description('List the tiered topics, and count the restore points; needs no running cluster')
     .action(list)
   addRestoreCommand(backup)
 }
