@@ -3,7 +3,7 @@
 #   kubectl apply -f cluster/kubernetes/sluice.yaml
 #   kubectl exec sluice-0 -- node scripts/entry/sluice.js topic list
 #
-# Before the first start, set your image and your storage class in a copy: see docs/operations/docker-kubernetes.md.
+# Before the first start, set your image (twice) and your storage class in a copy: see docs/operations/docker-kubernetes.md.
 #
 # Generated from the default values of cluster/helm/sluice. After a change to the chart, run:
 #   INTEROP=all npm test -- test/interop/helm-chart --update
@@ -28,6 +28,15 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: sluice
+  labels:
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/name: sluice
+---
+# Source: sluice/templates/rollout.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: sluice-rollout
   labels:
     app.kubernetes.io/instance: sluice
     app.kubernetes.io/name: sluice
@@ -219,7 +228,7 @@ data:
       return [...fixed, ...added]
     }
 
-    function listenerSettings({ name, secretName, authentication }, env) {
+    function listenerSettings({ name, secretName, authentication, mechanisms }, env) {
       const directory = `${env.LISTENER_TLS_DIR}/${name.toLowerCase()}`
       return {
         ...(secretName && {
@@ -227,6 +236,7 @@ data:
           'ssl.key.location': `${directory}/tls.key`,
         }),
         ...(authentication === 'certificate' && { 'ssl.client.auth': 'required' }),
+        ...(mechanisms && { 'sasl.enabled.mechanisms': mechanisms }),
       }
     }
 
@@ -518,6 +528,199 @@ metadata:
     helm.sh/resource-policy: keep
 
 ---
+# Source: sluice/templates/rollout.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: sluice-rollout
+  labels:
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/name: sluice
+data:
+  release.json: "{\"controllerCount\":3,\"external\":null,\"hasDedicatedControllers\":false,\"listeners\":[],\"name\":\"sluice\",\"protocol\":\"PLAINTEXT\",\"rackLabel\":\"\",\"securingRound\":0,\"superUsers\":[],\"volumeCount\":1}"
+  rollout.mjs: |
+    // Replaces the pods of the nodes after their template has changed. Kubernetes' own rolling update stops a healthy pod
+    // while another is down, and never gets past a pod that cannot become ready on its own.
+    //
+    // This program's pod is ready once the rollout is complete, which is what `helm --wait` waits for.
+    import { createServer } from 'node:http'
+    import { setTimeout as sleep } from 'node:timers/promises'
+    import { kubernetes, namespacePath, statefulSetPath } from './clients.mjs'
+    import { planRollout } from './rollout-plan.mjs'
+
+    const { env } = process
+    const names = env.STATEFUL_SETS.split(',')
+    const pollMs = 3000
+    let isComplete = false
+
+    async function step() {
+      const sets = await Promise.all(names.map((name) => kubernetes(statefulSetPath(name))))
+      const selector = encodeURIComponent(`app in (${names.join()})`)
+      const { items } = await kubernetes(`${namespacePath}/pods?labelSelector=${selector}`)
+      const minReadyMs = 1000 * Number(env.MIN_READY_SECONDS)
+      const plan = planRollout(sets, items, { nowMs: Date.now(), minReadyMs })
+      // A node that fails after the rollout is no fault of this pod.
+      const isUpdated = sets.every(({ spec, status }) => status?.updatedReplicas === spec.replicas)
+      isComplete = plan.isDone === true || (isComplete && isUpdated)
+      for (const { name, uid } of plan.broken ?? [])
+        await kubernetes(`${namespacePath}/pods/${name}`, { preconditions: { uid } }, 'DELETE')
+      if (plan.healthy !== undefined) await evict(plan.healthy)
+      return plan.status
+    }
+
+    /** An eviction respects the disruption budget, so it cannot race with the drain of a Kubernetes node. */
+    async function evict({ name, uid }) {
+      const eviction = {
+        apiVersion: 'policy/v1',
+        kind: 'Eviction',
+        metadata: { name },
+        deleteOptions: { preconditions: { uid } },
+      }
+      await kubernetes(`${namespacePath}/pods/${name}/eviction`, eviction, 'POST')
+    }
+
+    process.on('SIGTERM', () => process.exit(0))
+    createServer((_, response) => response.writeHead(isComplete ? 200 : 503).end()).listen(7080)
+    for (let logged; ; await sleep(pollMs)) {
+      const status = await step().catch((cause) => `Retrying: ${cause.message}`)
+      if (status !== logged) console.log(status)
+      logged = status
+    }
+  rollout-plan.mjs: |
+    // Decides which pods to replace next, so that they run the current template of their StatefulSet. Has no side effects.
+
+    /** A running pod that is not ready may be recovering its logs or catching up, which can take ten minutes. */
+    const unreadyMsMax = { alone: 60_000, amongOthers: 900_000 }
+
+    /**
+     * Takes the StatefulSets, controllers first, and their pods, as the Kubernetes API returns them. Returns `status`, a
+     * sentence for the log, and `isDone` or the pods to replace: any number of `broken` ones, or one `healthy` one.
+     */
+    export function planRollout(sets, pods, { nowMs, minReadyMs }) {
+      if (sets.some(({ metadata, status }) => status?.observedGeneration !== metadata.generation))
+        return { status: 'Waiting for Kubernetes to see the new template.' }
+      const nodes = sets.flatMap((set) => nodesOf(set, pods, nowMs))
+      const down = nodes.filter(({ isReady }) => !isReady)
+      const outdated = nodes.filter(({ isOutdated }) => isOutdated)
+      if (outdated.length === 0 && down.length === 0)
+        return { status: 'All pods are up to date and ready.', isDone: true }
+
+      // An old pod that is down can still come back, but perhaps not with a template that fails elsewhere.
+      const failing = down.find(({ isOutdated, isFailing }) => !isOutdated && isFailing)
+      if (failing !== undefined)
+        return {
+          status: `${failing.name} fails with the current template. Correct the values and upgrade again. For the reason, run: kubectl describe pod ${failing.name}`,
+        }
+
+      const isAlone = down.length === 1 || down.length === nodes.length
+      const waitMs = unreadyMsMax[isAlone ? 'alone' : 'amongOthers']
+      const broken = down.filter((node) => node.isOutdated && (!node.isRunning || node.forMs >= waitMs))
+      if (broken.length > 0) return { status: `Replacing ${namesOf(broken)} (down).`, broken }
+      if (down.length > 0) return { status: `Waiting for ${namesOf(down)} to become ready.` }
+
+      // DNS may still return the old address of a pod that has just become ready.
+      const recent = nodes.filter(({ forMs }) => forMs < minReadyMs)
+      if (recent.length > 0) return { status: `Letting ${namesOf(recent)} settle.` }
+      const [healthy] = outdated
+      return { status: `Replacing ${healthy.name}.`, healthy }
+    }
+
+    /** The state of each pod that a StatefulSet should have, from the highest ordinal down. */
+    function nodesOf({ metadata, spec, status }, pods, nowMs) {
+      return Array.from({ length: spec.replicas }, (_, index) => {
+        const name = `${metadata.name}-${spec.replicas - 1 - index}`
+        const pod = pods.find((one) => one.metadata.name === name)
+        if (pod === undefined || pod.metadata.deletionTimestamp) return { name, isReady: false }
+        const ready = pod.status.conditions?.find(({ type }) => type === 'Ready')
+        const node = pod.status.containerStatuses?.find((container) => container.name === 'sluice')
+        return {
+          name,
+          uid: pod.metadata.uid,
+          isOutdated: pod.metadata.labels['controller-revision-hash'] !== status.updateRevision,
+          isReady: ready?.status === 'True',
+          forMs: nowMs - Date.parse(ready?.lastTransitionTime ?? pod.metadata.creationTimestamp),
+          isRunning: node?.state.running !== undefined,
+          isFailing: node?.restartCount > 0 || /Err|BackOff|Invalid/.test(node?.state.waiting?.reason),
+        }
+      })
+    }
+
+    function namesOf(nodes) {
+      return nodes.map(({ name }) => name).join(', ')
+    }
+  clients.mjs: |
+    // Access to the Kubernetes API, as the pod's service account, and to the Sluice cluster, through the sluice command.
+    import { execFile } from 'node:child_process'
+    import { once } from 'node:events'
+    import { readFileSync } from 'node:fs'
+    import { request } from 'node:https'
+    import { resolve } from 'node:path'
+    import { text } from 'node:stream/consumers'
+    import { setTimeout as sleep } from 'node:timers/promises'
+    import { promisify } from 'node:util'
+
+    const { env } = process
+
+    /** The sluice command, in the working directory of the image. */
+    export const command = resolve('scripts/entry/sluice.js')
+    export const namespacePath = `/api/v1/namespaces/${env.NAMESPACE}`
+    export const statefulSetPath = (name) =>
+      `/apis/apps/v1/namespaces/${env.NAMESPACE}/statefulsets/${name}`
+
+    /** Runs a sluice command and returns its JSON output. */
+    export async function sluice(...args) {
+      const options = { timeout: 120_000, maxBuffer: 2 ** 28 }
+      try {
+        const { stdout } = await promisify(execFile)('node', [command, ...args, '--json'], options)
+        return JSON.parse(stdout)
+      } catch (cause) {
+        const reason = `${cause.stderr ?? ''}${cause.stdout ?? ''}`.trim() || cause.message
+        throw new Error(`sluice ${args[0]} failed: ${reason}`, { cause })
+      }
+    }
+
+    /** Reads a resource, or sends a change, by default as a merge patch. An error from the API server has the HTTP `status`. */
+    export async function kubernetes(path, change, method = change === undefined ? 'GET' : 'PATCH') {
+      const credential = (name) => readFileSync(`${env.SERVICE_ACCOUNT_DIR}/${name}`, 'utf8')
+      const sent = change === undefined ? '' : JSON.stringify(change)
+      const outgoing = request({
+        host: env.KUBERNETES_SERVICE_HOST,
+        port: env.KUBERNETES_SERVICE_PORT,
+        method,
+        path,
+        ca: credential('ca.crt'),
+        headers: {
+          authorization: `Bearer ${credential('token')}`,
+          'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json',
+          'content-length': Buffer.byteLength(sent),
+        },
+        agent: false,
+        signal: AbortSignal.timeout(10_000),
+      })
+      const [response] = await once(outgoing.end(sent), 'response')
+      const body = await text(response)
+      const status = response.statusCode
+      if (status >= 200 && status < 300) return JSON.parse(body)
+      throw Object.assign(new Error(`${method} ${path} returned ${status}: ${body}`), { status })
+    }
+
+    /** Repeats `attempt` until it succeeds, and logs each new reason. Rejects after five minutes. */
+    export async function retry(what, attempt) {
+      const deadlineMs = performance.now() + 300_000
+      let reason
+      for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, 10_000)) {
+        try {
+          return await attempt()
+        } catch (cause) {
+          if (performance.now() > deadlineMs)
+            throw new Error(`Timed out waiting for ${what}: ${cause.message}`, { cause })
+          if (cause.message !== reason) console.error(`Waiting for ${what}: ${cause.message}`)
+          reason = cause.message
+        }
+        await sleep(pauseMs)
+      }
+    }
+---
 # Source: sluice/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -531,6 +734,31 @@ rules:
     resources: [configmaps]
     resourceNames: [sluice-identity]
     verbs: [get, patch]
+---
+# Source: sluice/templates/rollout.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: sluice-rollout
+  labels:
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/name: sluice
+rules:
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    resourceNames: ["sluice"]
+    verbs: [get]
+  - apiGroups: ['']
+    resources: [pods]
+    verbs: [list]
+  - apiGroups: ['']
+    resources: [pods]
+    resourceNames: ["sluice-0","sluice-1","sluice-2"]
+    verbs: [delete]
+  - apiGroups: ['']
+    resources: [pods/eviction]
+    resourceNames: ["sluice-0","sluice-1","sluice-2"]
+    verbs: [create]
 ---
 # Source: sluice/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -548,6 +776,22 @@ subjects:
   - kind: ServiceAccount
     name: sluice
 
+---
+# Source: sluice/templates/rollout.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: sluice-rollout
+  labels:
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/name: sluice
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: sluice-rollout
+subjects:
+  - kind: ServiceAccount
+    name: sluice-rollout
 ---
 # Source: sluice/templates/services.yaml
 apiVersion: v1
@@ -590,6 +834,80 @@ spec:
       port: 7080
 
 ---
+# Source: sluice/templates/rollout.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: sluice-rollout
+  labels:
+    app.kubernetes.io/instance: sluice
+    app.kubernetes.io/name: sluice
+spec:
+  replicas: 1
+  # Two of these pods could each replace a node. With an image that cannot be pulled, none replaces any.
+  strategy:
+    type: Recreate
+  # A rollout lasts as long as the nodes need to catch up.
+  progressDeadlineSeconds: 86400
+  selector:
+    matchLabels:
+      app: sluice-rollout
+  template:
+    metadata:
+      labels:
+        app: sluice-rollout
+        app.kubernetes.io/instance: sluice
+        app.kubernetes.io/name: sluice
+      annotations:
+        checksum/nodes: a46522a22796053c1b53bba64029f3fdbab20ae197ee7b737e9f27ecb2eb7610
+    spec:
+      serviceAccountName: sluice-rollout
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: rollout
+          image: "sluice"
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
+          command: [node, /etc/sluice/chart/rollout.mjs]
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: SERVICE_ACCOUNT_DIR
+              value: /var/run/secrets/kubernetes.io/serviceaccount
+            - name: STATEFUL_SETS
+              value: sluice
+            - name: MIN_READY_SECONDS
+              value: "35"
+          readinessProbe:
+            httpGet:
+              port: 7080
+            periodSeconds: 3
+          resources:
+            requests: { cpu: '0', memory: 64Mi }
+            limits: { memory: 1Gi }
+          volumeMounts:
+            - name: chart
+              mountPath: /etc/sluice/chart
+      volumes:
+        - name: chart
+          configMap:
+            name: sluice-rollout
+
+---
 # Source: sluice/templates/statefulsets.yaml
 apiVersion: apps/v1
 kind: StatefulSet
@@ -603,9 +921,10 @@ spec:
   replicas: 3
   # The first node is ready only once a majority of the controllers is running.
   podManagementPolicy: Parallel
+  # The Deployment sluice-rollout replaces the pods.
   updateStrategy:
-    type: RollingUpdate
-  minReadySeconds: 35
+    type: OnDelete
+    rollingUpdate: null
   selector:
     matchLabels:
       app: sluice
@@ -616,7 +935,7 @@ spec:
         app.kubernetes.io/instance: sluice
         app.kubernetes.io/name: sluice
       annotations:
-        checksum/config: 839b9ad975a7bc532ca0ff21ce79cc5a8f5efc2b0645d79437ad09fc4f896e87
+        checksum/config: d0210c5ce315a11e2e9e7e9ec4500a2c29bd8ba783ffa24bf0ae633de37b96cc
         kubectl.kubernetes.io/default-container: sluice
         prometheus.io/port: "7080"
         prometheus.io/scrape: "true"

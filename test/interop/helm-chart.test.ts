@@ -15,6 +15,7 @@ const chart = 'cluster/helm/sluice'
 const monitored = { podMonitor: { enabled: true }, prometheusRule: { enabled: true } }
 const external = { enabled: true, allowAnonymous: true }
 const secret = { enabled: true, secretName: 'secret' }
+const apps = { name: 'apps', port: 7100 }
 const objectStore = { url: 's3://bucket' }
 
 interface Resource {
@@ -49,9 +50,7 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
   test('renders the plain manifest (update it with --update)', async () => {
     const path = 'cluster/kubernetes/sluice.yaml'
     const [header] = readFileSync(path, 'utf8').split(/^---$/m)
-    const text = await helm(['template', 'sluice', chart, '--no-hooks'], {
-      rollout: { enabled: false },
-    })
+    const text = await helm(['template', 'sluice', chart, '--no-hooks'])
     // Without a namespace, kubectl chooses it.
     await expect(
       `${header}${text.replaceAll(/ +$|^ {2}namespace: .*\n/gm, '')}`,
@@ -81,6 +80,16 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
     [{ listeners: [{ name: 'apps', port: 7100, authentication: 'sasl' }] }, 'Set sasl.enabled'],
     [{ sasl: secret, external: { enabled: true, authentication: 'certificate' } }, 'needs TLS'],
     [{ sasl: secret, external: { enabled: true, authentication: 'none' } }, 'allowAnonymous'],
+    [{ listeners: [{ ...apps, mechanisms: ['PLAIN'] }] }, 'does not use SASL'],
+    [{ sasl: secret, listeners: [{ ...apps, mechanisms: ['GSSAPI'] }] }, 'mechanisms'],
+    [
+      { sasl: secret, external: { enabled: true, mechanisms: ['OAUTHBEARER'] } },
+      'jwks.endpoint.url',
+    ],
+    [
+      { sasl: secret, securingRound: 1, listeners: [{ ...apps, mechanisms: ['PLAIN'] }] },
+      'until securingRound 3',
+    ],
     [{ securingRound: 1 }, 'needs tls.enabled or sasl.enabled'],
     [{ securingRound: 1, tls: secret, controllers: { replicas: 1 } }, 'three controllers'],
     [{ config: { 'advertised.listeners': 'CLIENT://a:1' } }, 'The chart sets advertised.listeners'],

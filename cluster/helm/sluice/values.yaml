@@ -93,11 +93,13 @@ securingRound: 0
 #     # A Secret with the keys tls.crt and tls.key. Default: tls.secretName.
 #     secretName: apps-tls
 #     # sasl, certificate or none. Default: sasl if sasl.enabled is set.
-#     authentication: certificate
+#     authentication: sasl
+#     # SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER. Default: sasl.enabled.mechanisms in config.
+#     mechanisms: [PLAIN]
 listeners: []
 
 # A listener for clients outside Kubernetes, with one Service per broker and one for bootstrapping.
-# It also takes tls, secretName and authentication, like an entry of listeners.
+# It also takes tls, secretName, authentication and mechanisms, like an entry of listeners.
 external:
   enabled: false
   # LoadBalancer or NodePort.

@@ -37,10 +37,11 @@ const kubernetes = JSON.parse(
   readFileSync(new URL('kubernetes-schema.json', import.meta.url), 'utf8'),
 ) as Kubernetes
 const manifest = readFileSync('cluster/kubernetes/sluice.yaml', 'utf8')
-const manifestFiles =
-  parseAllDocuments(manifest)
-    .map((document) => (document.toJS() as { readonly data?: Variables }).data)
-    .find((data) => data !== undefined) ?? {}
+const manifestFiles = Object.fromEntries(
+  parseAllDocuments(manifest).flatMap((document) =>
+    Object.entries((document.toJS() as { readonly data?: Variables }).data ?? {}),
+  ),
+)
 const imageSettings = readProperties(readFileSync('cluster/container/node.properties', 'utf8'))
 const script = new URL('../../../cluster/helm/sluice/scripts/settings.mjs', import.meta.url)
 const { settingsOf } = (await import(script.href)) as {
@@ -53,6 +54,11 @@ test('the Kubernetes manifest conforms to the schema', () => {
     'apps/v1 StatefulSet.spec: there is no service',
   ])
   expect(schemaErrors(manifest.replace('replicas: 3', 'replicas: three'))).toHaveLength(1)
+})
+
+test('the Kubernetes manifest leaves updates to the rollout program, which waits for pods that are down', () => {
+  expect(manifest).toContain('type: OnDelete')
+  expect(manifest).toContain('command: [node, /etc/sluice/chart/rollout.mjs]')
 })
 
 test('the compose files use only existing settings and flags', () => {
@@ -142,7 +148,7 @@ test('each listener has its own protocol, authentication and certificate', () =>
   const listeners = [
     { name: 'same', port: 7001 },
     { name: 'mutual', port: 7002, authentication: 'certificate', secretName: 'own' },
-    { name: 'mesh', port: 7003, authentication: 'sasl', tls: false },
+    { name: 'mesh', port: 7003, authentication: 'sasl', tls: false, mechanisms: ['PLAIN'] },
     { name: 'open', port: 7004, authentication: 'none', tls: false },
   ]
   const settings = podSettings({ protocol: 'SASL_SSL', listeners }, { LISTENER_TLS_DIR: '/tls' })
@@ -155,6 +161,7 @@ test('each listener has its own protocol, authentication and certificate', () =>
   expect(settings).toMatchObject({
     'listener.name.mutual.ssl.client.auth': 'required',
     'listener.name.mutual.ssl.keystore.location': '/tls/mutual/tls.crt',
+    'listener.name.mesh.sasl.enabled.mechanisms': ['PLAIN'],
   })
 })
 

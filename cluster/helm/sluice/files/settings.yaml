@@ -149,6 +149,9 @@ rules:
   http.plaintext.login.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   http.records.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   http.remote.access.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
+  iceberg.file.bytes: {"expected":"an integer from 1024 to 268435456","pattern":"^-?\\d{1,16}$","min":1024,"max":268435456}
+  iceberg.file.delete.delay.ms: {"expected":"an integer from 1000 to 2147483647","pattern":"^-?\\d{1,16}$","min":1000,"max":2147483647}
+  iceberg.warehouse.url: {"expected":"s3://BUCKET, s3://BUCKET/PREFIX or file:///DIRECTORY","pattern":"^(?:s3:\\/\\/\\w[\\w.-]*(?:\\/[^/@]+)*\\/?|file:\\/\\/\\/[^?#]*)$","isString":true}
   initial.broker.registration.timeout.ms: {}
   inter.broker.listener.name: {"isString":true}
   inter.broker.protocol.version: {}

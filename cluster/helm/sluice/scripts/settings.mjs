@@ -125,7 +125,7 @@ function listenersOf(release) {
   return [...fixed, ...added]
 }
 
-function listenerSettings({ name, secretName, authentication }, env) {
+function listenerSettings({ name, secretName, authentication, mechanisms }, env) {
   const directory = `${env.LISTENER_TLS_DIR}/${name.toLowerCase()}`
   return {
     ...(secretName && {
@@ -133,6 +133,7 @@ function listenerSettings({ name, secretName, authentication }, env) {
       'ssl.key.location': `${directory}/tls.key`,
     }),
     ...(authentication === 'certificate' && { 'ssl.client.auth': 'required' }),
+    ...(mechanisms && { 'sasl.enabled.mechanisms': mechanisms }),
   }
 }
 

@@ -22,7 +22,7 @@ brokers: scaling would restart the running ones.
 {{- define "sluice.listeners" -}}
 {{- $listeners := .Values.listeners | default list -}}
 {{- if .Values.external.enabled -}}
-{{- $listeners = append $listeners (merge (dict "name" "external" "port" 7094) (pick .Values.external "tls" "secretName" "authentication")) -}}
+{{- $listeners = append $listeners (merge (dict "name" "external" "port" 7094) (pick .Values.external "tls" "secretName" "authentication" "mechanisms")) -}}
 {{- end -}}
 {{- toJson $listeners -}}
 {{- end }}
@@ -57,6 +57,13 @@ brokers: scaling would restart the running ones.
 {{- with get $.Values.objectStore $key }}{{ $_ := set $config (printf "remote.log.storage.%s" $key) . }}{{ end -}}
 {{- end -}}
 {{- toJson $config -}}
+{{- end }}
+
+{{/* The names of the variables in extraEnv, as a JSON array. */}}
+{{- define "sluice.extraEnvNames" -}}
+{{- $names := list -}}
+{{- range .Values.extraEnv }}{{ $names = append $names .name }}{{ end -}}
+{{- toJson $names -}}
 {{- end }}
 
 {{/* ConfigMap entries for the listed scripts. Takes (list $ NAMES). */}}

@@ -110,6 +110,14 @@ spec:
             - name: SLUICE_BROKER_PROCESSES
               value: {{ int $set.processes | quote }}
             {{- end }}
+            {{- /* With these, sluice backup works in the pod without options. */}}
+            {{- range $key, $value := pick $.Values.objectStore "url" "endpoint" "region" }}
+            {{- $variable := printf "SLUICE_REMOTE_LOG_STORAGE_%s" (upper $key) }}
+            {{- if and $value (not (has $variable (include "sluice.extraEnvNames" $ | fromJsonArray))) }}
+            - name: {{ $variable }}
+              value: {{ quote $value }}
+            {{- end }}
+            {{- end }}
             {{- if $.Values.objectStore.secretName }}
             {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
             - name: {{ . }}

@@ -20,10 +20,16 @@
 
 {{- $known := .Files.Get "files/settings.yaml" | fromYaml }}
 {{- $config := include "sluice.nodeConfig" . | fromJson }}
+{{- $mechanisms := list }}
+{{- range include "sluice.listeners" . | fromJsonArray }}{{ $mechanisms = append $mechanisms .mechanisms }}{{ end }}
+{{- range $key, $value := $config }}
+  {{- if hasSuffix "sasl.enabled.mechanisms" $key }}{{ $mechanisms = append $mechanisms $value }}{{ end }}
+{{- end }}
+{{- $usesTokens := toJson $mechanisms | upper | contains "OAUTHBEARER" }}
 {{- /* A node only warns about a malformed setting of a feature that is off. */}}
 {{- $isUsed := dict
   "super.users" (or .Values.sasl.enabled (get $config "authorizer.class.name"))
-  "sasl.oauthbearer.jwks.endpoint.url" (get $config "sasl.enabled.mechanisms" | toString | upper | contains "OAUTHBEARER")
+  "sasl.oauthbearer.jwks.endpoint.url" $usesTokens
   "ssl.enabled.protocols" .Values.tls.enabled
   "ssl.principal.mapping.rules" .Values.tls.enabled
   "remote.log.storage.endpoint" (get $config "remote.log.storage.url" | toString | hasPrefix "s3:") }}
@@ -53,8 +59,11 @@
     {{- $problems = append $problems (printf "%s must be %s." $key ($rule.expected | default "a list of at least one item")) }}
   {{- end }}
 {{- end }}
-{{- $hasStore := .Values.objectStore.url }}
-{{- range .Values.extraEnv }}{{ $hasStore = or $hasStore (eq (toString .name) "SLUICE_REMOTE_LOG_STORAGE_URL") }}{{ end }}
+{{- $variables := include "sluice.extraEnvNames" . | fromJsonArray }}
+{{- if and $usesTokens (not (or (get $config "sasl.oauthbearer.jwks.endpoint.url") (has "SLUICE_SASL_OAUTHBEARER_JWKS_ENDPOINT_URL" $variables))) }}
+  {{- $problems = append $problems "OAUTHBEARER needs the keys of the token issuer. Set sasl.oauthbearer.jwks.endpoint.url." }}
+{{- end }}
+{{- $hasStore := or .Values.objectStore.url (has "SLUICE_REMOTE_LOG_STORAGE_URL" $variables) }}
 {{- if and (get $config "backup.topics") (not $hasStore) }}
   {{- $problems = append $problems "backup.topics needs an object store. Set objectStore.url." }}
 {{- end }}

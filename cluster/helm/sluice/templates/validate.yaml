@@ -41,6 +41,12 @@
   {{- if and (ne $authentication "none") (not $.Values.sasl.enabled) }}
     {{- fail (printf "The listener %s authenticates clients, but the other listeners would not, and ACLs would be off. Set sasl.enabled." .name) }}
   {{- end }}
+  {{- if and .mechanisms (not (and $.Values.sasl.enabled (eq (.authentication | default "sasl") "sasl"))) }}
+    {{- fail (printf "The listener %s has mechanisms, but does not use SASL. Set sasl.enabled, and remove its authentication." .name) }}
+  {{- end }}
+  {{- if and .mechanisms (not .authentication) (has (int $.Values.securingRound) (list 1 2)) }}
+    {{- fail (printf "The listener %s has mechanisms, but would not use SASL until securingRound 3. Set its authentication to sasl." .name) }}
+  {{- end }}
   {{- if and (not $hasTls) (or .tls .secretName (eq $authentication "certificate")) }}
     {{- fail (printf "The listener %s needs TLS. Set tls.enabled or its secretName, and do not set its tls to false." .name) }}
   {{- end }}
