@@ -1,4 +1,4 @@
-/** Finds Helm and the Kubernetes programs in PATH, or installs them from conda-forge into the download cache. */
+/** Finds Helm, SeaweedFS and the Kubernetes programs in PATH, or installs them from conda-forge into the download cache. */
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { cachedDownload } from '../download-cache.ts'
@@ -11,6 +11,7 @@ const packages = {
   'kube-apiserver': 'kubernetes-server',
   kubelet: 'kubernetes-node',
   coredns: 'coredns',
+  weed: 'seaweedfs',
 }
 
 type Program = keyof typeof packages

@@ -9,7 +9,15 @@ import { programPath } from '../programs.ts'
 import { scenarios } from './scenarios.ts'
 
 const script = join(import.meta.dirname, 'cluster.sh')
-const programs = ['helm', 'etcd', 'kubectl', 'kube-apiserver', 'kubelet', 'coredns'] as const
+const programs = [
+  'helm',
+  'etcd',
+  'kubectl',
+  'kube-apiserver',
+  'kubelet',
+  'coredns',
+  'weed',
+] as const
 const debianPackages =
   'containerd runc containernetworking-plugins iptables iproute2 conntrack busybox-static'
 

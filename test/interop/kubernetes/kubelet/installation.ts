@@ -1,6 +1,7 @@
 /** A Helm release of the chart, in a namespace that enforces the restricted Pod Security Standard. */
 import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
+import { parseAllDocuments } from 'yaml'
 import { until } from '../../../chaos/until.ts'
 import { TestCa } from '../../../processes/certificates.ts'
 import { outputOf } from '../../external-programs.ts'
@@ -54,14 +55,29 @@ export class Installation implements AsyncDisposable {
   /** Installs or upgrades, by default until every pod is up to date and ready. `values` are merged one level deep. */
   async upgrade(
     values: Values,
-    { chart = 'cluster/helm/sluice', waits = true } = {},
+    { chart = 'cluster/helm/sluice', waits = true, hooks = true } = {},
   ): Promise<void> {
     const merged = Object.entries({ ...base, ...values }).map(([key, value]) => [
       key,
       typeof value === 'object' && key in base ? { ...(base[key] as object), ...value } : value,
     ])
-    const line = `upgrade --install sluice ${chart} --values=-${waits ? ' --wait' : ''}`
+    const line = `upgrade --install sluice ${chart} --values=-${waits ? ' --wait' : ''}${hooks ? '' : ' --no-hooks'}`
     await this.helm(line, JSON.stringify(Object.fromEntries(merged)))
+  }
+
+  /** Applies the plain manifest instead of the chart, with the changes that one small host needs. */
+  async applyManifest(): Promise<void> {
+    const text = readFileSync('cluster/kubernetes/sluice.yaml', 'utf8')
+    const documents = parseAllDocuments(
+      text.replaceAll('image: "sluice"', 'image: localhost/sluice:this'),
+    )
+    for (const document of documents.filter((one) => one.get('kind') === 'StatefulSet')) {
+      const pod = ['spec', 'template', 'spec']
+      document.deleteIn([...pod, 'affinity'])
+      document.setIn([...pod, 'containers', 0, 'resources'], small.resources)
+    }
+    await this.apply({ kind: 'List', items: documents.map((one) => one.toJS() as object) })
+    await this.kubectl('rollout status deployment/sluice-rollout --timeout=10m')
   }
 
   /** Runs the sluice command in the first pod, and parses its JSON output. */

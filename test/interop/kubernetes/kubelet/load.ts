@@ -50,6 +50,7 @@ export class Load implements Disposable {
       ),
     )
     this.#stop = async () => {
+      this.#stop = async () => Promise.resolve()
       stopping.abort()
       await Promise.all(writers)
       await Promise.all([kafka.disconnect(), client.close()])
@@ -70,6 +71,19 @@ export class Load implements Disposable {
       `  ${step}: ${took} s. Longest write: ${sdk} s with the SDK, ${kafka} s with kafkajs.`,
     )
     return this.#stallsMs.sdk
+  }
+
+  /**
+   * Writes until `backUp` resolves. The backup must have what was acknowledged before the call, so `verify` does not
+   * expect later records.
+   */
+  async stopAfterBackup(backUp: () => Promise<unknown>): Promise<void> {
+    const earlier = new Set(this.#acknowledged)
+    assert(earlier.size > 0, 'no record was acknowledged before the backup')
+    await backUp()
+    await this.#stop()
+    for (const value of this.#acknowledged)
+      if (!earlier.has(value)) this.#acknowledged.delete(value)
   }
 
   /** Stops the writers. Every acknowledged record must be in the topic, and those of the idempotent SDK only once. */

@@ -4,8 +4,10 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { connect } from 'node:tls'
+import kafkajs from 'kafkajs'
 import { Client } from '../../../../src/app/sdk/index.ts'
 import { until } from '../../../chaos/until.ts'
+import { s3Credentials, startS3Server } from '../../../processes/s3-server.ts'
 import { type Installation, type Values } from './installation.ts'
 import { Load } from './load.ts'
 
@@ -16,27 +18,45 @@ const secured = {
   sasl: { enabled: true, secretName: 'admin' },
 }
 
-export const scenarios = { upgrade, repair, scale, secure, listeners }
+/** The address of the host in the pods' network. */
+const hostAddress = '10.200.0.1'
 
-/** Upgrades from the last release, restarts, deletes a pod and rolls back. */
+export const scenarios = { restart, upgrade, repair, scale, secure, listeners, restore }
+
+/** Measures a rolling restart and a deleted pod. It uses the plain manifest, which has the chart's defaults. */
+async function restart(release: Installation): Promise<void> {
+  await release.applyManifest()
+  const access = { bootstrap: release.address('sluice-bootstrap', 7092) }
+  using load = new Load()
+  await load.start(access)
+  const untilLeading = async (pod: string): Promise<void> => {
+    await release.untilReady(pod)
+    await pause(35_000) // Until DNS has the new address, and the leaderships are back.
+  }
+  const rolloutMs = await load.measure('rolling restart', async () => {
+    const uid = await release.uidOf('sluice-0')
+    await release.kubectl('rollout restart statefulset/sluice')
+    await release.untilReplaced('sluice-0', uid)
+    await untilLeading('sluice-0')
+  })
+  const deletionMs = await load.measure('deleted pod', async () => {
+    await release.kubectl('delete pod sluice-1 --force')
+    await untilLeading('sluice-1')
+  })
+  await load.verify(access)
+  assert(rolloutMs <= stallMsMax.rollout, `a rolling restart stalled a write for ${rolloutMs} ms`)
+  assert(deletionMs <= stallMsMax.deletion, `a deletion stalled a write for ${deletionMs} ms`)
+}
+
+/** Upgrades from the last release, and rolls back. Its nodes stall writes, so there is no limit on that. */
 async function upgrade(release: Installation): Promise<void> {
   await release.upgrade({ image: { tag: 'released' } }, { chart: release.releasedChart })
   const access = { bootstrap: release.address('sluice', 7092) }
   using load = new Load()
   await load.start(access)
   await load.measure('upgrade from the last release', async () => release.upgrade({}))
-  const rolloutMs = await load.measure('rolling restart', async () =>
-    release.upgrade({ podAnnotations: { restart: '1' } }),
-  )
-  const deletionMs = await load.measure('deleted pod', async () => {
-    await release.kubectl('delete pod sluice-1 --force')
-    await release.untilReady('sluice-1')
-    await pause(35_000) // Until DNS has the new address.
-  })
   await load.measure('rollback', async () => release.helm('rollback sluice 1 --wait'))
   await load.verify(access)
-  assert(rolloutMs <= stallMsMax.rollout, `a rolling restart stalled a write for ${rolloutMs} ms`)
-  assert(deletionMs <= stallMsMax.deletion, `a deletion stalled a write for ${deletionMs} ms`)
 }
 
 /** Corrects an installation that does not fit on the host, and upgrades while a pod is down. */
@@ -141,7 +161,7 @@ async function secure(release: Installation): Promise<void> {
   await assert.rejects(anonymous.admin.listTopics({ timeoutMs: 3000 }))
 }
 
-/** Dedicated controllers, two volumes, a CA in a ConfigMap, a listener with client certificates, and the apply Job. */
+/** Dedicated controllers, two volumes, a CA in a ConfigMap, listeners with client certificates and with PLAIN, and the apply Job. */
 async function listeners(release: Installation): Promise<void> {
   await createSecrets(release, false)
   await release.issue('apps', { subject: '/CN=apps', hasCa: false })
@@ -156,7 +176,10 @@ async function listeners(release: Installation): Promise<void> {
     tls: { ...secured.tls, ca: { configMapName: 'trust', key: 'bundle.pem' } },
     controllers: { dedicated: true, replicas: 1 },
     brokers: { replicas: 1, persistence: { count: 2 } },
-    listeners: [{ name: 'apps', port: 7097, secretName: 'apps', authentication: 'certificate' }],
+    listeners: [
+      { name: 'apps', port: 7097, secretName: 'apps', authentication: 'certificate' },
+      { name: 'legacy', port: 7098, mechanisms: ['PLAIN'] },
+    ],
     commonLabels: { team: 'shop' },
     apply: {
       resources: { topics: { events: { partitions: 2 }, other: { partitions: 1 } }, acls: [acl] },
@@ -173,11 +196,78 @@ async function listeners(release: Installation): Promise<void> {
   await assert.rejects(ann.producer().send('other', { value: 'denied' }), {
     code: 'TOPIC_AUTHORIZATION_FAILED',
   })
+  await authenticateWithPlain(release, 7098)
+  await assert.rejects(authenticateWithPlain(release, 7092), /mechanism/)
   assert.match(JSON.stringify(await release.sluice('logdirs list')), /\/data-1\/records/)
   assert.doesNotMatch(
     await release.kubectl('logs sluice-0'),
     /"level":(40|50|"warn"|"error").*setting|#key=/,
   )
+}
+
+/** Backs up a secured cluster under load, deletes it with its volumes, and restores it as the manual says. */
+async function restore(release: Installation): Promise<void> {
+  await using store = await startS3Server()
+  await createSecrets(release)
+  const stringData = { ...s3Credentials, key: 'a test key with more than thirty-two characters\n' }
+  await release.apply({ kind: 'Secret', metadata: { name: 'store' }, stringData })
+  const endpoint = await store.listenAt(hostAddress)
+  const key = { secretKeyRef: { name: 'store', key: 'key' } }
+  const values = {
+    ...secured,
+    objectStore: {
+      url: `s3://${store.bucket}/main`,
+      endpoint,
+      region: 'us-east-1',
+      secretName: 'store',
+    },
+    config: { 'backup.topics': '.*', 'backup.interval.ms': 10_000 },
+    extraEnv: [{ name: 'SLUICE_BACKUP_ENCRYPTION_KEY', valueFrom: key }],
+    apply: { resources: { topics: { declared: { partitions: 1 } } } },
+  }
+  await release.upgrade(values)
+  // The load depends on this user and its ACL, which only the backup can bring back.
+  const sasl = { username: 'billing', password: 'billing-secret' }
+  const access = {
+    bootstrap: release.address('sluice-bootstrap', 7092),
+    tls: { ca: release.ca.text },
+    sasl,
+  }
+  await release.sluice('user set billing', sasl.password)
+  await release.sluice('acl add --principal User:billing --operation all --topic orders')
+  using load = new Load()
+  await load.start(access)
+  await pause(10_000)
+  await load.stopAfterBackup(async () => {
+    const sinceMs = Date.now()
+    await until('a new restore point is complete', 300_000, async () => {
+      await pause(15_000)
+      const points = await release.sluice<{ readonly atMs: number }[]>('backup status')
+      return points.some(({ atMs }) => atMs > sinceMs) || undefined
+    })
+  })
+
+  await release.helm('uninstall sluice')
+  await release.kubectl('delete pvc --selector=app=sluice')
+  await release.kubectl('delete configmap sluice-identity')
+  await release.upgrade(values, { hooks: false })
+  await release.sluice('backup restore --whole-cluster')
+  await release.upgrade(values)
+  await load.start(access)
+  await load.measure('after the restore', async () => pause(5000))
+  await load.verify(access)
+}
+
+async function authenticateWithPlain(release: Installation, port: number): Promise<void> {
+  const client = new kafkajs.Kafka({
+    brokers: [release.address('sluice-bootstrap', port)],
+    ssl: { ca: release.ca.text },
+    sasl: { mechanism: 'plain', ...admin },
+    connectionTimeout: 10_000,
+    retry: { retries: 0 },
+    logLevel: kafkajs.logLevel.NOTHING,
+  }).admin()
+  await client.connect().finally(async () => client.disconnect())
 }
 
 async function createSecrets(release: Installation, hasCa = true): Promise<void> {
