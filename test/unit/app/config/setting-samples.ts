@@ -46,6 +46,7 @@ const ofStrings: Readonly<Record<string, Samples>> = {
     valid: ['http://[::1]:9000', 'https://s3.example/'],
     invalid: ['s3.example:9000', 'https://key@s3.example'],
   },
+  'iceberg.warehouse.url': { valid: ['s3://bucket/tables'], invalid: ['bucket', 'gs://bucket'] },
   'remote.log.storage.url': {
     valid: ['s3://bucket/a/b/', 'file:///backups'],
     invalid: ['bucket', 'gs://bucket', 's3://', 'file://backups'],
