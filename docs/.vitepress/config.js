@@ -62,13 +62,18 @@ export default defineConfig({
         miniSearch: {
           // These functions are serialized for the browser, so they cannot refer to anything outside themselves.
           options: {
-            // People search with questions. Their filler words would match every page.
-            processTerm: (term) =>
-              /^(a|an|and|are|can|do|does|for|how|i|in|is|it|my|of|on|the|to|what|with)$/i.test(
-                term,
-              )
-                ? null
-                : term.toLowerCase(),
+            processTerm: (term) => {
+              // People search with questions. Their filler words would match every page.
+              const filler =
+                /^(an?|and|are|can|do|does|for|how|i|in|is|it|my|of|on|the|to|what|with)$/i
+              if (filler.test(term)) return null
+              // Reduce a word to its stem, so that "failing jobs" finds "a job fails".
+              return term
+                .toLowerCase()
+                .replace(/(?<=.{3})ie[sd]$/, 'y')
+                .replace(/(?<=.{2}[^su])s$/, '')
+                .replace(/(?<=.{4})(ing|ed|e)$/, '')
+            },
           },
           searchOptions: {
             fuzzy: (term) => (term.length > 5 ? 0.15 : false),
