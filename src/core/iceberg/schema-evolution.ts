@@ -5,7 +5,7 @@
  */
 import { SchemaError, type StepBudget } from '../schema/limits.ts'
 import { aliasCountMax, columnCountMax, fieldNameLengthMax } from './rows/limits.ts'
-import { cellsOf, type SourceField, type SourceType } from './rows/record-reader.ts'
+import { cellsOf, jsonText, type SourceField, type SourceType } from './rows/record-reader.ts'
 import { type Cell, type Row } from './rows/requests.ts'
 import {
   builtInColumns,
@@ -69,7 +69,7 @@ class SchemaMerger {
       const name = column?.name ?? claimName(source.name, names, isTopLevel)
       const { field, project } = this.#field(column, name, source.type)
       const known = column === undefined ? [] : keysOf(column)
-      const offered = source.keys.filter((key, index) => index === 0 || isShort(key))
+      const offered = keysOfSource(source).filter((key, index) => index === 0 || isShort(key))
       const keys = [...new Set([...known, ...offered])].slice(0, aliasCountMax)
       this.hasChanged ||= keys.length > known.length
       fields[at] = keys.length === 1 && keys[0] === name ? field : { ...field, sources: keys }
@@ -154,6 +154,15 @@ function apply(project: Projection, cell: Cell | undefined, budget: StepBudget):
 const isShort = (key: string): boolean => key.length <= fieldNameLengthMax
 const keysOf = ({ name, sources }: Field): readonly string[] => sources ?? [name]
 
+function keysOfSource({ keys, type }: SourceField): readonly string[] {
+  return holdsJson(type) ? keys.map((key) => `${key} as JSON`) : keys
+}
+
+function holdsJson(type: SourceType): boolean {
+  if (type.kind === 'list') return holdsJson(type.element)
+  return type.kind === 'map' ? holdsJson(type.value) : type === jsonText
+}
+
 /** Finds the position of each field's column. A column's own field comes first, so that an alias cannot displace it. */
 function matchColumns(
   columns: readonly Field[],
@@ -167,7 +176,7 @@ function matchColumns(
       for (const key of keysOf(column).slice(0, keyCount))
         byKey.set(key, [...(byKey.get(key) ?? []), { at, type: column.type }])
     for (const source of sources.filter((one) => !matches.has(one))) {
-      const match = source.keys
+      const match = keysOfSource(source)
         .slice(0, keyCount)
         .flatMap((key) => byKey.get(key) ?? [])
         .find(({ at, type }) => !taken.has(at) && canHold(type, source.type))

@@ -6,16 +6,15 @@ import * as zlib from 'node:zlib'
 import type { SchemaElement } from 'hyparquet'
 import { parquetHeader } from 'hyparquet/src/column.js'
 import { DEFAULT_PARSERS } from 'hyparquet/src/convert.js'
-import { decompressPage, readDataPageV2 } from 'hyparquet/src/datapage.js'
+import { readDataPageV2 } from 'hyparquet/src/datapage.js'
 import { parquetMetadata } from 'hyparquet/src/metadata.js'
-import { readPlain } from 'hyparquet/src/plain.js'
 import { deserializeTCompactProtocol } from 'hyparquet/src/thrift.js'
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
 import { type Column, isWide } from '../../core/iceberg/rows/columns.ts'
 import { type Cell, type Row } from '../../core/iceberg/rows/requests.ts'
 import { type TableSchema } from '../../core/iceberg/schema.ts'
 import { unscaledOf } from '../../core/schema/avro/decimal.ts'
-import { startOf, type StoredGroup } from './file-writer.ts'
+import { type StoredGroup } from './file-writer.ts'
 import { type Leaf, type ParquetSchema, parquetSchemaOf } from './parquet-schema.ts'
 import { type Chunk, type StoredStatistics, storedStatisticsOf } from './statistics.ts'
 
@@ -85,8 +84,8 @@ export class ParquetFileReader {
       throw new MalformedBytesError('a column does not have as many rows as its row group')
   }
 
+  /** A chunk has one page. */
   #readChunk({ column, element, path }: Leaf, chunk: Chunk): Cursor {
-    const cursor: Cursor = { values: [], definitions: [], repetitions: [], at: 0, valueAt: 0 }
     const { type, codec } = chunk
     const schemaPath = path.map((one) => ({ element: one, children: [], count: 0, path: [] }))
     const decoder = {
@@ -98,33 +97,18 @@ export class ParquetFileReader {
       pathInSchema: [],
       parsers: DEFAULT_PARSERS,
     }
-    const input = { view: viewOf(this.#bytes), offset: Number(startOf(chunk)) }
-    const end = input.offset + Number(chunk.total_compressed_size)
-    const convert = (values: unknown): Cell[] =>
-      Array.from(values as ArrayLike<Cell>, (value) => cellOf(column, value)) // decoder: physical values
-    let dictionary: Cell[] | undefined
-    while (input.offset < end) {
-      const header = parquetHeader(input)
-      const page = this.#bytes.subarray(input.offset, input.offset + header.compressed_page_size)
-      input.offset += Math.max(0, header.compressed_page_size)
-      if (header.dictionary_page_header !== undefined) {
-        const view = viewOf(decompressPage(page, header.uncompressed_page_size, codec, compressors))
-        const count = header.dictionary_page_header.num_values
-        dictionary = convert(readPlain({ view, offset: 0 }, type, count, element.type_length))
-        continue
-      }
-      const {
-        dataPage,
-        definitionLevels = [],
-        repetitionLevels,
-      } = readDataPageV2(page, header, decoder)
-      if (dictionary === undefined) for (const cell of convert(dataPage)) cursor.values.push(cell)
-      else
-        for (const at of dataPage) cursor.values.push(required(dictionary[Number(at)], 'a value'))
-      for (const level of definitionLevels) cursor.definitions.push(level)
-      for (const level of repetitionLevels) cursor.repetitions.push(level)
+    const input = { view: viewOf(this.#bytes), offset: Number(chunk.data_page_offset) }
+    const header = parquetHeader(input)
+    const stored = this.#bytes.subarray(input.offset, input.offset + header.compressed_page_size)
+    const page = readDataPageV2(stored, header, decoder)
+    const values = page.dataPage as ArrayLike<Cell> // decoder: physical values
+    return {
+      values: Array.from(values, (value) => cellOf(column, value)),
+      definitions: page.definitionLevels ?? [],
+      repetitions: page.repetitionLevels,
+      at: 0,
+      valueAt: 0,
     }
-    return cursor
   }
 }
 

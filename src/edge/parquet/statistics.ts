@@ -25,18 +25,25 @@ export interface ChunkStatistics {
 export type Chunk = Omit<ColumnMetaData, 'statistics'> & { readonly statistics: ChunkStatistics }
 
 const boundBytesMax = 16
+/** Strings and bytes that are equal in this many bytes have the same truncated bounds. */
+export const comparedBytes = boundBytesMax + 4
 
-/** Takes what the writer computed. NaN is the greatest value in some engines and unordered in others. */
-export function statisticsOf({ element }: Leaf, computed: ColumnMetaData): ChunkStatistics {
-  // decoder: the library's type lacks `nan_count`, and only a `BYTE_ARRAY` has strings
-  const { min_value: min, max_value: max, ...counts } = computed.statistics as ChunkStatistics
-  if (min === undefined || max === undefined || (counts.nan_count ?? 0n) > 0n) return counts
-  if (element.type !== 'BYTE_ARRAY') return { ...counts, min_value: min, max_value: max }
+/** Takes a chunk's least and greatest value. */
+export function statisticsOf(
+  { element }: Leaf,
+  counts: ChunkStatistics,
+  min: Bound,
+  max: Bound,
+): ChunkStatistics {
+  // Parquet requires the bounds to cover both zeros.
+  if (counts.nan_count !== undefined)
+    return withBounds(counts, min === 0 ? -0 : min, max === 0 ? 0 : max)
+  if (element.type !== 'BYTE_ARRAY') return withBounds(counts, min, max)
   const lower = unconvertMinMax(min, element, false, boundBytesMax)
   const upper = unconvertMinMax(max, element, true, boundBytesMax)
   // A prefix of the greatest bytes or code points cannot be rounded up.
   if (lower === undefined || upper === undefined || upper.length > boundBytesMax) return counts
-  return withBounds(counts, new Uint8Array(lower), new Uint8Array(upper))
+  return withBounds(counts, lower, upper)
 }
 
 /** Takes Thrift's `Statistics` as stored, because the reader's own conversion rounds decimals and decodes bytes. */

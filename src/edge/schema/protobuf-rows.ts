@@ -4,10 +4,12 @@
  */
 import type { DescField, DescMessage, Registry } from '@bufbuild/protobuf'
 import { concatBytes } from '../../base/bytes.ts'
+import { jsonMessageBytesMax } from '../../core/iceberg/rows/limits.ts'
 import {
   cellsOf,
   InexactError,
   inside,
+  jsonText,
   mapCell,
   readerOf,
   type RecordReader,
@@ -144,8 +146,12 @@ class MessageMapper {
     if (!this.#hasCheckedNames) checkPropertyNames(registry)
     this.#hasCheckedNames = true
     return {
-      type: text,
+      type: jsonText,
       read: (body, budget) => {
+        if (body.length > jsonMessageBytesMax)
+          throw new InexactError(
+            `becomes JSON text, and has more than ${jsonMessageBytesMax} bytes`,
+          )
         chargeProtobufCost(message, body, { registry, budget })
         const mismatch = wireMismatch({ reader: message, writer: message }, body, true)
         if (mismatch !== undefined)

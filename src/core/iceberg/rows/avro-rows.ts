@@ -20,7 +20,9 @@ import { schemaHeaderBytes } from '../../schema/wire-format.ts'
 import {
   InexactError,
   inside,
+  jsonText,
   mapCell,
+  microsOf,
   readerOf,
   type RowFormat,
   type SourceType,
@@ -64,7 +66,7 @@ function mapType(type: AvroType, walk: Walk): Mapped {
 
 function asJson(type: AvroType): Mapped {
   const read = avroJsonPart(type)
-  return { type: text, read: (input) => printJson(read(input)) }
+  return { type: jsonText, read: (input) => printJson(read(input)) }
 }
 
 function mapRecord(record: AvroRecord, walk: Walk): Mapped | undefined {
@@ -192,11 +194,4 @@ function mapLogical(type: AvroType, logical: LogicalType): Mapped | undefined {
       return formatted
     },
   }
-}
-
-function microsOf(millis: number | bigint): number | bigint {
-  if (typeof millis === 'number' && Number.isSafeInteger(millis * 1000)) return millis * 1000
-  const micros = BigInt(millis) * 1000n
-  if (BigInt.asIntN(64, micros) === micros) return micros
-  throw new InexactError(`is ${millis} ms, which is outside the range of a timestamp column`)
 }

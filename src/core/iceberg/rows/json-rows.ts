@@ -23,6 +23,7 @@ import { schemaHeaderBytes } from '../../schema/wire-format.ts'
 import {
   InexactError,
   inside,
+  jsonText,
   mapCell,
   readerOf,
   type RowFormat,
@@ -39,7 +40,7 @@ interface Mapped {
 }
 
 const text = { kind: 'string' } as const
-const asJson: Mapped = { type: text, read: (json) => printJson(json) }
+const asJson: Mapped = { type: jsonText, read: (json) => printJson(json) }
 /** Holds the properties that an open object does not declare. */
 const extraField: SourceField = { name: '_extra', keys: ['#additionalProperties'], type: text }
 /** No long or double needs more, and the cost of a `bigint` grows faster than its length. */

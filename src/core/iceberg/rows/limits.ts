@@ -17,6 +17,8 @@ export const aliasCountMax = 16
 export const recordBytesMax = 32 * mib
 /** A value that is decoded with a schema. */
 export const decodedBytesMax = 8 * mib
+/** A Protobuf message that becomes JSON text. The library needs about 50 bytes of heap for each byte of a `bytes` field. */
+export const jsonMessageBytesMax = mib
 /** The values in one row. A null counts once for each column below it. */
 export const valueCountMax = 250_000
 

@@ -17,6 +17,9 @@ export type SourceType =
   | { readonly kind: 'list'; readonly element: SourceType }
   | { readonly kind: 'map'; readonly key: PrimitiveType; readonly value: SourceType }
 
+/** A string with JSON text, recognized by identity. It never shares a column with plain strings, which have no quotes. */
+export const jsonText: PrimitiveType = { kind: 'string' }
+
 export interface SourceField {
   readonly name: string
   /** What identifies the field across versions: its name or number, then its aliases. */
@@ -104,6 +107,13 @@ function inexactErrorOf(cause: unknown): unknown {
   const error = new InexactError(cause.message)
   error.path.push(...cause.path)
   return error
+}
+
+export function microsOf(millis: number | bigint): number | bigint {
+  if (typeof millis === 'number' && Number.isSafeInteger(millis * 1000)) return millis * 1000
+  const micros = BigInt(millis) * 1000n
+  if (BigInt.asIntN(64, micros) === micros) return micros
+  throw new InexactError(`is ${millis} ms, which is outside the range of a timestamp column`)
 }
 
 export const tooManyValues = `the record has more than ${valueCountMax} values`

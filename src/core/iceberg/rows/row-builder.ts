@@ -14,6 +14,7 @@ import { builtInColumns, type TableSchema, typeOfMode } from '../schema.ts'
 import { type Column, measure, rootColumn, type RowSize } from './columns.ts'
 import { decodedBytesMax, recordBytesMax, valueCountMax } from './limits.ts'
 import {
+  microsOf,
   problemOf,
   readerOf,
   type RecordReader,
@@ -114,7 +115,7 @@ export class RowBuilder {
   /** `binding` is undefined for a tombstone. Its schema must be the current one. */
   build(partition: number, record: RecordPosition, binding: Binding | undefined): BuiltRow {
     const timestampMs = timestampOf(record)
-    const micros = timestampMs === null ? null : BigInt(timestampMs) * 1000n
+    const micros = timestampMs === null ? null : microsOf(timestampMs)
     const row: Cell[] = [partition, record.offset, micros, null, null, null, null, null]
     const recordBytes = record.recordEnd - record.keyAt
     if (recordBytes > recordBytesMax) {
