@@ -28,10 +28,12 @@ const expandedSizeMax = 10_000
 /** Group IDs and transactional IDs may contain a line break, which `.*` must select too. */
 const flags = RE2JS.DOTALL
 
-export function parseTopicPattern(pattern: string): ParsedPattern {
+/** With `isRe2Only`, the spellings that only earlier releases accepted are invalid, as they are in Kafka. */
+export function parseTopicPattern(pattern: string, { isRe2Only = false } = {}): ParsedPattern {
   if (pattern.length > patternLengthMax)
     return invalid(pattern, `it has more than ${patternLengthMax} characters`)
   const problem = problemOf(pattern)
+  if (isRe2Only && problem !== undefined) return invalid(pattern, problem)
   const isPlainRe2 = problem === undefined && !hasLegacyMeaning.test(pattern)
   const legacy = isPlainRe2 ? undefined : translateLegacyPattern(pattern)
   const source = legacy ?? (problem === undefined ? pattern : undefined)
@@ -62,8 +64,8 @@ const literalOp = 2
 /** Parses without compiling, because 1,000 characters can expand to a million instructions. */
 function problemOf(pattern: string): string | undefined {
   // RE2 folds a range one code point at a time, so a few wide ranges would take seconds.
-  if (/\(\?[msU]*i/.test(pattern) && /[\u0100-\uffff]|\\x\{/.test(pattern))
-    return 'with the flag i, it must not contain \\x{…} or characters beyond Latin-1'
+  if (/\(\?[msU]*i/.test(pattern) && /[\u0100-\uffff]|\\x\{0*[1-9a-fA-F]\w\w/.test(pattern))
+    return 'with the flag i, it must not contain characters beyond Latin-1'
   const set = new RE2Set(RE2Set.ANCHOR_BOTH, flags)
   try {
     set.add(pattern)

@@ -3,6 +3,7 @@
  * must have enough in-sync replicas, be flushed before they are acknowledged, and be retained until the group has read
  * them.
  */
+import { isUnlimitedRetention } from '../../core/config/value.ts'
 import { bad, type Finding, ok } from './finding.ts'
 
 /** A group's progress in one partition. */
@@ -113,7 +114,8 @@ const sizeLimit: Check = ({ topic, config }) => {
       check,
       'Compaction keeps only the latest record of each key (cleanup.policy=compact).',
     )
-  if (bytes === '-1') return ok(check, 'Size-based retention is off (retention.bytes=-1).')
+  if (isUnlimitedRetention(bytes))
+    return ok(check, `Size-based retention is off (${check}=${bytes ?? ''}).`)
   const why = `A partition of more than ${bytes ?? '?'} bytes loses its oldest records, even if unconsumed`
   return bad(check, `${why}: ${configCommand(topic, `${check}=-1`)}`)
 }
@@ -189,8 +191,10 @@ function partitionsText(topic: string, partitions: readonly PartitionProgress[])
 
 /** Infinity if time-based retention is off. */
 function retentionMsOf(config: NoLossInfo['config']): number {
-  const ms = Number(config.get('retention.ms'))
-  return ms === -1 || config.get('cleanup.policy') === 'compact' ? Infinity : ms
+  const ms = config.get('retention.ms')
+  return isUnlimitedRetention(ms) || config.get('cleanup.policy') === 'compact'
+    ? Infinity
+    : Number(ms)
 }
 
 function timeOf(ms: number): string {

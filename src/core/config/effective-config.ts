@@ -10,6 +10,7 @@
 import { present } from '../../base/assert.ts'
 import { originsKey, originsSetting } from './record-origins.ts'
 import { type Setting } from './define.ts'
+import { flushCountKey } from './kafka-names.ts'
 import {
   listenerKeyName,
   type ListenerSetting,
@@ -204,6 +205,11 @@ export function describeTopicConfig(
       given.map(({ value, ...where }) => ({ ...where, value: printSettingValue(value) })),
       setting,
     )
+    const flushCount = key === 'flush' ? overrides[flushCountKey] : undefined
+    if (flushCount !== undefined) {
+      const own = { key, value: flushCount, source: 'topic' } as const
+      return { ...found, key, synonyms: found.synonyms.with(0, own) }
+    }
     if (key !== minIsrKey) return { ...found, key }
     const value = String(minInsyncReplicas(layers, topic))
     const synonyms = found.synonyms.map((one) => (one.value === '-1' ? { ...one, value } : one))

@@ -1,13 +1,16 @@
 /**
  * Translates Kafka configs whose name or value differs in Sluice: for example, `flush.messages=1` becomes `flush=ack`.
- * The Kafka protocol server translates all configs, and the controller translates topic configs. A config that is
+ * The Kafka protocol server translates node configs, and the controller translates topic configs. A config that is
  * already in Sluice's form is unchanged.
  */
 import { settings } from './settings.ts'
 import { topicSettings } from './settings/topic-settings.ts'
 
+/** Kafka's name for a topic's `flush`, under which the controller also keeps the number that a client gave. */
+export const flushCountKey = 'flush.messages'
+
 /** Maps Sluice's name to Kafka's name where the two differ, for topic configs and for node settings. */
-const topicConfigNames = new Map([['flush', 'flush.messages']])
+const topicConfigNames = new Map([['flush', flushCountKey]])
 const nodeConfigNames = new Map([
   ['log.flush', 'log.flush.interval.messages'],
   ['file.delete.delay.ms', 'log.segment.delete.delay.ms'],

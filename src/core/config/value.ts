@@ -122,6 +122,11 @@ function unlimited({ min, max, also }: Limits): number | undefined {
   return max === Number.MAX_SAFE_INTEGER ? max : undefined
 }
 
+/** Whether a described `retention.ms` or `retention.bytes` sets no limit. A Kafka client's largest long is stored as the second. */
+export function isUnlimitedRetention(value: string | undefined): boolean {
+  return value === '-1' || Number(value) === Number.MAX_SAFE_INTEGER
+}
+
 /** Prints a value in the form that `parseSettingValue` reads. */
 export function printSettingValue(value: SettingValue): string {
   return typeof value === 'object' ? value.join(',') : String(value)

@@ -56,6 +56,9 @@ export const jobStatusLevel = 6
 /** Enables Iceberg tables. Older builds would delete and compact records that a table has not read. */
 export const tablesLevel = 6
 
+/** Enables keeping a topic's `flush.messages`. Older controllers would leave it behind when `flush` changes. */
+export const flushCountLevel = 6
+
 /** Whether the share coordinator keeps job statuses. */
 export function supportsJobStatus(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= jobStatusLevel

@@ -65,6 +65,7 @@ test('a pattern that causes catastrophic backtracking in other matchers complete
 
 test.each([
   ['(?i)ORDERS', 'orders', 'order'],
+  ['(?i)\\x{62}', 'B', 'c'],
   ['(?i:o)rders(?s).', 'Orders2', 'ORDERS2'],
   ['\\Qa.b\\E.*', 'a.b1', 'axb1'],
   ['\\Aa\\z', 'a', 'aa'],

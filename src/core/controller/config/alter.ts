@@ -28,6 +28,7 @@ import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { checkConfig, validateScheduledTopic, validateCompactionLags, settingOf } from './check.ts'
 import { rejectLockout } from './connection-limits.ts'
+import { flushCountRecords } from './flush-count.ts'
 import { rejectGroup, rejectGroupChanges } from './group.ts'
 import { tieringToggleRecords, rejectRemoteDefault, rejectRemote } from './tiered-storage.ts'
 import { rejectReceipts } from './receipts.ts'
@@ -109,7 +110,10 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
   const receiptRejection = rejectReceipts(image, after)
   if (receiptRejection !== undefined) return receiptRejection
   if (resource.type === 'topic')
-    records.push(...tieringToggleRecords(draft.view(), { name: resource.name, after }))
+    records.push(
+      ...tieringToggleRecords(draft.view(), { name: resource.name, after }),
+      ...flushCountRecords(image, resource.name, changes),
+    )
   draft.add(records)
   if (records.some((record) => electionKeys.includes(record.key))) replanAfter(draft, resource)
   return undefined

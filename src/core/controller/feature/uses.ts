@@ -8,6 +8,7 @@ import { queueLimitSettings } from '../../config/settings/queue-limits.ts'
 import {
   continuityLevel,
   extensionsLevel,
+  flushCountLevel,
   jobOptionsLevel,
   queueLimitsLevel,
   reassignmentLevel,
@@ -19,6 +20,7 @@ import { type MetadataImage } from '../../metadata/image/image.ts'
 import { isReassigning } from '../../metadata/image/reassignment.ts'
 import { oauthOptionsLevel } from '../../metadata/mirror-oauth-options.ts'
 import { usesRestorePoints } from '../config/backup.ts'
+import { usesFlushCount } from '../config/flush-count.ts'
 import { usesOrigins } from '../config/origins.ts'
 import { usesTables } from '../config/tables.ts'
 import { usesObjectStore } from '../config/tiered-storage.ts'
@@ -131,6 +133,12 @@ const uses: readonly FeatureUse[] = [
     isUsedIn: usesTables,
     message:
       'Older nodes would delete records that an Iceberg table has not read. Unset sluice.iceberg.mode on all topics first.',
+  },
+  {
+    level: flushCountLevel,
+    isUsedIn: usesFlushCount,
+    message:
+      'Older nodes do not keep the flush.messages of topics. Set flush=interval on those topics first, which has the same effect.',
   },
   {
     level: queueLimitsLevel,

@@ -21,7 +21,7 @@ import { validateAcl } from '../security/validate-acl.ts'
 import { type SoftState } from '../soft-state.ts'
 import { growTopic } from '../topics/delete-and-grow.ts'
 import { decideCreateTopics } from '../topics/create.ts'
-import { validateRequestSize } from '../topics/limits.ts'
+import { validateRequestSize } from '../../api/partition-limits.ts'
 import { rejectSchemasTopic } from '../topics/schema-rules.ts'
 
 /** Syncs each topic independently. Starting a mirror fails as a whole if one of its topic names is already in use. */

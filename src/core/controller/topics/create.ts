@@ -10,6 +10,7 @@ import { topicConfigOf } from '../../config/kafka-names.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { countHosts } from '../../metadata/hosts.ts'
 import { checkConfig, validateScheduledTopic, validateCompactionLags } from '../config/check.ts'
+import { flushCountRecords } from '../config/flush-count.ts'
 import { rejectRemote } from '../config/tiered-storage.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../state-machine/state-machine.ts'
@@ -17,8 +18,8 @@ import { type SoftState } from '../soft-state.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
 import { validateTopicName } from '../../api/topic-name.ts'
-import { validatePartitionCount, validateRequestSize } from './limits.ts'
 import { rejectTable } from '../config/tables.ts'
+import { validatePartitionCount, validateRequestSize } from '../../api/partition-limits.ts'
 import { rejectReceipts } from '../config/receipts.ts'
 import { rejectSchemaConfigs } from './schema-rules.ts'
 
@@ -79,6 +80,8 @@ function create(draft: Draft, topic: NewTopic, context: CreateContext): TopicRes
     rejectRemote(view, { after }) ??
     rejectTable(view, { name: topic.name, after })
   if (conflict !== undefined) return conflict
+  const changes = Object.entries(topic.configs).map(([key, value]) => ({ key, value }))
+  configs.push(...flushCountRecords(view.image, topic.name, changes))
   const topicId = context.newTopicId()
   const plan = planAssignment(view.image, {
     topicName: topic.name,

@@ -15,7 +15,7 @@ import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../state-machine/state-machine.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
-import { validatePartitionCount, validateRequestSize } from './limits.ts'
+import { validatePartitionCount, validateRequestSize } from '../../api/partition-limits.ts'
 import { rejectSchemasTopic } from './schema-rules.ts'
 
 type PartitionIncrease = CreatePartitionsRequest['topics'][number]

@@ -7,7 +7,7 @@ import { ownEntry } from '../../../base/own-entry.ts'
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { type Setting } from '../../config/define.ts'
 import { groupSettings } from '../../config/settings/group-settings.ts'
-import { namesOf } from '../../config/kafka-names.ts'
+import { flushCountKey, fromKafka, namesOf } from '../../config/kafka-names.ts'
 import { settings } from '../../config/settings.ts'
 import {
   ignoredTopicSettings,
@@ -21,9 +21,24 @@ type ResourceType = ConfigResource['type']
 
 const longMax = '9223372036854775807'
 const safeIntegerMax = String(Number.MAX_SAFE_INTEGER)
+const flushCounts: Readonly<Record<string, string>> = { ack: '1', interval: longMax }
 
 /** Settings for which -1 means unlimited in Sluice, whereas Kafka accepts no negative value. */
 const unlimited = /(timestamp\.before\.max|max\.compaction\.lag)\.ms$/
+
+/** Settings that Kafka clients can make unlimited with either -1 or the largest long, and expect to read back unchanged. */
+const retention = /^(log\.)?retention\.(ms|bytes)$/
+
+/** Converts a Kafka client's config to the form that the controller gets, from which `toKafka` can restore it. */
+export function toController<C extends { readonly name: string; readonly value: string | null }>(
+  type: ResourceType,
+  config: C,
+): C {
+  if (type === 'topic' && config.name === flushCountKey) return config
+  if (retention.test(config.name) && config.value?.trim() === longMax)
+    return { ...config, value: safeIntegerMax }
+  return fromKafka(type, config)
+}
 
 /** Converts a config to the name and value that Kafka clients expect. */
 export function toKafka(
@@ -33,7 +48,7 @@ export function toKafka(
 ): { readonly name: string; readonly value: string } {
   const name = namesOf(type).get(key) ?? key
   if (key === 'flush' || key === 'log.flush')
-    return { name, value: value === 'ack' ? '1' : longMax }
+    return { name, value: ownEntry(flushCounts, value) ?? value }
   const isUnlimited = value === '-1' && unlimited.test(key)
   return { name, value: isUnlimited || value === safeIntegerMax ? longMax : value }
 }

@@ -18,7 +18,7 @@ import {
 } from '../schemas/configs.ts'
 import { hidden } from '../../config/value.ts'
 import { mapDistinctItems, mapItems } from './item-mapping.ts'
-import { isList, isShown, toKafka, typeOf } from './config-names.ts'
+import { isList, isShown, toController, toKafka, typeOf } from './config-names.ts'
 import { kafkaEntries } from './described-configs.ts'
 import { errorFields, errorNumber, kafkaApi, type Step } from './plan.ts'
 
@@ -260,9 +260,9 @@ export const alterConfigs = kafkaApi(alterConfigsApi, {
         ...resource,
         configs,
         changes: (current, type) => {
-          const named = configs.map((config) => fromKafka(type, config))
-          const overrides = current.filter(({ source }) => source === type)
-          const others = overrides.filter(({ key }) => !named.some(({ name }) => name === key))
+          const named = configs.map((config) => toController(type, config))
+          const kept = new Set(configs.map((config) => fromKafka(type, config).name))
+          const others = current.filter(({ key, source }) => source === type && !kept.has(key))
           return [
             ...others.map(({ key }) => ({ key })),
             ...named.map(({ name, value }) =>
@@ -291,7 +291,7 @@ export const incrementalAlterConfigs = kafkaApi(incrementalAlterConfigsApi, {
           .map(({ name }) => name),
         changes: (current, type) =>
           configs.map((config) => {
-            const { name: key, configOperation, value } = fromKafka(type, config)
+            const { name: key, configOperation, value } = toController(type, config)
             if (configOperation === deleteOperation || value === null) return { key }
             if (configOperation < appendOperation) return { key, value }
             const items = itemsOf(current.find((entry) => entry.key === key)?.value ?? '')

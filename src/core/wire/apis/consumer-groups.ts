@@ -5,12 +5,14 @@ import { reject, type Rejection } from '../../api/error-code.ts'
 import { type Read, type Written } from '../schema.ts'
 import { consumerGroupHeartbeatApi } from '../schemas/groups.ts'
 import { heartbeatErrorNumber } from './coordinator-error.ts'
+import { rejectPattern } from './patterns.ts'
 import { kafkaApi, type Step, toPartitionIndex } from './plan.ts'
 
 export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
   needs: ['consumer-group-heartbeat'],
   plan: (request, { version }) => {
-    const rejection = validateHeartbeat(request, version)
+    const rejection =
+      validateHeartbeat(request, version) ?? rejectPattern(request.subscribedTopicRegex)
     if (rejection !== undefined) return failure(rejection)
     const { groupId, memberId, memberEpoch, instanceId, rackId, rebalanceTimeoutMs } = request
     const { subscribedTopicNames, subscribedTopicRegex, serverAssignor, topicPartitions } = request

@@ -11,6 +11,7 @@ import {
 } from '../../api/cluster-admin.ts'
 import { type Outcome } from '../../api/error-code.ts'
 import { minInsyncReplicas } from '../../config/effective-config.ts'
+import { flushCountKey } from '../../config/kafka-names.ts'
 import {
   ignoredTopicSettings,
   topicSettingKeys,
@@ -45,7 +46,7 @@ export function createdConfigs(
   const entries = topicSettingKeys.flatMap((key) => {
     const nodeEntry = effective.get(topicSettings[key])
     if (nodeEntry === undefined) return []
-    const value = overrides[key]
+    const value = (key === 'flush' ? overrides[flushCountKey]?.trim() : undefined) ?? overrides[key]
     const { isReadOnly, doc } = nodeEntry
     const given =
       value === undefined

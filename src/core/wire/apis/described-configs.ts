@@ -50,9 +50,12 @@ function withSynonyms(
   return { ...entry, synonyms: (entry.synonyms ?? [entry]).filter(isKept) }
 }
 
-/** Sluice's own clients see `min.insync.replicas` capped at the replica count. Tools compare it with what they set. */
+/**
+ * Sluice's own clients see `min.insync.replicas` capped at the replica count, and `flush` without a number. Kafka's
+ * tools compare both with what they set.
+ */
 function asConfigured(entry: ConfigEntry): ConfigEntry {
-  if (entry.key !== 'min.insync.replicas') return entry
+  if (entry.key !== 'min.insync.replicas' && entry.key !== 'flush') return entry
   return { ...entry, value: entry.synonyms?.[0]?.value ?? entry.value }
 }
 

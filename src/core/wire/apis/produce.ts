@@ -31,7 +31,7 @@ const topicIdsFrom = 13
 /** The rejections beside which Kafka reports the log start offset. */
 const appendCodes: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   ...(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'INVALID_PRODUCER_EPOCH'] as const),
-  ...(['INVALID_TIMESTAMP', 'NOT_ENOUGH_REPLICAS'] as const),
+  ...(['INVALID_RECORD', 'INVALID_TIMESTAMP', 'NOT_ENOUGH_REPLICAS'] as const),
 ])
 
 export const produce = kafkaApi(produceApi, {
@@ -74,7 +74,8 @@ export const produce = kafkaApi(produceApi, {
           const kafkaError =
             error &&
             toKafkaError(error, { transactionalId: request.transactionalId, records, version })
-          return partitionResponseOf(index, kafkaError, result)
+          // Kafka rejects an empty entry before it looks up the log.
+          return partitionResponseOf(index, kafkaError, records?.length === 0 ? undefined : result)
         })
         if (acks === 0) return { end: errorCount === 0 ? 'silent' : 'close' }
         const hints = errorCount === 0 ? undefined : new LeaderHints(context)

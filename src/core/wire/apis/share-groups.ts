@@ -2,6 +2,7 @@
 import { rejectIds } from '../../api/entry-limits.ts'
 import { offset, partitionIndex as partitionOf } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
+import { type MetadataResponse } from '../../api/metadata.ts'
 import { type DescribeShareOffsetsResponse, type ShareProgress } from '../../api/share-groups.ts'
 import { type TopicNames } from '../../api/topic-names.ts'
 import { type Read, type Written } from '../schema.ts'
@@ -182,43 +183,59 @@ export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
 
 type DeleteResponse = Written<typeof deleteShareGroupOffsetsApi.response>
 
-/** The request names only topics, so their partitions are looked up first. */
+/** The request names only topics, so their partitions are looked up first. A topic without offsets is an error. */
 export const deleteShareGroupOffsets = kafkaApi(deleteShareGroupOffsetsApi, {
-  needs: ['alter-share-offsets', 'metadata'],
-  plan: ({ groupId, topics }, { topics: names }) => {
-    const rejected = (error: ItemError): Step<DeleteResponse> => ({
-      response: { ...groupErrorFields(error), responses: [] },
-    })
-    return {
-      operation: 'metadata',
-      request: { topics: topics.map(({ topicName }) => topicName), createsNothing: true },
-      next: (metadata) => {
-        if (!metadata.ok) return rejected(metadata)
-        const partitions = metadata.value.topics.flatMap(({ id: topicId, partitions: all }) =>
-          topicId === undefined
-            ? []
-            : all.map((_, at) => ({ topicId, partition: partitionOf(at) })),
-        )
-        return {
-          operation: 'alter-share-offsets',
-          request: { groupId, partitions },
-          next: (outcome) => {
-            if (!outcome.ok) return rejected(outcome)
-            const failed = outcome.value.partitions.filter(({ error }) => error !== undefined)
-            const firstErrors = new Map(
-              failed.toReversed().map((progress) => [progress.topicId, progress.error]),
-            )
-            const responses = metadata.value.topics.map(({ name, id }) => {
-              const error =
-                id === undefined
-                  ? unknownTopic(names, { name, topicId: noTopicId })
-                  : firstErrors.get(id)
-              return { topicName: name, topicId: id ?? noTopicId, ...errorFields(error) }
-            })
-            return { response: { ...errorFields(undefined), responses } }
-          },
-        }
-      },
-    }
-  },
+  needs: ['alter-share-offsets', 'describe-share-offsets', 'metadata'],
+  plan: ({ groupId, topics }, { topics: names }) => ({
+    operation: 'metadata',
+    request: { topics: topics.map(({ topicName }) => topicName), createsNothing: true },
+    next: (metadata): Step<DeleteResponse> => {
+      if (!metadata.ok) return rejectDeletion(metadata)
+      return {
+        operation: 'describe-share-offsets',
+        request: { groupId },
+        next: (stored) =>
+          stored.ok
+            ? deleteOffsets(groupId, metadata.value.topics, { stored: stored.value, names })
+            : rejectDeletion(stored),
+      }
+    },
+  }),
 })
+
+function deleteOffsets(
+  groupId: string,
+  topics: MetadataResponse['topics'],
+  { stored, names }: { readonly stored: DescribeShareOffsetsResponse; readonly names: TopicNames },
+): Step<DeleteResponse> {
+  const partitions = topics.flatMap(({ id: topicId, partitions: all }) =>
+    topicId === undefined ? [] : all.map((_, at) => ({ topicId, partition: partitionOf(at) })),
+  )
+  return {
+    operation: 'alter-share-offsets',
+    request: { groupId, partitions },
+    next: (outcome) => {
+      if (!outcome.ok) return rejectDeletion(outcome)
+      const failed = outcome.value.partitions.filter(({ error }) => error !== undefined)
+      const firstErrors = new Map(failed.toReversed().map(({ topicId, error }) => [topicId, error]))
+      const withOffsets = new Set(stored.partitions.map(({ topicId }) => topicId))
+      const responses = topics.map(({ name: topicName, id }) => {
+        const unknown = { topicName, topicId: noTopicId }
+        if (id === undefined)
+          return {
+            ...unknown,
+            ...errorFields(unknownTopic(names, { ...unknown, name: topicName })),
+          }
+        if (withOffsets.has(id) || firstErrors.has(id))
+          return { topicName, topicId: id, ...errorFields(firstErrors.get(id)) }
+        const message = `Group ${groupId} has no offsets for topic ${topicName}.`
+        return { ...unknown, ...errorFields({ code: 'UNKNOWN_TOPIC_OR_PARTITION', message }) }
+      })
+      return { response: { ...errorFields(undefined), responses } }
+    },
+  }
+}
+
+function rejectDeletion(error: ItemError): Step<DeleteResponse> {
+  return { response: { ...groupErrorFields(error), responses: [] } }
+}

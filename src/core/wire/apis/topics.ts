@@ -9,7 +9,7 @@ import {
   type NewTopic,
 } from '../../api/cluster-admin.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
-import { fromKafka } from '../../config/kafka-names.ts'
+import { validateRequestSize } from '../../api/partition-limits.ts'
 import { type Read, type Written } from '../schema.ts'
 import {
   createPartitionsApi,
@@ -19,6 +19,7 @@ import {
 } from '../schemas/topics.ts'
 import { mapDistinctItems } from './item-mapping.ts'
 import { unknownTopic } from './partition-mapping.ts'
+import { toController } from './config-names.ts'
 import { createdConfigs } from './created-configs.ts'
 import { groupByTopic } from './group-by-topic.ts'
 import {
@@ -44,10 +45,12 @@ const quotaErrorsFrom = { createTopics: 6, deleteTopics: 5, createPartitions: 3 
 export const createTopics = kafkaApi(createTopicsApi, {
   needs: ['create-topics', 'describe-configs'],
   plan: ({ topics, validateOnly, timeoutMs }, { version, nodeId: self, topics: names }) => {
+    const tooMany = rejectTooMany(topics)
     const mapping = mapDistinctItems(
       topics,
       ({ name }) => `topic ${name}`,
       (topic) => {
+        if (tooMany !== undefined) return tooMany
         const entry = newTopicOf(topic)
         const { name } = topic
         const isHidden = names.rejectionTo?.('describe', { type: 'topic', name }) !== undefined
@@ -101,6 +104,15 @@ export const createTopics = kafkaApi(createTopicsApi, {
   },
 })
 
+/** Kafka has the same limit as the controller, but fails the whole request, and with another code. */
+function rejectTooMany(topics: readonly RequestedTopic[]): ItemError | undefined {
+  let total = 0
+  for (const { numPartitions, assignments } of topics)
+    total += assignments.length > 0 ? assignments.length : Math.max(0, numPartitions)
+  const rejection = validateRequestSize(total)
+  return rejection && { code: 'POLICY_VIOLATION', message: rejection.message }
+}
+
 function newTopicOf(topic: RequestedTopic): NewTopic | ItemError {
   const { name, numPartitions, replicationFactor, assignments } = topic
   const unset = topic.configs.find(({ value }) => value === null)
@@ -111,7 +123,7 @@ function newTopicOf(topic: RequestedTopic): NewTopic | ItemError {
     }
   const configs = Object.fromEntries(
     topic.configs
-      .map((config) => fromKafka('topic', config))
+      .map((config) => toController('topic', config))
       .flatMap(({ name: key, value }) => (value === null ? [] : [[key, value]])),
   )
   if (assignments.length === 0) {

@@ -13,6 +13,7 @@ import {
 } from '../schemas/transactions.ts'
 import { mapPartitions } from './partition-mapping.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
+import { rejectPattern } from './patterns.ts'
 import { errorFields, errorNumber, kafkaApi, noTopicId, toPartitionIndex } from './plan.ts'
 import { validateTopicName } from '../../api/topic-name.ts'
 
@@ -25,30 +26,37 @@ const statesByName = new Map(transactionStates.map((state) => [nameOf(state), st
 
 export const listTransactions = kafkaApi(listTransactionsApi, {
   needs: ['list-transactions'],
-  plan: ({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern: pattern }) => ({
-    operation: 'list-transactions',
-    request: {
-      ...(stateFilters.length > 0 && {
-        states: stateFilters.flatMap((name) => statesByName.get(name) ?? []),
-      }),
-      ...(producerIdFilters.length > 0 && { producerIds: producerIdFilters }),
-      ...(durationFilter >= 0 && { runsLongerThanMs: durationFilter }),
-      ...(pattern !== null && pattern !== '' && { idPattern: pattern }),
-    },
-    next: (outcome) => ({
-      response: {
-        errorCode: coordinatorErrorOf(outcome),
-        unknownStateFilters: stateFilters.filter((name) => !statesByName.has(name)),
-        transactionStates: (outcome.ok ? outcome.value.transactions : [])
-          .filter(({ transactionalId }) => fitsKafkaString(transactionalId))
-          .map(({ transactionalId, producerId, state }) => ({
-            transactionalId,
-            producerId,
-            transactionState: nameOf(state),
-          })),
+  plan: ({ stateFilters, producerIdFilters, durationFilter, transactionalIdPattern: pattern }) => {
+    const rejection = rejectPattern(pattern)
+    if (rejection !== undefined) {
+      const errorCode = errorNumber(rejection.code)
+      return { response: { errorCode, unknownStateFilters: [], transactionStates: [] } }
+    }
+    return {
+      operation: 'list-transactions',
+      request: {
+        ...(stateFilters.length > 0 && {
+          states: stateFilters.flatMap((name) => statesByName.get(name) ?? []),
+        }),
+        ...(producerIdFilters.length > 0 && { producerIds: producerIdFilters }),
+        ...(durationFilter >= 0 && { runsLongerThanMs: durationFilter }),
+        ...(pattern !== null && pattern !== '' && { idPattern: pattern }),
       },
-    }),
-  }),
+      next: (outcome) => ({
+        response: {
+          errorCode: coordinatorErrorOf(outcome),
+          unknownStateFilters: stateFilters.filter((name) => !statesByName.has(name)),
+          transactionStates: (outcome.ok ? outcome.value.transactions : [])
+            .filter(({ transactionalId }) => fitsKafkaString(transactionalId))
+            .map(({ transactionalId, producerId, state }) => ({
+              transactionalId,
+              producerId,
+              transactionState: nameOf(state),
+            })),
+        },
+      }),
+    }
+  },
 })
 
 export const describeTransactions = kafkaApi(describeTransactionsApi, {

@@ -3,6 +3,7 @@
  * recreated or has lost records. `core/topology/offset-metadata.ts` records which changelog ranges each offset depends
  * on.
  */
+import { isUnlimitedRetention } from '../../../core/config/value.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
 import { tasksTopic } from '../../../core/ownership/names.ts'
 import {
@@ -155,7 +156,9 @@ async function hasRetentionOverride(admin: Admin, name: string): Promise<boolean
   const entries = await admin.describeConfig({ type: 'topic', name })
   return entries.some(
     ({ key, value, source }) =>
-      ['retention.ms', 'retention.bytes'].includes(key) && source === 'topic' && value !== '-1',
+      ['retention.ms', 'retention.bytes'].includes(key) &&
+      source === 'topic' &&
+      !isUnlimitedRetention(value),
   )
 }
 

@@ -170,6 +170,12 @@ test.each<Case & { readonly message: string }>([
     change: async ({ truncate }) => truncate({ 'cleanup.policy': 'delete' }),
     message: 'below offset 1',
   },
+  {
+    name: 'lost its first records under the unlimited retention of a Kafka client',
+    change: async ({ truncate }) =>
+      truncate({ 'cleanup.policy': 'delete', 'retention.ms': String(Number.MAX_SAFE_INTEGER) }),
+    message: 'below offset 1',
+  },
 ])('an application does not resume when its changelog $name', async (row) => {
   const { shape = 'count' } = row
   await using fixture = await createFixture(row.options)

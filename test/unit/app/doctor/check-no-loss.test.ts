@@ -43,6 +43,11 @@ test('the defaults of a three-node cluster pass', () => {
   expect(checkNoLoss(safe).filter(({ isOk }) => !isOk)).toEqual([])
 })
 
+test('the unlimited retention of a Kafka client passes', () => {
+  const findings = checkNoLoss(withSetting('retention.bytes', String(Number.MAX_SAFE_INTEGER)))
+  expect(findings.filter(({ isOk }) => !isOk)).toEqual([])
+})
+
 test.each<[string, NoLossInfo, string, RegExp]>([
   [
     'a replication factor of 2',

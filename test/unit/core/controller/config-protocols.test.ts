@@ -4,9 +4,8 @@ import {
   type ConfigResource,
   type CreateTopicsRequest,
 } from '../../../../src/core/api/cluster-admin.ts'
-import { fromKafka } from '../../../../src/core/config/kafka-names.ts'
 import { settings } from '../../../../src/core/config/settings.ts'
-import { isList, typeOf } from '../../../../src/core/wire/apis/config-names.ts'
+import { isList, toController, typeOf } from '../../../../src/core/wire/apis/config-names.ts'
 import { createTopics } from '../../../../src/core/wire/apis/topics.ts'
 import { ControllerHarness } from '../../../golden/controller/controller-harness.ts'
 import { runPlan } from '../wire/run-plan.ts'
@@ -57,7 +56,7 @@ function alter(
   type: ConfigResource['type'],
   config: { readonly name: string; readonly value: string | null },
 ): string {
-  const { name, value } = protocol === 'the SDK' ? config : fromKafka(type, config)
+  const { name, value } = protocol === 'the SDK' ? config : toController(type, config)
   const outcome = harness.configure({ type, name: names[type] }, name, value ?? undefined)
   return outcome.ok ? (outcome.value.resources[0]?.error?.code ?? 'ok') : outcome.code
 }
@@ -90,6 +89,7 @@ test.each(inherited)('a topic may be named %s', (name) => {
 test.each([
   ['flush.messages', '1', { flush: 'ack' }],
   ['flush.messages', '9223372036854775807', { flush: 'interval' }],
+  ['flush.messages', '10000', { flush: 'interval', 'flush.messages': '10000' }],
   ['flush', 'ack', { flush: 'ack' }],
   ['flush.ms', '1000', { 'flush.ms': '1000' }],
   ['segment.bytes', '14', { 'segment.bytes': String(settings['log.segment.bytes'].min) }],
@@ -108,6 +108,19 @@ test.each([
     expect(alter(harness, protocol, 'topic', { name, value: null })).toBe('ok')
     expect(harness.image().configs.get('topic/t') ?? {}).toEqual({})
   }
+})
+
+test.each([
+  ['flush', 'ack', { flush: 'ack' }],
+  ['flush', 'interval', { flush: 'interval' }],
+  ['flush', null, {}],
+  ['flush.messages', '1', { flush: 'ack' }],
+  ['flush.messages', '7', { flush: 'interval', 'flush.messages': '7' }],
+])('setting %s to %s leaves no earlier flush.messages behind', (name, value, stored) => {
+  const harness = withTopic()
+  alter(harness, 'the Kafka protocol', 'topic', { name: 'flush.messages', value: '10000' })
+  expect(alter(harness, 'the SDK', 'topic', { name, value })).toBe('ok')
+  expect(harness.image().configs.get('topic/t') ?? {}).toEqual(stored)
 })
 
 test.each(protocols)(

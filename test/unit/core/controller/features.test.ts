@@ -235,3 +235,15 @@ test('metadata.version cannot go below 3 once the metadata log has been trimmed'
     code: 'INVALID_REQUEST',
   })
 })
+
+test('a topic’s flush.messages is kept only from level 6, and blocks a downgrade until it is replaced', () => {
+  const harness = new ControllerHarness()
+  harness.startBrokers(1)
+  harness.create('t', { configs: { 'flush.messages': '500' } })
+  const topic = { type: 'topic', name: 't' } as const
+  expect(update(harness, 'metadata.version', 5, true)).toMatch(/flush\.messages/)
+  harness.configure(topic, 'flush', 'interval')
+  expect(update(harness, 'metadata.version', 5, true)).toBe('ok')
+  harness.configure(topic, 'flush.messages', '500')
+  expect(harness.image().configs.get('topic/t')).toEqual({ flush: 'interval' })
+})

@@ -9,7 +9,7 @@ test.each([
   ['INCONSISTENT_GROUP_PROTOCOL', 'GROUP_ID_NOT_FOUND'],
   ['UNSUPPORTED_ASSIGNOR', 'UNSUPPORTED_ASSIGNOR'],
 ] as const)('a Kafka consumer gets the coordinator error %s as %s', (code, expected) => {
-  const request = { groupId: 'g', memberId: 'm', memberEpoch: 0 }
+  const request = { groupId: 'g', memberId: 'm', memberEpoch: 0, subscribedTopicRegex: null }
   const [, step] = runPlan(consumerGroupHeartbeat, request, reject(code, 'why'))
   expect(step).toMatchObject({
     response: { errorCode: errorNumbers[expected], errorMessage: 'why' },

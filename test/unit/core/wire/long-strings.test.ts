@@ -42,7 +42,7 @@ test.each([
   [listGroups, { statesFilter: [], typesFilter: [] }, 'groups', 'groupId'],
   [
     listTransactions,
-    { stateFilters: [], producerIdFilters: [] },
+    { stateFilters: [], producerIdFilters: [], transactionalIdPattern: null },
     'transactions',
     'transactionalId',
   ],

@@ -17,6 +17,7 @@ test('ListTransactions uses Kafka’s state names, and reports unknown state fil
     stateFilters: ['PrepareCommit', 'Dead'],
     producerIdFilters: [],
     durationFilter: 5,
+    transactionalIdPattern: null,
   }
   const transactions = [{ ...open, state: 'prepare-commit' }]
   expect(runPlan(listTransactions, request, { ok: true, value: { transactions } })).toEqual([

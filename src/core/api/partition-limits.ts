@@ -1,5 +1,5 @@
 /** Validates partition counts. */
-import { reject, type Rejection } from '../../api/error-code.ts'
+import { reject, type Rejection } from './error-code.ts'
 
 const topicPartitionCountMax = 100_000
 
