@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { supportedFeatures } from '../../src/core/metadata/features.ts'
 import { fixedFeatures, toKafkaLevel } from '../../src/core/wire/apis/feature-levels.ts'
-import { kafkaApis } from '../../src/core/wire/apis/table.ts'
+import { controllerKafkaApis, kafkaApis } from '../../src/core/wire/apis/table.ts'
 
 /** Reads a golden file and splits each line into words. */
 export function goldenRows(name: string): readonly (readonly string[])[] {
@@ -22,6 +22,16 @@ export const apiTable = goldenRows('apis').map(([key = '', name = '', inKafka = 
   const api = kafkaApis.find(({ schema }) => schema.key === Number(key))
   return { key, name, inKafka, served: api && (api.versions ?? api.schema.versions) }
 })
+
+/** The APIs that the controller listeners of both products serve. */
+export const controllerApis: ReadonlySet<string> = new Set(
+  goldenRows('apis').flatMap(([, name = '', , listeners = '']) =>
+    listeners.includes('controller') &&
+    controllerKafkaApis.some(({ schema }) => schema.name === name)
+      ? name
+      : [],
+  ),
+)
 
 const levels = [
   ...supportedFeatures.map(({ name, min, max }) => ({

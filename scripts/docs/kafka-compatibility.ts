@@ -17,13 +17,14 @@ import {
 } from '../../src/core/config/settings/topic-settings.ts'
 import { printSettingValue } from '../../src/core/config/value.ts'
 import { settingOf } from '../../src/core/controller/config/check.ts'
-import { acceptedDifferences } from './kafka-accepted-differences.ts'
+import { acceptedByGround } from './kafka-accepted-differences.ts'
 import { apiTable, featureTable, goldenRows } from './kafka-api-table.ts'
 import {
+  connectionHandling,
   defaultNotes,
   kips,
   missingApis,
-  otherDifferences,
+  missingFeatures,
   testedClients,
   versionNotes,
 } from './kafka-differences.ts'
@@ -54,10 +55,12 @@ export function compatibilityPage(): Page {
     table(['Client', 'Version', 'Tested'], testedClients),
     '## Features (KIPs)',
     table(['KIP', 'Feature', 'Status'], kips),
-    '## What is missing or different',
-    'Besides the features above that are not supported:',
-    otherDifferences,
+    '### Other missing features',
+    table(['Feature', 'Alternative'], missingFeatures),
     ...responseDifferences(),
+    '## Connections that are not served',
+    'Neither broker serves a client in these situations. They differ in how the connection ends.',
+    table(['Situation', 'Kafka', 'Sluice'], connectionHandling),
     '## APIs',
     table(['Key', 'API', 'Sluice versions', 'Kafka 4.3 versions', 'Note'], served),
     '### APIs that are not served',
@@ -85,15 +88,15 @@ export function compatibilityPage(): Page {
 function responseDifferences(): readonly string[] {
   return [
     '## Differences in responses',
-    '`npm run interop -- differential` sends the same requests to Kafka 4.3 and to Sluice, in every served version of every API, and fails on any difference that is not listed here or under [APIs](#apis). Each is either intended or a bug in Kafka. `test/interop/differential/README.md` in the repository says what it does not cover.',
-    table(
-      ['Difference', 'Reason', 'Consequence'],
-      acceptedDifferences.map(({ difference, reason, consequence }) => [
-        difference,
-        reason,
-        consequence,
-      ]),
-    ),
+    '`npm run interop -- differential` sends the same requests to Kafka 4.3 and to Sluice, in every served version of every API, and fails on any difference that is not listed here or under [APIs](#apis). It also fails if a listed difference no longer occurs.',
+    'It does not compare generated IDs, addresses, times, message text, the descriptions of settings, or which broker is named as a coordinator or as the controller. `test/interop/differential/README.md` in the repository says what else it does not cover.',
+    ...Object.entries(acceptedByGround).flatMap(([heading, entries]) => [
+      `### ${heading}`,
+      table(
+        ['Difference', 'Reason', 'Consequence'],
+        entries.map(({ difference, reason, consequence }) => [difference, reason, consequence]),
+      ),
+    ]),
   ]
 }
 

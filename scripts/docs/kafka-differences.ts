@@ -138,22 +138,33 @@ export const testedClients: readonly (readonly [string, string, string])[] = [
   ['NestJS microservices', '12.1.1', 'Once, against Sluice 0.1.0. Not automated.'],
 ]
 
-export const otherDifferences = `- Kerberos (GSSAPI) is not supported.
-- JKS keystores and truststores are rejected. Convert them to PKCS12 or PEM.
-- Java plug-ins cannot be loaded: authorizers other than StandardAuthorizer, policies, config providers, principal builders and metric reporters. There is no JMX; use [\`/metrics\`](metrics.md).
-- By default the broker does not decompress a batch only to validate it. It checks the batch’s CRC and header, and trusts its max timestamp unless that is unset, before the first timestamp or too far in the future. A faulty producer can therefore store a compressed batch that consumers cannot decode, or whose records a lookup by time misses. Set \`sluice.record.validation=full\` on the topic or the cluster to check every record, as Kafka does. The records of uncompressed batches are always checked.
-- Batches with misnumbered record offsets, a wrong record length, the LogAppendTime attribute or a delete horizon are rejected. Kafka repairs or ignores some of these defects.
-- Sluice cannot open Kafka’s data directories. [Mirror the topics](../migration/from-kafka.md) instead.
-- A client with an untrusted certificate may see only a closed connection instead of a TLS alert. The node’s log gives the reason.
-- A pattern subscription is an RE2 expression of at most 1,000 characters. It never matches a topic whose name starts with two underscores, which Sluice reserves for internal topics: subscribe to such a topic by name. With the flag \`i\`, it may contain only Latin-1 characters. As in earlier releases, \`[\\.-_]\` is three characters instead of a range, and \`a{02}\` and \`a**\` are repetitions.
-- An administrative request with a timeout of 0 or less is executed with a timeout of 30 s. Kafka returns \`REQUEST_TIMED_OUT\` for a change.
-- A broker at \`max.connections\` closes new connections. Kafka leaves them waiting. [Connection limits](../operations/quotas.md#connection-limits) do not apply to controller listeners.
-- A starting broker accepts connections, and closes each at its first request after ApiVersions and authentication.
-- FindCoordinator does not look up share coordinators, which only Kafka’s brokers need.
-- InitProducerId with a stale epoch is rejected and changes nothing. Kafka also aborts the current producer’s open transaction.
-- While a downgraded consumer group completes its classic rebalance, a joining consumer-protocol member gets the retriable \`COORDINATOR_LOAD_IN_PROGRESS\`. Kafka upgrades the group at once, and can assign partitions that a classic member has not revoked.
-- A share session belongs to its connection, so that no other client can advance or close it. ShareAcknowledge on another connection gets \`SHARE_SESSION_NOT_FOUND\`.
-- A config reads back as the value that Sluice applies. A retention of 9223372036854775807 reads back as -1, and a \`flush.messages\` other than 1 as 9223372036854775807.
-- An automatically created topic is in the first Metadata response.
-- Metadata responses name the responding broker as the controller, since every broker forwards administrative requests.
-- DescribeConfigs returns Sluice’s own descriptions of settings.`
+/** What an operator cannot use. A difference in the response to a request belongs in `kafka-accepted-differences.ts`. */
+export const missingFeatures: readonly (readonly [string, string])[] = [
+  ['Kerberos (GSSAPI)', 'Use SCRAM, OAUTHBEARER or client certificates.'],
+  ['JKS keystores and truststores', 'Convert them to PKCS12 or PEM.'],
+  [
+    'Java plug-ins: authorizers other than StandardAuthorizer, policies, config providers, principal builders and metric reporters',
+    'None. See [Settings that stop a node](#settings-that-stop-a-node).',
+  ],
+  ['JMX', 'Scrape [`/metrics`](metrics.md).'],
+  ['Opening Kafka’s data directories', '[Mirror the topics](../migration/from-kafka.md).'],
+]
+
+/** When a broker closes a connection instead of serving it. Each row is a situation, then Kafka's and Sluice's behaviour. */
+export const connectionHandling: readonly (readonly [string, string, string])[] = [
+  [
+    'The broker is starting',
+    'Accepts no connections.',
+    'Accepts them, and closes each at its first request after ApiVersions and authentication.',
+  ],
+  [
+    'The broker is at `max.connections`',
+    'Leaves new connections waiting.',
+    'Closes them. [Connection limits](../operations/quotas.md#connection-limits) do not apply to controller listeners.',
+  ],
+  [
+    'A client’s certificate is not trusted',
+    'Sends a TLS alert.',
+    'May close the connection without an alert. The node’s log gives the reason.',
+  ],
+]

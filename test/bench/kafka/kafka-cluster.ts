@@ -43,6 +43,8 @@ interface Node {
 
 export class KafkaCluster {
   readonly bootstrap: string
+  /** The controller listener of node 1. */
+  readonly controllerAddress: string
   /** The log directory of each node. */
   readonly logDirs: readonly string[]
   readonly close: () => Promise<void>
@@ -51,6 +53,7 @@ export class KafkaCluster {
 
   private constructor(nodes: readonly Node[], running: Running) {
     this.bootstrap = nodes.map(({ client }) => `127.0.0.1:${client}`).join(',')
+    this.controllerAddress = `127.0.0.1:${nodes[0]?.controller}`
     this.logDirs = nodes.map(logDir)
     this.close = running.close
     this.#nodes = nodes

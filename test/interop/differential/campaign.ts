@@ -28,16 +28,17 @@ export function unlistedOf({ differences }: Comparison): Difference[] {
   return differences.filter((difference) => patternsOf(difference).length === 0)
 }
 
-/** Runs the sequences concurrently, on as many clusters as their node counts need. */
+/** Runs the sequences concurrently, on as many clusters as their families need. */
 export async function runAll(
   product: Product,
   sequences: readonly Sequence[],
   run: (sequence: Sequence, cluster: Cluster) => Promise<void>,
 ): Promise<void> {
-  for (const [nodeCount, waiting] of groupBy(sequences, ({ family }) => family.nodeCount))
+  const byCluster = groupBy(sequences, ({ family }) => `${family.nodeCount} ${family.isProcess}`)
+  for (const waiting of byCluster.values())
     while (waiting.length > 0) {
       const batch = waiting.splice(0, product === 'Sluice' ? sequencesPerSluice : Infinity)
-      await using cluster = await startCluster(product, nodeCount)
+      await using cluster = await startCluster(product, batch[0].family)
       // Failovers come last: they change the coordinators' epochs, and wait for every running sequence.
       for (const hasFailovers of [false, true]) {
         const queue = batch.filter(({ family }) => family.hasFailovers === hasFailovers)
@@ -69,8 +70,8 @@ export async function shrink(
   sequence: Sequence,
   difference: Difference,
 ): Promise<readonly Exchange[]> {
-  await using kafka: RunningCluster = await startCluster('Kafka', sequence.family.nodeCount)
-  await using sluice: RunningCluster = await startCluster('Sluice', sequence.family.nodeCount)
+  await using kafka: RunningCluster = await startCluster('Kafka', sequence.family)
+  await using sluice: RunningCluster = await startCluster('Sluice', sequence.family)
   let shortest: readonly Exchange[] = []
   const actions = await minimize(range(difference.kafka.action + 1), async (candidate) => {
     const run = async (cluster: Cluster): Promise<Exchange[]> =>

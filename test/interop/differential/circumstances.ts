@@ -13,12 +13,18 @@ interface Circumstance {
 }
 
 const maxTimestamp = -3
+const produceKey = 0
 
 const circumstances: readonly Circumstance[] = [
   {
     label: 'max-timestamp-deleted',
     difference: /^ListOffsets topics\.partitions\.(offset|timestamp|leaderEpoch):/,
     holds: isMaxTimestampDeleted,
+  },
+  {
+    label: 'controller-listener',
+    difference: /^ApiVersions apiKeys\[/,
+    holds: ({ response }) => !valuesAt<number>(response, 'apiKeys.apiKey').includes(produceKey),
   },
   {
     label: 'colliding-name',
@@ -45,10 +51,14 @@ const circumstances: readonly Circumstance[] = [
     },
   },
   {
-    label: 'unusual-pattern',
-    difference: /^ConsumerGroupHeartbeat sent\.request\.memberEpoch: 0 /,
-    holds: ({ request }) =>
-      /(a\*\*|a\+\+|a\{1001\}|\[\[:nope:\]\])$/.test(String(request['subscribedTopicRegex'])),
+    label: 'one-share-epoch',
+    difference: /^ShareGroupDescribe \S+Epoch: /,
+    holds: (_kafka, { response }) =>
+      valuesAt(response, 'groups').every((group) =>
+        [group['assignmentEpoch'], ...valuesAt(group, 'members.memberEpoch')].every(
+          (epoch) => epoch === group['groupEpoch'],
+        ),
+      ),
   },
   {
     label: 'same-records',
@@ -78,9 +88,19 @@ const circumstances: readonly Circumstance[] = [
   },
   {
     label: 'joined-without-topics',
-    difference:
-      /^ConsumerGroup\w+ (assignment|memberEpoch|groups\.members\.(assignment|targetAssignment|memberEpoch))|^(ConsumerGroupDescribe|ListGroups) groups\.groupState/,
-    holds: hasJoinedWithoutTopics,
+    difference: /^ConsumerGroupDescribe groups\.members\.targetAssignment\./,
+    holds: (kafka, sluice) => assignsToUnsubscribed(kafka) && !assignsToUnsubscribed(sluice),
+  },
+  {
+    label: 'joined-without-topics',
+    difference: /^ConsumerGroupHeartbeat (assignment|memberEpoch): /,
+    holds: ({ request, response }, sluice, earlier) => {
+      const isRevokedOnlyByKafka =
+        response['memberEpoch'] === request['memberEpoch'] &&
+        response['assignment'] !== null &&
+        sluice.response['assignment'] === null
+      return isRevokedOnlyByKafka && hasJoinedWithoutTopics(request, earlier)
+    },
   },
   {
     label: 'downgrade',
@@ -218,17 +238,22 @@ function isPartitionUnassigned(
 }
 
 /** Whether the latest assignment was computed for the join of a member that subscribes to no topic. */
-function hasJoinedWithoutTopics(
-  { request }: Exchange,
-  _sluice: Exchange,
-  earlier: readonly Exchange[],
-): boolean {
+function hasJoinedWithoutTopics(request: Message, earlier: readonly Exchange[]): boolean {
   const heartbeats = heartbeatsIn(earlier, request)
   const epoch = Math.max(...heartbeats.map(({ response }) => numberAt(response, 'memberEpoch')))
   const first = heartbeats.find(({ response }) => response['memberEpoch'] === epoch)
   return (
     first?.request['memberEpoch'] === 0 &&
     valuesAt(first.request, 'subscribedTopicNames').length === 0
+  )
+}
+
+/** Whether a described group's target assignment has partitions for a member that subscribes to no topic. */
+function assignsToUnsubscribed({ response }: Exchange): boolean {
+  return valuesAt(response, 'groups.members').some(
+    (member) =>
+      valuesAt(member, 'subscribedTopicNames').length === 0 &&
+      valuesAt(member, 'targetAssignment.topicPartitions').length > 0,
   )
 }
 

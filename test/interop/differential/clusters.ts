@@ -1,9 +1,11 @@
-/** Starts Kafka or Sluice with the same settings. Sluice runs in this process, on in-memory disks and real sockets. */
+/** Starts Kafka or Sluice with the same settings. Sluice mostly runs in this process, on in-memory disks and real sockets. */
 import { TestCluster } from '../../../src/app/testkit/index.ts'
+import { registerCleanup } from '../../bench/cleanup.ts'
 import { KafkaCluster } from '../../bench/kafka/kafka-cluster.ts'
+import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { Failovers } from './failovers.ts'
 import { numberAt } from './message.ts'
-import { type Cluster } from './sequence.ts'
+import { type Cluster, type Family } from './sequence.ts'
 import { Session, type Target } from './session.ts'
 
 export type Product = 'Kafka' | 'Sluice'
@@ -12,7 +14,6 @@ export interface RunningCluster extends Cluster, AsyncDisposable {}
 
 /** These align the defaults that the compatibility page lists, and keep timers from changing a sequence's state. */
 const settings = {
-  'auto.create.topics.enable': false,
   'auto.leader.rebalance.enable': false,
   'broker.session.timeout.ms': 60_000,
   'controller.quorum.fetch.timeout.ms': 30_000,
@@ -53,21 +54,21 @@ const kafkaTuning = {
   'share.coordinator.append.linger.ms': 0,
 }
 
-/** A single node has an authorizer, and three nodes have none. */
-export async function startCluster(product: Product, nodeCount: number): Promise<RunningCluster> {
-  const all = { ...settings, ...(nodeCount === 1 && authorizer) }
-  const lines = Object.entries({ ...all, ...kafkaTuning }).map((entry) => entry.join('='))
-  const cluster =
-    product === 'Kafka'
-      ? await KafkaCluster.start(nodeCount, lines)
-      : await TestCluster.start({
-          brokers: nodeCount,
-          ports: 'auto',
-          settings: { ...all, ...(nodeCount === 1 && nodeIdentity) },
-        })
+interface Started {
+  readonly bootstrap: string
+  readonly controllerAddress?: string | null
+  readonly close: () => Promise<void>
+}
+
+export async function startCluster(product: Product, family: Family): Promise<RunningCluster> {
+  const cluster = await start(product, family)
   try {
-    const ports = cluster.bootstrap.split(',').map((address) => Number(address.split(':')[1]))
-    const target = await findCoordinators(ports)
+    const portOf = (address: string): number => Number(address.split(':')[1])
+    const { bootstrap, controllerAddress } = cluster
+    const target = {
+      ...(await findCoordinators(bootstrap.split(',').map(portOf))),
+      controllerPort: typeof controllerAddress === 'string' ? portOf(controllerAddress) : undefined,
+    }
     return {
       target,
       failovers: new Failovers(target),
@@ -76,6 +77,30 @@ export async function startCluster(product: Product, nodeCount: number): Promise
   } catch (cause) {
     await cluster.close()
     throw cause
+  }
+}
+
+/** Only the single node that is compared with the testkit has an authorizer. */
+async function start(product: Product, { nodeCount, isProcess }: Family): Promise<Started> {
+  const hasAuthorizer = nodeCount === 1 && !isProcess
+  const all = {
+    ...settings,
+    ...(hasAuthorizer && authorizer),
+    'auto.create.topics.enable': isProcess,
+  }
+  const linesOf = (values: object): string[] => Object.entries(values).map((one) => one.join('='))
+  if (product === 'Kafka') return KafkaCluster.start(nodeCount, linesOf({ ...all, ...kafkaTuning }))
+  if (!isProcess)
+    return TestCluster.start({
+      brokers: nodeCount,
+      ports: 'auto',
+      settings: { ...all, ...(hasAuthorizer && nodeIdentity) },
+    })
+  const cluster = await startTemporaryCluster({ nodeCount, set: linesOf(all) })
+  return {
+    bootstrap: cluster.bootstrap,
+    controllerAddress: cluster.status.nodes[0].quorum,
+    close: registerCleanup(cluster[Symbol.asyncDispose]),
   }
 }
 

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { cleanUpOnSignals } from '../../bench/cleanup.ts'
+import { setup as bundle } from '../../processes/bundled.ts'
 import { replay, type Result, runAll, shrink, unlistedOf } from './campaign.ts'
 import { families } from './families/families.ts'
 import { range } from './message.ts'
@@ -80,6 +81,7 @@ async function runCampaign(values: Options, recordings: Recordings): Promise<num
   const planned = planSequences(values)
   await record(planned.filter((sequence) => !recordings.has(sequence)))
   if (values['record-only']) return 0
+  if (planned.some(({ family }) => family.isProcess)) await bundle()
   const first = await compare(planned.filter((sequence) => recordings.has(sequence)))
 
   // A difference counts if it occurs in two runs. The others depend on timing, and are printed.

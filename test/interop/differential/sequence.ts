@@ -31,6 +31,10 @@ export interface Family {
   readonly hasValidWrites: boolean
   /** Its leaders and coordinators move at regular intervals. */
   readonly hasFailovers: boolean
+  /** Sluice runs as a process, whose controller listener has a real port. Both clusters create topics automatically. */
+  readonly isProcess: boolean
+  /** Compared requests go to the controller listener, if it serves their API. */
+  readonly usesController: boolean
   readonly script: (session: Session) => Script
 }
 
@@ -53,7 +57,7 @@ export async function runSequence(
   sequence: Sequence,
 ): Promise<Exchange[]> {
   using _running = await failovers.enter()
-  using session = new Session(target, sequence.family)
+  using session = new Session(target, { ...sequence.family, seed: sequence.seed })
   const { setup, actions } = sequence.family.script(session)
   const seed = nameOf(sequence)
   try {

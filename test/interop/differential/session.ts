@@ -4,6 +4,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
+import { controllerApis } from '../../../scripts/docs/kafka-api-table.ts'
 import { makeAwkward, unknownId } from './awkward.ts'
 import { Connection } from './connection.ts'
 import {
@@ -19,6 +20,8 @@ import { Normalizer } from './normalize.ts'
 /** A running cluster. Node N listens on `ports[N - 1]`. */
 export interface Target {
   readonly ports: readonly number[]
+  /** The port of node 1's controller listener, if it has a real one. */
+  readonly controllerPort?: number | undefined
   groupCoordinator: number
   transactionCoordinator: number
 }
@@ -48,6 +51,10 @@ export interface SendOptions {
   readonly isExact?: boolean
   /** Selects another connection to the node. */
   readonly lane?: string
+  /** Default: true. */
+  readonly isRetried?: boolean
+  /** Default: the port of `node`. */
+  readonly port?: number | undefined
 }
 
 const awkwardChance = 0.35
@@ -69,13 +76,21 @@ export class Session implements Disposable {
   defaultNode = 1
   /** Whether writes avoid the inputs that only one of the two products is known to accept. */
   readonly hasValidWrites: boolean
+  /** The sequence's number within its family. */
+  readonly seed: number
+  readonly #usesController: boolean
   readonly #connections = new Map<string, Connection>()
   readonly #topicIds = new Map<string, string>()
   #random: Random = seededRandom(0)
   readonly #sent: Omit<Exchange, 'action'>[] = []
   #markerCount = 0
 
-  constructor(target: Target, { hasValidWrites = false, hasFailovers = false } = {}) {
+  constructor(
+    target: Target,
+    { hasValidWrites = false, hasFailovers = false, usesController = false, seed = 0 } = {},
+  ) {
+    this.#usesController = usesController
+    this.seed = seed
     this.#normalizer = new Normalizer(this.#prefix, this.baseMs, hasFailovers)
     this.hasValidWrites = hasValidWrites
     this.target = target
@@ -136,7 +151,9 @@ export class Session implements Disposable {
     }
     const sent = { api, version, input: input === '' ? 'valid' : input, request, response: {} }
     this.#sent.push(sent)
-    sent.response = await this.call(api, request, { ...options, version })
+    const isForController = this.#usesController && controllerApis.has(api)
+    const port = isForController ? this.target.controllerPort : undefined
+    sent.response = await this.call(api, request, { ...options, version, port })
     return sent.response
   }
 
@@ -144,16 +161,18 @@ export class Session implements Disposable {
   async call(api: string, request: Message, options: SendOptions = {}): Promise<Message> {
     const {
       node = this.defaultNode,
+      port = this.target.ports[node - 1],
       lane = '',
+      isRetried = true,
       version = Math.max(...servedApi(api).versions),
     } = options
-    const key = `${node}/${lane}`
-    const connection = this.#connections.get(key) ?? new Connection(this.target.ports[node - 1])
+    const key = `${port}/${lane}`
+    const connection = this.#connections.get(key) ?? new Connection(port)
     this.#connections.set(key, connection)
     for (let attempt = 1; ; attempt++) {
       const response = await connection.exchange(api, version, request)
       const isTransient = errorCodesOf(response).some((code) => transientCodes.has(code))
-      if (!isTransient || attempt === attemptCountMax) return response
+      if (!isTransient || !isRetried || attempt === attemptCountMax) return response
       await pause(10 * attempt)
     }
   }

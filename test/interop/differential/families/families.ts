@@ -4,9 +4,11 @@ import { classicGroupScript } from './classic-group.ts'
 import { clusterScript } from './cluster.ts'
 import { configsScript } from './configs.ts'
 import { consumerMembersScript, mixedGroupScript } from './consumer-members.ts'
+import { controllerScript } from './controller.ts'
 import { consumerGroupScript, streamsGroupScript } from './heartbeat-groups.ts'
 import { logScript, staleClientsScript } from './log.ts'
 import { patternsScript } from './patterns.ts'
+import { autoCreationScript, scenarios, scenariosScript } from './scenarios.ts'
 import { aclsScript, usersScript } from './security.ts'
 import { shareGroupScript, shareOffsetsScript } from './share-group.ts'
 import { shareMembersScript } from './share-members.ts'
@@ -38,6 +40,9 @@ const rows: readonly (readonly [string, 1 | 3, number, number, Family['script']]
   ['long-streams-members', 1, 100, 6, streamsMembersScript],
   ['long-share-members', 1, 100, 4, shareMembersScript],
   ['patterns', 1, 100, 1, patternsScript],
+  ['scenarios', 1, 1, scenarios.length, scenariosScript],
+  ['auto-creation', 1, 2, 1, autoCreationScript],
+  ['controller', 1, 100, 1, controllerScript],
   ['replicated-log', 3, 60, 1, logScript],
   ['replicated-classic-group', 3, 30, 1, classicGroupScript],
   ['replicated-consumer-group', 3, 30, 1, consumerGroupScript],
@@ -58,6 +63,8 @@ export const families: readonly Family[] = rows.map(
     weight,
     script,
     hasValidWrites: /^(long|failover)-/.test(name),
+    isProcess: name === 'controller' || name === 'auto-creation',
+    usesController: name === 'controller',
     hasFailovers: name.startsWith('failover-'),
   }),
 )

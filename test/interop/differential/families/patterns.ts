@@ -17,31 +17,41 @@ const invalid =
     ' ',
   )
 
+/** Joins a new group with a pattern that also matches the topic `always`, and compares the assignment. */
+export async function subscribe(
+  s: Session,
+  groupId: string,
+  pattern: string,
+  input: string,
+): Promise<void> {
+  const member = { groupId, memberId: 'x' }
+  const request = {
+    ...member,
+    memberEpoch: 0,
+    rebalanceTimeoutMs: 120_000,
+    subscribedTopicNames: [],
+    subscribedTopicRegex: `${s.name('always')}|${pattern}`,
+    topicPartitions: [],
+  }
+  const options = { node: s.target.groupCoordinator, version: 1, input }
+  // Kafka resolves a pattern in the background, so only the heartbeat after that is compared.
+  await s.until('a resolved pattern', async () => {
+    const response = await s.call('ConsumerGroupHeartbeat', request, options)
+    if (!isSuccess(response)) return true
+    request.memberEpoch = numberAt(response, 'memberEpoch')
+    return valuesAt(response, 'assignment.topicPartitions').length > 0
+  })
+  await s.send('ConsumerGroupHeartbeat', request, options)
+  await s.call('ConsumerGroupHeartbeat', { ...member, memberEpoch: -1 }, options)
+  await s.call('DeleteGroups', { groupsNames: [member.groupId] }, { node: options.node })
+}
+
 export function patternsScript(s: Session): Script {
   let groupCount = 0
-  const subscribe = async (): Promise<void> => {
+  const subscribeAtRandom = async (): Promise<void> => {
     const parts = Array.from({ length: 1 + s.int(3) }, () => s.pick(atoms) + s.pick(repeats))
     const body = s.chance(0.15) ? s.pick(invalid) : parts.join('') + s.pick(['', '.*'])
-    const member = { groupId: s.name(`g${++groupCount}`), memberId: 'x' }
-    const request = {
-      ...member,
-      memberEpoch: 0,
-      rebalanceTimeoutMs: 120_000,
-      subscribedTopicNames: [],
-      subscribedTopicRegex: `${s.name('always')}|${s.name(body)}`,
-      topicPartitions: [],
-    }
-    const options = { node: s.target.groupCoordinator, version: 1, input: 'pattern' }
-    // Kafka resolves a pattern in the background, so only the heartbeat after that is compared.
-    await s.until('a resolved pattern', async () => {
-      const response = await s.call('ConsumerGroupHeartbeat', request, options)
-      if (!isSuccess(response)) return true
-      request.memberEpoch = numberAt(response, 'memberEpoch')
-      return valuesAt(response, 'assignment.topicPartitions').length > 0
-    })
-    await s.send('ConsumerGroupHeartbeat', request, options)
-    await s.call('ConsumerGroupHeartbeat', { ...member, memberEpoch: -1 }, options)
-    await s.call('DeleteGroups', { groupsNames: [member.groupId] }, { node: options.node })
+    await subscribe(s, s.name(`g${++groupCount}`), s.name(body), 'pattern')
   }
   return {
     async setup() {
@@ -51,6 +61,6 @@ export function patternsScript(s: Session): Script {
       )
       await s.awaitMetadata()
     },
-    actions: [subscribe],
+    actions: [subscribeAtRandom],
   }
 }
