@@ -16,6 +16,7 @@ export const scenarios = {
     (await import('./transactions/run-transactions-seed.ts')).runTransactionsSeed,
   tiered: async () => (await import('./tiered/run-tiered-seed.ts')).runTieredSeed,
   backup: async () => (await import('./backup/run-backup-seed.ts')).runBackupSeed,
+  tables: async () => (await import('./tables/run-tables-seed.ts')).runTablesSeed,
   mirror: async () => (await import('./mirror/run-mirror-seed.ts')).runMirrorSeed,
   streams: async () => (await import('./streams/run-streams-seed.ts')).runStreamsSeed,
   later: async () => (await import('./scheduled/run-scheduled-seed.ts')).runScheduledSeed,

@@ -19,6 +19,7 @@ import { clusterMutants } from './cluster.ts'
 import { snapshotMutants } from './snapshots.ts'
 import { storageMutants } from './storage.ts'
 import { streamsMutants } from './streams.ts'
+import { tableMutants } from './tables.ts'
 import { termMutants } from './term.ts'
 import { backupMutants } from './backup.ts'
 import { tieredMutants } from './tiered.ts'
@@ -47,6 +48,7 @@ export const mutants: readonly Mutant[] = [
   ...streamsMutants,
   ...tieredMutants,
   ...backupMutants,
+  ...tableMutants,
   ...scheduledMutants,
   ...clockMutants,
   ...scenarioMutants,

@@ -1,0 +1,113 @@
+/** Tests that a table stays small under many commits. `TABLE_COMMITS=10000` runs a day's worth. */
+import { expect, test } from 'vitest'
+import { concatBytes } from '../../../../src/base/bytes.ts'
+import { epoch, offset, topicId } from '../../../../src/base/id.ts'
+import { findGarbage } from '../../../../src/core/iceberg/table/maintenance.ts'
+import { filePath, pointerPath } from '../../../../src/core/iceberg/table/layout.ts'
+import { formatMetadata, parseMetadata } from '../../../../src/core/iceberg/table/metadata-json.ts'
+import { currentSchema } from '../../../../src/core/iceberg/table/table-metadata.ts'
+import { type TablePolicy } from '../../../../src/core/iceberg/table/table-policy.ts'
+import { tableNodeSettings } from '../../../../src/core/config/settings/table-settings.ts'
+import { OwnedTable } from '../../../../src/engine/iceberg/owned-table.ts'
+import { TableMaintenance } from '../../../../src/engine/iceberg/table-maintenance.ts'
+import { TableStore } from '../../../../src/engine/iceberg/table-store.ts'
+import { StoredTableView } from '../../../../src/sim/tables/stored-table.ts'
+
+const commitCount = Number(process.env['TABLE_COMMITS'] ?? 500)
+const policy: TablePolicy = {
+  mode: 'bytes',
+  key: 'bytes',
+  partitioning: 'day',
+  commitIntervalMs: 8000,
+  invalidRecords: 'keep',
+  retentionMs: -1,
+  snapshotCount: 100,
+}
+
+/** A table on a store without faults. A row is one byte, so a merge costs nothing. */
+async function openTable() {
+  const objects = new Map<string, Uint8Array>()
+  const state = { nowMs: 1_800_000_000_000, mergedRowCount: 0, seed: 1 }
+  const entropy = { random: () => (state.seed = (state.seed * 48_271) % 2_147_483_647) / 2_147_483_647 }
+  const bucket = {
+    url: 's3://a-bucket-for-analytics/with/a/prefix',
+    retried: async (work: () => Promise<unknown>) => work(),
+    get: async () => undefined,
+    read: async (key: string, decode: (bytes?: Uint8Array) => unknown) => decode(objects.get(key)),
+    put: async (key: string, [bytes]: Uint8Array[]) => objects.set(key, bytes),
+    swap: async (key: string, bytes: Uint8Array) => objects.set(key, bytes) && 'tag',
+    remove: async (key: string) => objects.delete(key),
+    list: async (prefix: string) => [...objects.keys()].filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length)),
+  }
+  const merge = async ({ files, partitionValue }: { files: Uint8Array[]; partitionValue: number }) => {
+    const bytes = concatBytes(files)
+    state.mergedRowCount += bytes.length
+    return { bytes, rowCount: bytes.length, partitionValue, columns: [] }
+  }
+  const settings = Object.fromEntries(Object.entries(tableNodeSettings).map(([key, one]) => [key, one.default]))
+  const deps = {
+    ports: { entropy, clock: { nowMs: () => state.nowMs }, telemetry: { log: () => undefined }, tableEncoder: { merge } },
+    time: { now: () => ({ wallMs: state.nowMs }) },
+    metadata: { current: () => ({ configs: new Map() }) },
+    nodeConfig: { nodeId: 1, settings },
+  } as never
+  const id = topicId(`${'A'.repeat(21)}Q`)
+  const store = new TableStore({ bucket, prefix: `${id}/iceberg/${id}/`, entropy, ensureChecked: async () => undefined } as never)
+  const table = new OwnedTable(deps, { topicId: id, topic: 'orders', epoch: epoch(0) }, store)
+  const maintenance = new TableMaintenance(deps, table)
+  await table.own(policy)
+  const append = async (partitionValues: readonly (number | null)[]): Promise<void> => {
+    const { metadata } = table.current()
+    const [from, schema] = [metadata.positions.get(0), currentSchema(metadata)]
+    const files = partitionValues.map((partitionValue) => ({ bytes: Uint8Array.of(1), rowCount: 1, partitionValue, columns: [] }))
+    const added = await Promise.all(files.map(async (file) => table.files.writeData(metadata, 'day', file)))
+    const snapshot = await table.files.writeSnapshot(metadata, { operation: 'append', schema, added, removed: [] })
+    const to = { next: offset((from?.next ?? 0) + added.length) }
+    await table.commit(policy, { snapshot, advances: [{ partition: 0, from, to, skippedCount: 0 }] })
+  }
+  const maintain = async (afterMs: number): Promise<void> => {
+    state.nowMs += afterMs
+    while (await maintenance.step(policy));
+  }
+  return { state, append, maintain, view: () => StoredTableView.all(objects)[0] }
+}
+
+test(`after ${commitCount} small commits a table has few files and manifests, small metadata, and then no garbage`, async () => {
+  const { state, append, maintain, view } = await openTable()
+  for (let count = 0; count < commitCount; count++) {
+    await append([20_000])
+    await maintain(policy.commitIntervalMs)
+  }
+  const table = view()
+  expect(table.files().length).toBeLessThanOrEqual(50)
+  expect(table.manifests().length).toBeLessThanOrEqual(30)
+  expect(table.bytesOf(table.path).length).toBeLessThanOrEqual(200_000)
+  expect(table.files().reduce((sum, { path }) => sum + table.bytesOf(path).length, 0)).toBe(commitCount)
+  expect(state.mergedRowCount / commitCount).toBeLessThan(2 * Math.log2(commitCount))
+  expect(table.metadata.positions.get(0)?.next).toBe(commitCount)
+  expect(parseMetadata(formatMetadata(table.metadata))).toEqual(table.metadata)
+  await maintain(1_800_000)
+  expect(view().unreferenced()).not.toEqual([])
+  await maintain(3_600_000)
+  expect(view().unreferenced()).toEqual([])
+}, 300_000)
+
+test('files of different table partitions are never merged, and partitions that get no more rows end with one file', async () => {
+  const { append, maintain, view } = await openTable()
+  const days = [null, ...Array.from({ length: 600 }, (_, day) => day - 100)]
+  for (const values of [days, days, ...Array.from({ length: 17 }, () => [20_000])]) {
+    await append(values)
+    await maintain(1000)
+  }
+  const closed = view().files().filter(({ partitionValue }) => partitionValue !== 20_000)
+  expect(closed.map(({ partitionValue, rowCount }) => `${partitionValue}: ${rowCount}`).toSorted()).toEqual(
+    days.map((day) => `${day}: 2`).toSorted(),
+  )
+  expect(view().manifests().map(({ values }) => values)).toContainEqual(expect.objectContaining({ hasNull: true, min: -100 }))
+})
+
+test('a file of a later version and a foreign object are never garbage', () => {
+  const [earlier, later] = [7, 8].map((version) => filePath('data', { version, random: 0, bytes: new Uint8Array() }))
+  const paths = [earlier, later, pointerPath, 'data/notes.txt']
+  expect(findGarbage(paths, { version: 7, referenced: new Set() })).toEqual([earlier])
+})
