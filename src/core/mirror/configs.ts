@@ -14,7 +14,7 @@ export interface PlannedConfigs {
   readonly configs: ScannedTopic['configs']
   /** The configs that do not get the source's value in this cluster. */
   readonly skipped: readonly { readonly key: string; readonly message: string }[]
-  /** The keys of the topic's throttle and tiered storage overrides, which are never copied. */
+  /** The keys of the topic's throttle, Iceberg and tiered storage overrides, which are never copied. */
   readonly sourceOnlyKeys: readonly string[]
   /** False when a skipped config controls retention. The mirror topic is then not created. */
   readonly isSafe: boolean
@@ -48,7 +48,7 @@ const clusterSpecificKeys: readonly string[] = [
 ]
 
 /** These configs refer to the source's brokers or to its object store. */
-const sourceOnlyPattern = /\.throttled\.replicas$|^remote\.|^local\.retention\./
+const sourceOnlyPattern = /\.throttled\.replicas$|^remote\.|^local\.retention\.|^sluice\.iceberg\./
 
 export function planConfigs(topic: string, described: readonly SourceConfig[]): PlannedConfigs {
   const configs: { readonly key: string; readonly value: string }[] = []

@@ -10,6 +10,8 @@ import { TableStore } from './table-store.ts'
 
 /** One failed upload among a commit's many should not discard the others. */
 const retryBudgetMs = 5000
+/** All but a writer's requests are small, and most have a caller that waits. */
+const sharedTimeoutMs = 3000
 
 /** Every method rejects with `ObjectStoreFault`. */
 export class Warehouse {
@@ -54,7 +56,7 @@ export class Warehouse {
     const timeoutMs = nodeConfig.settings['remote.log.request.timeout.ms']
     const options = { store, clock: ports.clock, entropy: ports.entropy, timeoutMs, retryBudgetMs }
     if (signal !== undefined) return new Bucket({ ...options, signal })
-    this.#sharedBucket ??= new Bucket({ ...options, signal: background.signal })
+    this.#sharedBucket ??= new Bucket({ ...options, timeoutMs: Math.min(timeoutMs, sharedTimeoutMs), signal: background.signal })
     return this.#sharedBucket
   }
 

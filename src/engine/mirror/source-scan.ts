@@ -212,7 +212,7 @@ async function scanTopics(
   }
   const problems = differences.map(({ message }) => message)
   const messageOf = (all: typeof sourceOnly): string =>
-    `Throttle and tiered storage settings are not copied: ${summarizeNames(all.map(({ topic, key }) => `${key} of ${topic}`).toSorted())}.`
+    `Throttle, Iceberg and tiered storage settings are not copied: ${summarizeNames(all.map(({ topic, key }) => `${key} of ${topic}`).toSorted())}.`
   if (sourceOnly.length > 0) problems.push(messageOf(sourceOnly))
   for (const one of sourceOnly)
     differences.push({ kind: 'config', ...one, message: messageOf([one]) })

@@ -1,8 +1,12 @@
 /** Tests tables together with the features that remove, move, copy or delay a topic's records. */
 import { expect, test } from 'vitest'
+import { planConfigs } from '../../../../src/core/mirror/configs.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
+import { restoreTopic } from '../../../../src/engine/restore/restore.ts'
+import { afterDisaster } from '../backup/after-disaster.ts'
+import { withKafkaSource } from '../mirror/mirror-fixture.ts'
 import { tiered } from '../tiered/tiered-fixture.ts'
-import { numbers, withTables } from './table-fixture.ts'
+import { numbers, TableFixture, withTables } from './table-fixture.ts'
 
 const everySecond = { 'sluice.iceberg.commit.interval.ms': '1000' }
 const smallSegments = { 'segment.bytes': '16384', 'segment.ms': '100' }
@@ -71,6 +75,18 @@ test('deleted records keep their rows, and those that the table had not read are
     expect(await fixture.flushed()).toEqual(['2', '3', '7', '8', '9'])
     expect((await fixture.describe()).contents).toMatchObject({ skippedOffsetCount: 3 })
   })
+})
+
+test('a backfill that takes several commits reports no gap for records that were deleted before it began', async () => {
+  await withTables(1, async (fixture) => {
+    await fixture.admin.createTopic('t', { partitions: 3 })
+    await using producer = fixture.client.producer({ lingerMs: 0 })
+    for (const value of numbers(0, 9)) await producer.send('t', { value: value.padEnd(2000), partition: Number(value) % 3 })
+    await fixture.admin.deleteRecords('t', [0, 1, 2].map((partition) => ({ partition, before: 1 })))
+    await fixture.alter({ 'sluice.iceberg.mode': 'string' })
+    expect((await fixture.flushed()).toSorted()).toEqual(numbers(3, 9))
+    expect((await fixture.describe()).contents).toMatchObject({ skippedOffsetCount: 0 })
+  }, { 'iceberg.file.bytes': '1024' })
 })
 
 test('a recreated topic gets a new table, and the old one keeps its rows under another name until it is deleted', async () => {
@@ -163,4 +179,40 @@ test('a schema table waits for the registry, and takes alternating versions of i
     ])
     expect(rows[0]).not.toHaveProperty('secret')
   })
+})
+
+test('a restored topic fills a new table, and leaves the old one alone', async () => {
+  await afterDisaster(
+    async (fixture) => {
+      await fixture.create([1], { 'sluice.iceberg.mode': 'string', ...everySecond })
+      await fixture.send(0, 12)
+      await fixture.admin.deleteRecords('t', [{ partition: 0, before: 4 }])
+      await fixture.awaitLocalStart([1], 12)
+      await fixture.on.sleep(2000)
+    },
+    async (restored) => {
+      const fixture = new TableFixture(restored.on)
+      await restoreTopic(fixture.client, await fixture.openBackup(), { timeoutMs: 30_000 })
+      await fixture.send(12, 14)
+      await fixture.act('flush')
+      expect((await fixture.request('describe-tables', {})).tables).toMatchObject([
+        { name: 't', state: 'running', contents: { rowCount: 10, skippedOffsetCount: 0 } },
+      ])
+    },
+  )
+})
+
+test('a mirror topic does not inherit its source’s table, and can have its own', async () => {
+  const source = [{ name: 'sluice.iceberg.mode', value: 'string', configSource: 1 }]
+  expect(planConfigs('orders', source)).toMatchObject({ configs: [], sourceOnlyKeys: ['sluice.iceberg.mode'] })
+  await withKafkaSource(1, async (fixture) => {
+    const { admin } = fixture.client
+    fixture.fill(fixture.log(), 5)
+    await fixture.start()
+    await fixture.eventually(async () => (await admin.listTopics()).length > 0)
+    await admin.alterConfig({ type: 'topic', name: 'orders' }, { 'sluice.iceberg.mode': 'string', ...everySecond })
+    await fixture.brokers.sleep(2000)
+    fixture.fill(fixture.log(), 5)
+    await fixture.eventually(async () => (await admin.tables.describe('orders')).contents?.rowCount === 10)
+  }, { 'iceberg.warehouse.url': 's3://bucket' })
 })

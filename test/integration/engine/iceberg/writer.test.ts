@@ -173,6 +173,18 @@ test.each([
   })
 })
 
+test('a warehouse that hangs is reported within the caller’s timeout, and does not delay producers', async () => {
+  await withTables(1, async (fixture) => {
+    fixture.store.faults = ({ key }) => (key.includes('/iceberg/') ? 'hung' : undefined)
+    await fixture.createTable([[1]])
+    const startMs = fixture.on.nowMs()
+    await fixture.send(0, 3)
+    expect(fixture.on.nowMs() - startMs).toBeLessThan(1000)
+    const { tables } = await fixture.request('describe-tables', {})
+    expect(tables).toMatchObject([{ state: 'failing', reason: expect.stringContaining('timed out') }])
+  }, { 'remote.log.request.timeout.ms': '60000' })
+})
+
 test('a corrupt data file fails maintenance, and rows are still added', async () => {
   await withTables(1, async (fixture) => {
     await fixture.createTable([[1]], everySecond)
