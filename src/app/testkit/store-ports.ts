@@ -19,7 +19,13 @@ export function storesOnDisk({ openObjectStore: inMemory }: Ports): Pick<Ports, 
 }
 
 /** Loads the Parquet encoder before a cluster with a warehouse starts, because virtual time cannot wait for an import. */
-export async function loadTableEncoder(settings: Readonly<Record<string, string>>): Promise<NewTableEncoder | undefined> {
-  if (warehouseUrlOf({ 'iceberg.warehouse.url': '', 'remote.log.storage.url': '', ...settings }) === '') return undefined
+export async function loadTableEncoder(
+  settings: Readonly<Record<string, string>>,
+): Promise<NewTableEncoder | undefined> {
+  if (
+    warehouseUrlOf({ 'iceberg.warehouse.url': '', 'remote.log.storage.url': '', ...settings }) ===
+    ''
+  )
+    return undefined
   return (await import('../../edge/parquet/inline-encoder.ts')).inlineTableEncoder
 }

@@ -112,7 +112,12 @@ export class TestCluster {
     const plan = planCluster(options)
     const realPorts =
       options.ports === undefined ? undefined : new (await import('./real-ports.ts')).RealPorts()
-    const cluster = new TestCluster(plan, options, realPorts, await loadTableEncoder(plan.shape.settings))
+    const cluster = new TestCluster(
+      plan,
+      options,
+      realPorts,
+      await loadTableEncoder(plan.shape.settings),
+    )
     try {
       await cluster.#runInSimulator(async () => cluster.#cluster.format())
       await cluster.#startNodes(cluster.#cluster.nodes)

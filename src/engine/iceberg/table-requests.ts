@@ -16,6 +16,7 @@ import {
 } from '../../core/api/tables.ts'
 import { describeTable, tableNameOf } from '../../core/iceberg/table/description.ts'
 import { hasTable, topicsWithTables } from '../../core/iceberg/table/table-policy.ts'
+import { type Timer } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { deleteTable } from './delete-table.ts'
@@ -56,10 +57,10 @@ export class TableRequests {
     this.#deps = deps
     this.#warehouse = warehouse
     this.#handlers = {
-      'list-tables': async () => ({ ok: true, value: { tables: await this.#list() } }),
-      'describe-tables': async ({ name }) =>
-        name === undefined ? this.#describeAll() : this.#describeOne(name),
-      'load-table': async ({ name }) => this.#load(name),
+      'list-tables': async (_, deadlineAtMs) => ({ ok: true, value: { tables: await this.#list(deadlineAtMs) } }),
+      'describe-tables': async ({ name }, deadlineAtMs) =>
+        name === undefined ? this.#describeAll(deadlineAtMs) : this.#describeOne(name, deadlineAtMs),
+      'load-table': async ({ name }, deadlineAtMs) => this.#load(name, deadlineAtMs),
       'alter-table': async ({ name, action }, deadlineAtMs) =>
         action === 'delete'
           ? this.#delete(name, deadlineAtMs)
@@ -84,13 +85,13 @@ export class TableRequests {
     }
   }
 
-  async #list(): Promise<readonly TableName[]> {
+  async #list(deadlineAtMs: number): Promise<readonly TableName[]> {
     const names = await mapBounded(
       readConcurrency,
       await this.#warehouse.topicIds(),
       async (id) => {
         // One corrupt table must not hide the others.
-        const stored = await this.#read(id).catch((cause: unknown) => {
+        const stored = await this.#read(id, deadlineAtMs).catch((cause: unknown) => {
           if (cause instanceof ObjectStoreFault && cause.code === 'damaged') return undefined
           throw cause
         })
@@ -102,9 +103,9 @@ export class TableRequests {
     return byName(names.flat())
   }
 
-  async #load(name: string): Promise<Outcome<Apis['load-table']['response']>> {
+  async #load(name: string, deadlineAtMs: number): Promise<Outcome<Apis['load-table']['response']>> {
     const id = this.#idOf(name)
-    const stored = id === undefined ? undefined : await this.#read(id)
+    const stored = id === undefined ? undefined : await this.#read(id, deadlineAtMs)
     if (id === undefined || stored === undefined || !this.#isNamed(name, id, stored))
       return notFound(name)
     return {
@@ -116,7 +117,7 @@ export class TableRequests {
     }
   }
 
-  async #describeAll(): Promise<Outcome<Apis['describe-tables']['response']>> {
+  async #describeAll(deadlineAtMs: number): Promise<Outcome<Apis['describe-tables']['response']>> {
     const enabled = topicsWithTables(this.#deps.metadata.current()).map(({ id }) => id)
     // The enabled tables each report why the warehouse fails.
     const stored = await this.#warehouse.topicIds().catch((cause: unknown) => {
@@ -126,23 +127,23 @@ export class TableRequests {
     const tables = await mapBounded(
       readConcurrency,
       [...new Set([...enabled, ...stored])],
-      async (id) => this.#describe(id),
+      async (id) => this.#describe(id, deadlineAtMs),
     )
     return { ok: true, value: { tables: byName(tables.filter((table) => table !== undefined)) } }
   }
 
-  async #describeOne(name: string): Promise<Outcome<Apis['describe-tables']['response']>> {
+  async #describeOne(name: string, deadlineAtMs: number): Promise<Outcome<Apis['describe-tables']['response']>> {
     const id = this.#idOf(name)
-    const table = id === undefined ? undefined : await this.#describe(id)
+    const table = id === undefined ? undefined : await this.#describe(id, deadlineAtMs)
     return table?.name === name ? { ok: true, value: { tables: [table] } } : notFound(name)
   }
 
-  async #describe(id: TopicId): Promise<TableDescription | undefined> {
+  async #describe(id: TopicId, deadlineAtMs: number): Promise<TableDescription | undefined> {
     const { metadata, background } = this.#deps
     const image = metadata.current()
     const topic = image.topics.get(id)
     const isEnabled = topic !== undefined && hasTable(image, topic.name)
-    const reading = this.#read(id).then(
+    const reading = this.#read(id, deadlineAtMs).then(
       (stored): Found => ({ stored }),
       (cause: unknown): Found => ({ problem: reasonOf(cause) }),
     )
@@ -240,11 +241,20 @@ export class TableRequests {
   }
 
   /** Returns undefined if the topic has no table, or it is deleted. */
-  async #read(id: TopicId): Promise<StoredTable | undefined> {
+  async #read(id: TopicId, deadlineAtMs: number): Promise<StoredTable | undefined> {
     const image = this.#deps.metadata.current()
     if (!this.#warehouse.isConfigured() && !hasTable(image, image.topics.get(id)?.name ?? ''))
       return undefined
-    const stored = await (await this.#warehouse.table(id)).current()
+    const { clock } = this.#deps.ports
+    const store = await this.#warehouse.table(id)
+    // The store's own retries would outlast the caller, who would then learn no reason.
+    let timer: Timer | undefined
+    const late = new Promise<never>((_, fail) => {
+      timer = clock.after(Math.max(0, deadlineAtMs - clock.nowMs()), () => {
+        fail(new ObjectStoreFault(`Reading ${store.location} timed out`))
+      })
+    })
+    const stored = await Promise.race([store.current(), late]).finally(() => timer?.cancel())
     return stored?.metadata.isDeleted === true ? undefined : stored
   }
 

@@ -86,7 +86,10 @@ class TopicReader {
     const cursors = [...this.#cursors.values()]
     const hasMore = bytesMax > 0 && cursors.some(isBehind)
     // A partition that was never fetched has no position yet, because its log may start at any offset.
-    const known = cursors.filter(({ partition, next, end }) => positions.has(partition) || next > 0 || end.lastStableOffset === 0)
+    const known = cursors.filter(
+      ({ partition, next, end }) =>
+        positions.has(partition) || next > 0 || end.lastStableOffset === 0,
+    )
     return { partitions: known, problem: this.#problem, hasMore }
   }
 

@@ -56,7 +56,11 @@ export class Warehouse {
     const timeoutMs = nodeConfig.settings['remote.log.request.timeout.ms']
     const options = { store, clock: ports.clock, entropy: ports.entropy, timeoutMs, retryBudgetMs }
     if (signal !== undefined) return new Bucket({ ...options, signal })
-    this.#sharedBucket ??= new Bucket({ ...options, timeoutMs: Math.min(timeoutMs, sharedTimeoutMs), signal: background.signal })
+    this.#sharedBucket ??= new Bucket({
+      ...options,
+      timeoutMs: Math.min(timeoutMs, sharedTimeoutMs),
+      signal: background.signal,
+    })
     return this.#sharedBucket
   }
 

@@ -28,7 +28,8 @@ const cleanups: readonly Readonly<Record<string, string>>[] = [
 function tablesShape(random: Random): TablesShape {
   const stream = random.fork('tables')
   const between = (low: number, high: number): string => String(low + stream.below(high - low))
-  const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } = shapeWithoutDeletion(random)
+  const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } =
+    shapeWithoutDeletion(random)
   delete shape.rot
   const faultKinds = storeFaultKinds.filter(() => stream.chance(0.6))
   return {

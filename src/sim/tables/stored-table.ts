@@ -5,7 +5,11 @@ import { metadataPathOf, pointerPath } from '../../core/iceberg/table/layout.ts'
 import { decodeManifestList, type ManifestSummary } from '../../core/iceberg/table/manifest-list.ts'
 import { type DataFile, decodeManifest } from '../../core/iceberg/table/manifest.ts'
 import { parseMetadata } from '../../core/iceberg/table/metadata-json.ts'
-import { currentSchema, type Snapshot, type TableMetadata } from '../../core/iceberg/table/table-metadata.ts'
+import {
+  currentSchema,
+  type Snapshot,
+  type TableMetadata,
+} from '../../core/iceberg/table/table-metadata.ts'
 import { type TableEncoder } from '../../engine/ports/table-encoder.ts'
 
 type Objects = ReadonlyMap<string, Uint8Array>
@@ -39,7 +43,9 @@ export class StoredTableView {
     return bytes
   }
 
-  manifests(snapshot: Snapshot | undefined = this.metadata.snapshots.at(-1)): readonly ManifestSummary[] {
+  manifests(
+    snapshot: Snapshot | undefined = this.metadata.snapshots.at(-1),
+  ): readonly ManifestSummary[] {
     return snapshot === undefined ? [] : decodeManifestList(this.bytesOf(snapshot.manifestList))
   }
 
@@ -59,7 +65,9 @@ export class StoredTableView {
   /** The paths that a reader of any retained snapshot may need. */
   referenced(): ReadonlySet<string> {
     const { history, snapshots } = this.metadata
-    const manifests = new Map(snapshots.flatMap((one) => this.manifests(one)).map((one) => [one.path, one]))
+    const manifests = new Map(
+      snapshots.flatMap((one) => this.manifests(one)).map((one) => [one.path, one]),
+    )
     return new Set([
       pointerPath,
       this.path,

@@ -43,20 +43,26 @@ export class TableChecker {
     const prefix = this.#table?.prefix
     if (!isRemoved || prefix === undefined || !key.startsWith(prefix)) return
     this.#count('files removed')
-    if (this.#referenced.has(key.slice(prefix.length))) this.#violate('I4', `${key} was removed while it was referenced`)
+    if (this.#referenced.has(key.slice(prefix.length)))
+      this.#violate('I4', `${key} was removed while it was referenced`)
   }
 
   checkRows(rows: readonly Row[]): void {
     const found = new Map<unknown, string>()
     for (const row of rows) {
       const [value, at] = [row[builtInColumns.length], `${Number(row[0])}@${Number(row[1])}`]
-      if (found.has(value)) this.#violate('I1', `the row at ${at} repeats the one at ${found.get(value)}`)
+      if (found.has(value))
+        this.#violate('I1', `the row at ${at} repeats the one at ${found.get(value)}`)
       found.set(value, at)
     }
     const counted = this.#table && totalsOf(this.#table.metadata).rowCount
-    if (counted !== rows.length) this.#violate('I1', `the summary counts ${counted} of ${rows.length} rows`)
+    if (counted !== rows.length)
+      this.#violate('I1', `the summary counts ${counted} of ${rows.length} rows`)
     for (const { records, outcome } of this.writes) {
-      const isPresent = outcome === 'unknown' ? [...records.keys()].some((value) => found.has(value)) : outcome === 'committed'
+      const isPresent =
+        outcome === 'unknown'
+          ? [...records.keys()].some((value) => found.has(value))
+          : outcome === 'committed'
       for (const [value, acknowledged] of records) {
         const at = found.get(value)
         if (isPresent ? at !== undefined && at === (acknowledged ?? at) : at === undefined) continue
@@ -82,16 +88,21 @@ export class TableChecker {
 
   #compare(before: TableMetadata, after: TableMetadata): void {
     const name = `version ${after.version}`
-    const moves = Array.from(before.positions, ([at, { next }]) => (after.positions.get(at)?.next ?? -1) - next)
+    const moves = Array.from(
+      before.positions,
+      ([at, { next }]) => (after.positions.get(at)?.next ?? -1) - next,
+    )
     const snapshot = after.snapshots.at(-1)
     const hasSnapshot = snapshot?.id !== before.snapshots.at(-1)?.id
-    if (after.version !== before.version + 1) this.#violate('I1', `${name} follows version ${before.version}`)
+    if (after.version !== before.version + 1)
+      this.#violate('I1', `${name} follows version ${before.version}`)
     if (moves.some((move) => move < 0)) this.#violate('I1', `${name} moves an offset back`)
     if (after.skippedOffsetCount > 0) this.#violate('I1', `${name} skips offsets that were deleted`)
     if (after.epoch < before.epoch) this.#violate('I3', `${name} takes over from a later epoch`)
     if (after.epoch > before.epoch) {
       this.#count('takeovers')
-      if (hasSnapshot || moves.some((move) => move !== 0)) this.#violate('I3', `${name} commits without a fencing write`)
+      if (hasSnapshot || moves.some((move) => move !== 0))
+        this.#violate('I3', `${name} commits without a fencing write`)
     }
     if (hasSnapshot) this.#count(snapshot?.operation === 'replace' ? 'merges' : 'commits')
   }

@@ -66,7 +66,8 @@ export class TableWorkload implements ScenarioWorkload {
     const { faultKinds, faultChance } = this.#plan
     const random = this.#random.fork('store-faults')
     cluster.objectStore.faults = ({ operation }) => {
-      if (this.#phase !== 'faults' || !random.chance(faultChance * (operation === 'swap' ? 3 : 1))) return undefined
+      if (this.#phase !== 'faults' || !random.chance(faultChance * (operation === 'swap' ? 3 : 1)))
+        return undefined
       count('store faults')
       return faultKinds[random.below(faultKinds.length)]
     }
@@ -88,7 +89,9 @@ export class TableWorkload implements ScenarioWorkload {
     this.#phase = 'closed'
     await this.#running
     if (this.#checker.violations.length === 0)
-      this.#checker.checkRows((await this.#checker.table()?.rows(simTableEncoder(simCompressor()))) ?? [])
+      this.#checker.checkRows(
+        (await this.#checker.table()?.rows(simTableEncoder(simCompressor()))) ?? [],
+      )
     await this.#client.close({ timeoutMs: 1000 }).catch(assertSdkError)
     return this.#checker.violations
   }
@@ -101,7 +104,8 @@ export class TableWorkload implements ScenarioWorkload {
     const plain = this.#client.producer(producerOptions)
     let transactional = this.#client.producer(transactionOptions)
     const transact = async (): Promise<void> => {
-      if (!(await this.#transact(transactional))) transactional = this.#client.producer(transactionOptions)
+      if (!(await this.#transact(transactional)))
+        transactional = this.#client.producer(transactionOptions)
     }
     await Promise.all([
       this.#repeat(sendPauseMsMax, async () => this.#sendOne(plain)),
@@ -159,7 +163,11 @@ export class TableWorkload implements ScenarioWorkload {
     const { name, partitionCount } = this.#plan.topic
     const [key, value] = [`k${this.#random.below(keyCount)}`, `v${this.#sendCount++}`]
     records.set(value, undefined)
-    const { partition, offset } = await sender.send(name, { key, value, partition: this.#random.below(partitionCount) })
+    const { partition, offset } = await sender.send(name, {
+      key,
+      value,
+      partition: this.#random.below(partitionCount),
+    })
     records.set(value, `${partition}@${offset}`)
   }
 

@@ -9,7 +9,8 @@ export const tableMutants: readonly Mutant[] = [
     name: "a table's new writer skips the fencing write",
     file: 'src/engine/iceberg/owned-table.ts',
     find: 'await this.#write(found, takenOver(this.#baseOf(found, policy), this.#term.epoch))',
-    replacement: 'this.#owned = { ...found, metadata: { ...found.metadata, epoch: this.#term.epoch } }',
+    replacement:
+      'this.#owned = { ...found, metadata: { ...found.metadata, epoch: this.#term.epoch } }',
   },
   {
     ...defaults,

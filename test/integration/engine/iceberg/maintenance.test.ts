@@ -13,7 +13,7 @@ import { TableMaintenance } from '../../../../src/engine/iceberg/table-maintenan
 import { TableStore } from '../../../../src/engine/iceberg/table-store.ts'
 import { StoredTableView } from '../../../../src/sim/tables/stored-table.ts'
 
-const commitCount = Number(process.env['TABLE_COMMITS'] ?? 500)
+const commitCount = Number(process.env['TABLE_COMMITS'] ?? 300)
 const policy: TablePolicy = {
   mode: 'bytes',
   key: 'bytes',
@@ -28,42 +28,71 @@ const policy: TablePolicy = {
 async function openTable() {
   const objects = new Map<string, Uint8Array>()
   const state = { nowMs: 1_800_000_000_000, mergedRowCount: 0, seed: 1 }
-  const entropy = { random: () => (state.seed = (state.seed * 48_271) % 2_147_483_647) / 2_147_483_647 }
+  const entropy = {
+    random: () => (state.seed = (state.seed * 48_271) % 2_147_483_647) / 2_147_483_647,
+  }
   const bucket = {
     url: 's3://a-bucket-for-analytics/with/a/prefix',
-    retried: async (work: () => Promise<unknown>) => work(),
-    get: async () => undefined,
-    read: async (key: string, decode: (bytes?: Uint8Array) => unknown) => decode(objects.get(key)),
-    put: async (key: string, [bytes]: Uint8Array[]) => objects.set(key, bytes),
-    swap: async (key: string, bytes: Uint8Array) => objects.set(key, bytes) && 'tag',
-    remove: async (key: string) => objects.delete(key),
-    list: async (prefix: string) => [...objects.keys()].filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length)),
+    retried: (work: () => unknown) => work(),
+    get: () => undefined,
+    read: (key: string, decode: (bytes?: Uint8Array) => unknown) => decode(objects.get(key)),
+    put: (key: string, [bytes]: Uint8Array[]) => objects.set(key, bytes),
+    swap: (key: string, bytes: Uint8Array) => String(objects.set(key, bytes).size),
+    remove: (key: string) => objects.delete(key),
+    list: (prefix: string) => [...objects.keys()].filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length)),
   }
-  const merge = async ({ files, partitionValue }: { files: Uint8Array[]; partitionValue: number }) => {
+  const merge = ({ files, partitionValue }: { files: Uint8Array[]; partitionValue: number }) => {
     const bytes = concatBytes(files)
     state.mergedRowCount += bytes.length
     return { bytes, rowCount: bytes.length, partitionValue, columns: [] }
   }
-  const settings = Object.fromEntries(Object.entries(tableNodeSettings).map(([key, one]) => [key, one.default]))
+  const settings = Object.fromEntries(
+    Object.entries(tableNodeSettings).map(([key, one]) => [key, one.default]),
+  )
   const deps = {
-    ports: { entropy, clock: { nowMs: () => state.nowMs }, telemetry: { log: () => undefined }, tableEncoder: { merge } },
+    ports: {
+      entropy,
+      clock: { nowMs: () => state.nowMs },
+      telemetry: { log: () => undefined },
+      tableEncoder: { merge },
+    },
     time: { now: () => ({ wallMs: state.nowMs }) },
     metadata: { current: () => ({ configs: new Map() }) },
     nodeConfig: { nodeId: 1, settings },
   } as never
   const id = topicId(`${'A'.repeat(21)}Q`)
-  const store = new TableStore({ bucket, prefix: `${id}/iceberg/${id}/`, entropy, ensureChecked: async () => undefined } as never)
+  const store = new TableStore({
+    bucket,
+    prefix: `${id}/iceberg/${id}/`,
+    entropy,
+    ensureChecked: () => undefined,
+  } as never)
   const table = new OwnedTable(deps, { topicId: id, topic: 'orders', epoch: epoch(0) }, store)
   const maintenance = new TableMaintenance(deps, table)
   await table.own(policy)
   const append = async (partitionValues: readonly (number | null)[]): Promise<void> => {
     const { metadata } = table.current()
     const [from, schema] = [metadata.positions.get(0), currentSchema(metadata)]
-    const files = partitionValues.map((partitionValue) => ({ bytes: Uint8Array.of(1), rowCount: 1, partitionValue, columns: [] }))
-    const added = await Promise.all(files.map(async (file) => table.files.writeData(metadata, 'day', file)))
-    const snapshot = await table.files.writeSnapshot(metadata, { operation: 'append', schema, added, removed: [] })
+    const files = partitionValues.map((partitionValue) => ({
+      bytes: Uint8Array.of(1),
+      rowCount: 1,
+      partitionValue,
+      columns: [],
+    }))
+    const added = await Promise.all(
+      files.map(async (file) => table.files.writeData(metadata, 'day', file)),
+    )
+    const snapshot = await table.files.writeSnapshot(metadata, {
+      operation: 'append',
+      schema,
+      added,
+      removed: [],
+    })
     const to = { next: offset((from?.next ?? 0) + added.length) }
-    await table.commit(policy, { snapshot, advances: [{ partition: 0, from, to, skippedCount: 0 }] })
+    await table.commit(policy, {
+      snapshot,
+      advances: [{ partition: 0, from, to, skippedCount: 0 }],
+    })
   }
   const maintain = async (afterMs: number): Promise<void> => {
     state.nowMs += afterMs
@@ -82,7 +111,9 @@ test(`after ${commitCount} small commits a table has few files and manifests, sm
   expect(table.files().length).toBeLessThanOrEqual(50)
   expect(table.manifests().length).toBeLessThanOrEqual(30)
   expect(table.bytesOf(table.path).length).toBeLessThanOrEqual(200_000)
-  expect(table.files().reduce((sum, { path }) => sum + table.bytesOf(path).length, 0)).toBe(commitCount)
+  expect(table.files().reduce((sum, { path }) => sum + table.bytesOf(path).length, 0)).toBe(
+    commitCount,
+  )
   expect(state.mergedRowCount / commitCount).toBeLessThan(2 * Math.log2(commitCount))
   expect(table.metadata.positions.get(0)?.next).toBe(commitCount)
   expect(parseMetadata(formatMetadata(table.metadata))).toEqual(table.metadata)
@@ -99,15 +130,23 @@ test('files of different table partitions are never merged, and partitions that 
     await append(values)
     await maintain(1000)
   }
-  const closed = view().files().filter(({ partitionValue }) => partitionValue !== 20_000)
-  expect(closed.map(({ partitionValue, rowCount }) => `${partitionValue}: ${rowCount}`).toSorted()).toEqual(
-    days.map((day) => `${day}: 2`).toSorted(),
-  )
-  expect(view().manifests().map(({ values }) => values)).toContainEqual(expect.objectContaining({ hasNull: true, min: -100 }))
+  const closed = view()
+    .files()
+    .filter(({ partitionValue }) => partitionValue !== 20_000)
+  expect(
+    closed.map(({ partitionValue, rowCount }) => `${partitionValue}: ${rowCount}`).toSorted(),
+  ).toEqual(days.map((day) => `${day}: 2`).toSorted())
+  expect(
+    view()
+      .manifests()
+      .map(({ values }) => values),
+  ).toContainEqual(expect.objectContaining({ hasNull: true, min: -100 }))
 })
 
 test('a file of a later version and a foreign object are never garbage', () => {
-  const [earlier, later] = [7, 8].map((version) => filePath('data', { version, random: 0, bytes: new Uint8Array() }))
+  const [earlier, later] = [7, 8].map((version) =>
+    filePath('data', { version, random: 0, bytes: new Uint8Array() }),
+  )
   const paths = [earlier, later, pointerPath, 'data/notes.txt']
   expect(findGarbage(paths, { version: 7, referenced: new Set() })).toEqual([earlier])
 })

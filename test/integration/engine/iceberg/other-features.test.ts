@@ -6,7 +6,7 @@ import { restoreTopic } from '../../../../src/engine/restore/restore.ts'
 import { afterDisaster } from '../backup/after-disaster.ts'
 import { withKafkaSource } from '../mirror/mirror-fixture.ts'
 import { tiered } from '../tiered/tiered-fixture.ts'
-import { numbers, TableFixture, withTables } from './table-fixture.ts'
+import { numbers, tableFixture, withTables } from './table-fixture.ts'
 
 const everySecond = { 'sluice.iceberg.commit.interval.ms': '1000' }
 const smallSegments = { 'segment.bytes': '16384', 'segment.ms': '100' }
@@ -34,24 +34,36 @@ test.each([
   ['retention', { 'retention.ms': '1' }],
   ['retention of tiered records', { ...tiered, 'retention.ms': '1', 'local.retention.ms': '1' }],
   ['compaction', { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0' }],
-])('%s waits while the warehouse is down, also on a follower that then leads', async (_, config) => {
-  await withTables(3, async (fixture) => {
-    fixture.store.faults = ({ key }) => (key.includes('/iceberg/') ? 'refused' : undefined)
-    await fixture.createTable([[1, 2, 3]], { ...everySecond, ...smallSegments, ...config })
-    await using producer = fixture.client.producer({ lingerMs: 0 })
-    for (const value of numbers(0, 12)) {
-      await producer.send('t', { key: 'same', value: value.padEnd(6000) })
-      await fixture.on.sleep(150)
-    }
-    await fixture.on.sleep(12_000)
-    expect(await fixture.describe()).toMatchObject({ state: 'failing', reason: expect.stringContaining('refused') })
-    await fixture.failOver(1, 2)
-    fixture.store.faults = () => undefined
-    expect(await fixture.flushed()).toEqual(numbers(0, 12))
-    const replica = fixture.replica(2)
-    await fixture.on.until(() => (replica?.firstOffset() ?? 0) + (replica?.log.cleanedTo() ?? 0) > 0)
-  }, { 'log.cleaner.backoff.ms': '200' })
-})
+])(
+  '%s waits while the warehouse is down, also on a follower that then leads',
+  async (_, config) => {
+    await withTables(
+      3,
+      async (fixture) => {
+        fixture.store.faults = ({ key }) => (key.includes('/iceberg/') ? 'refused' : undefined)
+        await fixture.createTable([[1, 2, 3]], { ...everySecond, ...smallSegments, ...config })
+        await using producer = fixture.client.producer({ lingerMs: 0 })
+        for (const value of numbers(0, 12)) {
+          await producer.send('t', { key: 'same', value: value.padEnd(6000) })
+          await fixture.on.sleep(150)
+        }
+        await fixture.on.sleep(12_000)
+        expect(await fixture.describe()).toMatchObject({
+          state: 'failing',
+          reason: expect.stringContaining('refused') as unknown,
+        })
+        await fixture.failOver(1, 2)
+        fixture.store.faults = () => undefined
+        expect(await fixture.flushed()).toEqual(numbers(0, 12))
+        const replica = fixture.replica(2)
+        await fixture.on.until(
+          () => (replica?.firstOffset() ?? 0) + (replica?.log.cleanedTo() ?? 0) > 0,
+        )
+      },
+      { 'log.cleaner.backoff.ms': '200' },
+    )
+  },
+)
 
 test('a backfill reads the records that only tiered storage has', async () => {
   await withTables(3, async (fixture) => {
@@ -78,44 +90,58 @@ test('deleted records keep their rows, and those that the table had not read are
 })
 
 test('a backfill that takes several commits reports no gap for records that were deleted before it began', async () => {
-  await withTables(1, async (fixture) => {
-    await fixture.admin.createTopic('t', { partitions: 3 })
-    await using producer = fixture.client.producer({ lingerMs: 0 })
-    for (const value of numbers(0, 9)) await producer.send('t', { value: value.padEnd(2000), partition: Number(value) % 3 })
-    await fixture.admin.deleteRecords('t', [0, 1, 2].map((partition) => ({ partition, before: 1 })))
-    await fixture.alter({ 'sluice.iceberg.mode': 'string' })
-    expect((await fixture.flushed()).toSorted()).toEqual(numbers(3, 9))
-    expect((await fixture.describe()).contents).toMatchObject({ skippedOffsetCount: 0 })
-  }, { 'iceberg.file.bytes': '1024' })
+  await withTables(
+    1,
+    async (fixture) => {
+      await fixture.admin.createTopic('t', { partitions: 3 })
+      await using producer = fixture.client.producer({ lingerMs: 0 })
+      for (const value of numbers(0, 9))
+        await producer.send('t', { value: value.padEnd(2000), partition: Number(value) % 3 })
+      await fixture.admin.deleteRecords(
+        't',
+        [0, 1, 2].map((partition) => ({ partition, before: 1 })),
+      )
+      await fixture.alter({ 'sluice.iceberg.mode': 'string' })
+      expect((await fixture.flushed()).toSorted()).toEqual(numbers(3, 9))
+      expect((await fixture.describe()).contents).toMatchObject({ skippedOffsetCount: 0 })
+    },
+    { 'iceberg.file.bytes': '1024' },
+  )
 })
 
 test('a recreated topic gets a new table, and the old one keeps its rows under another name until it is deleted', async () => {
-  await withTables(1, async (fixture) => {
-    await fixture.createTable([[1]], tiered)
-    await fixture.send(0, 5)
-    await fixture.act('flush')
-    const { topicId } = await fixture.describe()
-    await expect(fixture.request('load-table', { name: `t@${topicId}` })).rejects.toThrow('There is no table')
-    await fixture.admin.deleteTopic('t')
-    await fixture.createTable([[1]])
-    await fixture.send(10, 12)
-    expect(await fixture.flushed()).toEqual(['10', '11'])
-    await fixture.on.sleep(5000)
-    expect((await fixture.request('describe-tables', {})).tables).toMatchObject([
-      { name: 't', contents: { rowCount: 2 } },
-      { name: `t@${topicId}`, state: 'topic-deleted', contents: { rowCount: 5 } },
-    ])
-    // ACLs are checked for the name, so another topic's name must not reach the table.
-    for (const call of [
-      async () => fixture.request('load-table', { name: `mine@${topicId}` }),
-      async () => fixture.describe(`mine@${topicId}`),
-      async () => fixture.act('delete', `mine@${topicId}`),
-    ])
-      await expect(call()).rejects.toMatchObject({ code: 'RESOURCE_NOT_FOUND' })
-    await fixture.act('delete', `t@${topicId}`)
-    expect(fixture.keys('').filter((key) => key.includes(`iceberg/${topicId}`))).toEqual([])
-    expect(await fixture.stored()).toEqual(['10', '11'])
-  }, { 'remote.log.keep.after.delete.ms': '1000' })
+  await withTables(
+    1,
+    async (fixture) => {
+      await fixture.createTable([[1]], tiered)
+      await fixture.send(0, 5)
+      await fixture.act('flush')
+      const { topicId } = await fixture.describe()
+      await expect(fixture.request('load-table', { name: `t@${topicId}` })).rejects.toThrow(
+        'There is no table',
+      )
+      await fixture.admin.deleteTopic('t')
+      await fixture.createTable([[1]])
+      await fixture.send(10, 12)
+      expect(await fixture.flushed()).toEqual(['10', '11'])
+      await fixture.on.sleep(5000)
+      expect((await fixture.request('describe-tables', {})).tables).toMatchObject([
+        { name: 't', contents: { rowCount: 2 } },
+        { name: `t@${topicId}`, state: 'topic-deleted', contents: { rowCount: 5 } },
+      ])
+      // ACLs are checked for the name, so another topic's name must not reach the table.
+      for (const call of [
+        async () => fixture.request('load-table', { name: `mine@${topicId}` }),
+        async () => fixture.describe(`mine@${topicId}`),
+        async () => fixture.act('delete', `mine@${topicId}`),
+      ])
+        await expect(call()).rejects.toMatchObject({ code: 'RESOURCE_NOT_FOUND' })
+      await fixture.act('delete', `t@${topicId}`)
+      expect(fixture.keys('').filter((key) => key.includes(`iceberg/${topicId}`))).toEqual([])
+      expect(await fixture.stored()).toEqual(['10', '11'])
+    },
+    { 'remote.log.keep.after.delete.ms': '1000' },
+  )
 })
 
 test('the table follows added partitions, a reassignment of its writer, and scheduled records', async () => {
@@ -145,7 +171,10 @@ test('a partition without a leader does not stop the others', async () => {
     await fixture.on.sleep(15_000)
     expect(await fixture.stored()).toEqual(numbers(0, 3))
     const described = await fixture.describe()
-    expect(described).toMatchObject({ state: 'failing', reason: 'Partition 1 cannot be read: it has no leader' })
+    expect(described).toMatchObject({
+      state: 'failing',
+      reason: 'Partition 1 cannot be read: it has no leader',
+    })
     expect(described.lag).toBeUndefined()
   })
 })
@@ -153,9 +182,14 @@ test('a partition without a leader does not stop the others', async () => {
 test('a schema table waits for the registry, and takes alternating versions of its own subject in one commit', async () => {
   await withTables(1, async (fixture) => {
     const { schemas } = fixture.admin
-    const framed = (id: number, ...body: number[]): Uint8Array => Uint8Array.of(0, 0, 0, 0, id, ...body)
+    const framed = (id: number, ...body: number[]): Uint8Array =>
+      Uint8Array.of(0, 0, 0, 0, id, ...body)
     const record = (...names: string[]): { text: string } => ({
-      text: JSON.stringify({ type: 'record', name: 'R', fields: names.map((name) => ({ name, type: 'int', default: 0 })) }),
+      text: JSON.stringify({
+        type: 'record',
+        name: 'R',
+        fields: names.map((name) => ({ name, type: 'int', default: 0 })),
+      }),
     })
     await fixture.createTable([[1]], { 'sluice.iceberg.mode': 'schema' })
     await schemas.takeOver()
@@ -166,8 +200,11 @@ test('a schema table waits for the registry, and takes alternating versions of i
     await schemas.undoTakeOver()
     await using producer = fixture.client.producer()
     const topic = fixture.client.topic('t', { value: serde.bytes })
-    for (const value of [framed(1, 2), framed(2, 4, 6), framed(1, 8), framed(3, 2)]) await producer.send(topic, { value })
-    await expect(fixture.act('flush', 't', 3000)).rejects.toThrow('The schemas of t-value cannot be read')
+    for (const value of [framed(1, 2), framed(2, 4, 6), framed(1, 8), framed(3, 2)])
+      await producer.send(topic, { value })
+    await expect(fixture.act('flush', 't', 3000)).rejects.toThrow(
+      'The schemas of t-value cannot be read',
+    )
     await schemas.takeOver()
     await fixture.act('flush')
     const rows = await fixture.rows()
@@ -191,7 +228,7 @@ test('a restored topic fills a new table, and leaves the old one alone', async (
       await fixture.on.sleep(2000)
     },
     async (restored) => {
-      const fixture = new TableFixture(restored.on)
+      const fixture = tableFixture(restored)
       await restoreTopic(fixture.client, await fixture.openBackup(), { timeoutMs: 30_000 })
       await fixture.send(12, 14)
       await fixture.act('flush')
@@ -204,15 +241,27 @@ test('a restored topic fills a new table, and leaves the old one alone', async (
 
 test('a mirror topic does not inherit its source’s table, and can have its own', async () => {
   const source = [{ name: 'sluice.iceberg.mode', value: 'string', configSource: 1 }]
-  expect(planConfigs('orders', source)).toMatchObject({ configs: [], sourceOnlyKeys: ['sluice.iceberg.mode'] })
-  await withKafkaSource(1, async (fixture) => {
-    const { admin } = fixture.client
-    fixture.fill(fixture.log(), 5)
-    await fixture.start()
-    await fixture.eventually(async () => (await admin.listTopics()).length > 0)
-    await admin.alterConfig({ type: 'topic', name: 'orders' }, { 'sluice.iceberg.mode': 'string', ...everySecond })
-    await fixture.brokers.sleep(2000)
-    fixture.fill(fixture.log(), 5)
-    await fixture.eventually(async () => (await admin.tables.describe('orders')).contents?.rowCount === 10)
-  }, { 'iceberg.warehouse.url': 's3://bucket' })
+  expect(planConfigs('orders', source)).toMatchObject({
+    configs: [],
+    sourceOnlyKeys: ['sluice.iceberg.mode'],
+  })
+  await withKafkaSource(
+    1,
+    async (fixture) => {
+      const { admin } = fixture.client
+      fixture.fill(fixture.log(), 5)
+      await fixture.start()
+      await fixture.eventually(async () => (await admin.listTopics()).length > 0)
+      await admin.alterConfig(
+        { type: 'topic', name: 'orders' },
+        { 'sluice.iceberg.mode': 'string', ...everySecond },
+      )
+      await fixture.brokers.sleep(2000)
+      fixture.fill(fixture.log(), 5)
+      await fixture.eventually(
+        async () => (await admin.tables.describe('orders')).contents?.rowCount === 10,
+      )
+    },
+    { 'iceberg.warehouse.url': 's3://bucket' },
+  )
 })

@@ -21,58 +21,75 @@ export async function withTables(
   work: (fixture: TableFixture) => Promise<void>,
   settings: Readonly<Record<string, string>> = {},
 ): Promise<void> {
-  await onCluster(nodeCount, async (fixture) => work(new TableFixture(fixture)), {
+  await onCluster(nodeCount, async (fixture) => work(tableFixture(new TieredFixture(fixture))), {
     settings: { ...storeSettings, 'iceberg.file.delete.delay.ms': '2000', ...settings },
     ports: { tableEncoder: encoder },
     wallSkewMsMax: 0,
   })
 }
 
-/** Its methods refer to topic `t`, unless another is given. */
-export class TableFixture extends TieredFixture {
+export type TableFixture = ReturnType<typeof tableFixture>
+
+/** Adds methods that refer to topic `t`, unless another is given. */
+export function tableFixture(base: TieredFixture) {
+  const tables = {
   /** `assignments` has the replicas of each partition. */
   async createTable(
     assignments: readonly (readonly number[])[],
     config: Readonly<Record<string, string>> = {},
     name = 't',
   ): Promise<void> {
-    await this.admin.createTopic(name, { assignments, config: { 'sluice.iceberg.mode': 'string', ...config } })
-  }
+    await base.admin.createTopic(name, {
+      assignments,
+      config: { 'sluice.iceberg.mode': 'string', ...config },
+    })
+  },
 
-  async request<A extends TableApi>(api: A, request: Apis[A]['request'], timeoutMs = 30_000): Promise<Apis[A]['response']> {
-    const cluster = this.client.connection()
-    return requestAnyBroker(cluster, api, request, { deadline: deadlineOf(cluster.ports.clock, {}, timeoutMs) })
-  }
+  async request<A extends TableApi>(
+    api: A,
+    request: Apis[A]['request'],
+    timeoutMs = 30_000,
+  ): Promise<Apis[A]['response']> {
+    const cluster = base.client.connection()
+    return requestAnyBroker(cluster, api, request, {
+      deadline: deadlineOf(cluster.ports.clock, {}, timeoutMs),
+    })
+  },
 
   async act(action: TableAction, name = 't', timeoutMs?: number): Promise<boolean> {
-    return (await this.request('alter-table', { name, action }, timeoutMs)).isChanged
-  }
+    return (await tables.request('alter-table', { name, action }, timeoutMs)).isChanged
+  },
 
   async describe(name = 't'): Promise<TableDescription> {
-    return present((await this.request('describe-tables', { name })).tables[0], 'a table')
-  }
+    return present((await tables.request('describe-tables', { name })).tables[0], 'a table')
+  },
 
   table(topic = 't'): StoredTableView {
-    const tables = StoredTableView.all(this.store.objects)
-    return present(tables.findLast(({ metadata }) => metadata.topic === topic), `table ${topic}`)
-  }
+    const tables = StoredTableView.all(base.store.objects)
+    return present(
+      tables.findLast(({ metadata }) => metadata.topic === topic),
+      `table ${topic}`,
+    )
+  },
 
   /** The rows by column name, in the order of partitions and offsets. */
   async rows(topic = 't'): Promise<readonly Record<string, unknown>[]> {
-    const table = this.table(topic)
+    const table = tables.table(topic)
     const names = currentSchema(table.metadata).fields.map(({ name }) => name)
     return (await table.rows(encoder))
-      .toSorted((a, b) => Number(a[0]) - Number(b[0]) || Number(a[1]) - Number(b[1]))
+      .toSorted((a, b) => (a[0] === b[0] ? Number(a[1]) - Number(b[1]) : Number(a[0]) - Number(b[0])))
       .map((row) => Object.fromEntries(names.map((name, at) => [name, row[at]])))
-  }
+  },
 
   /** Flushes the table, and returns its values. */
   async flushed(topic = 't'): Promise<readonly (string | undefined)[]> {
-    await this.act('flush', topic)
-    return this.stored(topic)
-  }
+    await tables.act('flush', topic)
+    return base.stored(topic)
+  },
 
   async stored(topic = 't'): Promise<readonly (string | undefined)[]> {
-    return (await this.rows(topic)).map(({ value }) => (value as string | null)?.trim())
+    return (await tables.rows(topic)).map(({ value }) => (value as string | null)?.trim())
+  },
   }
+  return Object.assign(base, tables)
 }

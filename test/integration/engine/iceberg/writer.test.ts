@@ -9,26 +9,40 @@ const everySecond = { 'sluice.iceberg.commit.interval.ms': '1000' }
 const notUtf8 = Uint8Array.of(0xff)
 
 test('a cluster without tables sends its warehouse no request', async () => {
-  const settings = { 'remote.log.storage.url': '', 'iceberg.warehouse.url': 's3://bucket', 'log.cleaner.backoff.ms': '200' }
-  await withTables(1, async (fixture) => {
-    const requests: StoreRequest[] = []
-    fixture.store.faults = (request) => void requests.push(request)
-    await fixture.admin.createTopic('t', { config: { 'retention.ms': '1', 'segment.ms': '100' } })
-    await fixture.send(0, 3)
-    await fixture.on.sleep(5000)
-    expect((await fixture.admin.describeHealth(1)).duties).toEqual([])
-    expect([requests, fixture.store.objects.size]).toEqual([[], 0])
-    await fixture.alter({ 'sluice.iceberg.mode': 'bytes' })
-    await fixture.act('flush')
-    expect(requests).not.toEqual([])
-  }, settings)
+  const settings = {
+    'remote.log.storage.url': '',
+    'iceberg.warehouse.url': 's3://bucket',
+    'log.cleaner.backoff.ms': '200',
+  }
+  await withTables(
+    1,
+    async (fixture) => {
+      const requests: StoreRequest[] = []
+      fixture.store.faults = (request) => void requests.push(request)
+      await fixture.admin.createTopic('t', { config: { 'retention.ms': '1', 'segment.ms': '100' } })
+      await fixture.send(0, 3)
+      await fixture.on.sleep(5000)
+      expect((await fixture.admin.describeHealth(1)).duties).toEqual([])
+      expect([requests, fixture.store.objects.size]).toEqual([[], 0])
+      await fixture.alter({ 'sluice.iceberg.mode': 'bytes' })
+      await fixture.act('flush')
+      expect(requests).not.toEqual([])
+    },
+    settings,
+  )
 })
 
 test('enabling a table is rejected without a warehouse, on an internal topic, and below metadata.version 6', async () => {
-  await withTables(1, async (fixture) => {
-    await expect(fixture.createTable([[1]])).rejects.toThrow('Set iceberg.warehouse.url on all nodes')
-    expect(await fixture.request('describe-tables', {})).toEqual({ tables: [] })
-  }, { 'remote.log.storage.url': '' })
+  await withTables(
+    1,
+    async (fixture) => {
+      await expect(fixture.createTable([[1]])).rejects.toThrow(
+        'Set iceberg.warehouse.url on all nodes',
+      )
+      expect(await fixture.request('describe-tables', {})).toEqual({ tables: [] })
+    },
+    { 'remote.log.storage.url': '' },
+  )
   await withTables(1, async (fixture) => {
     const level = async (to: number): Promise<unknown> =>
       fixture.admin.updateFeatures({ 'metadata.version': to }, { mayLower: true })
@@ -37,13 +51,20 @@ test('enabling a table is rejected without a warehouse, on an internal topic, an
     await expect(fixture.createTable([[1]], {}, '__consumer_offsets')).rejects.toThrow('internal')
     await fixture.alter({ 'sluice.iceberg.mode': undefined })
     await level(5)
-    await expect(fixture.alter({ 'sluice.iceberg.mode': 'bytes' })).rejects.toThrow('metadata.version')
+    await expect(fixture.alter({ 'sluice.iceberg.mode': 'bytes' })).rejects.toThrow(
+      'metadata.version',
+    )
   })
 })
 
 test('existing records and a few new ones reach the table within the commit interval, and an idle topic commits nothing', async () => {
   await withTables(3, async (fixture) => {
-    await fixture.admin.createTopic('t', { assignments: [[1, 2], [2, 3]] })
+    await fixture.admin.createTopic('t', {
+      assignments: [
+        [1, 2],
+        [2, 3],
+      ],
+    })
     await fixture.send(0, 5)
     await fixture.alter({ 'sluice.iceberg.mode': 'string', ...everySecond })
     await fixture.on.sleep(1000)
@@ -62,7 +83,10 @@ test('existing records and a few new ones reach the table within the commit inte
       contents: { rowCount: 6, fileCount: 2, metadataLocation: `${metadata.location}/${path}` },
     })
     const loaded = await fixture.request('load-table', { name: 't' })
-    expect(JSON.parse(loaded.metadata)).toMatchObject({ 'format-version': 2, location: metadata.location })
+    expect(JSON.parse(loaded.metadata)).toMatchObject({
+      'format-version': 2,
+      location: metadata.location,
+    })
   })
 })
 
@@ -72,7 +96,8 @@ test.each(storeFaultKinds)('a commit that is %s adds its rows exactly once', asy
     for (const [round, operation] of (['put', 'swap', 'get'] as const).entries()) {
       await fixture.send(5 * round, 5 * round + 5)
       let faultCount = 2
-      fixture.store.faults = (request) => (request.operation === operation && faultCount-- > 0 ? kind : undefined)
+      fixture.store.faults = (request) =>
+        request.operation === operation && faultCount-- > 0 ? kind : undefined
       expect(await fixture.flushed()).toEqual(numbers(0, 5 * round + 5))
     }
     await fixture.alter(everySecond)
@@ -102,26 +127,37 @@ test('an invalid record becomes a row, or pauses its partition until a resume', 
   await withTables(1, async (fixture) => {
     await fixture.createTable([[1], [1]], { 'sluice.iceberg.invalid.records': 'pause' })
     await using producer = fixture.client.producer({ lingerMs: 0 })
-    for (const value of ['a', notUtf8, 'b', notUtf8, 'c']) await producer.send('t', { value, partition: 0 })
+    for (const value of ['a', notUtf8, 'b', notUtf8, 'c'])
+      await producer.send('t', { value, partition: 0 })
     await producer.send('t', { value: 'other', partition: 1 })
     await expect(fixture.act('flush')).rejects.toThrow(/offset 1 is invalid.*sluice table resume t/)
     await fixture.on.sleep(500)
     expect(await fixture.stored()).toEqual(['a', 'other'])
-    expect(await fixture.describe()).toMatchObject({ state: 'paused', lag: 4, partitions: [{ pause: 'invalid' }, {}] })
+    expect(await fixture.describe()).toMatchObject({
+      state: 'paused',
+      lag: 4,
+      partitions: [{ pause: 'invalid' }, {}],
+    })
     expect(await fixture.act('resume')).toBe(true)
     await expect(fixture.act('flush')).rejects.toThrow('offset 3 is invalid')
     await fixture.alter({ 'sluice.iceberg.invalid.records': 'keep' })
     await fixture.on.sleep(500)
     expect(await fixture.flushed()).toEqual(['a', undefined, 'b', undefined, 'c', 'other'])
     expect((await fixture.rows())[1]?.['_kafka_raw_value']).toEqual(notUtf8)
-    expect(await fixture.describe()).toMatchObject({ state: 'running', contents: { invalidRowCount: 2 } })
+    expect(await fixture.describe()).toMatchObject({
+      state: 'running',
+      contents: { invalidRowCount: 2 },
+    })
     expect(await fixture.act('resume')).toBe(false)
   })
 })
 
 /** The table has offsets 0 to 9, of which the log has lost 5 to 9, and then got `count` other records. */
 async function diverge(fixture: TableFixture, count: number): Promise<void> {
-  await fixture.createTable([[1, 2]], { 'unclean.leader.election.enable': 'true', 'min.insync.replicas': '1' })
+  await fixture.createTable([[1, 2]], {
+    'unclean.leader.election.enable': 'true',
+    'min.insync.replicas': '1',
+  })
   await fixture.send(0, 5)
   fixture.on.cluster.stop(fixture.node(2), 'kill')
   await fixture.send(5, 10)
@@ -133,14 +169,17 @@ async function diverge(fixture: TableFixture, count: number): Promise<void> {
   expect(await fixture.stored()).toEqual(numbers(0, 10))
 }
 
-test.each([2, 8])('a log that diverged and got %i other records pauses the table, and a resume repeats no offset', async (count) => {
-  await withTables(3, async (fixture) => {
-    await diverge(fixture, count)
-    await fixture.act('resume')
-    await fixture.send(105 + count, 115)
-    expect(await fixture.flushed()).toEqual([...numbers(0, 10), ...numbers(110, 115)])
-  })
-})
+test.each([2, 8])(
+  'a log that diverged and got %i other records pauses the table, and a resume repeats no offset',
+  async (count) => {
+    await withTables(3, async (fixture) => {
+      await diverge(fixture, count)
+      await fixture.act('resume')
+      await fixture.send(105 + count, 115)
+      expect(await fixture.flushed()).toEqual([...numbers(0, 10), ...numbers(110, 115)])
+    })
+  },
+)
 
 test('a rebuild makes a diverged table match the log, and its old files are deleted', async () => {
   await withTables(3, async (fixture) => {
@@ -155,9 +194,20 @@ test('a rebuild makes a diverged table match the log, and its old files are dele
 })
 
 test.each([
-  ['a missing pointer', (objects: Map<string, Uint8Array>, prefix: string) => objects.delete(prefix + pointerPath)],
-  ['a corrupt pointer', (objects: Map<string, Uint8Array>, prefix: string) => objects.set(prefix + pointerPath, utf8('1'))],
-  ['corrupt metadata', (objects: Map<string, Uint8Array>, prefix: string, path: string) => objects.set(prefix + path, utf8('{}'))],
+  [
+    'a missing pointer',
+    (objects: Map<string, Uint8Array>, prefix: string) => objects.delete(prefix + pointerPath),
+  ],
+  [
+    'a corrupt pointer',
+    (objects: Map<string, Uint8Array>, prefix: string) =>
+      objects.set(prefix + pointerPath, utf8('1')),
+  ],
+  [
+    'corrupt metadata',
+    (objects: Map<string, Uint8Array>, prefix: string, path: string) =>
+      objects.set(prefix + path, utf8('{}')),
+  ],
 ])('%s stops the table without deleting its files, until a rebuild', async (_, damage) => {
   await withTables(1, async (fixture) => {
     await fixture.createTable([[1]], everySecond)
@@ -166,7 +216,10 @@ test.each([
     damage(fixture.store.objects, fixture.table().prefix, fixture.table().path)
     fixture.restart([1])
     await fixture.on.sleep(15_000)
-    expect(await fixture.describe()).toMatchObject({ state: 'failing', reason: expect.stringContaining('sluice table rebuild t') })
+    expect(await fixture.describe()).toMatchObject({
+      state: 'failing',
+      reason: expect.stringContaining('sluice table rebuild t') as unknown,
+    })
     expect(fixture.keys('.parquet')).toHaveLength(1)
     await fixture.act('rebuild')
     expect(await fixture.flushed()).toEqual(numbers(0, 3))
@@ -174,15 +227,21 @@ test.each([
 })
 
 test('a warehouse that hangs is reported within the caller’s timeout, and does not delay producers', async () => {
-  await withTables(1, async (fixture) => {
-    fixture.store.faults = ({ key }) => (key.includes('/iceberg/') ? 'hung' : undefined)
-    await fixture.createTable([[1]])
-    const startMs = fixture.on.nowMs()
-    await fixture.send(0, 3)
-    expect(fixture.on.nowMs() - startMs).toBeLessThan(1000)
-    const { tables } = await fixture.request('describe-tables', {})
-    expect(tables).toMatchObject([{ state: 'failing', reason: expect.stringContaining('timed out') }])
-  }, { 'remote.log.request.timeout.ms': '60000' })
+  await withTables(
+    1,
+    async (fixture) => {
+      fixture.store.faults = ({ key }) => (key.includes('/iceberg/') ? 'hung' : undefined)
+      await fixture.createTable([[1]])
+      const startMs = fixture.on.nowMs()
+      await fixture.send(0, 3)
+      expect(fixture.on.nowMs() - startMs).toBeLessThan(1000)
+      const { tables } = await fixture.request('describe-tables', {})
+      expect(tables).toMatchObject([
+        { state: 'failing', reason: expect.stringContaining('timed out') as unknown },
+      ])
+    },
+    { 'remote.log.request.timeout.ms': '60000' },
+  )
 })
 
 test('a corrupt data file fails maintenance, and rows are still added', async () => {
@@ -194,7 +253,11 @@ test('a corrupt data file fails maintenance, and rows are still added', async ()
       if (count === 0) fixture.store.objects.get(fixture.keys('.parquet')[0] ?? '')?.reverse()
     }
     await fixture.on.sleep(10_000)
-    const failing = { state: 'failing', reason: expect.stringContaining('checksum'), contents: { rowCount: 24 } }
+    const failing = {
+      state: 'failing',
+      reason: expect.stringContaining('checksum') as unknown,
+      contents: { rowCount: 24 },
+    }
     expect(await fixture.describe()).toMatchObject(failing)
   })
 })
@@ -207,13 +270,21 @@ test('a changed mode or partitioning applies to new rows, and a changed key type
     await fixture.alter({ 'sluice.iceberg.mode': 'bytes', 'sluice.iceberg.partitioning': 'hour' })
     await fixture.send(1, 2)
     await fixture.act('flush')
-    expect(fixture.table().files().map(({ partitioning }) => partitioning)).toEqual(['day', 'hour'])
+    expect(
+      fixture
+        .table()
+        .files()
+        .map(({ partitioning }) => partitioning),
+    ).toEqual(['day', 'hour'])
     expect((await fixture.rows()).map((row) => row['value_2'] === null)).toEqual([true, false])
     await fixture.alter({ 'sluice.iceberg.key': 'string' })
     await expect(fixture.act('flush')).rejects.toThrow('Set sluice.iceberg.key=bytes again')
     await fixture.act('rebuild')
     await fixture.act('flush')
-    expect(fixture.table().metadata).toMatchObject({ key: 'string', snapshots: [{ total: { rowCount: 2 } }] })
+    expect(fixture.table().metadata).toMatchObject({
+      key: 'string',
+      snapshots: [{ total: { rowCount: 2 } }],
+    })
   })
 })
 

@@ -168,7 +168,7 @@ async function broker(current = image): Promise<{
 }
 
 /** These APIs list resources, and return only those that the caller may describe. */
-const filtered: readonly ApiName[] = ['list-groups', 'list-transactions']
+const filtered: readonly ApiName[] = ['list-groups', 'list-transactions', 'list-tables']
 
 test.each(paths)('without an ACL every %s operation is denied and audited', async (path) => {
   const wrong: string[] = []

@@ -9,7 +9,13 @@ import { arbitraries } from '../../edge/grpc/arbitraries.ts'
 
 /** Routine traffic of clients and nodes, which is not audited. */
 const notAudited: readonly ApiName[] = [
-  ...(['produce', 'init-producer-id', 'replica-fetch', 'backup-step', 'call-table-writer'] as const),
+  ...([
+    'produce',
+    'init-producer-id',
+    'replica-fetch',
+    'backup-step',
+    'call-table-writer',
+  ] as const),
   ...(['consumer-group-heartbeat', 'streams-group-heartbeat', 'heartbeat'] as const),
   ...(['share-group-heartbeat', 'join-group', 'sync-group'] as const),
   ...(['claim-share-state', 'save-share-state', 'reset-share-state'] as const),
