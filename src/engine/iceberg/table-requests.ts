@@ -57,9 +57,14 @@ export class TableRequests {
     this.#deps = deps
     this.#warehouse = warehouse
     this.#handlers = {
-      'list-tables': async (_, deadlineAtMs) => ({ ok: true, value: { tables: await this.#list(deadlineAtMs) } }),
+      'list-tables': async (_, deadlineAtMs) => ({
+        ok: true,
+        value: { tables: await this.#list(deadlineAtMs) },
+      }),
       'describe-tables': async ({ name }, deadlineAtMs) =>
-        name === undefined ? this.#describeAll(deadlineAtMs) : this.#describeOne(name, deadlineAtMs),
+        name === undefined
+          ? this.#describeAll(deadlineAtMs)
+          : this.#describeOne(name, deadlineAtMs),
       'load-table': async ({ name }, deadlineAtMs) => this.#load(name, deadlineAtMs),
       'alter-table': async ({ name, action }, deadlineAtMs) =>
         action === 'delete'
@@ -103,7 +108,10 @@ export class TableRequests {
     return byName(names.flat())
   }
 
-  async #load(name: string, deadlineAtMs: number): Promise<Outcome<Apis['load-table']['response']>> {
+  async #load(
+    name: string,
+    deadlineAtMs: number,
+  ): Promise<Outcome<Apis['load-table']['response']>> {
     const id = this.#idOf(name)
     const stored = id === undefined ? undefined : await this.#read(id, deadlineAtMs)
     if (id === undefined || stored === undefined || !this.#isNamed(name, id, stored))
@@ -132,7 +140,10 @@ export class TableRequests {
     return { ok: true, value: { tables: byName(tables.filter((table) => table !== undefined)) } }
   }
 
-  async #describeOne(name: string, deadlineAtMs: number): Promise<Outcome<Apis['describe-tables']['response']>> {
+  async #describeOne(
+    name: string,
+    deadlineAtMs: number,
+  ): Promise<Outcome<Apis['describe-tables']['response']>> {
     const id = this.#idOf(name)
     const table = id === undefined ? undefined : await this.#describe(id, deadlineAtMs)
     return table?.name === name ? { ok: true, value: { tables: [table] } } : notFound(name)

@@ -39,7 +39,10 @@ async function openTable() {
     put: (key: string, [bytes]: Uint8Array[]) => objects.set(key, bytes),
     swap: (key: string, bytes: Uint8Array) => String(objects.set(key, bytes).size),
     remove: (key: string) => objects.delete(key),
-    list: (prefix: string) => [...objects.keys()].filter((key) => key.startsWith(prefix)).map((key) => key.slice(prefix.length)),
+    list: (prefix: string) =>
+      [...objects.keys()]
+        .filter((key) => key.startsWith(prefix))
+        .map((key) => key.slice(prefix.length)),
   }
   const merge = ({ files, partitionValue }: { files: Uint8Array[]; partitionValue: number }) => {
     const bytes = concatBytes(files)

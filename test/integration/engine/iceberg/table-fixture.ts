@@ -28,68 +28,74 @@ export async function withTables(
   })
 }
 
-export type TableFixture = ReturnType<typeof tableFixture>
+export type TableFixture = TieredFixture & ReturnType<typeof tableMethods>
 
 /** Adds methods that refer to topic `t`, unless another is given. */
-export function tableFixture(base: TieredFixture) {
+export function tableFixture(base: TieredFixture): TableFixture {
+  return Object.assign(base, tableMethods(base))
+}
+
+function tableMethods(base: TieredFixture) {
   const tables = {
-  /** `assignments` has the replicas of each partition. */
-  async createTable(
-    assignments: readonly (readonly number[])[],
-    config: Readonly<Record<string, string>> = {},
-    name = 't',
-  ): Promise<void> {
-    await base.admin.createTopic(name, {
-      assignments,
-      config: { 'sluice.iceberg.mode': 'string', ...config },
-    })
-  },
+    /** `assignments` has the replicas of each partition. */
+    async createTable(
+      assignments: readonly (readonly number[])[],
+      config: Readonly<Record<string, string>> = {},
+      name = 't',
+    ): Promise<void> {
+      await base.admin.createTopic(name, {
+        assignments,
+        config: { 'sluice.iceberg.mode': 'string', ...config },
+      })
+    },
 
-  async request<A extends TableApi>(
-    api: A,
-    request: Apis[A]['request'],
-    timeoutMs = 30_000,
-  ): Promise<Apis[A]['response']> {
-    const cluster = base.client.connection()
-    return requestAnyBroker(cluster, api, request, {
-      deadline: deadlineOf(cluster.ports.clock, {}, timeoutMs),
-    })
-  },
+    async request<A extends TableApi>(
+      api: A,
+      request: Apis[A]['request'],
+      timeoutMs = 30_000,
+    ): Promise<Apis[A]['response']> {
+      const cluster = base.client.connection()
+      return requestAnyBroker(cluster, api, request, {
+        deadline: deadlineOf(cluster.ports.clock, {}, timeoutMs),
+      })
+    },
 
-  async act(action: TableAction, name = 't', timeoutMs?: number): Promise<boolean> {
-    return (await tables.request('alter-table', { name, action }, timeoutMs)).isChanged
-  },
+    async act(action: TableAction, name = 't', timeoutMs?: number): Promise<boolean> {
+      return (await tables.request('alter-table', { name, action }, timeoutMs)).isChanged
+    },
 
-  async describe(name = 't'): Promise<TableDescription> {
-    return present((await tables.request('describe-tables', { name })).tables[0], 'a table')
-  },
+    async describe(name = 't'): Promise<TableDescription> {
+      return present((await tables.request('describe-tables', { name })).tables[0], 'a table')
+    },
 
-  table(topic = 't'): StoredTableView {
-    const tables = StoredTableView.all(base.store.objects)
-    return present(
-      tables.findLast(({ metadata }) => metadata.topic === topic),
-      `table ${topic}`,
-    )
-  },
+    table(topic = 't'): StoredTableView {
+      const tables = StoredTableView.all(base.store.objects)
+      return present(
+        tables.findLast(({ metadata }) => metadata.topic === topic),
+        `table ${topic}`,
+      )
+    },
 
-  /** The rows by column name, in the order of partitions and offsets. */
-  async rows(topic = 't'): Promise<readonly Record<string, unknown>[]> {
-    const table = tables.table(topic)
-    const names = currentSchema(table.metadata).fields.map(({ name }) => name)
-    return (await table.rows(encoder))
-      .toSorted((a, b) => (a[0] === b[0] ? Number(a[1]) - Number(b[1]) : Number(a[0]) - Number(b[0])))
-      .map((row) => Object.fromEntries(names.map((name, at) => [name, row[at]])))
-  },
+    /** The rows by column name, in the order of partitions and offsets. */
+    async rows(topic = 't'): Promise<readonly Record<string, unknown>[]> {
+      const table = tables.table(topic)
+      const names = currentSchema(table.metadata).fields.map(({ name }) => name)
+      return (await table.rows(encoder))
+        .toSorted((a, b) =>
+          a[0] === b[0] ? Number(a[1]) - Number(b[1]) : Number(a[0]) - Number(b[0]),
+        )
+        .map((row) => Object.fromEntries(names.map((name, at) => [name, row[at]])))
+    },
 
-  /** Flushes the table, and returns its values. */
-  async flushed(topic = 't'): Promise<readonly (string | undefined)[]> {
-    await tables.act('flush', topic)
-    return base.stored(topic)
-  },
+    /** Flushes the table, and returns its values. */
+    async flushed(topic = 't'): Promise<readonly (string | undefined)[]> {
+      await tables.act('flush', topic)
+      return tables.stored(topic)
+    },
 
-  async stored(topic = 't'): Promise<readonly (string | undefined)[]> {
-    return (await tables.rows(topic)).map(({ value }) => (value as string | null)?.trim())
-  },
+    async stored(topic = 't'): Promise<readonly (string | undefined)[]> {
+      return (await tables.rows(topic)).map(({ value }) => (value as string | null)?.trim())
+    },
   }
-  return Object.assign(base, tables)
+  return tables
 }
