@@ -137,7 +137,19 @@ function ShareGroups(): VNode {
             </EmptyText>
           }
           columns={[
-            { head: 'Group', cell: ({ group }) => <ResourceLink to="groups" name={group} /> },
+            {
+              head: 'Group',
+              cell: ({ group, topics }) => (
+                <>
+                  <ResourceLink to="groups" name={group} />
+                  {topics.length > 0 && (
+                    <div class="narrow">
+                      Jobs in <JobLinks group={group} topics={topics} />
+                    </div>
+                  )}
+                </>
+              ),
+            },
             {
               head: 'Jobs in',
               is: 'extra',
