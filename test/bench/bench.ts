@@ -15,7 +15,7 @@ import { plot } from './plot.ts'
 import { type Row, type Suite } from './row.ts'
 import { workloads } from './same-client/workloads.ts'
 import { append } from './suites/append.ts'
-import { bullmq } from './suites/bullmq.ts'
+import { bullmq, bullmqCases } from './suites/bullmq.ts'
 import { clientImport } from './suites/client-import.ts'
 import { clients } from './suites/with-kafka/clients.ts'
 import { codecs } from './suites/codecs.ts'
@@ -77,7 +77,11 @@ const suiteCases = (name: Case['suite']): readonly Case[] =>
 
 const workloadNames = workloads.map(({ name }) => name)
 
-const bullmqSuite = bullmq(positiveNumber(values.pairs, values.quick ? 1 : 2))
+const bullmqSuite: Suite = async (options) =>
+  bullmq(
+    positiveNumber(values.pairs, values.quick ? 1 : 2),
+    values.case.map((name) => (bullmqCases.includes(name) ? name : usage(`unknown case ${name}`))),
+  )(options)
 
 /** Suites that start Kafka or Redis themselves and measure both systems in one run. */
 const kafkaSuites: Readonly<Record<string, Suite>> = {
@@ -156,7 +160,7 @@ const help = `npm run bench -- [suite…] [options]
   kafka-tools        the same Kafka clients on both brokers; takes --against ${lastRelease.name}, --pairs (default 4) and --case: ${workloadNames.join(', ')}
   commits            the time of an offset commit; takes --against ${lastRelease.name} and --pairs (default 4)
   queues             includes bullmq, unless it has --against ${lastRelease.name}; takes --pairs (default 4)
-  bullmq             a queue against BullMQ on Redis, and order per key; needs redis-server, not Kafka; takes --pairs (default 2)
+  bullmq             a queue against BullMQ on Redis, and order per key; needs redis-server, not Kafka; takes --pairs (default 2) and --case: ${bullmqCases.join(', ')}
   work               counts calls, functions, promises and heap per operation; takes --case and --functions, which lists each function
   --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
   --against ${lastRelease.name} the same against the last release, with that release's SDK
@@ -233,8 +237,11 @@ async function runComparison(): Promise<readonly Row[]> {
 }
 
 async function runSuites(): Promise<readonly Row[]> {
-  if (values.case.length > 0 && !positionals.some((name) => ['kafka-tools', 'work'].includes(name)))
-    usage('--case needs --against, or the suite kafka-tools or work')
+  if (
+    values.case.length > 0 &&
+    !positionals.some((name) => ['kafka-tools', 'bullmq', 'work'].includes(name))
+  )
+    usage('--case needs --against, or the suite kafka-tools, bullmq or work')
   const selected =
     positionals.length === 0
       ? Object.keys(suites).filter((name) => name !== 'endurance' && !(name in kafkaSuites))

@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { present } from '../../../src/base/assert.ts'
 import { cachedDownload } from '../../interop/download-cache.ts'
 import { freePort } from '../../processes/free-port.ts'
 import { type Metric, rowOf } from '../alternate.ts'
@@ -34,12 +35,21 @@ const plan: readonly (readonly [JobSpec['work'], readonly Side[]])[] = [
   ['backlog', ['unordered', 'ordered']],
 ]
 
-/** Each round runs every workload on its sides, and every second round runs them in reverse. */
-export function bullmq(roundCount: number): Suite {
+export const bullmqCases: readonly string[] = plan.map(([work]) => work)
+
+/**
+ * Each round runs the workloads in `names`, or all, on their sides. Every second round runs the sides in reverse. The
+ * backlog alone needs no Redis.
+ */
+export function bullmq(roundCount: number, names: readonly string[]): Suite {
+  const selected = plan.filter(([work]) => names.length === 0 || names.includes(work))
+  const hasRedis = selected.some(([, sides]) => sides.includes('defaults'))
   return async ({ isQuick }) => {
-    const directory = await installBullMq()
-    await using always = await startRedis(redisArgs['appendfsync always'], directory)
-    await using defaults = await startRedis(redisArgs.defaults, directory)
+    const directory = hasRedis ? await installBullMq() : ''
+    await using always = hasRedis
+      ? await startRedis(redisArgs['appendfsync always'], directory)
+      : undefined
+    await using defaults = hasRedis ? await startRedis(redisArgs.defaults, directory) : undefined
     const { bootstrap, pids: serverPids, close } = await startSluiceServer(1)
     const sluice = (isOrdered: boolean): Target => ({
       server: { type: 'sluice', bootstrap, isOrdered },
@@ -48,8 +58,8 @@ export function bullmq(roundCount: number): Suite {
     const targets = {
       unordered: sluice(false),
       ordered: sluice(true),
-      'appendfsync always': always.target,
-      defaults: defaults.target,
+      'appendfsync always': always?.target,
+      defaults: defaults?.target,
     }
     const timing = isQuick
       ? { warmUpSeconds: 0.5, seconds: 1, backlogCount: 60_000 }
@@ -57,10 +67,10 @@ export function bullmq(roundCount: number): Suite {
     const rounds: Round[] = []
     for (let index = 0; index < roundCount; index++) {
       const round = new Map<string, JobResult>()
-      for (const [work, sides] of plan)
+      for (const [work, sides] of selected)
         for (const side of index % 2 === 0 ? sides : sides.toReversed()) {
           const result = await runJobs({
-            ...targets[side],
+            ...present(targets[side], side),
             ...timing,
             work,
             name: `jobs-${index}-${round.size}`,
@@ -71,7 +81,7 @@ export function bullmq(roundCount: number): Suite {
       rounds.push(round)
     }
     await close()
-    return rowsOf(rounds)
+    return rowsOf(rounds).filter(({ value }) => !Number.isNaN(value))
   }
 }
 
