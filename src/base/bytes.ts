@@ -179,9 +179,11 @@ export class ByteReader {
 
   /** Reads a zigzag varint of at most 10 bytes. Throws `MalformedBytesError` for magnitudes from 2^52 up. */
   varint(): number {
-    let value = 0
-    let scale = 1
-    for (let count = 0; count < 10; count++) {
+    const first = this.uint8()
+    if (first < 128) return (first >>> 1) ^ -(first & 1)
+    let value = first & 127
+    let scale = 128
+    for (let count = 1; count < 10; count++) {
       const byte = this.uint8()
       value += (byte & 127) * scale
       if (byte < 128) {
@@ -286,6 +288,7 @@ export class ByteWriter {
   }
 
   varint(value: number): this {
+    if (value >= 0 && value < 64) return this.uint8(value * 2)
     let rest = value < 0 ? -value * 2 - 1 : value * 2
     while (rest > 127) {
       this.uint8((rest % 128) | 128)

@@ -127,7 +127,9 @@ function take(
     if (taken.length === action.countMax || first >= logEndOffset) return taken
     const last = Math.min(first + 2, log.last)
     const offsets = offsetsOf({ first, last }).filter((at) => keys[at] !== 0)
-    share.index({ first, last, offsets, hashes: offsets.map((at) => keys[at] ?? 0) }, rules)
+    // The hashes differ only in their high bits, so they compete for one slot of the index.
+    const hashes = offsets.map((at) => (keys[at] ?? 0) * 2 ** 32)
+    share.index({ first, last, offsets, hashes }, rules)
   }
 }
 
@@ -177,4 +179,50 @@ test('the same records are acquired as in the model, for any keys, acknowledgeme
     },
   )
   fc.assert(property, { numRuns: 300 })
+})
+
+const ordered = (nowMs: number): ShareRules => ({
+  nowMs,
+  openCountMax: 2000,
+  deliveryCountMax: 100,
+  releaseWaitMs: () => 0,
+  hasDeadLetters: false,
+  order: { concurrency: 1, lookaheadCount: 20_000 },
+})
+const worker: Holder = { memberId: 'ann', isWorker: true, lockMs: 60_000, connectionId: 0 }
+
+/** A share-partition that has indexed 2,000 records with keys in rotation, and has delivered the first of each key. */
+function delivering(keyCount: number, holder = worker): SharePartition {
+  const share = new SharePartition(initialShare(0), { nowMs: 0, wallMs: 0, logEndOffset: 9999 })
+  const read = { first: offset(0), last: offset(1999) }
+  const offsets = [...offsetsOf(read)]
+  share.index({ ...read, offsets, hashes: offsets.map((at) => at % keyCount) }, ordered(0))
+  share.acquire(read, { holder, countMax: Infinity }, ordered(0))
+  return share
+}
+
+test('reading keys pauses behind a backlog of many keys, until it shrinks or half a second has passed', () => {
+  const share = delivering(800)
+  expect([share.wantsKeys(ordered(499)), share.nextDeadlineMs(0)]).toEqual([false, 500])
+  expect(share.wantsKeys(ordered(500))).toBe(true)
+  share.acknowledge({ first: offset(0), last: offset(799), type: 'accept' }, worker, ordered(1))
+  share.acquire(
+    { first: offset(0), last: offset(1999) },
+    { holder: worker, countMax: 800 },
+    ordered(1),
+  )
+  expect(share.wantsKeys(ordered(1))).toBe(true)
+  // Neither a few keys with a backlog nor many keys without one cause a pause.
+  expect([5, 1900].map((count) => delivering(count).wantsKeys(ordered(0)))).toEqual([true, true])
+})
+
+test('a return from an earlier epoch of a worker unlocks nothing, also on the next leader', () => {
+  const saved = decodeShare(encodeShare(delivering(1, { ...worker, epoch: 2 }).saved(0, 0)))
+  const share = new SharePartition(saved, { nowMs: 0, wallMs: 0, logEndOffset: 9999 })
+  const ack = { first: offset(0), last: offset(0), type: 'return', deliveryCount: 1 } as const
+  const isLocked = [0, 1, 2].map((epoch) => {
+    share.acknowledge(ack, { ...worker, epoch }, ordered(0))
+    return share.hasLocks
+  })
+  expect(isLocked).toEqual([true, true, false])
 })

@@ -53,6 +53,10 @@ export type ShareGroupHeartbeatResponse = Value<typeof shareGroupHeartbeat.respo
 const offsetRange = shape({ first: offset, last: offset })
 export type OffsetRange = Value<typeof offsetRange>
 
+/** Ascending offsets from `first` on. `lengths` counts those that are included, then those that are not, and so on. */
+const offsetRuns = shape({ first: offset, lengths: list(count) })
+export type OffsetRuns = Value<typeof offsetRuns>
+
 /** A member's acknowledgement of a range of acquired records. */
 const acknowledgement = shape({
   ...offsetRange.fields,
@@ -92,6 +96,8 @@ const sharePartitionFetch = shape({
   topicId,
   partition,
   acknowledgements: list(acknowledgement),
+  /** First deliveries to accept, after `acknowledgements`. Only for a partition that has sent `isOrdered`. */
+  accepted: optional(offsetRuns),
   /** Only acknowledges, and fetches no records from this partition. */
   wantsNothing: optional(trueOrAbsent),
   /** Where the group starts if it has never consumed the partition. Defaults to `share.auto.offset.reset`. */
@@ -113,6 +119,8 @@ const sharePartitionFetched = shape({
   lost: list(offsetRange),
   /** The newly acquired offsets, in ascending order. Compaction may have removed some of their records. */
   acquired: list(acquiredRange),
+  /** For a worker with `unpacks`: acquired offsets with a delivery count of 1 that `acquired` omits. */
+  firstDeliveries: optional(offsetRuns),
   /** The batches that contain the acquired records. The member must skip any other records in them. */
   records,
   /**
@@ -150,7 +158,20 @@ export const shareFetch = {
      * records for exceeding the delivery limit. A worker's locks survive a leader change, and its `accept` or `reject`
      * applies even after the lock has expired.
      */
-    worker: optional(shape({ lockMs: count, isolation })),
+    worker: optional(
+      shape({
+        lockMs: count,
+        isolation,
+        /**
+         * Increases whenever a request with a `return` fails. That request may still arrive, and the next delivery of a
+         * returned record has the same delivery count. So a request does not hold a lock that was acquired or renewed
+         * in a later epoch. Ignored below `metadata.version` 6.
+         */
+        epoch: optional(count),
+        /** The worker understands `firstDeliveries`. See `packed-shares.ts`. */
+        unpacks: optional(trueOrAbsent),
+      }),
+    ),
     /** Releases all records that the member still holds on this broker. */
     isLeaving: optional(trueOrAbsent),
     partitions: list(sharePartitionFetch),

@@ -93,12 +93,17 @@ export class LimitChecker {
     )
   }
 
-  /** Renewals are ignored, because a deposed leader may have accepted them. */
+  /**
+   * Renewals are ignored, because a deposed leader may have accepted them. The `return` of an earlier delivery has the
+   * same delivery count, and may end this one only if the worker does not start it.
+   */
   #holdOf(delivery: EventOf<'delivered'>, said: readonly EventOf<'said'>[]): Hold {
     const { member, deliveryCount, sentAtMs, atMs } = delivery
+    const startedAtMs = this.#startOf(delivery)?.atMs ?? -Infinity
     const endings = said.filter(
       (one) =>
         one.member === member &&
+        (one.acknowledgeType !== 'return' || one.sentAtMs >= startedAtMs) &&
         (one.deliveryCount ?? deliveryCount) === deliveryCount &&
         one.acknowledgeType !== 'renew' &&
         one.acknowledgeType !== 'start',
@@ -109,6 +114,17 @@ export class LimitChecker {
       ...endings.map((one) => one.sentAtMs),
     )
     return { delivery, fromMs: atMs, toMs }
+  }
+
+  /** The attempt that a worker started after this delivery, and before its next one of that record. */
+  #startOf(delivery: EventOf<'delivered'>): EventOf<'started'> | undefined {
+    const { member, recordName, deliveryCount, atMs } = delivery
+    const isSame = (one: EventOf<'delivered' | 'started'>): boolean =>
+      one.member === member && one.recordName === recordName
+    const next = this.#deliveries.find((one) => isSame(one) && one.atMs > atMs)
+    const start = this.#starts.find((one) => isSame(one) && one.atMs >= atMs)
+    const isOwn = start?.attempt === deliveryCount && start.atMs < (next?.atMs ?? Infinity)
+    return isOwn ? start : undefined
   }
 
   #findOvertaking(
@@ -138,18 +154,10 @@ export class LimitChecker {
   /** A worker's attempt starts with its handler. That of any other member starts when the broker responds. */
   #findBurst(holds: readonly Hold[]): string | undefined {
     const { max = Infinity, intervalMs = 0 } = this.#limits.rateLimit ?? {}
-    const starts = holds.flatMap(({ delivery, fromMs, toMs }): readonly Period[] => {
+    const starts = holds.flatMap(({ delivery, toMs }): readonly Period[] => {
       if (delivery.lockMs === undefined) return [{ fromMs: delivery.sentAtMs, toMs: delivery.atMs }]
-      const { member, recordName, deliveryCount } = delivery
-      const start = this.#starts.find(
-        (one) =>
-          one.member === member &&
-          one.recordName === recordName &&
-          one.attempt === deliveryCount &&
-          fromMs <= one.atMs &&
-          one.atMs < toMs,
-      )
-      return start === undefined ? [] : [{ fromMs: start.atMs, toMs: start.atMs }]
+      const { atMs = Infinity } = this.#startOf(delivery) ?? {}
+      return atMs < toMs ? [{ fromMs: atMs, toMs: atMs }] : []
     })
     for (const { fromMs } of starts) {
       const within = starts.filter((one) => one.fromMs >= fromMs && one.toMs < fromMs + intervalMs)

@@ -20,7 +20,7 @@ import { offsetsIn, type QueueRecorder, withQueueRecorder } from './queue-record
 /** State shared by all members of a group. */
 export interface QueueMemberContext extends Pick<
   QueueRecorder,
-  'faultChance' | 'record' | 'nameOf'
+  'faultChance' | 'delaysReturns' | 'record' | 'nameOf'
 > {
   readonly cluster: SimCluster
   readonly group: string
@@ -95,7 +95,20 @@ export class QueueMember {
     const { topic, group, lockMs, deadLetter } = this.#context
     const random = this.#random
     const queue = this.#client.queue(topic, { group, lockMs, stopTimeoutMs: random.below(300) })
-    await queue.run(async (record, context) => this.#handleRecord(record, context), {
+    const handle = async (
+      record: QueuedRecord<unknown, unknown>,
+      context: QueueContext,
+    ): Promise<void> => {
+      // A paused worker returns the records that it has not started.
+      if (this.#context.delaysReturns === true && random.chance(0.3)) {
+        queue.pause()
+        this.#clock.after(random.next() * 100, () => {
+          queue.resume()
+        })
+      }
+      await this.#handleRecord(record, context)
+    }
+    await queue.run(handle, {
       signal: this.#stop.signal,
       concurrency: 1 + random.below(6),
       retry: { attempts: 3, backoff: { initialMs: 20, maxMs: 400 } },

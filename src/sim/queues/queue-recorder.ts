@@ -1,9 +1,11 @@
 /**
  * Records the share fetches of one member as events for the queue checker. It also injects faults that `SimNetwork`
- * rarely aims at these requests: a lost response, or a request that arrives long after the member has retried it.
+ * rarely aims at these requests: a lost response, or a request that arrives long after the member has retried it. A
+ * `return` may even arrive just after the member has received records again.
  */
 import { type Random } from '../../base/random.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
+import { unpackAccepts, unpackAcquired } from '../../core/api/packed-shares.ts'
 import {
   type OffsetRange,
   type ShareFetchRequest,
@@ -22,6 +24,8 @@ export interface QueueRecorder {
   readonly random: Random
   /** Probability of a fault for a request that carries acknowledgements or returns records. */
   readonly faultChance: number
+  /** Whether requests with a `return` are often held back until the next delivery. */
+  readonly delaysReturns?: boolean
   readonly record: (event: QueueEvent) => void
   readonly nameOf: (topicId: string, partition: number) => string
 }
@@ -31,25 +35,40 @@ const delayMsMax = 1500
 /** Wraps a transport, so that share fetches are recorded and sometimes fail. */
 export function withQueueRecorder(transport: Transport, recorder: QueueRecorder): Transport {
   const { clock, random, faultChance } = recorder
+  const heldBack: (() => void)[] = []
   return wrapRequests(transport, (channel) => async (api, request, options) => {
     if (api !== 'share-fetch') return channel.request(api, request, options)
-    const sent = { request: request as ShareFetchRequest, sentAtMs: clock.nowMs() }
+    const packed = request as ShareFetchRequest
+    const partitions = packed.partitions.map(unpackAccepts)
+    const sent = { request: { ...packed, partitions }, sentAtMs: clock.nowMs() }
     const hasAcknowledgements = recordAcknowledgements(recorder, sent)
+    const sendLate = (): void => {
+      const ignore = (): void => undefined
+      channel.request(api, request, { timeoutMs: options.timeoutMs }).then(ignore, ignore)
+    }
+    if (recorder.delaysReturns === true && hasReturn(sent.request) && random.chance(0.5)) {
+      heldBack.push(sendLate)
+      throw new TransportFault('disconnected', 'the return is delayed')
+    }
     if (hasAcknowledgements && random.chance(faultChance / 2)) {
-      clock.after(random.next() * delayMsMax, () => {
-        const ignore = (): void => undefined
-        channel.request(api, request, { timeoutMs: options.timeoutMs }).then(ignore, ignore)
-      })
+      clock.after(random.next() * delayMsMax, sendLate)
       throw new TransportFault('disconnected', 'the request is delayed')
     }
     const outcome = await channel.request(api, request, options)
     const response = outcome as Outcome<ShareFetchResponse>
     if (!response.ok || response.value.partitions.length === 0) return outcome
-    recordResponse(recorder, { ...sent, broker: String(channel.peer()?.nodeId) }, response.value)
+    const fetched = { ...response.value, partitions: response.value.partitions.map(unpackAcquired) }
+    recordResponse(recorder, { ...sent, broker: String(channel.peer()?.nodeId) }, fetched)
+    if (fetched.partitions.some(({ acquired }) => acquired.length > 0))
+      for (const send of heldBack.splice(0)) clock.after(1, send)
     if (random.chance(faultChance / 2))
       throw new TransportFault('disconnected', 'the response is lost')
     return outcome
   })
+}
+
+function hasReturn({ partitions }: ShareFetchRequest): boolean {
+  return partitions.some((one) => one.acknowledgements.some(({ type }) => type === 'return'))
 }
 
 interface SentFetch {

@@ -18,7 +18,7 @@ import { QueueMember, type QueueMemberContext } from './queue-member.ts'
 /** The configuration of a seed's share group. */
 export interface QueuePlan extends Pick<
   QueueMemberContext,
-  'isPlain' | 'lockMs' | 'faultChance' | 'handlerMsMax'
+  'isPlain' | 'lockMs' | 'faultChance' | 'delaysReturns' | 'handlerMsMax'
 > {
   readonly memberCount: number
   /** Maximum time until a member's next fault, in ms. */

@@ -33,6 +33,7 @@ function limitsShape(random: Random): LimitsShape {
     plan: {
       ...queue,
       handlerMsMax: 150,
+      delaysReturns: random.fork('returns').chance(0.3),
       partitionCount: 1 + stream.below(3),
       keyCount: 2 + stream.below(6),
       lookaheadCount: stream.chance(0.3) ? 1 + stream.below(10) : 20_000,

@@ -43,6 +43,13 @@ export const queueLimitMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
+    name: 'limits: a return that arrives late unlocks the next delivery',
+    file: `${share}/open-ranges.ts`,
+    find: ' && (holder.epoch ?? 0) <= (sender.epoch ?? 0)',
+    replacement: '',
+  },
+  {
+    ...defaults,
     name: 'limits: a new leader redelivers what a Kafka share consumer may still process',
     file: `${share}/saved-ranges.ts`,
     find: 'isWorker ? waitMs : consumerLockMs',

@@ -31,8 +31,8 @@ export const queueMutants: readonly Mutant[] = [
     ...defaults,
     name: 'an acquisition lock expires after a tenth of its duration',
     file: partition,
-    find: 'untilMs: rules.nowMs + holder.lockMs } as const',
-    replacement: 'untilMs: rules.nowMs + holder.lockMs / 10 } as const',
+    find: 'rules.nowMs + acquirer.holder.lockMs',
+    replacement: 'rules.nowMs + acquirer.holder.lockMs / 10',
   },
   {
     ...defaults,

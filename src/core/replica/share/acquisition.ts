@@ -19,7 +19,7 @@ import {
   verifyBatch,
   writeFilteredHeader,
 } from '../../record/batch-header.ts'
-import { RecordCursor } from '../../record/batch-reader.ts'
+import { afterVarint, varintAt } from '../../record/batch-reader.ts'
 import { type Holder, sizeOf } from './open-ranges.ts'
 import { type SharePartition, type ShareRules } from './share-partition.ts'
 
@@ -31,6 +31,12 @@ export interface FetchBudget {
   remainingBytes: number
   /** Set once the request has a batch. Only the first batch may exceed `remainingBytes`. */
   hasBatch?: true
+}
+
+/** The result of one read. Its CRCs have been verified, unless it is suspect. */
+export interface ReadBatches {
+  readonly records: readonly Uint8Array[]
+  readonly isSuspect?: boolean
 }
 
 /** Smaller batches are never sliced. */
@@ -54,17 +60,17 @@ export class Acquisition {
   }
 
   /** Acquires the available records of batches that were read from offset `from`. Aborted batches arrive empty. */
-  add(slices: readonly Uint8Array[], from: number, rules: ShareRules): void {
+  add({ records, isSuspect = false }: ReadBatches, from: number, rules: ShareRules): void {
     this.position = from
-    for (const slice of slices) {
+    for (const slice of records) {
       forEachBatch(slice, (at, length) => {
         if (hasBudget(this.#budget) && this.permitCount > 0)
-          this.#addBatch(slice.subarray(at, at + length), rules)
+          this.#addBatch(slice.subarray(at, at + length), isSuspect, rules)
       })
     }
   }
 
-  #addBatch(batch: Uint8Array, rules: ShareRules): void {
+  #addBatch(batch: Uint8Array, isSuspect: boolean, rules: ShareRules): void {
     const budget = this.#budget
     if (budget.hasBatch === true && batch.length > budget.remainingBytes) {
       budget.remainingBytes = 0
@@ -90,7 +96,9 @@ export class Acquisition {
     const countBefore = this.count
     for (const range of acquired) this.#addRange(range)
     const isPart = (this.count - countBefore) * 2 <= last - first + 1
-    const sent = isPart ? sliceBatch(batch, acquired) : batch
+    // A corrupt batch is sent unchanged, because a new CRC would hide the corruption from the consumer.
+    const isCorrupt = isSuspect && verifyBatch(batch, 0) !== undefined
+    const sent = isPart && !isCorrupt ? sliceBatch(batch, acquired) : batch
     this.records.push(sent)
     budget.remainingBytes -= sent.length
     budget.hasBatch = true
@@ -115,19 +123,22 @@ export function hasBudget({ remainingCount, remainingBytes }: FetchBudget): bool
 /** Returns a batch with only the records of the ascending `ranges`, in the form that compaction would leave. */
 function sliceBatch(batch: Uint8Array, ranges: readonly AcquiredRange[]): Uint8Array {
   if (batch.length < sliceBytesMin || compression(batch, 0) !== 'none') return batch
-  // Send a corrupt batch unchanged, because a new CRC would hide the corruption from the consumer.
-  if (verifyBatch(batch, 0) !== undefined) return batch
-  const cursor = new RecordCursor().open(batch, 0)
+  const base = baseOffset(batch, 0)
   const runs: { readonly from: number; to: number }[] = []
-  let [index, from, count, length] = [0, batchHeaderBytes, 0, batchHeaderBytes]
+  let [index, count, length] = [0, 0, batchHeaderBytes]
   try {
-    for (; index < ranges.length && cursor.next(); from = cursor.recordEnd) {
-      while ((ranges[index]?.last ?? Infinity) < cursor.offset) index += 1
-      if ((ranges[index]?.first ?? Infinity) > cursor.offset) continue
+    // Most records are skipped, so only their lengths and offsets are decoded.
+    for (let from = length, end = 0; index < ranges.length && from < batch.length; from = end) {
+      const attributesAt = afterVarint(batch, from)
+      end = attributesAt + varintAt(batch, from)
+      if (end <= attributesAt || end > batch.length) return batch
+      const at = base + varintAt(batch, afterVarint(batch, attributesAt + 1))
+      while ((ranges[index]?.last ?? Infinity) < at) index += 1
+      if ((ranges[index]?.first ?? Infinity) > at) continue
       const run = runs.at(-1)
-      if (run?.to === from) run.to = cursor.recordEnd
-      else runs.push({ from, to: cursor.recordEnd })
-      length += cursor.recordEnd - from
+      if (run?.to === from) run.to = end
+      else runs.push({ from, to: end })
+      length += end - from
       count += 1
     }
   } catch (cause) {

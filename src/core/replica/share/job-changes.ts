@@ -39,11 +39,23 @@ export class PendingJobChanges {
     return this.#group.bytes >= throttleBytes
   }
 
-  /** Applies an acknowledgement to the share-partition, and returns the offsets for which it came too late. */
-  acknowledge(ack: Acknowledgement, holder: Holder, rules: ShareRules): readonly OffsetRange[] {
+  /** Applies acknowledgements to the share-partition, and returns the offsets for which they came too late. */
+  acknowledgeAll(
+    acks: readonly Acknowledgement[],
+    holder: Holder,
+    rules: ShareRules,
+  ): readonly OffsetRange[] {
+    const lost: OffsetRange[] = []
+    for (const ack of acks)
+      for (const range of this.#acknowledge(ack, holder, rules)) lost.push(range)
+    return lost
+  }
+
+  #acknowledge(ack: Acknowledgement, holder: Holder, rules: ShareRules): readonly OffsetRange[] {
     const { type, report } = ack
     const isNotable =
       report !== undefined || type === 'reject' || (type === 'accept' && ack.deliveryCount !== 1)
+    if (!isNotable && type !== 'discard') return this.#state.acknowledge(ack, holder, rules)
     const before = isNotable ? this.#state.openWithin(ack) : []
     const lost = this.#state.acknowledge(ack, holder, rules)
     if (type === 'discard') this.#noteDiscard(ack, before[0], lost.length > 0)

@@ -18,9 +18,19 @@ export interface ReadKeys {
 
 interface KeyQueue {
   readonly hash: number
+  /** Its key in `#byHash`. */
+  readonly slot: number
   /** The key's unfinished records, ascending. */
   readonly offsets: number[]
 }
+
+/**
+ * A backlog of many keys with several jobs each would always fill the lookahead, for few more available records. Those
+ * would then be scattered over all of it, and every fetch and save would cost in proportion. So reading pauses after a
+ * read that has blocked many records while many keys have blocked ones, until they are worked off or this time is over.
+ * A few keys with a large backlog cause no pause, because their records form few ranges.
+ */
+const pause = { ms: 500, recordCountMin: 256, keyCountMin: 128 }
 
 export class KeyOrder {
   readonly concurrency: number
@@ -28,8 +38,14 @@ export class KeyOrder {
   indexedTo = 0
   /** The number of records that wait for their key. Only this class changes it. */
   blockedCount = 0
+  /** The latest end of the current pause in reading keys. */
+  pausedUntilMs = -Infinity
+  /** The number of keys that have blocked records. */
+  #blockedKeyCount = 0
+  /** By the low bits of the hash, which a map finds much faster. A key whose low bits are taken has its negated hash. */
   readonly #byHash = new Map<number, KeyQueue>()
   readonly #byOffset = new Map<number, KeyQueue>()
+  #displacedCount = 0
   #unblocked: number[] = []
 
   constructor(concurrency: number) {
@@ -38,14 +54,27 @@ export class KeyOrder {
 
   /** Indexes a record that follows all indexed ones, and returns whether it is blocked. */
   add(at: number, hash: number): boolean {
-    const known = this.#byHash.get(hash)
-    const queue = known ?? { hash, offsets: [at] }
-    if (known === undefined) this.#byHash.set(hash, queue)
-    else known.offsets.push(at)
+    const queue = this.#queueOf(hash)
+    queue.offsets.push(at)
     this.#byOffset.set(at, queue)
     const isBlocked = queue.offsets.length > this.concurrency
     if (isBlocked) this.blockedCount += 1
+    if (queue.offsets.length === this.concurrency + 1) this.#blockedKeyCount += 1
     return isBlocked
+  }
+
+  /** Called when the records below `end` have been added, of which `blockedCount` were blocked. */
+  completeRead(end: number, blockedCount: number, nowMs: number): void {
+    const pauses =
+      blockedCount >= pause.recordCountMin && this.#blockedKeyCount >= pause.keyCountMin
+    this.indexedTo = end
+    this.pausedUntilMs = pauses ? nowMs + pause.ms : -Infinity
+  }
+
+  /** Whether no keys should be read now, because the blocked records will replace the `heldCount` in flight. */
+  isPaused(nowMs: number, heldCount: number): boolean {
+    if (nowMs >= this.pausedUntilMs || this.#blockedKeyCount < pause.keyCountMin) return false
+    return this.blockedCount >= heldCount
   }
 
   /** Forgets finished records. The span may be far larger than the index. */
@@ -63,16 +92,30 @@ export class KeyOrder {
     return offsets
   }
 
+  #queueOf(hash: number): KeyQueue {
+    const short = hash & 0x3fffffff
+    const first = this.#byHash.get(short)
+    if (first?.hash === hash) return first
+    const displaced = this.#displacedCount === 0 ? undefined : this.#byHash.get(-1 - hash)
+    if (displaced !== undefined) return displaced
+    const queue: KeyQueue = { hash, slot: first === undefined ? short : -1 - hash, offsets: [] }
+    if (first !== undefined) this.#displacedCount += 1
+    this.#byHash.set(queue.slot, queue)
+    return queue
+  }
+
   #remove(at: number): void {
     const queue = this.#byOffset.get(at)
     if (queue === undefined) return
     this.#byOffset.delete(at)
     const { offsets } = queue
-    const index = offsets.indexOf(at)
+    const index = offsets[0] === at ? 0 : offsets.indexOf(at)
     const firstBlocked = offsets[this.concurrency]
     if (firstBlocked !== undefined) this.blockedCount -= 1
     if (firstBlocked !== undefined && index < this.concurrency) this.#unblocked.push(firstBlocked)
-    if (offsets.length === 1) this.#byHash.delete(queue.hash)
+    if (offsets.length === this.concurrency + 1) this.#blockedKeyCount -= 1
+    if (offsets.length === 1 && queue.slot < 0) this.#displacedCount -= 1
+    if (offsets.length === 1) this.#byHash.delete(queue.slot)
     else if (index === 0) offsets.shift()
     else offsets.splice(index, 1)
   }

@@ -14,6 +14,8 @@ export interface Holder {
   readonly lockMs: number
   /** Identifies the connection of the request, or 0 if there is none. */
   readonly connectionId: number
+  /** See `worker.epoch` in `core/api/share-groups.ts`. Absent is 0. */
+  readonly epoch?: number
 }
 
 /** The offsets from `first` to `last`, inclusive. */
@@ -52,18 +54,28 @@ export function undeliveredRange(first: number, last: number): InFlightRange {
   }
 }
 
+/** Copies a part of a range. A literal is several times as fast as a spread. */
+function partOf(range: InFlightRange, first: number, last: number): InFlightRange {
+  const { deliveryCount, phase, holder, untilMs, isBlocked, isDiscarded, isUnstarted } = range
+  return { first, last, deliveryCount, phase, holder, untilMs, isBlocked, isDiscarded, isUnstarted }
+}
+
 export class OpenRanges {
   /** The number of offsets. Only this class changes the three counts. */
   count = 0
   heldCount = 0
   /** Offsets that were never delivered, or only returned. */
   undeliveredCount = 0
+  /** Offsets that wait to be dead-lettered. */
+  #archivedCount = 0
   /**
    * A removed range stays here as an empty one until the ranges are read, because one request may acknowledge thousands
    * of ranges, and each removal would move all later ones.
    */
   readonly #ranges: InFlightRange[] = []
   #hasEmpty = false
+  /** The result of the last search. The next one is usually for a slightly higher offset. */
+  #hint = 0
   readonly #onClosed: (range: Span) => void
 
   /** `onClosed` is called for each range that an update removes. */
@@ -97,7 +109,8 @@ export class OpenRanges {
   /** Calls `retain` for each range within `span`, and removes those for which it returns false. */
   update(span: Span, retain: (inFlight: InFlightRange) => boolean): void {
     const from = this.#split(span.first)
-    const to = this.#split(span.last + 1)
+    const isOneRange = this.#ranges[from]?.last === span.last
+    const to = isOneRange ? from + 1 : this.#split(span.last + 1)
     this.#updateSlice(from, to, retain)
   }
 
@@ -122,11 +135,15 @@ export class OpenRanges {
       ) {
         let last = first
         while (offsets[++at] === last + 1 && last < rest.last) last += 1
-        if (first > rest.first) this.#ranges.push({ ...rest, last: first - 1 })
-        this.#ranges.push({ ...rest, first, last, isBlocked })
+        if (first > rest.first) this.#ranges.push(partOf(rest, rest.first, first - 1))
+        const part = last === rest.last ? rest : partOf(rest, first, last)
+        part.first = first
+        part.isBlocked = isBlocked
+        if (part === rest) break
+        this.#ranges.push(part)
         rest.first = last + 1
       }
-      if (rest.first <= rest.last) this.#ranges.push(rest)
+      this.#ranges.push(rest)
     }
   }
 
@@ -146,18 +163,28 @@ export class OpenRanges {
     const index = this.#search(at)
     const inFlight = this.#ranges[index]
     if (inFlight === undefined || inFlight.first >= at) return index
-    this.#ranges.splice(index + 1, 0, { ...inFlight, first: at })
+    this.#ranges.splice(index + 1, 0, partOf(inFlight, at, inFlight.last))
     inFlight.last = at - 1
     return index + 1
   }
 
   #search(at: number): number {
-    let [low, high] = [0, this.#ranges.length]
+    const ranges = this.#ranges
+    let low = 0
+    let high = ranges.length
+    const hint = this.#hint
+    if (hint > 0 && hint <= high && (ranges[hint - 1]?.last ?? at) < at) low = hint
+    // Galloping finds a near range in a few steps, and a far one in twice those of a binary search.
+    for (let step = 1; low + step <= high; step *= 2) {
+      if ((ranges[low + step - 1]?.last ?? at) >= at) high = low + step - 1
+      else low += step
+    }
     while (low < high) {
       const middle = (low + high) >>> 1
-      if ((this.#ranges[middle]?.last ?? Infinity) < at) low = middle + 1
+      if ((ranges[middle]?.last ?? at) < at) low = middle + 1
       else high = middle
     }
+    this.#hint = low
     return low
   }
 
@@ -166,7 +193,7 @@ export class OpenRanges {
     return this.#ranges
       .slice(this.#search(first), this.#search(last) + 1)
       .filter((one) => one.first <= last && one.first <= one.last)
-      .map((one) => ({ ...one, first: Math.max(first, one.first), last: Math.min(last, one.last) }))
+      .map((one) => partOf(one, Math.max(first, one.first), Math.min(last, one.last)))
   }
 
   /** The number of open offsets below `end`. */
@@ -175,6 +202,20 @@ export class OpenRanges {
     for (const { first, last } of this.all.slice(this.indexOf(end)))
       count -= last + 1 - Math.max(first, end)
     return count
+  }
+
+  /** When the next lock expires or pending redelivery delay ends, or Infinity if there is neither. */
+  nextDeadlineMs(nowMs: number): number {
+    let atMs = Infinity
+    for (const { holder, untilMs } of this.all)
+      if (untilMs < atMs && (holder !== undefined || untilMs > nowMs)) atMs = untilMs
+    return atMs
+  }
+
+  /** The first range that is waiting to be dead-lettered. */
+  firstArchived(): Readonly<InFlightRange> | undefined {
+    if (this.#archivedCount === 0) return undefined
+    return this.all.find(({ phase }) => phase !== 'free' && phase !== 'held')
   }
 
   /** Runs once per save, which visits every range anyway. `decodeShare` rejects a stored state that would fail here. */
@@ -229,8 +270,14 @@ export class OpenRanges {
     const count = sign * sizeOf(inFlight)
     this.count += count
     if (inFlight.phase === 'held') this.heldCount += count
+    else if (inFlight.phase !== 'free') this.#archivedCount += count
     if (inFlight.deliveryCount === 0) this.undeliveredCount += count
   }
+}
+
+/** Whether a request is from the holder of a lock. One from an earlier epoch is about an earlier delivery. */
+export function isHeldBy({ holder }: Readonly<InFlightRange>, sender: Holder): boolean {
+  return holder?.memberId === sender.memberId && (holder.epoch ?? 0) <= (sender.epoch ?? 0)
 }
 
 export function sizeOf({ first, last }: Span): number {

@@ -19,7 +19,7 @@ export function restoredRange(
   savedAtMs: number,
   { nowMs, wallMs, consumerLockMs }: RestoreContext,
 ): InFlightRange {
-  const { first, last, deliveryCount, phase, waitMs, workerId } = saved
+  const { first, last, deliveryCount, phase, waitMs, workerId, epoch = 0 } = saved
   const range = undeliveredRange(first, last)
   range.deliveryCount = deliveryCount
   range.isDiscarded = saved.isDiscarded === true
@@ -27,7 +27,7 @@ export function restoredRange(
   const isWorker = workerId !== ''
   const lockMs = isWorker ? waitMs : consumerLockMs
   if (phase === 'held' && lockMs !== undefined && deliveryCount > 0) {
-    const holder: Holder = { memberId: workerId, isWorker, lockMs, connectionId: 0 }
+    const holder: Holder = { memberId: workerId, isWorker, lockMs, connectionId: 0, epoch }
     return Object.assign(range, { phase, holder, untilMs: nowMs + lockMs })
   }
   if (phase !== 'held') range.phase = phase
@@ -57,6 +57,7 @@ export function savedRanges(
     const one: (typeof saved)[number] = { first, last, deliveryCount, phase, waitMs, workerId }
     if (range.isDiscarded) one.isDiscarded = true
     if (range.isUnstarted) one.isUnstarted = true
+    if (holder?.epoch !== undefined && holder.epoch > 0) one.epoch = holder.epoch
     saved.push(one)
   }
   return saved

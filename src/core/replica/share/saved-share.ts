@@ -26,6 +26,8 @@ export interface SavedRange {
   readonly isDiscarded?: true
   /** Only for a held range under a rate limit: its holder has not reported that it has started. */
   readonly isUnstarted?: true
+  /** Only for a held range: the epoch of its worker, unless that is 0. */
+  readonly epoch?: number
 }
 
 export interface SavedShare {
@@ -45,7 +47,7 @@ export interface SavedShare {
 
 const rangeBytesMin = 3
 /** The bits of a range's flags in version 1. Order per key leaves thousands of undelivered ranges, so those are short. */
-const bits = { phase: 3, discarded: 4, unstarted: 8, undelivered: 16 }
+const bits = { phase: 3, discarded: 4, unstarted: 8, undelivered: 16, epoch: 32 }
 
 /** The state of a group that starts at `startOffset`. */
 export function initialShare(startOffset: number): SavedShare {
@@ -73,7 +75,8 @@ export function encodeShare(saved: SavedShare): Uint8Array {
     next = last + 1
     const marks =
       (range.isDiscarded === true ? bits.discarded : 0) |
-      (range.isUnstarted === true ? bits.unstarted : 0)
+      (range.isUnstarted === true ? bits.unstarted : 0) |
+      (range.epoch === undefined ? 0 : bits.epoch)
     if (startedCount === undefined) {
       assert(marks === 0, 'version 0 of the share state has no flags')
       writer.varint(deliveryCount).int8(phases.indexOf(phase))
@@ -82,6 +85,7 @@ export function encodeShare(saved: SavedShare): Uint8Array {
       continue
     } else writer.int8(phases.indexOf(phase) | marks).varint(deliveryCount)
     writer.varint(waitMs).varint(workers.get(workerId) ?? 0)
+    if (range.epoch !== undefined) writer.varint(range.epoch)
   }
   return writer.finish()
 }
@@ -113,13 +117,14 @@ export function decodeShare(bytes: Uint8Array): SavedShare {
     const deliveryCount = readNumber()
     const phase = phases[version === 1 ? flags & bits.phase : reader.int8()]
     const [waitMs, workerId] = [readNumber(), workers[readNumber()]]
-    const isKnown = flags >= 0 && flags < bits.undelivered
+    const isKnown = flags >= 0 && (flags & ~bits.epoch) < bits.undelivered
     if (phase === undefined || workerId === undefined || last >= endOffset || !isKnown)
       throw new MalformedBytesError('impossible offsets in the state of a share group')
     if ((workerId !== '' || flags > bits.phase) && (phase !== 'held' || deliveryCount === 0))
       throw new MalformedBytesError('an impossible lock in the state of a share group')
     const range = { first, last, deliveryCount, phase, waitMs, workerId }
-    open.push(flags > bits.phase ? { ...range, ...marksOf(flags) } : range)
+    const epoch = (flags & bits.epoch) !== 0 && { epoch: readNumber() }
+    open.push(flags > bits.phase ? { ...range, ...marksOf(flags), ...epoch } : range)
   }
   return { endOffset, deadCount, savedAtMs, open, ...extension }
 }

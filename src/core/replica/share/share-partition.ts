@@ -23,6 +23,7 @@ import { KeyOrder, type ReadKeys } from './key-order.ts'
 import {
   type Holder,
   type InFlightRange,
+  isHeldBy,
   OpenRanges,
   sizeOf,
   type Span,
@@ -160,7 +161,8 @@ export class SharePartition {
 
   /** Whether the keys of more records should be read, if no record is available. */
   wantsKeys(rules: ShareRules): boolean {
-    return rules.order !== undefined && this.#lockRoom(rules) > 0 && !this.isLookaheadFull(rules)
+    const isPaused = this.#orderFor(rules)?.isPaused(rules.nowMs, this.#open.heldCount) ?? true
+    return !isPaused && this.#lockRoom(rules) > 0 && !this.isLookaheadFull(rules)
   }
 
   /** Indexes keys that were read from `firstUnindexed`. Ignores them if the settings have changed since. */
@@ -177,7 +179,7 @@ export class SharePartition {
       const isOpen = at >= from && (all[index]?.first ?? Infinity) <= at
       if (isOpen && order.add(at, hashes[position] ?? 0)) blocked.push(at)
     }
-    order.indexedTo = last + 1
+    order.completeRead(last + 1, blocked.length, rules.nowMs)
     this.#open.setBlocked(blocked, true)
     this.#open.splitAt(order.indexedTo)
   }
@@ -189,10 +191,18 @@ export class SharePartition {
     rules: ShareRules,
   ): readonly AcquiredRange[] {
     const { holder } = acquirer
-    const lock = { phase: 'held', holder, untilMs: rules.nowMs + holder.lockMs } as const
-    const isUnstarted = rules.countsStarts === true
+    const untilMs = rules.nowMs + acquirer.holder.lockMs
     const isAvailable = this.#availability(rules)
     const acquired: AcquiredRange[] = []
+    const lock = (inFlight: InFlightRange): boolean => {
+      inFlight.phase = 'held'
+      inFlight.holder = holder
+      inFlight.untilMs = untilMs
+      inFlight.isUnstarted = rules.countsStarts === true
+      inFlight.deliveryCount += 1
+      acquired.push(acquiredOf(inFlight))
+      return true
+    }
     let [remainingCount, room] = [acquirer.countMax, this.#lockRoom(rules)]
     const { all } = this.#open
     for (let index = this.#open.indexOf(batch.first); remainingCount > 0; index++) {
@@ -203,22 +213,15 @@ export class SharePartition {
       const first = Math.max(range.first, batch.first)
       const countMax = Math.min(remainingCount, takesRoom ? room : Infinity)
       const span = { first, last: Math.min(range.last, batch.last, first + countMax - 1) }
-      this.#open.update(span, (inFlight) => {
-        Object.assign(inFlight, lock).isUnstarted = isUnstarted
-        inFlight.deliveryCount += 1
-        acquired.push(acquiredOf(inFlight))
-        return true
-      })
+      this.#open.update(span, lock)
       remainingCount -= sizeOf(span)
       if (takesRoom) room -= sizeOf(span)
     }
     const first = this.#cursor
     const count = Math.min(remainingCount, room, batch.last + 1 - first)
     if (count > 0 && batch.first <= first && rules.order === undefined) {
-      const fresh = Object.assign(undeliveredRange(first, first + count - 1), lock)
-      fresh.deliveryCount = 1
-      fresh.isUnstarted = isUnstarted
-      acquired.push(acquiredOf(fresh))
+      const fresh = undeliveredRange(first, first + count - 1)
+      lock(fresh)
       this.#open.append(fresh)
       this.#cursor += count
     }
@@ -252,7 +255,7 @@ export class SharePartition {
       next = inFlight.last + 1
       const isSameDelivery =
         (ack.deliveryCount ?? inFlight.deliveryCount) === inFlight.deliveryCount
-      const isHeld = inFlight.holder?.memberId === holder.memberId && isSameDelivery
+      const isHeld = isHeldBy(inFlight, holder) && isSameDelivery
       // A lost lock makes the holder of a discarded record abort its handler.
       if (isHeld && ack.type === 'renew' && inFlight.isDiscarded)
         lose(inFlight.first, inFlight.last)
@@ -297,21 +300,17 @@ export class SharePartition {
     })
   }
 
-  /** When the next lock expires or pending redelivery delay ends, or Infinity if there is neither. */
+  /** When the next lock expires, or a redelivery delay or a pause in reading keys ends. Infinity if none will. */
   nextDeadlineMs(nowMs: number): number {
-    let atMs = Infinity
-    for (const { holder, untilMs } of this.#open.all)
-      if (holder !== undefined || untilMs > nowMs) atMs = Math.min(atMs, untilMs)
-    return atMs
+    const pauseEndMs = this.#order?.pausedUntilMs ?? -Infinity
+    return Math.min(this.#open.nextDeadlineMs(nowMs), pauseEndMs > nowMs ? pauseEndMs : Infinity)
   }
 
   /** The first range that is waiting to be dead-lettered. */
   nextToDeadLetter(): ArchivedRange | undefined {
-    for (const inFlight of this.#open.all) {
-      const { phase } = inFlight
-      if (phase === 'rejected' || phase === 'exhausted') return { ...acquiredOf(inFlight), phase }
-    }
-    return undefined
+    const range = this.#open.firstArchived()
+    const phase = range?.phase === 'rejected' ? 'rejected' : 'exhausted'
+    return range && { ...acquiredOf(range), phase }
   }
 
   /**
@@ -331,7 +330,10 @@ export class SharePartition {
     const needsVersion1 =
       this.#order !== undefined ||
       this.#startedCount > 0 ||
-      this.#open.all.some(({ isDiscarded, isUnstarted }) => isDiscarded || isUnstarted)
+      open.some(
+        ({ isDiscarded, isUnstarted, epoch }) =>
+          (isDiscarded ?? isUnstarted ?? epoch) !== undefined,
+      )
     return {
       endOffset: this.#cursor,
       deadCount: this.#deadCount,

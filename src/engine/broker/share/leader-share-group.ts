@@ -23,6 +23,7 @@ import { type Leader } from '../../../core/replica/leader.ts'
 import { type GroupJobChanges } from '../../../core/replica/share/job-changes.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
+import { Notifier } from '../../runtime/notifier.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
@@ -43,6 +44,8 @@ interface Unclaimed {
 
 /** How long a request waits for permits. The leader then repeats its demand, which keeps its turn. */
 const permitWaitMs = 1000
+/** How long a save waits for the reads of an ordered group. */
+const readWaitMs = 50
 
 export class LeaderShareGroup {
   /** The number of requests in flight. The group is dropped once it has no requests and no share-partitions. */
@@ -58,6 +61,9 @@ export class LeaderShareGroup {
     bytes: 0,
     isCurrent: (job) => originIdOf(this.#deps.metadata.current(), job) === job.originId,
   }
+  /** Notified when a read ends. */
+  readonly #readEnded = new Notifier()
+  #readCount = 0
   #isSaveSpawned = false
   #isAwaitingPermits = false
   #saving: Promise<unknown> | undefined
@@ -117,6 +123,21 @@ export class LeaderShareGroup {
    */
   async save(): Promise<void> {
     await this.#saves.run()
+  }
+
+  /**
+   * Runs the reads of one fetch. With order per key, the next save waits for them: its acknowledgements have usually
+   * unblocked these records, and a second save would list thousands of ranges again.
+   */
+  async read(work: () => Promise<void>): Promise<void> {
+    if (this.config()['sluice.share.key.concurrency'] === 0) return work()
+    this.#readCount += 1
+    try {
+      await work()
+    } finally {
+      this.#readCount -= 1
+      this.#readEnded.notify()
+    }
   }
 
   /** Resolves when the save in flight, if any, has completed. The next save starts one turn later. */
@@ -223,7 +244,12 @@ export class LeaderShareGroup {
 
   async #saveAll(): Promise<void> {
     // Yield first, so that a request's acknowledgements and the records it then acquires share one write.
-    await sleep(this.#deps.ports.clock, 0)
+    const { clock } = this.#deps.ports
+    await sleep(clock, 0)
+    if (this.#readCount > 0)
+      await this.#readEnded.until(() => this.#readCount === 0, {
+        timeout: { clock, ms: readWaitMs },
+      })
     this.#isSaveSpawned = false
     const due = this.shares().filter((share) => share.isSaveDue())
     if (due.length === 0) return

@@ -296,7 +296,7 @@ export class LeaderSharePartition {
     if (fetched === undefined || !this.isOwned()) return undefined
     const countBefore = acquisition.count
     acquisition.permitCount = this.#permitCount()
-    acquisition.add(fetched.records, from, this.rules())
+    acquisition.add(fetched, from, this.rules())
     if (this.needsPermits())
       this.permits.use(acquisition.count - countBefore, this.#deps.ports.clock.nowMs())
     this.#noteSize(fetched.records, acquisition.position - from)

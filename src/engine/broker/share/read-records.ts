@@ -7,6 +7,7 @@ import {
 } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { batchBytes, verifyBatch } from '../../../core/record/batch-header.ts'
+import { type ReadBatches } from '../../../core/replica/share/acquisition.ts'
 import { type SharePartition } from '../../../core/replica/share/share-partition.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
@@ -27,7 +28,7 @@ export async function readRecords(
   query: { readonly from: Offset; readonly bytesMax: number; readonly isolation: Isolation },
   context: RequestContext,
 ): Promise<
-  (Pick<PartitionFetched, 'records' | 'error'> & { readonly goneBefore?: number }) | undefined
+  (ReadBatches & Pick<PartitionFetched, 'error'> & { readonly goneBefore?: number }) | undefined
 > {
   const { from, bytesMax, isolation } = query
   const { topicId, partition, topicName: topic } = share.hosted
@@ -39,12 +40,15 @@ export async function readRecords(
   let outcome = await read({})
   // A member cannot refetch a corrupt batch as a consumer does, so the broker does it. A verified read is only the
   // fallback, because it loads a whole extent from disk, which is up to 1 MiB for one record.
-  if (outcome.ok && outcome.value.partitions[0]?.records.some(isCorrupt) === true)
-    outcome = await read({ isSuspect: true })
+  const isSuspect = outcome.ok && outcome.value.partitions[0]?.records.some(isCorrupt) === true
+  if (isSuspect) outcome = await read({ isSuspect: true })
   if (!outcome.ok) return { records: [], error: outcome }
   const [fetched] = outcome.value.partitions
-  if (fetched?.error === undefined) return fetched?.records.length === 0 ? undefined : fetched
-  if (fetched.error.code !== 'OFFSET_OUT_OF_RANGE' || fetched.logStartOffset <= from) return fetched
+  if (fetched === undefined) return undefined
+  const { records, error } = fetched
+  if (error === undefined) return records.length === 0 ? undefined : { records, isSuspect }
+  if (error.code !== 'OFFSET_OUT_OF_RANGE' || fetched.logStartOffset <= from)
+    return { records, isSuspect, error }
   const { groupId } = share
   const reason = `Records of ${topic}-${partition} from offset ${from} to ${fetched.logStartOffset - 1} were deleted before share group ${groupId} had processed them.`
   deps.ports.telemetry.log('warn', 'share-records-gone', { groupId, reason })

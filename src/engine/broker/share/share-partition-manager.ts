@@ -11,6 +11,7 @@ import { offset } from '../../../base/id.ts'
 import { type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { isValidReport } from '../../../core/api/jobs.ts'
+import { packAcquired, unpackAccepts } from '../../../core/api/packed-shares.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
   type OffsetRange,
@@ -148,7 +149,9 @@ export class SharePartitionManager {
   ): Promise<readonly SharePartitionFetched[]> {
     const { request, context, holder, isolation } = call
     const opened = await group.open(request.partitions, isolation, context)
-    const partitionCalls = request.partitions.map((entry, at) => partitionCallOf(entry, opened[at]))
+    const partitionCalls = request.partitions.map((entry, at) =>
+      partitionCallOf(unpackAccepts(entry), opened[at]),
+    )
     for (const item of partitionCalls) acknowledge(item, holder, group.config())
     const leaving = request.isLeaving === true ? group.shares() : []
     for (const share of leaving) {
@@ -195,15 +198,18 @@ export class SharePartitionManager {
     const shares = fetching.flatMap(({ share }) => share ?? [])
     const notifyCount = (): number => shares.reduce((sum, share) => sum + share.notifyCount, 0)
     const hasRecords = (): boolean => shares.some((share) => share.hasRecords(isolation))
+    const acquireFromAll = async (): Promise<void> => {
+      for (const item of fetching)
+        if (hasBudget(budget) && item.share?.hasRecords(isolation) === true)
+          await acquireFrom(item, { budget, isolation, context })
+    }
     for (;;) {
       // An acquisition has to wait for the next save anyway. Waiting first lets acknowledgements free more in-flight
       // slots for one large response. Acquiring after each acknowledgement would make responses ever smaller.
       // Permits already arrive between saves, and would expire during a slow one.
       if (shares[0]?.needsPermits() === false && hasRecords()) await group.afterSave()
       const seenCount = notifyCount()
-      for (const item of fetching)
-        if (hasBudget(budget) && item.share?.hasRecords(isolation) === true)
-          await acquireFrom(item, { budget, isolation, context })
+      await group.read(acquireFromAll)
       const canRespond =
         budget.remainingCount < request.recordCountMax ||
         fetching.some(({ error }) => error !== undefined) ||
@@ -235,7 +241,10 @@ export class SharePartitionManager {
     const groupIsolation =
       config['share.isolation.level'] === 'read_committed' ? 'committed' : 'uncommitted'
     const connectionId = this.#connectionIdOf(context.connection, request.groupId)
-    const holder = { memberId, isWorker: worker !== undefined, lockMs, connectionId }
+    // A lock is saved with its epoch, which older brokers cannot read.
+    const { epoch: sent = 0 } = worker ?? {}
+    const epoch = sent > 0 && supportsJobStatus(this.#deps.metadata.current()) ? sent : 0
+    const holder = { memberId, isWorker: worker !== undefined, lockMs, connectionId, epoch }
     return { request, context, holder, isolation: worker?.isolation ?? groupIsolation }
   }
 
@@ -302,7 +311,7 @@ function acknowledge(item: PartitionCall, holder: Holder, config: GroupConfig): 
   const versionBefore = share.state.version
   if (item.acknowledgeError === undefined && acks.length > 0) {
     const rules = share.rules()
-    item.lost = acks.flatMap((ack) => share.jobs.acknowledge(ack, holder, rules))
+    item.lost = share.jobs.acknowledgeAll(acks, holder, rules)
     item.discarded = item.lost
       .flatMap((range) => share.state.openWithin(range))
       .filter((one) => one.isDiscarded && one.holder?.memberId === holder.memberId)
@@ -354,7 +363,7 @@ async function acquireFrom(
 /** Builds a partition's response, if it has anything to report. Releases acquired records that cannot be sent. */
 function responseOf(
   item: PartitionCall,
-  { holder, context }: ShareCall,
+  { request, holder, context }: ShareCall,
   ofTopic: Pick<SharePartitionFetched, 'origins' | 'tracksJobs'>,
 ): readonly SharePartitionFetched[] {
   const { entry, share, lost, discarded } = item
@@ -386,5 +395,6 @@ function responseOf(
     ...(rules?.order && { isOrdered: true as const }),
     ...(rules?.countsStarts === true && { reportsStarts: true as const }),
   }
-  return [{ topicId, partition, ...errors, lost, acquired, records, ...forWorker }]
+  const fetched = { topicId, partition, ...errors, lost, acquired, records, ...forWorker }
+  return [rules?.order && request.worker?.unpacks === true ? packAcquired(fetched) : fetched]
 }

@@ -130,8 +130,7 @@ export class JobProcessor<K, V> {
       }
       const report = this.#reporter.begin(job, original)
       if (report?.job !== undefined && repeatCount === 0) {
-        const announce = async (): Promise<void> => channel.announce(job, ending)
-        if (await this.#reporter.isCancelled(job, report, announce)) return { ...accept, report }
+        if (await this.#reporter.isCancelled(job, report, channel)) return { ...accept, report }
         if (ending.aborted) return returnUncounted
       }
       if (job.isAborted()) return returnUncounted

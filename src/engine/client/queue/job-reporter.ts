@@ -73,12 +73,12 @@ export class JobReporter<K, V> {
   async isCancelled(
     job: Job<K, V>,
     report: JobReport,
-    announce: () => Promise<void>,
+    channel: { readonly announce: (job: Job<K, V>, signal: AbortSignal) => Promise<void> },
   ): Promise<boolean> {
     const { group, ending } = this.#deps
     if (report.job === undefined) return false
     job.report = { ...report }
-    await announce()
+    await channel.announce(job, ending)
     try {
       const deadline = { atMs: Infinity, signal: ending }
       const { state, originId } = await this.#lookups.describe(group, report.job, deadline)

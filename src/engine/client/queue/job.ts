@@ -189,8 +189,7 @@ export async function openDelivery<K, V>(
       const range = acquired[at]
       if (range === undefined || range.first > record.offset) continue
       const job = jobOf(record, range.deliveryCount)
-      const origin = origins?.find(({ endOffset }) => job.record.offset < endOffset)
-      if (origin !== undefined) job.originId = origin.topicId
+      if (origins !== undefined) job.originId = originAt(origins, record.offset) ?? job.originId
       job.isOrdered = response.isOrdered === true
       job.reportsStart = response.reportsStarts === true
       job.isTracked = response.tracksJobs === true
@@ -198,6 +197,10 @@ export async function openDelivery<K, V>(
     }
   }
   return { jobs, gaps: gapsOf(acquired, jobs), unopened: [], inflatedBytes }
+}
+
+function originAt(origins: readonly PartitionOrigin[], at: Offset): TopicId | undefined {
+  return origins.find(({ endOffset }) => at < endOffset)?.topicId
 }
 
 function splitAt(

@@ -41,6 +41,11 @@ interface FetchedLevel<K, V> extends QueueLevel<K, V> {
   readonly fetcher: ShareFetcher<K, V>
 }
 
+/** Processes jobs one after another. `job` is the one in progress. */
+interface Lane<K, V> {
+  job: Job<K, V> | undefined
+}
+
 export interface QueueRunDeps<K, V> {
   readonly cluster: ClusterView
   readonly options: Required<QueueOptions>
@@ -77,11 +82,11 @@ export class QueueRun<K, V> {
   readonly #levels: readonly FetchedLevel<K, V>[]
   readonly #turns: TimeSlicer
   readonly #background: Lifecycle
-  readonly #running = new Set<Job<K, V>>()
+  readonly #lanes = new Set<Lane<K, V>>()
   /** Notified when a lane runs out of records. */
   readonly #idle = new Notifier()
   readonly #waiting: WaitingJobs<K, V>
-  #laneCount = 0
+  #runningCount = 0
   /** The record that is being processed in isolation. All others are returned meanwhile. */
   #isolated: Job<K, V> | undefined
   /** Count of recently processed records, which decays exponentially with working time. */
@@ -112,7 +117,11 @@ export class QueueRun<K, V> {
         topics,
         level,
         onFetched: levels.length > 1 ? pollAll : undefined,
-        member: { groupId, memberId: member.memberId, worker: { lockMs, isolation } },
+        member: {
+          groupId,
+          memberId: member.memberId,
+          worker: { lockMs, isolation, unpacks: true },
+        },
         fail,
         capacity: () => this.#waiting.share(level, this.#capacity()),
         arrived: (jobs) => {
@@ -138,12 +147,12 @@ export class QueueRun<K, V> {
     this.#pollSoon()
     await new Notifier().wait({ signal: ending.signal })
     this.#returnWaitingUntil(Infinity)
-    const isIdle = (): boolean => this.#laneCount === 0
+    const isIdle = (): boolean => this.#lanes.size === 0
     await this.#idle.until(isIdle, { timeout: { clock, ms: options.stopTimeoutMs } })
-    for (const job of this.#running) job.abort()
+    for (const job of this.#running()) job.abort()
     if (!(await this.#idle.until(isIdle, { timeout: { clock, ms: abortedMsMax } }))) {
       const why = `Their signal was aborted after stopTimeoutMs (${options.stopTimeoutMs}), and run returns when they finish.`
-      this.#reportStuck([...this.#running], why)
+      this.#reportStuck(this.#running(), why)
     }
     await this.#idle.until(isIdle)
     // Fetching stops only now, because the records of a dropped response stay locked until the worker leaves.
@@ -165,6 +174,10 @@ export class QueueRun<K, V> {
       fetcher.changed.until(() => fetcher.isIdle(), options),
     )
     return (await Promise.all(waits)).every(Boolean)
+  }
+
+  #running(): readonly Job<K, V>[] {
+    return [...this.#lanes].flatMap(({ job }) => job ?? [])
   }
 
   #pollSoon(ms = 0): void {
@@ -216,7 +229,7 @@ export class QueueRun<K, V> {
       const nowMs = this.#clock.nowMs()
       this.#returnWaitingUntil(nowMs - unstartedMsMax)
       for (const { fetcher } of this.#levels) fetcher.renew(nowMs - pauseMs)
-      const stuck = [...this.#running].filter(
+      const stuck = this.#running().filter(
         ({ isReportedStuck, acquiredAtMs }) =>
           !isReportedStuck && nowMs - acquiredAtMs >= options.stuckAfterMs,
       )
@@ -237,7 +250,7 @@ export class QueueRun<K, V> {
     const prefetchCount = Math.floor(this.#recent.count)
     const { concurrency, admission } = this.#deps
     const waitingCount = this.#waiting.count
-    const count = concurrency + prefetchCount - this.#running.size - waitingCount
+    const count = concurrency + prefetchCount - this.#runningCount - waitingCount
     const admittedCount = admission.available()
     if (admittedCount === 0 && !admission.pause.isPaused)
       this.#pollSoon(Math.max(1, admission.waitMs()))
@@ -252,7 +265,7 @@ export class QueueRun<K, V> {
     const nowMs = this.#clock.nowMs()
     const recent = this.#recent
     // Idle time does not count, or a worker on a slow network would never prefetch.
-    const workedMs = this.#laneCount === 0 ? 0 : nowMs - recent.atMs
+    const workedMs = this.#lanes.size === 0 ? 0 : nowMs - recent.atMs
     recent.count = Math.min(prefetchCountMax, recent.count * Math.exp(-workedMs / prefetchMs))
     recent.atMs = nowMs
   }
@@ -264,13 +277,13 @@ export class QueueRun<K, V> {
     if (isolated !== this.#isolated && isolated !== undefined && !ending.signal.aborted) {
       this.#isolated = isolated
       this.#waiting.add(jobs.filter((job) => job !== isolated))
-      this.#startLane(async () => this.#processIsolated(isolated))
+      this.#startLane(async (lane) => this.#processIsolated(isolated, lane))
     } else this.#waiting.add(jobs)
     if (isolated !== undefined || ending.signal.aborted || admission.available() === 0)
       this.#returnWaitingUntil(Infinity)
-    if (this.#laneCount === 0) this.#turns.restart()
-    while (this.#laneCount < Math.min(concurrency, this.#usefulLaneCount()))
-      this.#startLane(async () => this.#drain())
+    if (this.#lanes.size === 0) this.#turns.restart()
+    while (this.#lanes.size < Math.min(concurrency, this.#usefulLaneCount()))
+      this.#startLane(async (lane) => this.#drain(lane))
   }
 
   /** A lane starts its first handler synchronously, and that handler may end the run. */
@@ -278,20 +291,21 @@ export class QueueRun<K, V> {
     const waitingCount = this.#waiting.count
     return waitingCount === 0 || this.#deps.ending.signal.aborted
       ? 0
-      : waitingCount + this.#running.size
+      : waitingCount + this.#runningCount
   }
 
-  #startLane(work: () => Promise<void>): void {
+  #startLane(work: (lane: Lane<K, V>) => Promise<void>): void {
+    const lane: Lane<K, V> = { job: undefined }
     this.#decayRecent()
-    this.#laneCount += 1
+    this.#lanes.add(lane)
     this.#background.spawn('lane', async () => {
       try {
-        await work()
+        await work(lane)
       } catch (cause) {
         this.#fail(cause)
       }
       this.#decayRecent()
-      this.#laneCount -= 1
+      this.#lanes.delete(lane)
       this.#idle.notify()
       this.#pollSoon()
       // Records that arrived while this lane was finishing did not get a new lane.
@@ -300,24 +314,24 @@ export class QueueRun<K, V> {
   }
 
   /** Runs one lane, which processes waiting records sequentially until none is left. */
-  async #drain(): Promise<void> {
+  async #drain(lane: Lane<K, V>): Promise<void> {
     for (;;) {
       // Lanes that yielded together resume one by one, so each checks again whether the previous one ran for long.
       while (this.#yielding !== undefined || this.#turns.isPauseDue())
         await (this.#yielding ??= this.#yieldToEventLoop())
       const job = this.#deps.ending.signal.aborted ? undefined : this.#waiting.take()
       if (job === undefined) return
-      if (!job.isLost) await this.#process(job)
+      if (!job.isLost) await this.#process(job, lane)
     }
   }
 
-  async #processIsolated(job: Job<K, V>): Promise<void> {
+  async #processIsolated(job: Job<K, V>, lane: Lane<K, V>): Promise<void> {
     const { signal } = this.#deps.ending
-    await this.#idle.until(() => this.#laneCount === 1, { signal })
+    await this.#idle.until(() => this.#lanes.size === 1, { signal })
     await sleep(this.#clock, 0) // the response that carried the record may carry others too
     await this.#untilFetchersIdle({ signal })
     if (signal.aborted) this.#acknowledge(job, returnUncounted)
-    else if (!job.isLost) await this.#process(job)
+    else if (!job.isLost) await this.#process(job, lane)
     this.#isolated = undefined
   }
 
@@ -329,24 +343,26 @@ export class QueueRun<K, V> {
     this.#yielding = undefined
   }
 
-  async #process(job: Job<K, V>): Promise<void> {
+  async #process(job: Job<K, V>, lane: Lane<K, V>): Promise<void> {
     const hasLock = (): boolean => !job.isLost
     assert(
       hasLock() && !this.#deps.ending.signal.aborted,
       'a handler started without its lock or after the end',
     )
-    assert(this.#running.size < this.#deps.concurrency, 'more handlers run than concurrency allows')
+    assert(this.#runningCount < this.#deps.concurrency, 'more handlers run than concurrency allows')
     assert(
-      this.#isolated === undefined || (job === this.#isolated && this.#running.size === 0),
+      this.#isolated === undefined || (job === this.#isolated && this.#runningCount === 0),
       'another record is in progress beside the one that must be tried alone',
     )
     const { processor, fetcher } = this.#levelOf(job)
     let decision = returnUncounted
-    this.#running.add(job)
+    lane.job = job
+    this.#runningCount += 1
     try {
       decision = await processor.process(job, fetcher)
     } finally {
-      this.#running.delete(job)
+      lane.job = undefined
+      this.#runningCount -= 1
       this.#recent.count += 1
       // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.
       if (!job.isLost || decision.type === 'accept' || decision.type === 'reject')

@@ -5,6 +5,7 @@
  */
 import { type NodeId } from '../../../base/id.ts'
 import { isRetriable, type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
+import { packAccepts, unpackAcquired } from '../../../core/api/packed-shares.ts'
 import {
   type Acknowledgement,
   type SharePartitionFetch,
@@ -88,9 +89,12 @@ export class ShareFetcher<K, V> {
   #next: { readonly atMs: number; readonly timer: Timer } | undefined
   #missingSinceMs: number | undefined
   #headStartUntilMs = 0
+  /** `deps.member`, with the current epoch. */
+  #member: ShareFetcherDeps<K, V>['member']
 
   constructor(deps: ShareFetcherDeps<K, V>) {
     this.#deps = deps
+    this.#member = deps.member
     this.#topics = [...deps.topics]
     this.#tracing = new ShareTracing(deps.cluster, deps.member.groupId)
     this.#fetches = lifecycleOf(deps.fail)
@@ -318,6 +322,7 @@ export class ShareFetcher<K, V> {
           this.#tracing.receiveFailed(partition.source, error)
           this.#failed(partition, [], error)
         }
+        partition.isOrdered ||= response?.isOrdered === true
         if (response !== undefined && response.acquired.length > 0)
           unopened.set(partition, response)
       }
@@ -416,6 +421,9 @@ export class ShareFetcher<K, V> {
   ): void {
     const { cluster } = this.#deps
     const { clock, entropy } = cluster.ports
+    const { worker } = this.#member
+    if (worker !== undefined && acks.some(({ type }) => type === 'return'))
+      this.#member = { ...this.#member, worker: { ...worker, epoch: (worker.epoch ?? 0) + 1 } }
     partition.failed(acks, { nowMs: clock.nowMs(), chance: entropy.random() })
     cluster.refreshSoon()
     this.#reportOrFail(error, partition.failingSinceMs)
@@ -426,9 +434,9 @@ export class ShareFetcher<K, V> {
     spec: FetchSpec,
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
   ): Promise<Outcome<ShareFetchResponse>> {
-    const { cluster, member } = this.#deps
+    const { cluster } = this.#deps
     // The broker reserves this much memory for the response.
-    const request = { ...member, ...spec, bytesMax: spec.recordCountMax > 0 ? bytesMax : 0 }
+    const request = { ...this.#member, ...spec, bytesMax: spec.recordCountMax > 0 ? bytesMax : 0 }
     try {
       return await cluster.request(leader, 'share-fetch', request, options)
     } catch (cause) {
@@ -446,14 +454,19 @@ export function lifecycleOf(fail: (cause: unknown) => void): Lifecycle {
 }
 
 function entryOf<K, V>(
-  { source: { topicId, partition }, from }: SharedPartition<K, V>,
+  { source: { topicId, partition }, from, isOrdered }: SharedPartition<K, V>,
   acknowledgements: readonly Acknowledgement[],
 ): SharePartitionFetch {
-  return { topicId, partition, from, acknowledgements }
+  const entry = { topicId, partition, from, acknowledgements }
+  return isOrdered ? packAccepts(entry) : entry
 }
 
 function byKey(outcome: Outcome<ShareFetchResponse>): ReadonlyMap<string, SharePartitionFetched> {
-  return new Map(outcome.ok ? outcome.value.partitions.map((one) => [partitionKey(one), one]) : [])
+  return new Map(
+    outcome.ok
+      ? outcome.value.partitions.map((one) => [partitionKey(one), unpackAcquired(one)])
+      : [],
+  )
 }
 
 function partitionKey({

@@ -22,6 +22,8 @@ export class SharedPartition<K, V> {
   isAcknowledging = false
   /** True if the worker has returned an unstarted record of this partition and has not fetched from it since. */
   isSkipped = false
+  /** True once the leader has said that the group is ordered by key. */
+  isOrdered = false
   /** After a failure, the partition is omitted from requests until this time. */
   retryAtMs = 0
   /** Time of the first of the consecutive failures. */

@@ -292,6 +292,41 @@ test.each([
   },
 )
 
+test('a return that arrives after it was resent does not unlock the next delivery', async () => {
+  const name = 'late-return'
+  await queues.setLimits(name, { keyConcurrency: 1 })
+  await send(name, ['a:0'])
+  let sendLate: (() => Promise<unknown>) | undefined
+  await using flaky = interceptedClient(
+    cluster,
+    async (api, forward, request) => {
+      const partitions = api === 'share-fetch' ? (request as ShareFetchRequest).partitions : []
+      if (sendLate || partitions[0]?.acknowledgements[0]?.type !== 'return') return forward()
+      sendLate = forward
+      return reject('BROKER_NOT_AVAILABLE', 'the request is delayed')
+    },
+    { logger: warningsTo(() => undefined) },
+  )
+  const queue = flaky.queue({ ...jobs, name }, { group: name, stopTimeoutMs: 0 })
+  let isRunning = false
+  const running = queue.run(async ({ value }, { signal }) => {
+    if (value === 'a:0') return
+    isRunning = true
+    await once(signal, 'abort')
+  })
+  await cluster.waitUntil(async () => (await lagOf(name).catch(() => 1)) === 0)
+  queue.pause()
+  await send(name, ['a:1'])
+  await cluster.advance(2000)
+  queue.resume()
+  await cluster.waitUntil(() => isRunning)
+  await using others = workers(name)
+  expect(await sendLate?.()).toMatchObject({ value: { partitions: [{ lost: [{ first: 1 }] }] } })
+  await cluster.advance(2000)
+  expect(others.started).toEqual([])
+  await Promise.all([queue.close(), running])
+})
+
 test('removing a limit releases the jobs that wait for it', async () => {
   const limits = {
     concurrency: 2,
