@@ -312,7 +312,7 @@ test('schedule edit and the HTTP API keep the parts that they are not given', as
   await client.admin.createTopic('mixed', { partitions: 1 })
   await client.admin.schemas.register('mixed-value', { type: 'AVRO', text: '"string"' })
   for (const [name, [to, definition]] of Object.entries(definitions))
-    await client.admin.schedules.upsert(to, name, definition)
+    await client.admin.schedules.upsert(to, name, definition, { allowNewGroup: true })
   const before = await scheduleOf('binary')
   await cli('schedule edit jobs binary --catch-up 5s')
   expect(await scheduleOf('binary')).toEqual({ ...before, catchUpMs: 5000 })

@@ -156,6 +156,7 @@ export {
   type Schedule,
   type ScheduleAdmin,
   type ScheduleChangeOptions,
+  type ScheduleUpsertOptions,
   type ScheduleInput,
 } from '../../engine/client/admin/schedule-admin.ts'
 export {
@@ -173,6 +174,7 @@ export {
 export { type QueueLimitChanges } from '../../engine/client/admin/queue-limit-configs.ts'
 export { type QueueLimits } from '../../core/config/settings/queue-limits.ts'
 export {
+  type CancelJobOptions,
   type CancelledJob,
   type JobInfo,
   type JobListOptions,

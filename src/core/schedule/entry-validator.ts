@@ -10,10 +10,8 @@ import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
 import { dynamicSetting, topicConfig, type NodeConfigContext } from '../config/effective-config.ts'
-import { receiptKey } from '../config/settings/schedule-settings.ts'
 import { validationKeys } from '../config/settings/schema-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/settings/topic-settings.ts'
-import { jobOptionsLevel, requireLevel } from '../metadata/features.ts'
 import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
 import { rejectMirrorWrite } from '../metadata/image/read-only.ts'
 import { isRegistryTopic } from '../metadata/schemas-topic.ts'
@@ -55,10 +53,8 @@ export class EntryValidator {
     return config
   }
 
-  /** Returns how long a topic keeps the receipts of its records. A node's default may be set before all can read them. */
-  receiptMs(topic: string): number {
-    const ms = this.config(topic)[receiptKey]
-    return ms > 0 && requireLevel(this.image, jobOptionsLevel, receiptKey) === undefined ? ms : 0
+  pendingCountMax(): number {
+    return dynamicSetting(this.image, this.#context.nodeConfig, 'scheduled.pending.max.records')
   }
 
   /** Returns the denial if the caller lacks this permission on the topic. */

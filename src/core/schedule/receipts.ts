@@ -1,17 +1,22 @@
 /**
  * A receipt is what remains of an entry once it is delivered, cancelled or discarded as a duplicate. It keeps the entry's
  * ID, drops its record, and holds its deduplication ID for the rest of the window. An entry leaves one if it has a
- * deduplication window, or its topic sets `sluice.scheduled.receipt.ms`.
+ * deduplication window, or as `sluice.scheduled.receipt.ms` of its topic says.
  *
  * Invariant: a receipt outlives its window, so the sender of a duplicate can still look up the original.
  */
 import { type Offset } from '../../base/id.ts'
+import { shareStateTopic } from '../api/internal-topics.ts'
 import { type ScheduledOutcome } from '../api/scheduled.ts'
 import { topicResource } from '../config/effective-config.ts'
 import { originsKey, parseOrigins, partitionOrigins } from '../config/record-origins.ts'
+import { receiptKey } from '../config/settings/schedule-settings.ts'
+import { jobOptionsLevel, requireLevel } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
+import { retryHeaderName } from '../record/retry-headers.ts'
 import { type Entry, type Receipt, type Sender } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
+import { occurrenceIn } from './occurrence-headers.ts'
 import { type ClockStamp } from './records.ts'
 import { timeFor } from './schedule-clock.ts'
 
@@ -19,6 +24,31 @@ import { timeFor } from './schedule-clock.ts'
 const retentionMs = 300_000
 /** Receipts expire together, so that few rounds are needed for it. */
 const expiryStepMs = 10_000
+/** How long the ID of a delayed job lasts by default. */
+const defaultRetentionMs = 86_400_000
+/** The part of `scheduled.pending.max.records` above which only receipts that were asked for are written. */
+const defaultShare = 0.1
+
+/**
+ * Returns how long an entry's topic keeps its receipt, in a partition that has `receiptCount`. By default only the possible
+ * jobs of a queue get one, and no sender knows the ID of an occurrence or of a retry record.
+ */
+export function topicRetentionMsOf(
+  entry: Entry,
+  validator: EntryValidator,
+  receiptCount: number,
+): number {
+  const { image } = validator
+  const ms = validator.config(entry.topic)[receiptKey]
+  if (ms === 0 || (ms < 0 && !image.topicIds.has(shareStateTopic))) return 0
+  // A node's default may be set before all nodes can read receipts.
+  if (requireLevel(image, jobOptionsLevel, receiptKey) !== undefined) return 0
+  if (ms > 0) return ms
+  const isJob =
+    occurrenceIn(entry) === undefined && !entry.headers.some(({ name }) => name === retryHeaderName)
+  const hasRoom = receiptCount + 1 <= defaultShare * validator.pendingCountMax()
+  return isJob && hasRoom ? defaultRetentionMs : 0
+}
 
 export function hasWindow({ deduplication }: Entry): boolean {
   return (deduplication?.windowMs ?? 0) > 0

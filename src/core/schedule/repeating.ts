@@ -157,6 +157,8 @@ export function produceRun(
   const atMs = regular.ok && regular.value === unusedMs ? unusedMs + 1 : unusedMs
   const occurrence = occurrenceOf(round, schedule, atMs)
   if (!occurrence.ok) return occurrence
+  const full = round.rejectSender(schedule.principal)
+  if (full !== undefined) return full
   round.add({ ...occurrence.value, dueMs: nowMs + chargeFor(occurrence.value, charge) })
   const reason = schedule.reason.startsWith(deadOccurrencePrefix) ? '' : schedule.reason
   const remembered = [...runs, { runId, atMs }].slice(-rememberedRuns)

@@ -29,7 +29,7 @@ import {
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './occurrence-headers.ts'
 import { withOutcome, type OccurrenceOutcome } from './occurrence-outcome.ts'
-import { hasWindow, receiptOf } from './receipts.ts'
+import { hasWindow, receiptOf, topicRetentionMsOf } from './receipts.ts'
 import {
   deduplicationKey,
   scheduleKey,
@@ -152,6 +152,11 @@ export class Round {
     return [...stored, ...this.#addedNames.values()]
   }
 
+  /** Returns an error if the principal has used up its share of the pending records. */
+  rejectSender(principal: string): Rejection | undefined {
+    return this.#schedule.senders.rejectSender(principal, this.#validator.pendingCountMax())
+  }
+
   /** Assigns a name to an entry, or releases it. */
   assign(key: Uint8Array, id: Offset | undefined): void {
     this.#names.set(nameOf(key), id)
@@ -196,7 +201,9 @@ export class Round {
 
   /** Deletes a finished entry, or replaces it with its receipt. */
   remove({ id, entry }: StoredEntry, receipt: Receipt): void {
-    this.write(id, receiptOf(entry, receipt, this.#now, this.#validator.receiptMs(entry.topic)))
+    const receiptCount = this.#schedule.sharedLane('receipt')?.count ?? 0
+    const retentionMs = topicRetentionMsOf(entry, this.#validator, receiptCount)
+    this.write(id, receiptOf(entry, receipt, this.#now, retentionMs))
     if (receipt.outcome !== 'duplicate') this.#markSchedule(entry, receipt)
   }
 

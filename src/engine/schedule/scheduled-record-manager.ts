@@ -24,7 +24,6 @@ import {
   type ListSchedulesRequest,
   type ListSchedulesResponse,
 } from '../../core/api/schedules.ts'
-import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type SchedulesState } from '../../core/health/schedule-health.ts'
 import { admit } from '../../core/schedule/admit.ts'
 import { decodeEntry, type Sender } from '../../core/schedule/entry.ts'
@@ -120,12 +119,12 @@ export class ScheduledRecordManager {
     if (replica === undefined) return notLeader(partition)
     const dispatcher = replica.dispatcher()
     if (!dispatcher.ok) return dispatcher
-    const { metadata, nodeConfig } = this.#deps
-    const countMax = dynamicSetting(metadata.current(), nodeConfig, 'scheduled.pending.max.records')
+    const validator = newEntryValidator(this.#deps)
+    const countMax = validator.pendingCountMax()
     const full = dispatcher.value.index.schedule.senders.rejectSender(sender.principal, countMax)
     if (full !== undefined) return full
     const logState = { now: replica.now(), endOffset: replica.log.endOffset() }
-    return admit(batches, { validator: newEntryValidator(this.#deps), sender, ...logState })
+    return admit(batches, { validator, sender, ...logState })
   }
 
   async list(

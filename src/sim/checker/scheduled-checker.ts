@@ -26,6 +26,8 @@ export interface TrackedRecord {
   /** The record was retried although its dead letter said that an earlier attempt may have been delivered. */
   mayRepeat?: true
   readonly deliveries: Map<string, number>
+  /** When the consumer received its latest delivery. */
+  deliveredAtMs?: number
 }
 
 /** The kinds of record whose timing can be checked, given the clocks and faults of the seed. */
@@ -76,10 +78,16 @@ export class ScheduledChecker {
     tracked.deliveries.set(location, at.offset)
     if (tracked.deliveries.size > 1 && tracked.mayRepeat !== true)
       this.#report('twice', `${name} is in ${[...tracked.deliveries.keys()].join(' and in ')}`)
-    if (this.#timing.early.includes(tracked.kind) && at.nowMs < tracked.earliestMs - roundingMs)
-      this.#report('early', `${name} was delivered ${tracked.earliestMs - at.nowMs} ms early`)
-    if (this.#timing.late.includes(tracked.kind) && at.nowMs > tracked.latestMs + lateMsMax)
-      this.#report('late', `${name} was delivered ${at.nowMs - tracked.latestMs} ms late`)
+    tracked.deliveredAtMs = at.nowMs
+    this.checkTiming(tracked)
+  }
+
+  /** Checks the time at which a record was delivered. */
+  checkTiming({ name, kind, earliestMs, latestMs, deliveredAtMs = NaN }: TrackedRecord): void {
+    if (this.#timing.early.includes(kind) && deliveredAtMs < earliestMs - roundingMs)
+      this.#report('early', `${name} was delivered ${earliestMs - deliveredAtMs} ms early`)
+    if (this.#timing.late.includes(kind) && deliveredAtMs > latestMs + lateMsMax)
+      this.#report('late', `${name} was delivered ${deliveredAtMs - latestMs} ms late`)
   }
 
   /** Returns the name of a record that must be delivered but has not been yet. */

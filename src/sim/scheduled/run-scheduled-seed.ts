@@ -31,6 +31,11 @@ const nonRestartFaults: readonly FaultKind[] = [
   'slow-disk',
 ]
 
+const queueSettings = {
+  'offsets.topic.num.partitions': '1',
+  'share.coordinator.state.topic.num.partitions': '1',
+}
+
 function scheduledShape(random: Random): ScheduledShape {
   const stream = random.fork('later')
   const isFaultFree = stream.chance(0.15)
@@ -39,6 +44,8 @@ function scheduledShape(random: Random): ScheduledShape {
     : shapeWithoutDeletion(random)
   const wallSkewMsMax = isFaultFree || stream.chance(0.7) ? 0 : 3000
   const isCompacted = stream.chance(0.5)
+  // An occurrence that is produced while a clock is ahead would wait for its time.
+  const hasQueue = shape.clockPauseMs === undefined && random.fork('later/queue').chance(0.6)
   return {
     ...shape,
     wallSkewMsMax,
@@ -46,6 +53,7 @@ function scheduledShape(random: Random): ScheduledShape {
       ...shape.settings,
       'scheduled.topic.num.partitions': String(1 + stream.below(2)),
       'transaction.state.log.num.partitions': '1',
+      ...(hasQueue && queueSettings),
       ...(isCompacted && { 'log.cleaner.backoff.ms': '100' }),
     },
     partitionCounts: [],
@@ -55,6 +63,7 @@ function scheduledShape(random: Random): ScheduledShape {
       hasTransactions: stream.chance(0.6),
       hasDeadLetters: !isFaultFree && stream.chance(0.5),
       hasClockJumps: shape.clockPauseMs !== undefined,
+      hasQueue,
       waitMsMax: [100, 1000, 4000][stream.below(3)] ?? 1000,
       pauseMsMax: 30 + stream.below(200),
       ...(isCompacted && { tombstoneMs: stream.below(500) }),

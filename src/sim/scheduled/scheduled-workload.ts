@@ -24,8 +24,10 @@ import { JobRunner } from '../cluster/job-runner.ts'
 import { type WorkloadContext } from '../cluster/start-workload.ts'
 import { type WorkloadTopic } from '../cluster/workload.ts'
 import { assertSdkError } from '../transactions/writer.ts'
+import { DebounceWorkload } from './debounce-workload.ts'
 import { DeduplicationWorkload } from './deduplication-workload.ts'
 import { findLeftoverRows } from './leftover-rows.ts'
+import { OverlapWorkload, serialTopic } from './overlap-workload.ts'
 import { SchedulesWorkload } from './schedules-workload.ts'
 import { WindowWorkload } from './window-workload.ts'
 
@@ -35,6 +37,8 @@ export interface ScheduledPlan {
   readonly hasTransactions: boolean
   readonly hasDeadLetters: boolean
   readonly hasClockJumps: boolean
+  /** Adds a schedule that skips overlaps, with its queue, and debouncing with a maximum wait. */
+  readonly hasQueue: boolean
   /** Maximum delay of a record, and maximum pause between two sends, in ms. */
   readonly waitMsMax: number
   readonly pauseMsMax: number
@@ -58,6 +62,8 @@ export class ScheduledWorkload implements ScenarioWorkload {
   readonly #schedules: SchedulesWorkload
   readonly #deduplication: DeduplicationWorkload
   readonly #windows: WindowWorkload
+  readonly #debouncing: DebounceWorkload
+  readonly #overlaps: OverlapWorkload
   readonly #wallMs: () => number
   readonly #jobs: JobRunner[] = []
   readonly #pending = new Set<Promise<unknown>>()
@@ -73,7 +79,7 @@ export class ScheduledWorkload implements ScenarioWorkload {
     const { cluster } = context
     const ports = cluster.clientPorts()
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
-    this.topics = [plan.jobs, namedTopic]
+    this.topics = [plan.jobs, namedTopic, ...(plan.hasQueue ? [serialTopic] : [])]
     this.#context = context
     this.#plan = plan
     this.#checker = new ScheduledChecker(plan.timing)
@@ -93,6 +99,9 @@ export class ScheduledWorkload implements ScenarioWorkload {
       producers: [this.#client.producer(producerOptions), this.#client.producer(producerOptions)],
       checker: this.#checker,
     })
+    const producer = this.#client.producer(producerOptions)
+    this.#debouncing = new DebounceWorkload(context, { topic, producer, checker: this.#checker })
+    this.#overlaps = new OverlapWorkload(context, this.#client)
     this.#wallMs = ports.clock.wallMs
   }
 
@@ -118,9 +127,15 @@ export class ScheduledWorkload implements ScenarioWorkload {
       this.#repeat('limit', 1500, async (random) => this.#setSizeLimit(random.chance(0.5)))
     if (tombstoneMs !== undefined)
       this.#repeat('compact', 1000, async () => this.#compact(tombstoneMs))
-    this.#read().catch((cause: unknown) => {
+    const fail = (cause: unknown): void => {
       this.#failure ??= { cause }
-    })
+    }
+    this.#read().catch(fail)
+    if (!this.#plan.hasQueue) return
+    this.#repeat('debounce', 600, async (random) => this.#debouncing.sendSeries(random))
+    this.#repeat('overlap', 1000, async () => this.#overlaps.upsert())
+    const random = this.#context.cluster.scheduler.random.fork('later/serial')
+    this.#overlaps.work(random, this.#stopReading.signal).catch(fail)
   }
 
   finish(): void {
@@ -147,10 +162,12 @@ export class ScheduledWorkload implements ScenarioWorkload {
       this.topics.some(({ name }) => name === topic),
     )
     const context = { cluster, partitions, compaction: undefined }
+    this.#debouncing.finish()
     return [
       ...(await checkFinalState(context, () => undefined)),
       ...this.#checker.finish(),
       ...this.#windows.finish(),
+      ...this.#overlaps.finish(),
       ...this.#schedules.finish(),
     ]
   }
@@ -286,7 +303,8 @@ export class ScheduledWorkload implements ScenarioWorkload {
       for await (const record of consumer.subscribe(names, { signal })) {
         const { topic, partition, offset } = record
         const at = { partition: `${topic}-${partition}`, offset, nowMs: scheduler.nowMs() }
-        if (!this.#schedules.delivered(record.headers, `${at.partition} at ${offset}`))
+        const location = `${at.partition} at ${offset}`
+        if (topic !== serialTopic.name && !this.#schedules.delivered(record.headers, location))
           this.#checker.delivered(nameIn(record.value), at)
         this.#readTo.set(at.partition, offset + 1)
       }

@@ -77,10 +77,10 @@ export class SchedulesWorkload {
   /** Removes the schedules, and returns true once none is left. */
   async drain(): Promise<boolean> {
     const schedules = await this.#admin.list()
-    for (const { name } of schedules) {
-      const { lastAtMs } = await this.#admin.pause(this.#topic, name)
+    for (const { topic, name } of schedules) {
+      const { lastAtMs } = await this.#admin.pause(topic, name)
       if (name === 'steady') this.#lastMs ??= lastAtMs
-      await this.#admin.remove(this.#topic, name)
+      await this.#admin.remove(topic, name)
     }
     // An occurrence that was produced while a clock was ahead would wait for its time.
     if (this.#hasClockJumps)

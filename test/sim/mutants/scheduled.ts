@@ -196,6 +196,20 @@ export const scheduledMutants: readonly Mutant[] = [
     replacement: 'count: 0',
   },
   {
+    ...defaults,
+    name: 'a schedule takes a running job for finished',
+    file: 'src/engine/broker/share/job-finished.ts',
+    find: ` && state !== 'running'`,
+    replacement: '',
+  },
+  {
+    ...defaults,
+    name: 'each replacement restarts the maximum wait of debouncing',
+    file: 'src/core/schedule/deduplication.ts',
+    find: 'replaced?.deduplication ?? entry.deduplication',
+    replacement: 'entry.deduplication',
+  },
+  {
     name: 'a record whose topic is deleted after an attempt with unknown outcome is treated as undelivered',
     file: 'src/engine/schedule/deliver.ts',
     find: 'markInDoubt(topicDeletedReason(image, topic), mayHaveArrived)',

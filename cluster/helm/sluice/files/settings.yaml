@@ -341,7 +341,7 @@ rules:
   share.coordinator.write.timeout.ms: {}
   share.fetch.purgatory.purge.interval.requests: {}
   sluice.record.validation: {"expected":"one of uncompressed, full","pattern":"(?i)^(uncompressed|full)$"}
-  sluice.scheduled.receipt.ms: {"expected":"an integer from 0 to 31622400000","pattern":"^-?\\d{1,16}$","min":0,"max":31622400000}
+  sluice.scheduled.receipt.ms: {"expected":"an integer from -1 to 31622400000","pattern":"^-?\\d{1,16}$","min":-1,"max":31622400000,"allowsUnlimited":true}
   sluice.schema.key.validation: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   sluice.schema.validation: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   socket.connection.setup.timeout.max.ms: {}

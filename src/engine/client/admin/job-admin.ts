@@ -7,11 +7,10 @@ import { receiptKey } from '../../../core/config/settings/schedule-settings.ts'
 import { recordIdOf } from '../../../core/record/record-id.ts'
 import { mapBounded } from '../../runtime/semaphore.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { checkDeadline, type Deadline, deadlineOf, remainingMs } from '../cluster/deadline.ts'
 import { requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { awaitTopic } from '../cluster/topic-lookup.ts'
-import { errorOfRejection, SluiceError } from '../errors.ts'
+import { SluiceError } from '../errors.ts'
 import { topicsById } from '../group/topics-by-id.ts'
 import { rejectOption } from '../handler/options.ts'
 import { checkSelector } from '../option-checks.ts'
@@ -28,6 +27,7 @@ import {
 } from './job-finder.ts'
 import { type JobPreview, readPreviews } from './job-records.ts'
 import {
+  type CancelJobOptions,
   type CancelledJob,
   type JobInfo,
   type JobListOptions,
@@ -35,6 +35,7 @@ import {
   type JobState,
   jobStates,
 } from './job-types.ts'
+import { allowsNewGroup, requireShareGroup } from './require-share-group.ts'
 import { ScheduledAdmin, type ScheduledClient } from './scheduled-admin.ts'
 
 type JobAdminDeps = GroupAdminDeps & { readonly scheduledClient: ScheduledClient }
@@ -97,8 +98,9 @@ export class JobAdmin {
     return (await this.#infosOf(topic, jobs, deadline)).slice(0, countMax)
   }
 
-  async cancel(topic: NamedTopic, id: string, options: JobOptions): Promise<CancelledJob> {
+  async cancel(topic: NamedTopic, id: string, options: CancelJobOptions): Promise<CancelledJob> {
     const query = this.#queryOf('cancelJob', topic, id, options)
+    const allowsNew = allowsNewGroup(options)
     const sinceMs = this.#deps.cluster.ports.clock.nowMs()
     let job = await this.#finder.find(query)
     while (job?.type === 'delayed') {
@@ -113,6 +115,8 @@ export class JobAdmin {
     const state = job && (await this.#infoOf(job, query))?.state
     if (job === undefined || state === undefined || state === 'completed' || state === 'dead')
       return { isCancelled: false, state }
+    const use = { option: 'group', group: query.group, allowsNew: () => allowsNew }
+    await requireShareGroup(this.#deps.cluster, use, query.deadline)
     return this.#cancelLogged(job, query)
   }
 
@@ -149,7 +153,6 @@ export class JobAdmin {
     const { id, group, deadline } = query
     const { partition, offset: at } = job.position
     const discard = { topic: job.topic, partition, first: at, last: at, report: {} }
-    await this.#rejectConsumerGroup(query)
     await discardJobs(cluster, group, [discard], deadline)
     const after = await this.#finder.refresh(job, query)
     const { state, cancelledIn, retry, originId } =
@@ -167,18 +170,6 @@ export class JobAdmin {
       await discardJobs(cluster, group, [{ topic: retryTopic, ...range, report }], deadline)
     }
     return { isCancelled: true, state: cancelledIn === 'unknown' ? undefined : cancelledIn }
-  }
-
-  /** A leader discards a record for any group name, but only a share group would skip it. The group need not exist. */
-  async #rejectConsumerGroup({ group, deadline }: JobQuery): Promise<void> {
-    const calls = new CoordinatorClient(this.#deps.cluster, { type: 'group', key: group })
-    const outcome = await calls.request('describe-groups', { groupIds: [group] }, deadline)
-    if (!outcome.ok && outcome.code !== 'GROUP_ID_NOT_FOUND') throw errorOfRejection(outcome)
-    const described = outcome.ok ? outcome.value.groups[0] : undefined
-    if (described === undefined || described.error !== undefined || described.type === 'share')
-      return
-    const message = `group ${group} is not a share group, so its records cannot be cancelled: pass the group of a queue`
-    throw new SluiceError('GROUP_ID_NOT_FOUND', message)
   }
 
   /** Rejects if the deadline has passed, or would during the pause. */
@@ -232,7 +223,11 @@ export class JobAdmin {
   }
 
   #queryOf(method: string, topic: NamedTopic, id: string, options: JobOptions): JobQuery {
-    const deadline = this.#deadlineOf(method, options, [])
+    const deadline = this.#deadlineOf(
+      method,
+      options,
+      method === 'cancelJob' ? ['allowNewGroup'] : [],
+    )
     checkJobId(id)
     return { topic: nameOf(topic), group: options.group, id, deadline }
   }
@@ -309,7 +304,7 @@ function resultOf(job: JobInfo | undefined, { topic, group, id }: JobQuery): unk
   if (job === undefined) {
     const delayed = id.includes(':')
       ? ''
-      : ` To follow delayed jobs after their delivery, set ${receiptKey} on the topic.`
+      : ` The topic config ${receiptKey} says how long the ID of a delayed job lasts after its delivery.`
     const message = `${topic} has no job ${id} for group ${group}, or the job's status is no longer kept.${delayed}`
     throw new SluiceError('JOB_NOT_FOUND', message)
   }

@@ -62,6 +62,12 @@ export interface JobOptions extends CallOptions {
   readonly group: string
 }
 
+/** Options of `queues.cancelJob`. */
+export interface CancelJobOptions extends JobOptions {
+  /** Accepts a group whose first worker has not started yet. Default `false`, so that a mistyped name is rejected. */
+  readonly allowNewGroup?: boolean | undefined
+}
+
 /** Options of `queues.listJobs`. */
 export interface JobListOptions extends JobOptions {
   /** The state of the jobs to list. */

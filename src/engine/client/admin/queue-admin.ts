@@ -20,6 +20,7 @@ import { discardJobs } from './discard-jobs.ts'
 import { type GroupAdmin, type GroupAdminDeps, type GroupDetail } from './group-admin.ts'
 import { JobAdmin } from './job-admin.ts'
 import {
+  type CancelJobOptions,
   type CancelledJob,
   type JobInfo,
   type JobListOptions,
@@ -119,8 +120,10 @@ export class QueueAdmin {
   /**
    * Cancels a job for one group, so that it is not delivered again. If it is running, its handler's `signal` aborts. A
    * job that is still scheduled is cancelled for every group. After an error, the call can safely be repeated.
+   *
+   * @throws SluiceError `GROUP_ID_NOT_FOUND` if there is no such share group.
    */
-  async cancelJob(topic: NamedTopic, id: string, options: JobOptions): Promise<CancelledJob> {
+  async cancelJob(topic: NamedTopic, id: string, options: CancelJobOptions): Promise<CancelledJob> {
     return this.#jobs.cancel(topic, id, options)
   }
 

@@ -30,6 +30,7 @@ import { awaitTopic } from '../cluster/topic-lookup.ts'
 import { errorOfRejection, SluiceError, sluiceErrorOf } from '../errors.ts'
 import { checkIsObject, checkNames, checkSelector } from '../option-checks.ts'
 import { type CallOptions, type HeadersInput, type NotInferred } from '../records.ts'
+import { allowsNewGroup, requireShareGroup } from './require-share-group.ts'
 import { handleOf, nameOf, type NamedTopic, type TopicHandle } from '../topic-handle.ts'
 import { scheduleRecordOf } from './schedule-record.ts'
 import { type ScheduledClient } from './scheduled-admin.ts'
@@ -141,6 +142,15 @@ export interface ScheduleChangeOptions extends CallOptions {
   readonly validateOnly?: boolean
 }
 
+/** Options of `schedules.upsert`. */
+export interface ScheduleUpsertOptions extends ScheduleChangeOptions {
+  /**
+   * Accepts a `skipIfUnfinishedIn` group whose first worker has not started yet. Default `false`, so that a mistyped name is
+   * rejected.
+   */
+  readonly allowNewGroup?: boolean | undefined
+}
+
 const inputNames = [...timingNames, 'key', 'value', 'headers']
 
 /** Hints for the option names of BullMQ and of cron libraries. */
@@ -180,20 +190,21 @@ export class ScheduleAdmin {
    * occurrence unless `cron`, `timeZone`, `everyMs` or `startAtMs` changes. Requires write permission on the topic.
    *
    * @throws SluiceError `INVALID_ARGUMENT` for an invalid option, expression or time zone, `MESSAGE_TOO_LARGE`,
-   * `POLICY_VIOLATION` at the limit of schedules, and `UNSUPPORTED_VERSION` below `metadata.version` 5, or 6 for `startAtMs`,
-   * `endAtMs`, `countMax` and `skipIfUnfinishedIn`.
+   * `POLICY_VIOLATION` at the limit of schedules, `GROUP_ID_NOT_FOUND` if `skipIfUnfinishedIn` names no share group, and
+   * `UNSUPPORTED_VERSION` below `metadata.version` 5, or 6 for `startAtMs`, `endAtMs`, `countMax` and `skipIfUnfinishedIn`.
    */
   async upsert<K = Uint8Array | string, V = Uint8Array | string | undefined>(
     topic: TopicHandle<K, V> | string,
     name: string,
     input: ScheduleInput<NotInferred<K>, NotInferred<V>>,
-    options: ScheduleChangeOptions = {},
+    options: ScheduleUpsertOptions = {},
   ): Promise<ChangedSchedule> {
     const handle = handleOf<K, V>(topic)
     const change = changeOf('upsert', handle, name, options)
     checkIsObject(input, "{ cron: '0 9 * * *', value }")
     checkNames('a schedule', input, inputNames, hints)
     throwProblem(timingProblem(input))
+    const allowsNew = allowsNewGroup(options)
     const cluster = this.#cluster
     const deadline = this.#client.deadline(options)
     // The lookup below may create the topic, as a producer's does.
@@ -203,6 +214,13 @@ export class ScheduleAdmin {
       { ...change, definition: { ...timingIn(input), headers: [] } },
       deadline,
     )
+    const { skipIfUnfinishedIn: group } = input
+    if (group !== undefined) {
+      const use = { option: 'skipIfUnfinishedIn', group }
+      const isAllowed = async (): Promise<boolean> =>
+        allowsNew || this.#hasGroup(change, group, deadline)
+      await requireShareGroup(cluster, { ...use, allowsNew: isAllowed }, deadline)
+    }
     const { validateOnly } = change
     cluster.use(handle.name)
     try {
@@ -396,6 +414,14 @@ export class ScheduleAdmin {
     return response
   }
 
+  /** Whether the schedule already skips overlaps in this group. It can then be edited even if the group is missing. */
+  async #hasGroup(change: Change, group: string, deadline: Deadline): Promise<boolean> {
+    const timeoutMs = remainingMs(this.#cluster.ports.clock, deadline, 1)
+    const all = await this.list({ timeoutMs, ...(deadline.signal && { signal: deadline.signal }) })
+    const stored = all.find(({ topic, name }) => topic === change.topic && name === change.schedule)
+    return stored?.skipIfUnfinishedIn === group
+  }
+
   /** Does not create `__scheduled`: without it, there is no schedule. */
   async #changeExisting(change: Change, options: CallOptions): Promise<ChangeScheduleResponse> {
     const deadline = this.#client.deadline(options)
@@ -424,7 +450,8 @@ function changeOf(
   name: string,
   options: ScheduleChangeOptions,
 ): Change {
-  checkSelector(`schedules.${action === 'run' ? 'runNow' : action}`, options, ['validateOnly'])
+  const names = action === 'upsert' ? ['validateOnly', 'allowNewGroup'] : ['validateOnly']
+  checkSelector(`schedules.${action === 'run' ? 'runNow' : action}`, options, names)
   throwProblem(nameProblem('the name of a schedule', name))
   const { validateOnly = false } = options
   if (typeof (validateOnly as unknown) !== 'boolean')

@@ -88,12 +88,17 @@ beforeAll(async () => {
     )
     await admin.schemas.takeOver()
     await admin.schemas.register('orders-value', { text: '"string"' })
-    await admin.schedules.upsert(reminders, 'hourly', {
-      everyMs: 3_600_000,
-      countMax: 9,
-      skipIfUnfinishedIn: 'work',
-      value: 'tick',
-    })
+    await admin.schedules.upsert(
+      reminders,
+      'hourly',
+      {
+        everyMs: 3_600_000,
+        countMax: 9,
+        skipIfUnfinishedIn: 'work',
+        value: 'tick',
+      },
+      { allowNewGroup: true },
+    )
     await using producer = client.producer()
     await producer.send(reminders, { value: 'kept', delayMs: 3_600_000, deduplicationId: 'cart' })
     await producer.send(reminders, welcome)

@@ -175,14 +175,17 @@ test('a job that waits in the retry topic is unfinished', async () => {
   )
 })
 
-test('a schedule whose group does not exist is blocked, and continues in a recreated topic', async () => {
+test('a missing group is rejected unless it is new, and then blocks its schedule until the topic is recreated', async () => {
   await onSchedule(1, async ({ client: { admin }, sleep }) => {
     await admin.createTopic('t', { partitions: 1 })
-    await admin.schedules.upsert('t', 'a', {
-      ...everySecond,
-      skipIfUnfinishedIn: 'typo',
-      countMax: 9,
+    const input = { ...everySecond, skipIfUnfinishedIn: 'typo', countMax: 8 }
+    await expect(admin.schedules.upsert('t', 'a', input)).rejects.toMatchObject({
+      code: 'GROUP_ID_NOT_FOUND',
+      message: expect.stringContaining('skipIfUnfinishedIn is typo') as string,
     })
+    await admin.schedules.upsert('t', 'a', input, { allowNewGroup: true })
+    // An edit that keeps the group needs no option.
+    await admin.schedules.upsert('t', 'a', { ...input, countMax: 9 })
     await sleep(4000)
     expect(await admin.schedules.get('t', 'a')).toMatchObject({
       count: 1,
@@ -203,12 +206,14 @@ test('skipping needs describe on the group, and a manual run needs write and own
       await using ann = newClient({ clientId: 'User:ann' })
       await using bob = newClient({ clientId: 'User:bob' })
       const input = { cron: '@yearly', value: 'x', skipIfUnfinishedIn: 'work' }
-      await expect(ann.admin.schedules.upsert('jobs', 'a', input)).rejects.toMatchObject({
+      await expect(
+        ann.admin.schedules.upsert('jobs', 'a', input, { allowNewGroup: true }),
+      ).rejects.toMatchObject({
         code: 'GROUP_AUTHORIZATION_FAILED',
       })
       await client.admin.acls.add([{ ...acl('ann', 'describe', 'work'), resourceType: 'group' }])
       await sleep(100)
-      await ann.admin.schedules.upsert('jobs', 'a', input)
+      await ann.admin.schedules.upsert('jobs', 'a', input, { allowNewGroup: true })
       await ann.admin.schedules.runNow('jobs', 'a')
       await expect(bob.admin.schedules.runNow('jobs', 'a')).rejects.toThrow('belongs to User:ann')
       await client.admin.acls.add([

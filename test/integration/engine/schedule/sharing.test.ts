@@ -125,6 +125,9 @@ test.each(['this release', 'a release that does not count senders'])(
           cluster.start(node)
         }
         expect([await accepted(ann), await accepted(bob)]).toEqual([0, 2])
+        await ann.admin.schedules.upsert('jobs', 'a', daily)
+        await expect(ann.admin.schedules.runNow('jobs', 'a')).rejects.toThrow('its share')
+        await ann.admin.schedules.remove('jobs', 'a')
         for (let round = 0; round < 3; round++) {
           await sleep(70_000)
           expect(await accepted(ann)).toBe(4)

@@ -48,7 +48,7 @@ async function open(name: string, config = {}, on = cluster, client = shared) {
     started,
     get,
     send: async (value: string, more = {}) => (await producer.send(jobs, { value, ...more })).id,
-    cancel: async (id: string) => queues.cancelJob(jobs, id, group),
+    cancel: async (id: string) => queues.cancelJob(jobs, id, { ...group, allowNewGroup: true }),
     result: async (id: string, timeoutMs = 20_000) =>
       queues.waitForResult(jobs, id, { ...group, timeoutMs }),
     list: async (state: JobState, countMax?: number) =>
@@ -200,7 +200,7 @@ test('a job that is cancelled in any unfinished state gets no further attempt, a
 })
 
 test('results and progress are stored within their size limit and retention, and can be awaited', async () => {
-  const queue = await open('results', { 'sluice.scheduled.receipt.ms': '60000' })
+  const queue = await open('results')
   const large = 'x'.repeat(200)
   await using _ = queue.work(
     async (value, context) => {
@@ -356,6 +356,42 @@ test('an ID finds only a job that exists, in any priority level', async () => {
     await expect(call()).rejects.toThrow(message)
 })
 
+test('a cancellation is rejected for a mistyped group, and waits for a worker that is just starting', async () => {
+  const queue = await open('typed')
+  const { queues } = shared.admin
+  const id = await queue.send('hangs')
+  await expect(queues.cancelJob('typed', id, { group: 'typo' })).rejects.toMatchObject({
+    code: 'GROUP_ID_NOT_FOUND',
+    message: expect.stringContaining('group is typo') as unknown,
+  })
+  const cancelling = queues.cancelJob('typed', id, { group: 'typed' })
+  await cluster.advance(500)
+  await using _ = queue.work(obey)
+  expect(await cancelling).toMatchObject({ isCancelled: true })
+})
+
+test('by default, the ID of a delayed job lasts for a day after its delivery or cancellation', async () => {
+  const queue = await open('receipts')
+  const off = await open('no-receipts', { 'sluice.scheduled.receipt.ms': '0' })
+  const ids: string[] = []
+  {
+    await using _ = queue.work(obey)
+    await queue.result(await queue.send('at once'))
+    ids.push(await queue.send('a', { delayMs: 100 }), await queue.send('b', { delayMs: 60_000 }))
+    await queue.cancel(ids[1] ?? '')
+    await queue.result(ids[0] ?? '')
+  }
+  const forgotten = await off.send('c', { delayMs: 1 })
+  const states = async () => Promise.all(ids.map(async (id) => (await queue.get(id))?.state))
+  await cluster.advance(86_000_000)
+  expect([await states(), await off.get(forgotten)]).toEqual([
+    ['completed', 'cancelled'],
+    undefined,
+  ])
+  await cluster.advance(500_000)
+  expect(await states()).toEqual([undefined, undefined])
+})
+
 test('the ID of a delayed job finds no job of a recreated topic', async () => {
   const queue = await open('recreated', { 'sluice.scheduled.receipt.ms': '600000' })
   const delayed = await queue.send('old', { delayMs: 1 })
@@ -390,7 +426,7 @@ test('after a restore, IDs find their jobs, cancellations hold, and the ID of a 
   for (const id of [long, waits]) await before.cancel(id)
   // A cancellation for a name that a consumer group takes later must not make the restore fail.
   const { queues, groups } = sourceClient.admin
-  await queues.cancelJob('kept', done, { group: 'billing' })
+  await queues.cancelJob('kept', done, { group: 'billing', allowNewGroup: true })
   await groups.resetOffsets('billing', { offset: 0 }, { topic: 'kept' })
   await expect(queues.cancelJob('kept', dead, { group: 'billing' })).rejects.toThrow(
     'not a share group',
