@@ -27,5 +27,14 @@ export async function loadTableEncoder(
     ''
   )
     return undefined
-  return (await import('../../edge/parquet/inline-encoder.ts')).inlineTableEncoder
+  try {
+    return (await import('../../edge/parquet/inline-encoder.ts')).inlineTableEncoder
+  } catch (cause) {
+    // The libraries are ES modules, which Jest cannot require. A test of tiered storage does not need them.
+    if ((settings['iceberg.warehouse.url'] ?? '') === '') return undefined
+    throw new Error(
+      'Iceberg tables need a test runner that can require ES modules, such as Vitest or node:test.',
+      { cause },
+    )
+  }
 }
