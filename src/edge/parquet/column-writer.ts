@@ -11,6 +11,7 @@ import { assert, present } from '../../base/assert.ts'
 import { isWide } from '../../core/iceberg/rows/columns.ts'
 import { type Cell } from '../../core/iceberg/rows/requests.ts'
 import { type Leaf } from './parquet-schema.ts'
+import { release } from './release.ts'
 import { type Chunk, type ChunkStatistics, comparedBytes, statisticsOf } from './statistics.ts'
 
 /** Compressing less than this costs more than it saves. */
@@ -108,6 +109,12 @@ export class ColumnWriter {
     return chunk
   }
 
+  /** Frees the page buffer. A small one is a slice of Node's pool, which is not freed. */
+  close(): void {
+    if (this.#bytes.length === this.#bytes.buffer.byteLength) release(this.#bytes.buffer)
+    this.#bytes = noBytes
+  }
+
   #addNumber(value: number | bigint): void {
     const at = this.#length
     const type = this.#type
@@ -199,13 +206,14 @@ export class ColumnWriter {
     if (needed <= this.#bytes.length) return
     const larger = Buffer.allocUnsafe(Math.max(needed, 2 * this.#bytes.length, 256))
     this.#bytes.copy(larger, 0, 0, this.#length)
+    this.close()
     this.#bytes = larger
     this.#view = new DataView(larger.buffer, larger.byteOffset, larger.length)
   }
 
   #reset(): void {
     // Otherwise every column could keep the buffer of its largest chunk.
-    if (this.#length < this.#bytes.length / 4) this.#bytes = noBytes
+    if (this.#length < this.#bytes.length / 4) this.close()
     this.#definitions = []
     this.#repetitions = []
     this.#length = 0

@@ -13,6 +13,7 @@ import { type Cell, type Row } from '../../core/iceberg/rows/requests.ts'
 import { type TableSchema } from '../../core/iceberg/schema.ts'
 import { ColumnWriter } from './column-writer.ts'
 import { type Leaf, type ParquetSchema, parquetSchemaOf } from './parquet-schema.ts'
+import { release } from './release.ts'
 import { type Chunk, metricsOf } from './statistics.ts'
 
 /** A row group ends at the first of these. */
@@ -83,7 +84,10 @@ export class ParquetFileWriter implements FileWriter {
       .filter(({ column }) => column.repetition === 0)
       .slice(0, metricCountMax)
       .map((leaf) => metricsOf(leaf, chunksOf(leaf)))
-    return { bytes: new Uint8Array(this.#output.getBuffer()), rowCount, columns }
+    const bytes = new Uint8Array(this.#output.getBuffer())
+    release(this.#output.buffer)
+    for (const column of this.#columns) column.close()
+    return { bytes, rowCount, columns }
   }
 
   /** `definition` is the level that a null has here. */
