@@ -44,6 +44,7 @@ import { sizing } from './suites/with-kafka/sizing.ts'
 import { startup } from './suites/startup.ts'
 import { streams } from './suites/with-kafka/streams.ts'
 import { restore } from './suites/restore.ts'
+import { tables } from './suites/tables.ts'
 import { tiered } from './suites/tiered.ts'
 import { transactions } from './suites/with-kafka/transactions.ts'
 import { schemas } from './suites/schemas.ts'
@@ -134,6 +135,7 @@ const suites: Readonly<Record<string, Suite>> = {
   fanout,
   racks,
   tiered,
+  tables,
   restore,
   encryption,
   mirror,

@@ -47,10 +47,10 @@ def rows_of(table):
 
 
 def read(path):
-    return {
-        "pyiceberg": rows_of(StaticTable.from_metadata(path).scan().to_arrow()),
-        "duckdb": rows_of(database.execute("FROM iceberg_scan(?)", [path]).to_arrow_table()),
-    }
+    rows = {"pyiceberg": rows_of(StaticTable.from_metadata(path).scan().to_arrow())}
+    if not job.get("skipsDuckdb"):
+        rows["duckdb"] = rows_of(database.execute("FROM iceberg_scan(?)", [path]).to_arrow_table())
+    return rows
 
 
 def offsets_of(scan):

@@ -34,7 +34,7 @@ export function canRunSpark(): boolean {
   return canRunPythonReaders() && isInstalled('java', '-version') && isInstalled('mvn', '-version')
 }
 
-export async function sparkPackages(): Promise<{ python: string; jars: string[] }> {
+async function sparkPackages(): Promise<{ python: string; jars: string[] }> {
   const [python, directory] = await Promise.all([
     installed('pyspark-3.5.10', 'pyspark==3.5.10'),
     mavenJars(['org.apache.iceberg:iceberg-spark-runtime-3.5_2.12:1.12.0']),

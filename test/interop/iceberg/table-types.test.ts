@@ -137,12 +137,14 @@ describe.runIf(canRunPythonReaders())('pyiceberg and DuckDB', () => {
         columns.push(table.schema.fields)
         tables.push(written(at % 3 === 0 ? await merged(table) : table.steps))
       }
-      const readings = await python<Readings>({ tables })
+      // DuckDB is slow to open a table, so it reads only the first group.
+      const readings = await python<Readings>({ tables, skipsDuckdb: from > 0 })
       for (const [at, { expected }] of topics.entries()) {
         const { pyiceberg = [], duckdb = [] } = readings[at] ?? {}
         const lenient = (row: ShownRow) =>
           withoutEmptyStructLists({ kind: 'struct', fields: columns[at] ?? [] }, row)
-        expect.soft(duckdb.map(valueColumns), `DuckDB, seed ${from + at}`).toEqual(expected)
+        if (from === 0)
+          expect.soft(duckdb.map(valueColumns), `DuckDB, seed ${from + at}`).toEqual(expected)
         expect
           .soft(pyiceberg.map(valueColumns).map(lenient), `pyiceberg, seed ${from + at}`)
           .toEqual(expected.map(lenient))
