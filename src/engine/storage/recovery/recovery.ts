@@ -71,9 +71,7 @@ export async function recover(
   const closers: (() => Promise<void>)[] = []
   try {
     const guard = new WriteGuard(path, disk)
-    const lifecycle = new Lifecycle(ports.telemetry, (_, cause) => {
-      guard.fail(cause)
-    })
+    const lifecycle = lifecycleOf(options, guard)
     const { clock, telemetry, files: fileStore } = ports
     const mark = await CommitMark.open(fileStore, path, { clock, guard })
     closers.push(async () => mark.close())
@@ -340,4 +338,11 @@ async function closeRings(rings: readonly RingImage[]): Promise<void> {
     for (const { file } of ring.generations) await file.file.close()
     for (const { file } of ring.freeFiles) await file.close()
   }
+}
+
+/** A callback that is created inside `recover` would keep the scanned journal in memory until the directory closes. */
+function lifecycleOf({ ports }: OpenDirectoryOptions, guard: WriteGuard): Lifecycle {
+  return new Lifecycle(ports.telemetry, (_, cause) => {
+    guard.fail(cause)
+  })
 }
