@@ -34,9 +34,12 @@ export class DeletedTopicCleaner {
   async runOnce(): Promise<void> {
     const { nodeConfig, clusterId, time, ports } = this.#deps
     const image = this.#deps.image()
+    const configs = image.configs.get(clusterResource) ?? {}
+    for (const topicId of this.#deletedAtMs.keys())
+      if (configs[deletedTopicPrefix + topicId] === undefined) this.#deletedAtMs.delete(topicId)
     if (!isLowestBroker(image, nodeConfig.nodeId)) return
     const keepMs = dynamicSetting(image, nodeConfig, 'remote.log.keep.after.delete.ms')
-    for (const [key, topic] of Object.entries(image.configs.get(clusterResource) ?? {})) {
+    for (const [key, topic] of Object.entries(configs)) {
       const topicId = key.slice(deletedTopicPrefix.length)
       if (!key.startsWith(deletedTopicPrefix) || !isUuid(topicId)) continue
       // A topic that disabled tiered storage also has such a config, but its leaders delete its objects.
