@@ -24,9 +24,10 @@ const computing = [
 ]
 
 /**
- * Tests of the checks themselves: injected bugs must be caught. They are CPU-bound, but are not part of the fast tier.
+ * Tests of the checks themselves, which must catch injected bugs, and the simulated year. They are CPU-bound, and are not
+ * part of the fast tier.
  */
-const checks = ['test/static-checks/**/*.test.ts', 'test/sim/mutants.test.ts']
+const checks = ['test/static-checks/**/*.test.ts', 'test/sim/{mutants,year}.test.ts']
 
 /**
  * Chromium aborts all requests when a network interface appears or disappears, so these tests never run alongside

@@ -21,6 +21,7 @@ export const scenarios = {
   streams: async () => (await import('./streams/run-streams-seed.ts')).runStreamsSeed,
   later: async () => (await import('./scheduled/run-scheduled-seed.ts')).runScheduledSeed,
   recovery: async () => (await import('./recovery/run-recovery-seed.ts')).runRecoverySeed,
+  year: async () => (await import('./year/run-year-seed.ts')).runYearSeed,
 } as const satisfies Record<string, () => Promise<RunSeed>>
 
 export type Scenario = keyof typeof scenarios

@@ -20,7 +20,8 @@ import {
   type TestClusterOptions,
 } from './cluster-plan.ts'
 import { HostTime } from './host-time.ts'
-import { leaderOf, missingReplicas, progressOf, unreadyNode } from './wait-conditions.ts'
+import { progressOf } from '../../sim/runtime/time-skipper.ts'
+import { leaderOf, missingReplicas, unreadyNode } from './wait-conditions.ts'
 import { testClientPorts } from './client-ports.ts'
 import { type RealPorts } from './real-ports.ts'
 import { loadTableEncoder, type NewTableEncoder, storesOnDisk } from './store-ports.ts'

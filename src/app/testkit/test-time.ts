@@ -1,7 +1,7 @@
 /** The clock of a test cluster. `HostTime` implements it with real time, and `VirtualTime` with simulated time. */
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Timeline } from '../../sim/runtime/timeline.ts'
-import { type WithSkips } from './time-skipper.ts'
+import { type WithSkips } from '../../sim/runtime/time-skipper.ts'
 
 export interface TestTime {
   /** Schedules all events inside the cluster. */

@@ -10,7 +10,11 @@ import { HandlerPacer, outsideHandlers, paceStepMs } from './handler-pacer.ts'
 import { HostDateAdvisor } from './host-date.ts'
 import { host } from './host-timers.ts'
 import { type TestTime } from './test-time.ts'
-import { type ClusterProgress, TimeSkipper, type WithSkips } from './time-skipper.ts'
+import {
+  type ClusterProgress,
+  TimeSkipper,
+  type WithSkips,
+} from '../../sim/runtime/time-skipper.ts'
 
 /** Virtual time between two checks of the host clock. */
 const sliceMs = 1000

@@ -5,7 +5,6 @@
 import { nodeId } from '../../base/id.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../core/metadata/image/image.ts'
 import { type ClusterNode } from '../../sim/sim-cluster.ts'
-import { type ClusterProgress } from './time-skipper.ts'
 
 /**
  * Describes a broker in `nodes` that is not ready yet, or returns undefined if all are. A broker is ready once every
@@ -61,17 +60,6 @@ export function leaderOf(
   const isRunning = all.some(({ shouldRun, planned }) => shouldRun && planned.id === found.leader)
   if (found.leader !== undefined && isRunning) return found.leader
   return `no running broker leads ${topic}-${partition}`
-}
-
-/** Sums up the offsets of all replicas, which change with every append, commit and deletion. */
-export function progressOf(all: readonly ClusterNode[]): ClusterProgress {
-  const progress = { metadata: 0, logs: 0 }
-  for (const each of all) {
-    progress.metadata += imageOf(each)?.offset ?? 0
-    for (const { log, state } of each.node?.internals().hosted() ?? [])
-      progress.logs += log.startOffset() + log.endOffset() + state.highWatermark()
-  }
-  return progress
 }
 
 function partitionsOf(

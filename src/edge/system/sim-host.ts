@@ -20,18 +20,29 @@ let compiled: Checkpoint | undefined
 export function openSimHost(options: { readonly isFast: boolean } = { isFast: true }): {
   readonly immediate: (work: () => void) => void
   readonly drain?: () => void
+  readonly heapSnapshot: () => string
 } {
   const run = (work: () => void): void => {
     immediate(work)
   }
-  if (!options.isFast) return { immediate: run }
+  if (!options.isFast) return { immediate: run, heapSnapshot }
   const checkpoint = (compiled ??= compileCheckpoint())
   return {
     immediate: run,
+    heapSnapshot,
     drain: () => {
       checkpoint().next()
     },
   }
+}
+
+/** V8 serializes the snapshot synchronously when the stream is first read. */
+function heapSnapshot(): string {
+  const stream = v8.getHeapSnapshot()
+  const chunks: Buffer[] = []
+  for (let chunk: unknown = stream.read(); Buffer.isBuffer(chunk); chunk = stream.read())
+    chunks.push(chunk)
+  return Buffer.concat(chunks).toString()
 }
 
 /**

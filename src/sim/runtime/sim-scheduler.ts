@@ -21,6 +21,8 @@ export interface SimHost {
   readonly immediate: (work: () => void) => void
   /** Runs all pending microtasks now. If absent, the scheduler yields to `immediate` after each event. */
   readonly drain?: () => void
+  /** Returns a V8 heap snapshot as JSON. Only the `year` scenario needs it. */
+  readonly heapSnapshot?: () => string
 }
 
 /** Limits of one run. Exceeding one throws `SimStuckError`. */

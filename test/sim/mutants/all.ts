@@ -25,6 +25,7 @@ import { backupMutants } from './backup.ts'
 import { tieredMutants } from './tiered.ts'
 import { transactionMutants } from './transactions.ts'
 import { voterMutants } from './voters.ts'
+import { leakMutants } from './leaks.ts'
 
 /** In execution order. */
 export const mutants: readonly Mutant[] = [
@@ -53,4 +54,5 @@ export const mutants: readonly Mutant[] = [
   ...clockMutants,
   ...scenarioMutants,
   ...assertionMutants,
+  ...leakMutants,
 ]

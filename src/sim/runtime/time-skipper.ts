@@ -5,14 +5,25 @@
  * Invariant: time is skipped only while no log is changing, and never beyond a limit that a node or client has set.
  * When in doubt, time is simulated, which is slower but always right.
  */
+import { type Node } from '../../engine/node/node.ts'
 import { type Clock, type Timer } from '../../engine/ports/clock.ts'
-import { type SimProcess } from '../../sim/runtime/sim-process.ts'
-import { type Timeline } from '../../sim/runtime/timeline.ts'
+import { type SimProcess } from './sim-process.ts'
+import { type Timeline } from './timeline.ts'
 
 /** Numbers that change whenever the cluster does more than exchange heartbeats. */
 export interface ClusterProgress {
   readonly metadata: number
   readonly logs: number
+}
+
+export function progressOf(nodes: readonly { readonly node: Node | undefined }[]): ClusterProgress {
+  const progress = { metadata: 0, logs: 0 }
+  for (const { node } of nodes) {
+    progress.metadata += node?.internals().metadata.current().offset ?? 0
+    for (const { log, state } of node?.internals().hosted() ?? [])
+      progress.logs += log.startOffset() + log.endOffset() + state.highWatermark()
+  }
+  return progress
 }
 
 /** Turns a clock of a process into one that knows about skips. Long-term timers run on `clock.after`. */

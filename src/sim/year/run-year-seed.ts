@@ -1,0 +1,155 @@
+/**
+ * Runs one seed of the `year` scenario. Tenants come and go for a year while nodes restart. Once all of them are
+ * deleted and their state has expired, no table in memory and nothing in storage may be larger than before the year.
+ *
+ * The first measurement follows a few tenants, because the first use of a feature creates internal topics and caches.
+ */
+import { present } from '../../base/assert.ts'
+import { type Random } from '../../base/random.ts'
+import { requestAnyBroker } from '../../engine/client/cluster/request-any-broker.ts'
+import { sleep } from '../../engine/runtime/sleep.ts'
+import { type Violation } from '../checker/history.ts'
+import { runUntilViolation } from '../cluster/run-until-violation.ts'
+import { type RunSeed } from '../run-seeds.ts'
+import { SimScheduler } from '../runtime/sim-scheduler.ts'
+import { type ClusterNode } from '../sim-cluster.ts'
+import { ageCounters, agedName } from './aged-counters.ts'
+import { boundedTables } from './allowances.ts'
+import { crossLimits } from './counter-check.ts'
+import { findGrowth, storedSizes } from './footprint.ts'
+import { type Sizes, takeCensus } from './heap-census.ts'
+import { Tenant } from './tenant.ts'
+import { WeeklySchedule } from './weekly-schedule.ts'
+import { dayMs, stopModes, YearCluster } from './year-cluster.ts'
+
+const eventCountMax = 5_000_000
+const dayCount = 365
+const roundCount = 6
+const tenantsPerRound = 4
+/** Longer than the longest chain of default expirations: the state, its segment, and then its tombstone. */
+const expiryMs = 60 * dayMs
+/** Simulated in full after the expiry, for the cleanup that runs on the monotonic clock. */
+const settleMs = 65_000
+
+export const runYearSeed: RunSeed = async ({ seed, host }) => {
+  const scheduler = new SimScheduler({ seed: `year/${seed}`, host })
+  const violations: Violation[] = []
+  const cluster = new YearCluster(scheduler, (violation) => violations.push(violation))
+  const snapshot = present(host.heapSnapshot, 'a host that takes heap snapshots')
+  const run = new YearRun(cluster, scheduler.random.fork('year'), snapshot)
+  await runUntilViolation(scheduler, violations, {
+    inspect: () => undefined,
+    main: async () => run.runPhases(),
+    eventCountMax,
+  })
+  return {
+    seed,
+    eventCount: scheduler.eventCount(),
+    traceHash: scheduler.traceHash(),
+    violations,
+    counts: { ...run.counts, 'simulated minutes': Math.round(scheduler.nowMs() / 60_000) },
+    log: cluster.sim.telemetry.lines(),
+  }
+}
+
+class YearRun {
+  readonly counts = { tenants: 0, restarts: 0, 'sizes compared': 0 }
+  readonly #cluster: YearCluster
+  readonly #random: Random
+  readonly #snapshot: () => string
+  readonly #operator: ReturnType<YearCluster['newClient']>
+  #tenants: readonly Tenant[] = []
+
+  constructor(cluster: YearCluster, random: Random, snapshot: () => string) {
+    this.#cluster = cluster
+    this.#random = random
+    this.#snapshot = snapshot
+    this.#operator = cluster.newClient('operator')
+  }
+
+  async runPhases(): Promise<readonly Violation[]> {
+    const ofCounters = await this.#startAged()
+    if (ofCounters.length > 0) return ofCounters
+    await this.#runRound(15 * dayMs)
+    const before = await this.#emptyAndMeasure()
+    const schedule = new WeeklySchedule(this.#operator.client, this.#random)
+    await schedule.start()
+    // A restart frees leaked memory, so one node runs all year, and the others for at least the second half.
+    const { nodes } = this.#cluster.sim
+    const restarted = nodes.toSpliced(this.#random.below(nodes.length), 1)
+    for (let round = 0; round < roundCount; round++) {
+      await this.#runRound((dayCount * dayMs) / roundCount, round < roundCount / 2 ? restarted : [])
+    }
+    const ofSchedule = await schedule.finish(Math.floor(dayCount / 7))
+    const after = await this.#emptyAndMeasure()
+    this.counts['sizes compared'] = after.size
+    return [...ofSchedule, ...findGrowth(before, after)]
+  }
+
+  async #startAged(): Promise<readonly Violation[]> {
+    const cluster = this.#cluster
+    await cluster.sim.format()
+    await cluster.startAll()
+    const { client } = cluster.newClient('setup')
+    await client.admin.createTopic(agedName, { partitions: 1 })
+    for (const type of ['group', 'transaction'] as const)
+      await requestAnyBroker(
+        client.connection(),
+        'find-coordinator',
+        { type, keys: [agedName] },
+        { deadline: { atMs: Infinity } },
+      )
+    await sleep(cluster.sim.clock, 1000)
+    await client.close()
+    const boundary = 2 ** (31 + this.#random.below(2))
+    const aging = { image: cluster.image(), boundary, wallMs: cluster.wallMs() }
+    for (const node of cluster.sim.nodes) await cluster.stop(node, 'kill')
+    await ageCounters(cluster.sim, aging)
+    await cluster.startAll()
+    return crossLimits(cluster, this.#operator.client, boundary)
+  }
+
+  /** Replaces the tenants, restarts one of `restarted`, and lets `ms` pass. */
+  async #runRound(ms: number, restarted: readonly ClusterNode[] = []): Promise<void> {
+    const [cluster, random] = [this.#cluster, this.#random]
+    const deps = { cluster, operator: this.#operator.client, random }
+    const leaving = this.#tenants
+    this.#tenants = Array.from(
+      { length: tenantsPerRound },
+      () => new Tenant(deps, `tenant${this.counts.tenants++}`),
+    )
+    await Promise.all([
+      ...leaving.map(async (tenant) => tenant.remove()),
+      ...this.#tenants.map(async (tenant) => tenant.run()),
+    ])
+    if (restarted.length > 0) {
+      const mode = present(stopModes[random.below(stopModes.length)], 'a way to stop')
+      await cluster.stop(present(restarted[random.below(restarted.length)], 'a node'), mode)
+      await sleep(cluster.sim.clock, random.below(15_000))
+      await cluster.startAll()
+      this.counts.restarts += 1
+    }
+    await cluster.idle(ms)
+  }
+
+  async #emptyAndMeasure(): Promise<Sizes> {
+    const cluster = this.#cluster
+    for (const tenant of this.#tenants) await tenant.remove()
+    this.#tenants = []
+    await cluster.idle(expiryMs)
+    await sleep(cluster.sim.clock, settleMs)
+    const roots = [
+      ...cluster.sim.nodes.map(({ host, machine, node }) =>
+        cluster.censusRoot(host, machine, node),
+      ),
+      cluster.censusRoot('client', this.#operator.machine, this.#operator.client),
+    ]
+    const tables = takeCensus(roots, { snapshot: this.#snapshot, excluded: boundedTables })
+    // This little data never fills a journal file, so only a shutdown moves it to segment files.
+    for (const node of cluster.sim.nodes) {
+      await cluster.stop(node, 'shutdown')
+      await cluster.startAll()
+    }
+    return new Map([...tables, ...storedSizes(cluster.sim)])
+  }
+}

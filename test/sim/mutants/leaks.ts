@@ -1,0 +1,21 @@
+/** Mutants that leak memory, which only the `year` scenario detects. */
+import { type Mutant } from './mutant.ts'
+
+export const leakMutants: readonly Mutant[] = [
+  {
+    name: 'leak: a broker remembers every deleted tiered topic',
+    file: 'src/engine/tiered/deleted-topic-cleaner.ts',
+    find: 'this.#deletedAtMs.delete(topicId)',
+    replacement: 'continue',
+    scenario: 'year',
+    seedCountMax: 2,
+  },
+  {
+    name: 'leak: a log directory keeps the journal that it scanned during recovery',
+    file: 'src/engine/storage/recovery/recovery.ts',
+    find: 'lifecycleOf(options, guard)',
+    replacement: 'new Lifecycle(ports.telemetry, (_, cause) => guard.fail(cause))',
+    scenario: 'year',
+    seedCountMax: 2,
+  },
+]
