@@ -218,3 +218,35 @@ groups:
           summary: In a queue that is ordered by key, a few keys hold up all others.
           action: Let the blocking jobs finish, cancel them, or raise sluice.share.key.lookahead; sluice doctor names the topics.
           runbook_url: docs/operations/alerts-cluster.md#a-key-holds-up-its-queue
+      - alert: SluiceTableFailing
+        expr: max(sluice_health_problems{duty="tables",condition=~"failing|offline"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: An Iceberg table cannot read its topic or write to the warehouse.
+          action: Run sluice table list for the reason.
+          runbook_url: docs/operations/alerts-tables.md#a-table-is-failing
+      - alert: SluiceTablePaused
+        expr: max(sluice_health_problems{duty="tables",condition="paused"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: An Iceberg table is paused and will not resume automatically.
+          action: Resume or rebuild it; sluice table list shows the reason.
+          runbook_url: docs/operations/alerts-tables.md#a-table-is-paused
+      - alert: SluiceTableLag
+        expr: max(sluice_health_problems{duty="tables",condition="behind"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: An Iceberg table is more than 15 minutes and three commit intervals behind its topic.
+          action: Check whether the lag falls; sluice table list shows it for each table.
+          runbook_url: docs/operations/alerts-tables.md#a-table-is-behind
+      - alert: SluiceTableInvalidRows
+        expr: max without (instance, pod, process) (delta(sluice_table_invalid_rows[30m])) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Records of {{ $labels.topic }} could not be converted to rows in the last 30 minutes.
+          action: Query the column _kafka_error for the reason; sluice table describe shows how to connect.
+          runbook_url: docs/operations/alerts-tables.md#a-table-has-invalid-rows

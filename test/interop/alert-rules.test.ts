@@ -163,6 +163,15 @@ const cases: readonly Case[] = [
   ...healthCases('ScheduleBlocked', 'schedules', 'blocked', 5),
   ...healthCases('ScheduleSkipped', 'schedules', 'skipped', 1),
   ...healthCases('QueueLookaheadFull', 'queues', 'lookahead-full', 15),
+  ...healthCases('TableFailing', 'tables', 'failing', 5),
+  ...healthCases('TableFailing', 'tables', 'offline', 5),
+  ...healthCases('TablePaused', 'tables', 'paused', 1),
+  ...healthCases('TableLag', 'tables', 'behind', 5),
+  ...casesOf('TableInvalidRows', [
+    ['a new invalid row', { sluice_table_invalid_rows: '3x9 4x60' }, 11],
+    ['old invalid rows', { sluice_table_invalid_rows: '3x60' }],
+    ['a rebuild', { sluice_table_invalid_rows: '3x9 0x60' }],
+  ]),
   ...gaugeCases('ScheduledDeadLetters', 'sluice_scheduled_dead_letters', { forMinutes: 5 }),
   ...gaugeCases('ScheduledLate', 'sluice_scheduled_late_seconds', {
     good: 60,

@@ -46,6 +46,35 @@ test.runIf(isEnabled)('lost nodes fire the availability alerts', async () => {
   await expectFiring(prometheus, 'NoController')
 })
 
+test.runIf(isEnabled)(
+  'a paused table, its invalid row and a broken warehouse fire the table alerts',
+  async () => {
+    await using running = await startTemporaryCluster({ nodeCount: 1 })
+    await using prometheus = await scraping(running)
+    await using client = new Client({ bootstrap: running.bootstrap })
+    const config = {
+      'sluice.iceberg.mode': 'string',
+      'sluice.iceberg.invalid.records': 'pause',
+      'sluice.iceberg.commit.interval.ms': '1000',
+    }
+    await client.admin.createTopic('orders', { partitions: 1, config })
+    await client.producer().send('orders', { value: Uint8Array.of(0xff) })
+    await expectFiring(prometheus, 'TablePaused')
+    await client.admin.tables.resume('orders')
+    await expectFiring(prometheus, 'TableInvalidRows')
+    await expectFiring(prometheus)
+
+    // Every write to a directory starts in this one.
+    const internal = join(running.dir, 'warehouse/.sluice')
+    rmSync(internal, { recursive: true })
+    writeFileSync(internal, '')
+    await client.producer().send('orders', { value: 'tea' })
+    await expectFiring(prometheus, 'TableFailing')
+    rmSync(internal)
+    await expectFiring(prometheus)
+  },
+)
+
 test.runIf(isEnabled)('each way in which a schedule fails to deliver fires an alert', async () => {
   await using running = await startTemporaryCluster({ set: ['broker.session.timeout.ms=3000'] })
   await using prometheus = await scraping(running)

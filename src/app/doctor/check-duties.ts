@@ -121,10 +121,7 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         `The Iceberg table of ${topics} is failing`,
         'Its writer keeps retrying, and the topic keeps the records that the table lacks. See: sluice table list',
       ],
-      paused: ({ topics }) => [
-        `The Iceberg table of ${topics} is paused`,
-        'The topic keeps the records that the table lacks. See: sluice table list',
-      ],
+      paused: ({ topics }) => [`The Iceberg table of ${topics} is paused`, ''],
       offline: ({ topics }) => [
         `The Iceberg table of ${topics} is waiting for a partition that has no leader`,
         startBrokers,
@@ -222,7 +219,9 @@ function describeProblems(duty: string, problems: readonly HealthProblem[]): rea
       ...(details.length > detailCountMax ? ['and more'] : []),
     ]
     const cause = shown.length === 0 ? '' : `: ${shown.join('; ')}`
-    return [{ ...bad(duty, `${problem}${cause}. ${remedy}`.trimEnd()), condition }]
+    // A command ends its line, so that it can be copied.
+    const end = remedy === '' && cause.includes(': sluice ') ? '' : `. ${remedy}`.trimEnd()
+    return [{ ...bad(duty, problem + cause + end), condition }]
   })
 }
 

@@ -10,7 +10,8 @@ import { alertRules } from '../../../processes/monitoring-files.ts'
 import { type MirrorFixture, withKafkaSource } from '../../engine/mirror/mirror-fixture.ts'
 import { onSchedule, secured } from '../../engine/schedule/schedule-fixture.ts'
 import { storeSettings } from '../../engine/tiered/tiered-fixture.ts'
-import { backUp, type Failure, failures, mirror } from './duty-failures.ts'
+import { backUp, failures, mirror } from './duty-failures.ts'
+import { type Failure } from './failure.ts'
 
 const minuteCount = 32
 const alertQueries = alertRules()

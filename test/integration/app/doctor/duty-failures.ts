@@ -4,38 +4,12 @@ import { type Duty, type DutyCondition } from '../../../../src/core/api/health.t
 import { retryTopicConfigs } from '../../../../src/core/ownership/names.ts'
 import { RetryAfterError } from '../../../../src/engine/client/handler/retry-after.ts'
 import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
-
-export interface Failure {
-  readonly name: string
-  /** Without `Sluice`. */
-  readonly alert: string
-  /** Part of the finding. */
-  readonly says: RegExp
-  readonly brokerCount?: number
-  readonly settings?: Readonly<Record<string, string>>
-  /** The cluster has the topic `orders`, with one partition on the last broker. */
-  readonly provoke: (on: MirrorFixture) => Promise<unknown>
-  /** After this, the condition must no longer be reported. */
-  readonly repair?: (on: MirrorFixture) => Promise<unknown>
-}
+import { type Failure, healStore, killLeaderOf, orders, send, setStore } from './failure.ts'
+import { tableFailures } from './table-failures.ts'
 
 const cluster = { type: 'cluster', name: '' } as const
-const orders = { type: 'topic', name: 'orders' } as const
 const shareGroup = { type: 'group', name: 'workers' } as const
 const hourMs = 3_600_000
-
-function setStore(
-  { brokers }: MirrorFixture,
-  fails: (operation: string, key: string) => boolean,
-): void {
-  brokers.cluster.objectStore.faults = ({ operation, key }) =>
-    fails(operation, key) ? 'refused' : undefined
-}
-
-async function healStore(on: MirrorFixture): Promise<void> {
-  setStore(on, () => false)
-  return on.brokers.sleep(0)
-}
 
 function keysOf({ brokers }: MirrorFixture, suffix: string): readonly string[] {
   return [...brokers.cluster.objectStore.objects.keys()].filter((key) => key.endsWith(suffix))
@@ -73,15 +47,6 @@ export async function mirror(
   on.fill(on.log('source'), 5)
   await on.start({ syncMs: 5000, ...options })
   await on.awaitState('caught-up', 'source')
-}
-
-async function killLeaderOf({ brokers }: MirrorFixture, topic: string): Promise<void> {
-  brokers.cluster.stop(brokers.node(await brokers.leaderOf(topic)), 'kill')
-}
-
-async function send({ client }: MirrorFixture, delayMs?: number): Promise<void> {
-  await using producer = client.producer()
-  await producer.send('orders', { value: 'x', ...(delayMs !== undefined && { delayMs }) })
 }
 
 const unreplicated = {
@@ -475,4 +440,5 @@ export const failures: {
       },
     ],
   },
+  tables: tableFailures,
 }
