@@ -18,7 +18,7 @@ export function tableNotes(table: TableDescription): readonly string[] {
     invalidRowCount > 0 &&
       `${counted(invalidRowCount, 'record')} could not be converted. Their rows have the reason in _kafka_error.`,
     skippedOffsetCount > 0 &&
-      `The table lacks ${counted(skippedOffsetCount, 'offset')} of the topic, which were deleted before it read them or skipped by a resume.`,
+      `The table lacks ${counted(skippedOffsetCount, 'offset')} of the topic, which were deleted before it read them.`,
   ]
   return notes.filter((note) => typeof note === 'string')
 }
@@ -39,7 +39,7 @@ export function describeTableAction(table: TableDescription, action: TableAction
   const rows = contents === undefined ? 'rows' : counted(contents.rowCount, 'row')
   return {
     flush: `Commits the acknowledged records of ${topic} to its table now.`,
-    resume: `Resumes the paused partitions of the table ${name}. An invalid record becomes a row with its error. A diverged partition skips the records below the table's offset.`,
+    resume: `Resumes the paused partitions of the table ${name}. The invalid records of the next batch become rows with their errors. A diverged partition skips the records below the table's offset.`,
     rebuild: `Empties the table ${name} of its ${rows}, and fills it again from the topic. Rows whose records the topic no longer has are lost.`,
     delete: `Permanently deletes the table ${name} and its ${rows}.`,
   }[action]

@@ -186,5 +186,5 @@ const columns: readonly Column<TableView['partitions'][number]>[] = [
     cell: ({ pause }) => (pause === null ? '' : <Badge tone="warn">paused: {pause}</Badge>),
   },
   { head: 'Next offset', is: 'number', cell: ({ nextOffset }) => offset(nextOffset) },
-  { head: 'End offset', is: 'number', cell: ({ endOffset }) => offset(endOffset) },
+  { head: 'End offset', is: 'number extra', cell: ({ endOffset }) => offset(endOffset) },
 ]

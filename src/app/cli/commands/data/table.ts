@@ -14,6 +14,7 @@ import { addDescribeCommand } from './table-describe.ts'
 
 /** A flush also waits for a backfill. */
 const flushTimeoutMs = 600_000
+const reportIntervalMs = 3000
 const yesHelp = 'do not ask for confirmation'
 
 const help = `
@@ -97,19 +98,38 @@ async function flush(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const table = await withClient(shell, async ({ admin: { tables } }) => {
     // This fails within the usual timeout if the cluster is unreachable.
-    const { lag } = await tables.describe(name)
-    shell.progress(`Flushing ${lag === undefined ? name : counted(lag, 'record')}…`)
+    await tables.describe(name)
+    const stopReporting = reportWaits(shell, async () => tables.describe(name))
     await tables
       .flush(name, { timeoutMs: shell.options.timeoutMs ?? flushTimeoutMs })
-      .finally(() => {
-        shell.endProgress()
-      })
+      .finally(stopReporting)
     return tables.describe(name)
   })
   const { rowCount, invalidRowCount = 0 } = table.contents ?? {}
   const rows = rowCount === undefined ? '' : `: ${counted(rowCount, 'row')}`
   const invalid = invalidRowCount === 0 ? '' : `, ${invalidRowCount} invalid`
   shell.printResult(table, `Table ${name} is up to date${rows}${invalid}.`)
+}
+
+/** Says why a flush takes long, until the returned function is called. */
+function reportWaits(shell: Shell, describe: () => Promise<TableDescription>): () => void {
+  let [isWaiting, reported] = [true, '']
+  const report = ({ lag, reason }: TableDescription): void => {
+    if (!isWaiting) return
+    shell.endProgress()
+    const cause = reason ?? (lag === 0 ? 'a transaction may be open' : reported)
+    if (cause !== reported) shell.note(`Still waiting: ${cause}`)
+    reported = cause
+    if (lag !== undefined && lag > 0) shell.progress(`${counted(lag, 'record')} to go`)
+  }
+  const timer = setInterval(() => {
+    describe().then(report, () => undefined) // the flush reports its own errors
+  }, reportIntervalMs)
+  return () => {
+    isWaiting = false
+    clearInterval(timer)
+    shell.endProgress()
+  }
 }
 
 async function resume(name: string, _: object, command: Command): Promise<void> {
