@@ -135,6 +135,8 @@ async function addJobs(): Promise<void> {
     await new Promise((resolve, reject) => void queue.run(resolve).catch(reject))
   }
   await client.producer().send('orders', { ...record, delayMs: 3_600_000 })
+  await admin.alterConfig({ type: 'topic', name: 'orders' }, { 'sluice.iceberg.mode': 'schema' })
+  await admin.tables.flush('orders')
   await admin.schedules.upsert('orders', hostile, {
     cron: '@yearly',
     skipIfUnfinishedIn: 'workers',
@@ -290,6 +292,8 @@ describe.runIf(hasBrowser)('in the browser', () => {
       streams: /output/,
       'brokers/*': /Log directories.*online.*orders-0leader/,
       'brokers/*/settings': /sasl\.jaas\.config.*\[hidden\]/,
+      tables: /ordersrunningschema22/,
+      'tables/*': /2 records could not be converted.*ENDPOINT 'http.*\/\w+\/iceberg'.*file:/,
       mirrors: /mirroredcaught up/,
       storage:
         /Restore point\d+ \w+ ago.*Users cannot be restored.*:\d\d UTC\+05:30.*3 of \d.*omitted.*Tiered topics.*orders/,

@@ -120,6 +120,10 @@ const changes: Readonly<Record<ChangeName, readonly [name: string, input?: objec
   'POST /topics/{topic}/elect': ['jobs'],
   'PATCH /topics/{topic}/config': ['jobs', { 'retention.ms': '5000' }],
   'POST /topics/{topic}/records': ['jobs', { records: [{ value: 'x' }] }],
+  'POST /tables/{table}/flush': ['tabled'],
+  'POST /tables/{table}/resume': ['tabled'],
+  'POST /tables/{table}/rebuild': ['tabled'],
+  'DELETE /tables/{table}': ['disabled'],
   'PATCH /subjects': ['', { compatibility: 'NONE' }],
   'PATCH /subjects/{subject}': ['typed-value', { compatibility: 'NONE' }],
   'POST /subjects/{subject}/versions': ['new-value', { type: 'AVRO', schema: '"int"' }],
@@ -259,6 +263,11 @@ test('a dry run that succeeds moves no log', async () => {
   delayedJob.id = (
     await producer.send('jobs', { value: 'x', deliverAtMs: Date.now() + 86_400_000 })
   ).scheduleId
+  for (const name of ['tabled', 'disabled']) {
+    await admin.createTopic(name, { partitions: 1, config: { 'sluice.iceberg.mode': 'bytes' } })
+    await admin.tables.flush(name)
+  }
+  await admin.alterConfig({ type: 'topic', name: 'disabled' }, { 'sluice.iceberg.mode': undefined })
   await admin.createTopic('gone', { partitions: 1 })
   await producer.send('gone', { value: 'x', deliverAtMs: Date.now() + 1500 })
   await admin.deleteTopic('gone')

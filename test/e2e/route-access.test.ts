@@ -52,6 +52,11 @@ beforeAll(async () => {
   admin = new Client({ bootstrap: secured.bootstrap, sasl: login, requestTimeoutMs: 60_000 })
   await admin.admin.createTopic('hidden', { assignments: [[1001]] })
   await admin.admin.groups.resetOffsets('hidden', 'earliest', { topic: 'hidden' })
+  await admin.admin.alterConfig(
+    { type: 'topic', name: 'hidden' },
+    { 'sluice.iceberg.mode': 'bytes' },
+  )
+  await admin.admin.tables.flush('hidden')
   await admin.admin.schemas.takeOver()
   await admin.admin.schemas.register('hidden-value', { text: '"string"' })
   for (const user of ['nobody', 'viewer', 'limited']) await admin.admin.users.set(user, secret)
@@ -115,7 +120,13 @@ const forEveryUser = [
   ),
   'POST /api/v1/session',
   'DELETE /api/v1/session',
+  'GET /api/v1/tables',
   'GET /schemas/types',
+  ...['config', 'namespaces', 'namespaces/{namespace}', 'namespaces/{namespace}/tables'].map(
+    (name) => `GET /iceberg/v1/${name}`,
+  ),
+  'HEAD /iceberg/v1/namespaces/{namespace}',
+  'POST /iceberg/v1/oauth/tokens',
 ]
 
 const loaded = await Promise.all(families.map(async ({ load }) => load()))
@@ -136,14 +147,17 @@ async function call(
   const filled = path
     .replace('{subject}', 'hidden-value')
     .replace('{broker}', '1')
+    .replace('{namespace}', 'topics')
     .replaceAll(/\{\w+\}/g, isApi ? 'hidden' : '1')
   const name = `${method} ${path.replace('/api/v1', '')}` as EndpointName
   const search = requiredQueries[name] ?? query
   const response = await fetch(`http://${cluster.status.nodes[0]?.http}${filled}${search}`, {
     method,
     headers,
-    ...(method !== 'GET' && {
-      body: JSON.stringify(body ?? (isApi ? (bodies[name] ?? {}) : registryBody)),
+    ...(!['GET', 'HEAD'].includes(method) && {
+      body: path.endsWith('/oauth/tokens')
+        ? 'grant_type=client_credentials'
+        : JSON.stringify(body ?? (isApi ? (bodies[name] ?? {}) : registryBody)),
     }),
   })
   return { status: response.status, text: await response.text() }
@@ -189,7 +203,7 @@ test('a user without ACLs is denied and audited on every route, or is shown noth
     const records = (await nextRecords()).filter(({ principal }) => principal === 'User:nobody')
     const isAudited = records.length > 0 && records.every(({ isAllowed }) => isAllowed === false)
     const isRight = forEveryUser.includes(route.name)
-      ? status === 200 && !text.includes('"hidden')
+      ? status < 300 && !text.includes('"hidden')
       : (status === 403 && isAudited) || text.includes('does not support')
     if (!isRight) wrong.push(`${route.name}: ${status} ${text.slice(0, 100)}`)
   }

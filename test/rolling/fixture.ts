@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { LocalCluster } from '../../src/app/local-cluster/local-cluster.ts'
 import { type Client } from '../../src/app/sdk/client.ts'
 import { quietClient } from '../chaos/clients/quiet-client.ts'
@@ -26,7 +27,11 @@ const recoveryMsMax = 90_000
  * are kept and the error says where.
  */
 export async function onCluster<T>(
-  { build, isSplit }: { readonly build: Build; readonly isSplit: boolean },
+  {
+    build,
+    isSplit,
+    hasStore = false,
+  }: { readonly build: Build; readonly isSplit: boolean; readonly hasStore?: boolean },
   scenario: (fixture: RollingFixture) => Promise<T>,
 ): Promise<T> {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-rolling-'))
@@ -37,6 +42,9 @@ export async function onCluster<T>(
     await commandOf(build, [
       ...['cluster', 'up', '--dir', dir, '--nodes', '3', '--ports', 'auto'],
       ...(isSplit ? ['--split-roles'] : []),
+      ...(hasStore
+        ? ['--set', `remote.log.storage.url=${pathToFileURL(join(parent, 'store')).href}`]
+        : []),
       ...build.set.flatMap((setting) => ['--set', setting]),
     ])
     await using client = quietClient({ bootstrap: (await cluster.status()).bootstrap }, 'operator')

@@ -5,7 +5,11 @@
  */
 import assert from 'node:assert/strict'
 import { type Client } from '../../src/app/sdk/client.ts'
-import { extensionsLevel, metadataVersionMax } from '../../src/core/metadata/features.ts'
+import {
+  extensionsLevel,
+  metadataVersionMax,
+  tablesLevel,
+} from '../../src/core/metadata/features.ts'
 import { SluiceError } from '../../src/engine/client/errors.ts'
 import { until } from '../chaos/until.ts'
 import { loadTopic } from './load.ts'
@@ -31,7 +35,8 @@ const newest = { 'metadata.version': metadataVersionMax }
 
 /** Runs the scenario, and returns the number of records. */
 export async function runUpgrade(scenario: UpgradeScenario): Promise<number> {
-  const shape = { build: scenario.from, isSplit: scenario.order.includes('b') }
+  const { from: build, order } = scenario
+  const shape = { build, isSplit: order.includes('b'), hasStore: hasStore(build) }
   return onCluster(shape, async (fixture) => steps({ ...scenario, ...fixture }))
 }
 
@@ -61,6 +66,8 @@ async function steps(scenario: Scenario): Promise<number> {
     await roll(scenario, { to: from, killsFirst: true })
     await roll(scenario, { to: thisBuild, killsFirst: true })
   }
+  if (from.level < tablesLevel)
+    await assert.rejects(enableTable(client), { code: 'UNSUPPORTED_VERSION' })
   const raised = await commandOf(thisBuild, [
     'features',
     'upgrade',
@@ -70,8 +77,10 @@ async function steps(scenario: Scenario): Promise<number> {
   ])
   assert.partialDeepStrictEqual(JSON.parse(raised), newest)
   report(`  metadata.version is ${metadataVersionMax}`)
+  if (hasStore(from)) await enableTable(client)
   await startJobs(thisBuild)
   const recordCount = await load.finish()
+  if (hasStore(from)) await expectTableRows(scenario, recordCount)
   if (!isFull) return recordCount
   // Programs of this version take over the groups, stores and changelogs of the old programs.
   await startPrograms(() => thisBuild)
@@ -111,6 +120,22 @@ async function roll(
     done.push(node.id)
   }
   report(`  nodes ${done.join(', ')} run ${options.to.name}`)
+}
+
+/** The cluster of such a release gets an object store, which becomes the warehouse of an Iceberg table. */
+function hasStore({ level }: Build): boolean {
+  return level >= tablesLevel - 1
+}
+
+async function enableTable({ admin }: Client): Promise<void> {
+  await admin.alterConfig({ type: 'topic', name: loadTopic }, { 'sluice.iceberg.mode': 'bytes' })
+}
+
+/** The table also has the records that the old release wrote. */
+async function expectTableRows({ client, report }: Scenario, count: number): Promise<void> {
+  await client.admin.tables.flush(loadTopic, { timeoutMs })
+  assert.equal((await client.admin.tables.describe(loadTopic)).contents?.rowCount, count)
+  report(`  the table of ${loadTopic} has ${count} rows`)
 }
 
 async function activeController({ admin }: Client, stoppedId?: number): Promise<number> {
