@@ -59,3 +59,11 @@ export async function runWithReaders(
     limitMs: 280_000,
   })
 }
+
+/** Runs SQL statements in a new DuckDB database, and returns the rows of the last one. Every value is a string. */
+export async function queryDuckdb(sql: string): Promise<readonly (readonly string[])[]> {
+  const program = `import duckdb, json, sys
+rows = duckdb.connect().execute("SET enable_progress_bar = false;" + sys.stdin.read()).fetchall()
+print(json.dumps([[str(cell) for cell in row] for row in rows]))`
+  return JSON.parse(await runWithReaders(['-c', program], { input: sql })) as string[][]
+}
