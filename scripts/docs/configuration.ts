@@ -21,6 +21,7 @@ import { securitySettings } from '../../src/core/config/settings/security-settin
 import { settings } from '../../src/core/config/settings.ts'
 import { shareSettings } from '../../src/core/config/settings/share-settings.ts'
 import { throttleSettings } from '../../src/core/config/settings/throttle-settings.ts'
+import { tableNodeSettings } from '../../src/core/config/settings/table-settings.ts'
 import {
   ignoredDoc,
   ignoredTopicSettings,
@@ -41,6 +42,7 @@ const sections: Readonly<Record<string, Readonly<Record<string, Setting>>>> = {
   'Share groups and scheduled records': { ...shareSettings, ...scheduleSettings },
   'Tiered storage': remoteSettings,
   Backup: backupSettings,
+  'Iceberg tables': tableNodeSettings,
   Mirroring: mirrorNodeSettings,
   'Schema validation': schemaSettings,
   TLS: securitySettings,

@@ -25,8 +25,11 @@ export function topicOfTable(name: string): string {
 }
 
 const tableName = shape({
+  /** The topic's name, or `TOPIC@TOPIC-ID` once the topic is deleted. */
   name: text,
+  /** Name of the topic. */
   topic: text,
+  /** ID of the topic. A recreated topic has another ID, and another table. */
   topicId,
 })
 /**
@@ -37,6 +40,7 @@ const tableName = shape({
 export type TableName = Value<typeof tableName>
 
 const tablePartition = shape({
+  /** Index of the partition. */
   partition,
   /** The table holds the committed records before this offset. Absent until the partition is first read. */
   nextOffset: optional(offset),
@@ -52,20 +56,19 @@ const tablePartition = shape({
  */
 export type TablePartition = Value<typeof tablePartition>
 
-/**
- * - `starting`: the writer has not taken over the table yet.
- * - `running`: the writer's last round succeeded.
- * - `paused`: the table or one of its partitions waits for an operator.
- * - `failing`: the writer retries after an error.
- * - `offline`: partition 0 has no leader, or its leader did not respond.
- * - `disabled`, `topic-deleted`: the table has no writer, and keeps its rows.
- */
 const tableState = enumOf(
   ['starting', 'running', 'paused', 'failing', 'offline', 'disabled', 'topic-deleted'],
   'failing',
 )
 /**
  * The state of an Iceberg table.
+ *
+ * - `starting`: the writer has not taken over the table yet.
+ * - `running`: the writer's last round succeeded.
+ * - `paused`: the table or one of its partitions waits for an operator.
+ * - `failing`: the writer retries after an error.
+ * - `offline`: partition 0 has no leader, or its leader did not respond.
+ * - `disabled`, `topic-deleted`: the table has no writer, and keeps its rows.
  *
  * @useDeclaredType
  */
@@ -80,14 +83,17 @@ const tableContents = shape({
   mode: text,
   /** `none`, `hour`, `day` or `month`. */
   partitioning: text,
+  /** Rows in the current snapshot, including invalid ones. */
   rowCount: count,
   /** Invalid records that became rows, including rows that the table's retention has removed since. */
   invalidRowCount: count,
   /** Offsets that were deleted from the topic before the table read them. */
   skippedOffsetCount: count,
+  /** Data files in the current snapshot. */
   fileCount: count,
   /** Total size of the data files. */
   sizeBytes: count,
+  /** Snapshots that are kept for time travel. */
   snapshotCount: count,
   /** The time of the current snapshot, in ms since the Unix epoch. */
   committedAtMs: optional(count),
@@ -101,6 +107,7 @@ export type TableContents = Value<typeof tableContents>
 
 const tableDescription = shape({
   ...tableName.fields,
+  /** Whether the table is being written. */
   state: tableState,
   /** Why the table is paused, failing or offline, and what to do. */
   reason: optional(text),
@@ -112,6 +119,7 @@ const tableDescription = shape({
   lag: optional(count),
   /** Time since the table last had all committed records. Absent if unknown. */
   lagMs: optional(count),
+  /** The progress in each partition of the topic. */
   partitions: list(tablePartition),
 })
 /**

@@ -16,6 +16,7 @@ import {
 } from '../../../src/core/api/request-limits.ts'
 import { itemLimitsOf } from '../../../src/core/config/memory-plan.ts'
 import { embeddedItemCountMax } from '../../../src/core/coordinator/group/classic/embedded-items.ts'
+import * as tableLimits from '../../../src/core/iceberg/rows/limits.ts'
 import { headerCountMax } from '../../../src/core/record/batch-reader.ts'
 import { inflatedBytesMax } from '../../../src/core/record/compression.ts'
 import { batchCountMax } from '../../../src/core/record/batch-validator.ts'
@@ -45,6 +46,11 @@ test.each([
   ['Batches for one partition', batchCountMax],
   ['Headers of a record', headerCountMax],
   ['decoded by its schema only if', decodedValueCountMax],
+  ['Columns of a table', tableLimits.columnCountMax],
+  ['Nesting of columns', tableLimits.nestingDepthMax],
+  ['Record that becomes a row', tableLimits.recordBytesMax / mib],
+  ['Value that is decoded to columns', tableLimits.decodedBytesMax / mib],
+  ['Values in a row', tableLimits.valueCountMax],
   ['That is', itemLimitsOf(256 * mib).requestCountMax],
   ['A record with more than', shownBytesMax / mib],
 ])('the first number after "%s" is %d', (label, value) => {

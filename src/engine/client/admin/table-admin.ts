@@ -57,7 +57,7 @@ export class TableAdmin {
   }
 
   /**
-   * Resumes the paused partitions, and returns whether there were any. An invalid record becomes a row with its error.
+   * Resumes the paused partitions, and returns whether there were any. The invalid records of the next batch become rows.
    * A partition whose log diverged continues at the table's offset, so the table lacks the log's records before it.
    */
   async resume(table: NamedTopic, options: CallOptions = {}): Promise<boolean> {
