@@ -293,7 +293,7 @@ describe.runIf(hasBrowser)('in the browser', () => {
       'brokers/*': /Log directories.*online.*orders-0leader/,
       'brokers/*/settings': /sasl\.jaas\.config.*\[hidden\]/,
       tables: /ordersrunningschema22/,
-      'tables/*': /2 records could not be converted.*ENDPOINT 'http.*\/\w+\/iceberg'.*file:/,
+      'tables/*': /2 records could not be converted.*ENDPOINT 'http.*\/\w+\/iceberg'.*file:/s,
       mirrors: /mirroredcaught up/,
       storage:
         /Restore point\d+ \w+ ago.*Users cannot be restored.*:\d\d UTC\+05:30.*3 of \d.*omitted.*Tiered topics.*orders/,
