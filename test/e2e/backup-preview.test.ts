@@ -102,6 +102,10 @@ test('describe lists what a restore point has and lacks', async () => {
   )
 })
 
+test('list points to the restore points in the store', async () => {
+  expect((await backup(['list'])).stderr).toContain(`has ${points.length} restore points`)
+})
+
 test('--at selects the last restore point that began at or before a time', async () => {
   const index = points.findIndex(({ topics }) => !topics.includes('late'))
   const at = `--at=@${(points[index - 1]?.atMs ?? 0) - 1}`
@@ -124,6 +128,8 @@ test('--at selects the last restore point that began at or before a time', async
   const restore = ['restore', '--bootstrap', target.bootstrap, at, '--dry-run']
   expect(await jsonOf([...restore, '--whole-cluster'])).toMatchObject({ point: id })
   expect((await backup([...restore, 'late'])).stderr).toContain('has no topic late')
+  const tiered = await backup(['restore', '--bootstrap', target.bootstrap, '--all', '--dry-run'])
+  expect(tiered.stderr).toContain('For the restore points in the store, add --whole-cluster')
 })
 
 test.each([
