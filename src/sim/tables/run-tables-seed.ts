@@ -38,6 +38,7 @@ function tablesShape(random: Random): TablesShape {
       ...shape.settings,
       'offsets.topic.num.partitions': '1',
       'transaction.state.log.num.partitions': '1',
+      'metadata.log.max.record.bytes.between.snapshots': '20000000',
       'log.scrub.interval.ms': '86400000',
       'log.retention.check.interval.ms': '200',
       'log.cleaner.backoff.ms': '200',
@@ -58,6 +59,8 @@ function tablesShape(random: Random): TablesShape {
     },
     partitionCounts: [],
     producerCount: 0,
+    // A table needs 16 commits before it merges files, so the cluster must be available for much of the time.
+    faultPauseMs: 2 * shape.faultPauseMs,
     hasTopicChurn: false,
     hasVoterChanges: false,
     hasCoordinatorGrowth: false,
