@@ -238,12 +238,17 @@ function checkedCredentials({
  */
 function warnProcess(
   level: LogLevel,
-  _event: string,
+  event: string,
   fields: Readonly<Record<string, unknown>> = {},
 ): void {
   const sentence = fields['reason'] ?? fields['message']
   if (level !== 'warn' || typeof sentence !== 'string') return
-  process.emitWarning(sentence, { type: 'SluiceWarning' })
+  // The reason of a wait is the error of one attempt, which alone reads as if the operation had failed.
+  const context =
+    event === 'still-waiting'
+      ? `The client is retrying (${String(fields['what'])}). If this persists, run sluice doctor. Cause: `
+      : ''
+  process.emitWarning(context + sentence, { type: 'SluiceWarning' })
 }
 
 function telemetryOf(logger: Logger | undefined): Telemetry {
