@@ -47,6 +47,7 @@ export const queueLimitMutants: readonly Mutant[] = [
     file: `${share}/open-ranges.ts`,
     find: ' && (holder.epoch ?? 0) <= (sender.epoch ?? 0)',
     replacement: '',
+    stagedIn: scripted,
   },
   {
     ...defaults,

@@ -205,6 +205,7 @@ export const scheduledMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'each replacement restarts the maximum wait of debouncing',
+    firstSeed: 10,
     file: 'src/core/schedule/deduplication.ts',
     find: 'replaced?.deduplication ?? entry.deduplication',
     replacement: 'entry.deduplication',
