@@ -3,8 +3,10 @@
  * for the history, and on demand for API requests. All callers share the result, so many open pages cost no more than
  * one. `VisibleStatus` filters it for each caller.
  */
+import { type NodeId } from '../../../base/id.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { localNodePrincipal } from '../../../core/api/request-context.ts'
+import { type MetadataImage } from '../../../core/metadata/image/image.ts'
 import { DayHistory } from '../../../core/web/day-history.ts'
 import { pollIntervalMs, pollIntervalMsMin } from '../../../core/web/poll-interval.ts'
 import { type Clock } from '../../../engine/ports/clock.ts'
@@ -55,6 +57,8 @@ export class StatusPoller {
   readonly #clock: Clock
   readonly #lifecycle: Lifecycle
   #last: ClusterStatus | undefined
+  /** The brokers' registrations when the last poll began. */
+  #polledBrokers: MetadataImage['brokers'] | undefined
   #tookMs = 0
   #isDue = false
   #running: Promise<ClusterStatus> | undefined
@@ -83,6 +87,8 @@ export class StatusPoller {
    */
   async recent(): Promise<ClusterStatus> {
     const last = this.#last
+    // A poll from before a broker left or returned would report a failure that is over, or hide a new one.
+    if (last !== undefined && this.#polledBrokers !== this.#image().brokers) this.invalidate()
     this.#requestedAtMs = this.#clock.nowMs()
     const oldestAtMs = Math.max(this.#changedAtMs, this.#requestedAtMs - staleMs)
     if (last === undefined || last.atMs < oldestAtMs) {
@@ -107,9 +113,12 @@ export class StatusPoller {
     return [...ids].flatMap((id) => this.#last?.topics.get(id)?.name ?? [])
   }
 
-  /** The brokers whose groups are missing from the last poll. */
+  /** The brokers whose groups are missing from the last poll, except those that have returned since. */
   unheardBrokers(): ClusterStatus['unheardBrokers'] {
-    return this.#last?.unheardBrokers ?? []
+    const { brokers } = this.#image()
+    const hasReturned = (id: NodeId): boolean =>
+      brokers.get(id)?.isFenced === false && brokers.get(id) !== this.#polledBrokers?.get(id)
+    return this.#last?.unheardBrokers.filter((id) => !hasReturned(id)) ?? []
   }
 
   /** The HTTP addresses of the brokers in the last poll. */
@@ -128,8 +137,12 @@ export class StatusPoller {
     await this.#lifecycle.close()
   }
 
+  #image(): MetadataImage {
+    return this.#shared.started.node.internals().metadata.current()
+  }
+
   #pauseMs(): number {
-    const { brokers, topics } = this.#shared.started.node.internals().metadata.current()
+    const { brokers, topics } = this.#image()
     let itemCount = this.#last?.groups.size ?? 0
     for (const { partitions } of topics.values()) itemCount += partitions.length
     return pollIntervalMs({
@@ -172,8 +185,10 @@ export class StatusPoller {
     const access = new ClusterAccess(this.#shared, { caller, signal })
     const before = this.#last
     try {
+      const { brokers } = this.#image()
       const status = await pollStatus(access, this.#clock.nowMs(), before)
       this.#last = status
+      this.#polledBrokers = brokers
       this.#tookMs = this.#clock.nowMs() - status.atMs
       if (before !== undefined) this.history.add(before.atMs, status.atMs, valuesOf(status))
       return status
