@@ -15,8 +15,13 @@ import { rounded, type Row, type Suite } from '../row.ts'
 
 const dayMs = 86_400_000
 const commitIntervalMs = 1000
-const fieldsOf = (types: Record<string, unknown>) => Object.entries(types).map(([name, type]) => ({ name, type }))
-const record = (name: string, types: Record<string, unknown>) => ({ type: 'record', name, fields: fieldsOf(types) })
+const fieldsOf = (types: Record<string, unknown>) =>
+  Object.entries(types).map(([name, type]) => ({ name, type }))
+const record = (name: string, types: Record<string, unknown>) => ({
+  type: 'record',
+  name,
+  fields: fieldsOf(types),
+})
 
 /** 13 primitive columns, and about 145 bytes a record. */
 const orderSchema = record('Order', {

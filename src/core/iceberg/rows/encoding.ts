@@ -8,7 +8,7 @@ import { MalformedBytesError } from '../../../base/bytes.ts'
 import { baseOffset, nextOffset } from '../../record/batch-header.ts'
 import { RecordCursor } from '../../record/batch-reader.ts'
 import { schemaIdAt } from '../../schema/wire-format.ts'
-import { type TableSchema } from '../schema.ts'
+import { type TableSchema, timestampFieldId } from '../schema.ts'
 import { type RowSize } from './columns.ts'
 import { requestLimits } from './limits.ts'
 import { partitionValueOf } from './partitioning.ts'
@@ -56,6 +56,11 @@ type Invalid = Pick<Extract<EncodeResult, { type: 'encoded' }>, 'invalidCount' |
 
 /** The work of starting and ending one column of a file. */
 const columnStepCount = 200
+/**
+ * So many files are small, and their metrics would take more memory than their rows. They keep those of the partition,
+ * offset and timestamp, and a merge restores the others.
+ */
+const manyFileCount = 256
 
 export class Encoding {
   readonly #request: EncodeRequest
@@ -125,7 +130,10 @@ export class Encoding {
         const built = 'row' in one ? one : this.#builder.build(one.partition, one, one.binding)
         file.add(built.row, built)
       }
-      files.push({ ...file.finish(), partitionValue })
+      const { columns, ...rest } = file.finish()
+      const isMany = this.#deferred.size >= manyFileCount
+      const kept = isMany ? columns.filter(({ fieldId }) => fieldId <= timestampFieldId) : columns
+      files.push({ ...rest, columns: kept, partitionValue })
     }
     const schema = files.length === 0 ? this.#request.schema : this.#builder.schema
     return {

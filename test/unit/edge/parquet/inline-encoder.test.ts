@@ -181,6 +181,12 @@ describe('a request', () => {
     ).toBe(true)
   })
 
+  test('keeps only the metrics of positions and timestamps for hundreds of files', async () => {
+    const records = Array.from({ length: 257 }, (_, at) => ({ timestampMs: at * dayMs }))
+    const { files } = await encodeAll(requestOf(batchOf(records)))
+    expect(files.at(-1)?.columns.map(({ fieldId }) => fieldId)).toEqual([1, 2, 3])
+  })
+
   test('ends when tiny records have caused too much work', async () => {
     const value = framed(1, avroLong(9_000_000))
     const schemas = [{ type: 'AVRO', text: '{"type":"array","items":"null"}' }] as const
