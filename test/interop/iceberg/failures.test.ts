@@ -160,6 +160,10 @@ async function killOne(run: Run, round: number, count: number): Promise<void> {
   const at = commitSteps[(round + Math.floor(round / 4)) % commitSteps.length] ?? /./
   await strike(run, { id, signal: 'SIGKILL', at })
   await feed.writeUpTo(count)
+  // A process that is still exiting would count as running, and would not be started.
+  await until(`node ${id} has exited`, stepLimitMs, async () =>
+    (await running.cluster.status()).nodes.find((one) => one.id === id && one.state === 'stopped'),
+  )
   await running.cluster.start(id)
 }
 
