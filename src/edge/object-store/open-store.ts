@@ -30,7 +30,7 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
     )
   keepFreedMemory() // Blocks of 4 MiB are allocated and freed constantly.
   // A command's options are not settings, so they have not been validated.
-  if (!formats.storeUrl.pattern.test(url) || (url.startsWith('file:') && /%2f/i.test(url)))
+  if (!formats.storeUrl.pattern.test(url) || (url.startsWith('file:') && !namesPath(url)))
     throw unusable(`The object store URL must be ${formats.storeUrl.expected}, not '${url}'`)
   if (url.startsWith('file:')) {
     const { DirectoryStore } = await import('./directory-store.ts')
@@ -43,6 +43,15 @@ export async function openObjectStore(address: StoreAddress): Promise<ObjectStor
   const [bucket = '', ...path] = url.slice('s3://'.length).replace(/\/$/, '').split('/')
   const { S3Store } = await import('./s3-store.ts')
   return S3Store.open({ ...address, bucket, prefix: path.map((part) => `${part}/`).join('') })
+}
+
+/** False for a malformed percent escape, and for an escaped slash. */
+function namesPath(url: string): boolean {
+  try {
+    return fileURLToPath(url) !== '' && decodeURIComponent(url) !== ''
+  } catch {
+    return false
+  }
 }
 
 function unusable(message: string): ObjectStoreFault {
