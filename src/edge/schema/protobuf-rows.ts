@@ -4,7 +4,7 @@
  */
 import type { DescField, DescMessage, Registry } from '@bufbuild/protobuf'
 import { concatBytes } from '../../base/bytes.ts'
-import { jsonMessageBytesMax } from '../../core/iceberg/rows/limits.ts'
+import { fieldNameLengthMax, jsonMessageBytesMax } from '../../core/iceberg/rows/limits.ts'
 import {
   cellsOf,
   InexactError,
@@ -58,6 +58,9 @@ export const protobufRows: RowFormat = (source) => {
   const { file, types } = linkedFile(descriptors)
   const readers = new Map<DescMessage, RecordReader | Error>()
   const build = (message: DescMessage): RecordReader | Error => {
+    // The table's metadata repeats the name for each field.
+    if (message.name.length > fieldNameLengthMax)
+      return new Error(`the name of its message has more than ${fieldNameLengthMax} characters`)
     try {
       // Field 1 of another top-level message is another column.
       const { type, read } = new MessageMapper(types).message(message, message.name)

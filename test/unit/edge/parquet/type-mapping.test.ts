@@ -292,6 +292,7 @@ const invalid: readonly (readonly [SchemaType, unknown, Body, string])[] = [
     timestamp(2n ** 62n, 0),
     'at is not a valid timestamp',
   ],
+  ['PROTOBUF', `message ${'M'.repeat(256)} { int32 n = 1; }`, [], 'more than 255 characters'],
   ['PROTOBUF', 'message M { Unknown u = 1; }', [], 'cannot be mapped to columns'],
   ['JSON', { type: 'integer' }, '9223372036854775808', 'needs an integer of 64 bits'],
   ['JSON', { type: 'integer' }, '1.5', 'needs an integer of 64 bits'],
