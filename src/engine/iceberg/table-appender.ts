@@ -171,11 +171,9 @@ function endOfRun({ start, batches }: Run, index: number, { stop }: Encoded): Po
   if (index !== stop?.runIndex) return positionAfter(start, batches)
   const end = positionAfter(start, batches, stop.offset)
   if (stop.reason === 'full') return end
-  const reason = `the record at offset ${stop.offset} is invalid: ${stop.error}`
-  return {
-    ...end,
-    pause: { kind: 'invalid', reason: reason.slice(0, reasonLengthMax).toWellFormed() },
-  }
+  const reason = `the record at offset ${stop.offset} is invalid`
+  const error = stop.error.slice(0, reasonLengthMax).toWellFormed()
+  return { ...end, pause: { kind: 'invalid', reason, error } }
 }
 
 function advanceOf(

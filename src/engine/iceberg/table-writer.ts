@@ -150,7 +150,7 @@ export class TableWriter {
         if (topic === undefined || this.#known === undefined || this.#known.round < firstRound)
           continue
         const { positions } = this.#known.metadata
-        const pause = this.#pause()
+        const pause = this.#pause({ mayRead: true })
         if (pause !== undefined) return reject('POLICY_VIOLATION', pause)
         const behind = partitionsOf(topic).find(
           (at) => (positions.get(at)?.next ?? 0) < (targets.get(at) ?? Infinity),
@@ -315,9 +315,9 @@ export class TableWriter {
     return this.#deps.ports.clock.nowMs() - sinceMs >= failureGraceMs ? reason : undefined
   }
 
-  #pause(): string | undefined {
+  #pause(caller?: { readonly mayRead: boolean }): string | undefined {
     const policy = this.policy()
-    return this.#known && policy && explainPause(this.#known.metadata, policy)
+    return this.#known && policy && explainPause(this.#known.metadata, policy, caller)
   }
 
   #topic(): TopicImage | undefined {

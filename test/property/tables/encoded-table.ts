@@ -12,6 +12,7 @@ import {
   initialSchema,
   type TableSchema,
 } from '../../../src/core/iceberg/schema.ts'
+import { batchHeaderBytes } from '../../../src/core/record/batch-header.ts'
 import { encodeBatch, type RecordToEncode } from '../../../src/core/record/batch-writer.ts'
 import { type TypedSource } from '../../../src/core/schema/check-request.ts'
 import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
@@ -43,6 +44,19 @@ export function batchOf(records: readonly Partial<RecordToEncode>[], baseOffset 
     baseOffset: offset(baseOffset),
     leaderEpoch: epoch(0),
   })
+}
+
+/** The records section of a batch whose producer chose the offset deltas. Values and deltas must be short. */
+export function recordsWithDeltas(
+  records: readonly (readonly [delta: number, value: Uint8Array])[],
+): Uint8Array {
+  return concatBytes(
+    records.map(([delta, value]) =>
+      batchOf([{ value }])
+        .subarray(batchHeaderBytes)
+        .with(3, 2 * delta),
+    ),
+  )
 }
 
 /** The schemas get the IDs 1, 2 and so on. Without schemas, the mode is `bytes`. */

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
-import { baseOffset, nextOffset } from '../../record/batch-header.ts'
+import { baseOffset, nextOffset, recordCount } from '../../record/batch-header.ts'
 import { RecordCursor } from '../../record/batch-reader.ts'
 import { schemaIdAt } from '../../schema/wire-format.ts'
 import { type TableSchema, timestampFieldId } from '../schema.ts'
@@ -94,11 +94,18 @@ export class Encoding {
     const { run, at } = batch
     const cursor = new RecordCursor()
     let offset = firstOffsetOf(batch)
+    // The leader does not check the offsets inside a compressed batch. Each must leave room for the later records.
+    let lowest: number = baseOffset(run.batches, at)
+    let highest = nextOffset(run.batches, at) - recordCount(run.batches, at)
     this.#inputBytes += plain?.length ?? 0
     try {
       if (plain === undefined) cursor.open(run.batches, at)
       else cursor.openInflated(run.batches, at, plain)
       while (this.#stop === undefined && cursor.next()) {
+        if (cursor.offset < lowest || cursor.offset > highest)
+          throw new MalformedBytesError(`a record claims the offset ${cursor.offset}`)
+        lowest = cursor.offset + 1
+        highest += 1
         if (cursor.offset < run.fromOffset) continue
         this.#addRecord(batch, cursor)
         offset = cursor.offset + 1

@@ -169,6 +169,7 @@ function positionFromJson(fields: JsonFields): Position {
     pause: pause && {
       kind: pause.word('kind', ['diverged', 'invalid']),
       reason: pause.text('reason'),
+      ...(pause.has('error') && { error: pause.text('error') }),
     },
   }
 }

@@ -45,7 +45,11 @@ export function pauseOf(
 }
 
 /** Says why the table or its first paused partition waits for an operator, and what to do. */
-export function explainPause(metadata: TableMetadata, policy: TablePolicy): string | undefined {
+export function explainPause(
+  metadata: TableMetadata,
+  policy: TablePolicy,
+  { mayRead } = { mayRead: false },
+): string | undefined {
   const { topic, key, positions } = metadata
   if (key !== policy.key)
     return `The table stores keys as ${key}. Set sluice.iceberg.key=${key} again, or run: sluice table rebuild ${topic}`
@@ -56,7 +60,9 @@ export function explainPause(metadata: TableMetadata, policy: TablePolicy): stri
       pause.kind === 'invalid'
         ? `To store the invalid records of that batch as rows with their errors, run: sluice table resume ${topic}`
         : `To match the log again, run: sluice table rebuild ${topic}. To keep the rows and continue at that offset, run: sluice table resume ${topic}`
-    return `Partition ${partition} is paused, because ${pause.reason}. ${advice}`
+    const shown = mayRead ? `: ${pause.error}` : `. To see why, run: sluice table flush ${topic}`
+    const error = pause.error === undefined ? '' : shown
+    return `Partition ${partition} is paused, because ${pause.reason}${error}. ${advice}`
   }
   return undefined
 }

@@ -21,7 +21,14 @@ export interface Position {
   readonly next: Offset
   /** The leader epoch of the last batch that was read. Absent if there is none to compare with the log. */
   readonly epoch?: Epoch | undefined
-  readonly pause?: { readonly kind: 'diverged' | 'invalid'; readonly reason: string } | undefined
+  readonly pause?: Pause | undefined
+}
+
+interface Pause {
+  readonly kind: 'diverged' | 'invalid'
+  readonly reason: string
+  /** Why the record is invalid. It may quote the record, so only a caller with the `read` ACL may see it. */
+  readonly error?: string
 }
 
 export interface Totals {

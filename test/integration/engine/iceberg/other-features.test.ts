@@ -1,8 +1,15 @@
 /** Tests tables together with the features that remove, move, copy or delay a topic's records. */
 import { expect, test } from 'vitest'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { partitionIndex } from '../../../../src/base/id.ts'
 import { planConfigs } from '../../../../src/core/mirror/configs.ts'
+import { withCompressedRecords } from '../../../../src/core/record/batch-header.ts'
+import { deadlineOf } from '../../../../src/engine/client/cluster/deadline.ts'
+import { requestAnyBroker } from '../../../../src/engine/client/cluster/request-any-broker.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { restoreTopic } from '../../../../src/engine/restore/restore.ts'
+import { simCompressor } from '../../../../src/sim/runtime/sim-compressor.ts'
+import { batchOf, recordsWithDeltas } from '../../../property/tables/encoded-table.ts'
 import { afterDisaster } from '../backup/after-disaster.ts'
 import { withKafkaSource } from '../mirror/mirror-fixture.ts'
 import { tiered } from '../tiered/tiered-fixture.ts'
@@ -215,6 +222,58 @@ test('a schema table waits for the registry, and takes alternating versions of i
       [null, null, true],
     ])
     expect(rows[0]).not.toHaveProperty('secret')
+  })
+})
+
+test('a compressed batch that repeats an offset is invalid, and does not stop the broker', async () => {
+  await withTables(1, async (fixture) => {
+    await fixture.createTable([[1]], { 'sluice.iceberg.invalid.records': 'pause' })
+    const { topicId } = await fixture.describe()
+    const cluster = fixture.client.connection()
+    const { clock } = cluster.ports
+    const plain = recordsWithDeltas([
+      [0, utf8('a')],
+      [0, Uint8Array.of(0xff)],
+    ])
+    const timed = { timestampMs: Math.floor(clock.wallMs()) }
+    const records = withCompressedRecords(batchOf([timed, timed]), 0, {
+      codec: 'gzip',
+      records: await simCompressor().compress('gzip', plain),
+    })
+    await fixture.send(0, 1)
+    const { partitions } = await requestAnyBroker(
+      cluster,
+      'produce',
+      { acks: 'all', partitions: [{ topicId, partition: partitionIndex(0), records }] },
+      { deadline: deadlineOf(clock, {}, 5000) },
+    )
+    expect(partitions).toMatchObject([{ baseOffset: 1 }])
+    await fixture.send(3, 4)
+    await expect(fixture.act('flush')).rejects.toThrow('the offsets 2 to 2 cannot be read')
+    await fixture.act('resume')
+    expect(await fixture.flushed()).toEqual(['0', 'a', undefined, '3'])
+  })
+})
+
+test('an invalid record’s contents reach only a caller with the read ACL', async () => {
+  await withTables(1, async (fixture) => {
+    const { schemas, tables } = fixture.admin
+    await fixture.createTable([[1]], {
+      'sluice.iceberg.mode': 'schema',
+      'sluice.iceberg.invalid.records': 'pause',
+    })
+    await schemas.takeOver()
+    await schemas.register('t-value', { type: 'JSON', text: '{"type":"integer"}' })
+    await using producer = fixture.client.producer()
+    await producer.send('t', { value: Uint8Array.of(0, 0, 0, 0, 1, ...utf8('"secret"')) })
+    await expect(tables.flush('t')).rejects.toThrow('secret')
+    // The health report has the same reason, and both need only the describe ACL.
+    const { reason } = await tables.describe('t')
+    expect(reason).toContain('offset 0 is invalid')
+    expect(reason).not.toContain('secret')
+    expect(fixture.table().metadata.positions.get(0)?.pause).toMatchObject({
+      error: expect.stringContaining('secret') as unknown,
+    })
   })
 })
 

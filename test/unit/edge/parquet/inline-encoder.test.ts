@@ -20,6 +20,7 @@ import {
   encodeAll,
   framed,
   parquetEncoder,
+  recordsWithDeltas,
   requestOf,
   rowsOf,
   someTimeMs,
@@ -132,6 +133,33 @@ describe('a request', () => {
       ['4', 'the offsets 4 to 4 cannot be read'],
       ['5', ''],
     ])
+  })
+
+  test.each([
+    [
+      [0, 0, 0],
+      ['0', '1 invalid', '3'],
+    ],
+    [
+      [0, 1, 9],
+      ['0', '1', '2 invalid', '3'],
+    ],
+    [
+      [2, 1, 0],
+      ['0 invalid', '3'],
+    ],
+  ])('repeats no offset if a compressed batch has the deltas %j', async (deltas, expected) => {
+    const records = recordsWithDeltas(deltas.map((delta) => [delta, utf8('v')]))
+    const batches = concatBytes([
+      gzipped(batchOf(values(3)), gzipSync(records)),
+      batchOf(values(1), 3),
+    ])
+    const rows = await rowsOf(await encodeAll(requestOf(batches)))
+    expect(
+      rows
+        .map((row) => `${String(row['_kafka_offset'])}${'_kafka_error' in row ? ' invalid' : ''}`)
+        .toSorted(),
+    ).toEqual(expected)
   })
 
   test('fails without a codec, instead of making records invalid', async () => {
