@@ -16,6 +16,8 @@ interface Freeable {
   readonly transfer?: (byteLength: number) => unknown
 }
 
+const freedBytesMin = 256 * 1024
+
 const trackedBuffers = new WeakMap<ArrayBufferLike, RefCount>()
 /** Keyed by slice, so that releasing a slice twice, or one that was never retained, has no effect. */
 const retainedSlices = new WeakMap<Uint8Array, RefCount>()
@@ -46,4 +48,10 @@ export function releaseSlice(slice: Uint8Array): void {
   if (refCount.count > 0) return
   const memory = slice.buffer as Freeable
   memory.transfer?.(0)
+}
+
+/** Frees a large buffer now, instead of at a later garbage collection. It must have no other user. */
+export function freeBuffer(memory: ArrayBufferLike): void {
+  const freeable = memory as Freeable
+  if (memory.byteLength >= freedBytesMin) freeable.transfer?.(0)
 }

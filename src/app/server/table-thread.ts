@@ -3,10 +3,10 @@
  * it and sends it one call at a time.
  */
 import { parentPort } from 'node:worker_threads'
+import { freeBuffer } from '../../base/buffer-refcount.ts'
 import { type EncodedFile } from '../../core/iceberg/rows/requests.ts'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { inlineTableEncoder } from '../../edge/parquet/inline-encoder.ts'
-import { release } from '../../edge/parquet/release.ts'
 import type { EncoderCall, EncoderReply } from '../../edge/parquet/thread-encoder.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 
@@ -16,11 +16,11 @@ async function run(call: EncoderCall): Promise<{ value: unknown; files: readonly
   if (call.type === 'read') return { value: await encoder.read(call.file, call.schema), files: [] }
   if (call.type === 'merge') {
     const file = await encoder.merge(call.request)
-    for (const { buffer } of call.request.files) release(buffer)
+    for (const { buffer } of call.request.files) freeBuffer(buffer)
     return { value: file, files: [file] }
   }
   const result = await encoder.encode(call.request)
-  for (const { batches } of call.request.runs) release(batches.buffer)
+  for (const { batches } of call.request.runs) freeBuffer(batches.buffer)
   return { value: result, files: result.type === 'encoded' ? result.files : [] }
 }
 

@@ -7,11 +7,11 @@ import { ByteWriter } from 'hyparquet-writer/src/bytewriter.js'
 import { writePageHeader } from 'hyparquet-writer/src/datapage.js'
 import { writeRleBitPackedHybrid } from 'hyparquet-writer/src/encoding.js'
 import { snappyCompress } from 'hyparquet-writer/src/snappy.js'
+import { freeBuffer } from '../../base/buffer-refcount.ts'
 import { assert, present } from '../../base/assert.ts'
 import { isWide } from '../../core/iceberg/rows/columns.ts'
 import { type Cell } from '../../core/iceberg/rows/requests.ts'
 import { type Leaf } from './parquet-schema.ts'
-import { release } from './release.ts'
 import { type Chunk, type ChunkStatistics, comparedBytes, statisticsOf } from './statistics.ts'
 
 /** Compressing less than this costs more than it saves. */
@@ -111,7 +111,7 @@ export class ColumnWriter {
 
   /** Frees the page buffer. A small one is a slice of Node's pool, which is not freed. */
   close(): void {
-    if (this.#bytes.length === this.#bytes.buffer.byteLength) release(this.#bytes.buffer)
+    if (this.#bytes.length === this.#bytes.buffer.byteLength) freeBuffer(this.#bytes.buffer)
     this.#bytes = noBytes
   }
 

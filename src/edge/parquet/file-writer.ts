@@ -5,6 +5,7 @@
 import type { RowGroup } from 'hyparquet'
 import { ByteWriter } from 'hyparquet-writer/src/bytewriter.js'
 import { writeMetadata } from 'hyparquet-writer/src/metadata.js'
+import { freeBuffer } from '../../base/buffer-refcount.ts'
 import { present } from '../../base/assert.ts'
 import { type Column, type RowSize } from '../../core/iceberg/rows/columns.ts'
 import { type FileWriter } from '../../core/iceberg/rows/encoding.ts'
@@ -13,7 +14,6 @@ import { type Cell, type Row } from '../../core/iceberg/rows/requests.ts'
 import { type TableSchema } from '../../core/iceberg/schema.ts'
 import { ColumnWriter } from './column-writer.ts'
 import { type Leaf, type ParquetSchema, parquetSchemaOf } from './parquet-schema.ts'
-import { release } from './release.ts'
 import { type Chunk, metricsOf } from './statistics.ts'
 
 /** A row group ends at the first of these. */
@@ -85,7 +85,7 @@ export class ParquetFileWriter implements FileWriter {
       .slice(0, metricCountMax)
       .map((leaf) => metricsOf(leaf, chunksOf(leaf)))
     const bytes = new Uint8Array(this.#output.getBuffer())
-    release(this.#output.buffer)
+    freeBuffer(this.#output.buffer)
     for (const column of this.#columns) column.close()
     return { bytes, rowCount, columns }
   }

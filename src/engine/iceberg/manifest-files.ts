@@ -1,4 +1,5 @@
 /** Reads a table's manifests, caches what maintenance needs of them, and writes the manifests of a new snapshot. */
+import { freeBuffer } from '../../base/buffer-refcount.ts'
 import { assert } from '../../base/assert.ts'
 import { type Partitioning } from '../../core/iceberg/rows/partitioning.ts'
 import { type EncodedFile } from '../../core/iceberg/rows/requests.ts'
@@ -97,7 +98,9 @@ export class ManifestFiles {
   ): Promise<DataFile> {
     const { bytes, rowCount, partitionValue, columns } = file
     const path = await this.#store.write('data', metadata.version + 1, bytes)
-    return { path, partitioning, partitionValue, rowCount, sizeBytes: bytes.length, columns }
+    const sizeBytes = bytes.length
+    freeBuffer(bytes.buffer)
+    return { path, partitioning, partitionValue, rowCount, sizeBytes, columns }
   }
 
   /** Uploads the manifests of a snapshot for the commit that follows `metadata`. */

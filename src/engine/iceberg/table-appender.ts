@@ -1,4 +1,5 @@
 /** Reads a topic from its table's positions, and commits the rows together with the new positions. */
+import { freeBuffer } from '../../base/buffer-refcount.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { type PartitionIndex } from '../../base/id.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
@@ -101,13 +102,14 @@ export class TableAppender {
       partition,
       start,
       skippedCount,
-      batches: concatBytes(chunks.splice(0)),
+      batches: join(chunks),
     }))
     const filled = runs.filter(({ batches }) => batches.length > 0)
     const encoded = await this.#encode(metadata, policy, filled)
     const advances = runs
       .map((run) => advanceOf(metadata, run, endOfRun(run, filled.indexOf(run), encoded)))
       .filter(({ from, to }) => from?.next !== to.next || from.pause?.kind !== to.pause?.kind)
+    for (const { batches } of filled) freeBuffer(batches.buffer)
     const result = { problem, hasMore: hasMore || encoded.stop !== undefined }
     if (advances.length === 0) return result
     const { schema, invalidCount: invalidRowCount } = encoded
@@ -163,6 +165,13 @@ export class TableAppender {
         })
     }
   }
+}
+
+/** A round moves tens of MiB, and the garbage collector would let several rounds pile up. */
+function join(chunks: readonly Uint8Array[]): Uint8Array {
+  const batches = concatBytes(chunks)
+  for (const { buffer } of chunks) freeBuffer(buffer)
+  return batches
 }
 
 /** `index` is the run's index in the encoder's request, or -1 if it had no batches. */

@@ -3,6 +3,8 @@
  * single leader epoch for each partition, and first checks that the log of that epoch continues the table.
  */
 import { present } from '../../base/assert.ts'
+import { releaseSlice } from '../../base/buffer-refcount.ts'
+import { concatBytes } from '../../base/bytes.ts'
 import { offset, type Offset, type PartitionIndex } from '../../base/id.ts'
 import { type PartitionFetched } from '../../core/api/fetch.ts'
 import { findDivergence } from '../../core/iceberg/table/positions.ts'
@@ -186,7 +188,8 @@ class TopicReader {
       this.#fail(partition, error.message)
       return
     }
-    const chunk = copyOf(records)
+    const chunk = concatBytes(records) // A local leader returns views of its own buffers.
+    for (const slice of records) releaseSlice(slice)
     let { next } = cursor
     for (let at = 0; at < chunk.length; at += batchBytes(chunk, at)) {
       const problem = verifyBatch(chunk, at)
@@ -217,15 +220,4 @@ class TopicReader {
 
 function isBehind({ isStopped, next, end }: Cursor): boolean {
   return !isStopped && next < end.lastStableOffset
-}
-
-/** A local leader returns views of its own buffers, which the encoder's thread would copy whole. */
-function copyOf(slices: readonly Uint8Array[]): Uint8Array {
-  const copy = new Uint8Array(slices.reduce((sum, { length }) => sum + length, 0))
-  let at = 0
-  for (const slice of slices) {
-    copy.set(slice, at)
-    at += slice.length
-  }
-  return copy
 }
