@@ -16,6 +16,8 @@ import { type Chunk, type ChunkStatistics, comparedBytes, statisticsOf } from '.
 
 /** Compressing less than this costs more than it saves. */
 const compressedBytesMin = 1024
+/** Each call of zstd holds native memory until the request ends, which adds up over thousands of small files. */
+const zstdBytesMin = 16 * 1024
 /** Node.js has zstd from version 22.15. */
 const hasZstd = 'zstdCompressSync' in zlib
 const noBytes = Buffer.alloc(0)
@@ -74,7 +76,7 @@ export class ColumnWriter {
     const repetitionBytes = this.#isRepeated ? writeLevels(this.#repetitions, column.repetition) : 0
     const definitionBytes = writeLevels(this.#definitions, column.definition)
     const plain = this.#bytes.subarray(0, this.#length)
-    const codec = plain.length < compressedBytesMin ? 'UNCOMPRESSED' : hasZstd ? 'ZSTD' : 'SNAPPY'
+    const codec = codecFor(plain.length)
     const stored =
       codec === 'ZSTD' ? zstd(plain) : codec === 'SNAPPY' ? snappyCompress(plain) : plain
     const start = output.offset
@@ -222,6 +224,11 @@ export class ColumnWriter {
     this.#min = Infinity
     this.#max = -Infinity
   }
+}
+
+function codecFor(pageBytes: number): Chunk['codec'] {
+  if (pageBytes < compressedBytesMin) return 'UNCOMPRESSED'
+  return hasZstd && pageBytes >= zstdBytesMin ? 'ZSTD' : 'SNAPPY'
 }
 
 function writeLevels(values: number[], max: number): number {
