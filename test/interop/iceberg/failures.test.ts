@@ -157,7 +157,9 @@ async function killOne(run: Run, round: number, count: number): Promise<void> {
   const { running, client, feed } = run
   const writer = await until('the table has a writer', stepLimitMs, async () => writerOf(client))
   const id = round % 4 === 3 ? (writer % 3) + 1 : writer
-  const at = commitSteps[(round + Math.floor(round / 4)) % commitSteps.length] ?? /./
+  // A recursive watcher does not report that a file was replaced, so it misses the last step.
+  const steps = run.warehouse.heal ? commitSteps : commitSteps.slice(0, -1)
+  const at = steps[(round + Math.floor(round / 4)) % steps.length] ?? /./
   await strike(run, { id, signal: 'SIGKILL', at })
   await feed.writeUpTo(count)
   // A process that is still exiting would count as running, and would not be started.
