@@ -92,12 +92,14 @@ const avroScalars = {
   float: avro('float', floats, writing('float'), { wider: 'double' }),
   double: avro('double', doubles, writing('double')),
   bytes: avro('bytes', blobs, writing('bytes')),
-  fixed: avro({ type: 'fixed', name: 'NAME', size: 2 }, [Buffer.of(255, 0)], writing('fixed'),
-  ),
+  fixed: avro({ type: 'fixed', name: 'NAME', size: 2 }, [Buffer.of(255, 0)], writing('fixed')),
   enum: avro({ type: 'enum', name: 'NAME', symbols: ['A', 'B'] }, [0, 1], writeLong, {
     shown: (at) => 'AB'[at],
   }),
-  uuid: avro(logical('string', 'uuid'), ['123e4567-e89b-12d3-a456-426614174000'], writing('string'),
+  uuid: avro(
+    logical('string', 'uuid'),
+    ['123e4567-e89b-12d3-a456-426614174000'],
+    writing('string'),
   ),
   date: avro(logical('int', 'date'), [0, -1, 20_000, 2_932_896], writeLong),
   time: avro(logical('long', 'time-micros'), [3_600_000_001], writeLong, {

@@ -14,7 +14,7 @@ import { storeSettings, TieredFixture } from '../tiered/tiered-fixture.ts'
 
 export { numbers } from '../tiered/tiered-fixture.ts'
 
-export const encoder = inlineTableEncoder(simCompressor())
+const encoder = inlineTableEncoder(simCompressor())
 
 export async function withTables(
   nodeCount: number,

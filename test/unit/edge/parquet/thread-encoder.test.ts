@@ -60,7 +60,8 @@ test.each(['app/server/serve.ts', 'app/sdk/index.ts'])(
         loaded.add(path.startsWith('.') ? new URL(path, url).href : path)
     }
     expect(loaded.size).toBeGreaterThan(100)
-    const perRecord = /hyparquet|parquet\/(?!thread-encoder)|engine\/rows|(avro|json|protobuf)-rows|rows\/encoding/
+    const perRecord =
+      /hyparquet|parquet\/(?!thread-encoder)|engine\/rows|(avro|json|protobuf)-rows|rows\/encoding/
     expect([...loaded].filter((name) => perRecord.test(name.replace(source('').href, '')))).toEqual(
       [],
     )
