@@ -57,7 +57,7 @@ export class Load implements Disposable {
     }
   }
 
-  /** Runs a step, and prints the longest stall of each client during it. Returns the SDK's. */
+  /** Runs a step, and prints the longest stall of each client during it. Returns the longer one. */
   async measure(step: string, work: () => Promise<unknown>): Promise<number> {
     Object.assign(this.#stallsMs, { sdk: 0, kafkajs: 0 })
     const startMs = performance.now()
@@ -70,7 +70,7 @@ export class Load implements Disposable {
     console.log(
       `  ${step}: ${took} s. Longest write: ${sdk} s with the SDK, ${kafka} s with kafkajs.`,
     )
-    return this.#stallsMs.sdk
+    return Math.max(this.#stallsMs.sdk, this.#stallsMs.kafkajs)
   }
 
   /**

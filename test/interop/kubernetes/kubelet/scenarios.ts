@@ -11,6 +11,11 @@ import { s3Credentials, startS3Server } from '../../../processes/s3-server.ts'
 import { type Installation, type Values } from './installation.ts'
 import { Load } from './load.ts'
 
+interface Quorum {
+  readonly leaderId: number
+  readonly voters: readonly { readonly id: number }[]
+}
+
 const stallMsMax = { rollout: 2000, deletion: 15_000 }
 const admin = { username: 'admin', password: 'admin-secret' }
 const secured = {
@@ -21,7 +26,16 @@ const secured = {
 /** The address of the host in the pods' network. */
 const hostAddress = '10.200.0.1'
 
-export const scenarios = { restart, upgrade, repair, scale, secure, listeners, restore }
+export const scenarios = {
+  restart,
+  upgrade,
+  repair,
+  scale,
+  controllers,
+  secure,
+  listeners,
+  restore,
+}
 
 /** Measures a rolling restart and a deleted pod. It uses the plain manifest, which has the chart's defaults. */
 async function restart(release: Installation): Promise<void> {
@@ -130,6 +144,25 @@ async function scale(release: Installation): Promise<void> {
     await release.sluice('quorum add-voter 2')
   })
   await load.verify(access)
+}
+
+/** Deletes the active one of three dedicated controllers. */
+async function controllers(release: Installation): Promise<void> {
+  await release.upgrade({ controllers: { dedicated: true, replicas: 3 }, brokers: { replicas: 2 } })
+  const access = { bootstrap: release.address('sluice-bootstrap', 7092) }
+  using load = new Load()
+  await load.start(access)
+  const stallMs = await load.measure('deleted controller', async () => {
+    const { leaderId, voters } = await release.sluice<Quorum>('quorum status')
+    const ids = voters.map(({ id }) => id).toSorted((left, right) => left - right)
+    const pod = `sluice-controller-${ids.indexOf(leaderId)}`
+    await release.kubectl(`delete pod ${pod} --force`)
+    await release.untilReady(pod)
+    await pause(15_000) // Longer than a broker's session.
+    await release.sluice('topic create later')
+  })
+  await load.verify(access)
+  assert(stallMs <= stallMsMax.deletion, `a deletion stalled a write for ${stallMs} ms`)
 }
 
 /** Turns on TLS and SASL under load, and renews the certificate. */
