@@ -19,6 +19,22 @@ async function restore(
   return restoreTopic(fixture.client, await fixture.openBackup(), { timeoutMs: 30_000, ...options })
 }
 
+test('an override of flush replaces the backup’s flush.messages', async () => {
+  await afterDisaster(
+    async (fixture) => {
+      await fixture.create([1], { 'flush.messages': '1000' })
+      await fixture.send(0, 30)
+      await fixture.awaitLocalStart([1], 30)
+    },
+    async (fixture) => {
+      await restore(fixture, { config: { flush: 'ack' } })
+      expect(await fixture.admin.describeConfig({ type: 'topic', name: 't' })).toContainEqual(
+        expect.objectContaining({ key: 'flush', value: 'ack' }),
+      )
+    },
+  )
+})
+
 test('an empty cluster gets records, configs and committed offsets capped at the backup’s end, and treats no new record as a duplicate', async () => {
   await afterDisaster(
     async (fixture) => {
