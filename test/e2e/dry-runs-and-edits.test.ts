@@ -409,6 +409,8 @@ const forms: Readonly<Record<string, readonly Form[]>> = {
   // These start empty or with a suggestion, not with a stored value.
   'pages/access.tsx': [],
   'pages/group.tsx': [],
+  // Its labels and values are figures, and its buttons have no fields.
+  'pages/table.tsx': [],
 }
 
 test('the table has every console form that starts with a value', async () => {

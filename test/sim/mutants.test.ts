@@ -34,9 +34,9 @@ test('a mutant that does not match, or that edits an unused module, is reported 
   expect(findings.map(({ verdict }) => verdict)).toEqual(['missed', 'stale', 'stale', 'stale'])
 })
 
-test('ten scenarios each detect one mutant; npm run sim -- --mutants runs them all', async () => {
+test('eleven scenarios each detect one mutant; npm run sim -- --mutants runs them all', async () => {
   const sample = mutants.filter(({ inGate }) => inGate)
-  expect(new Set(sample.map(({ scenario }) => scenario)).size).toBe(10)
+  expect(new Set(sample.map(({ scenario }) => scenario)).size).toBe(11)
   const findings = await findMutants(
     sample.map((mutant) => ({ ...mutant, seedCountMax: Math.min(10, mutant.seedCountMax) })),
     { hasControl: false }, // Other tests run the first seeds of each scenario without mutants.

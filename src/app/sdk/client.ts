@@ -244,11 +244,11 @@ function warnProcess(
   const sentence = fields['reason'] ?? fields['message']
   if (level !== 'warn' || typeof sentence !== 'string') return
   // The reason of a wait is the error of one attempt, which alone reads as if the operation had failed.
-  const context =
+  const message =
     event === 'still-waiting'
-      ? `The client is retrying (${String(fields['what'])}). If this persists, run sluice doctor. Cause: `
-      : ''
-  process.emitWarning(context + sentence, { type: 'SluiceWarning' })
+      ? `The client is retrying (${String(fields['what'])}): ${sentence.replace(/\.$/, '')}. If this persists, run: sluice doctor`
+      : sentence
+  process.emitWarning(message, { type: 'SluiceWarning' })
 }
 
 function telemetryOf(logger: Logger | undefined): Telemetry {

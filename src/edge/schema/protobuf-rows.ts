@@ -3,6 +3,7 @@
  * itself, because the library's decoder has no cost limit and truncates integers.
  */
 import type { DescField, DescMessage, Registry } from '@bufbuild/protobuf'
+import { isBytes } from '../../base/builtin-types.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { fieldNameLengthMax, jsonMessageBytesMax } from '../../core/iceberg/rows/limits.ts'
 import {
@@ -218,7 +219,7 @@ function singularOf(value: Value, isImplicit: boolean): Collector {
   return {
     add: (parts, input, wireType) => parts.push(input.scalar(scalarOf('bytes'), wireType)),
     end: (parts, cells, budget) => {
-      const bodies = parts.filter((part) => part instanceof Uint8Array)
+      const bodies = parts.filter(isBytes)
       const body = bodies.length === 1 ? bodies[0] : undefined
       const isAbsent = bodies.length === 0 && !isImplicit
       cells.push(isAbsent ? null : value.read(body ?? concatBytes(bodies), budget))

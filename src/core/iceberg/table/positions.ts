@@ -59,7 +59,7 @@ export function explainPause(
     const advice =
       pause.kind === 'invalid'
         ? `To store the invalid records of that batch as rows with their errors, run: sluice table resume ${topic}`
-        : `To match the log again, run: sluice table rebuild ${topic}. To keep the rows and continue at that offset, run: sluice table resume ${topic}`
+        : `Resuming the table keeps its rows and continues at that offset. To match the log again instead, run: sluice table rebuild ${topic}`
     const shown = mayRead ? `: ${pause.error}` : `. To see why, run: sluice table flush ${topic}`
     const error = pause.error === undefined ? '' : shown
     return `Partition ${partition} is paused, because ${pause.reason}${error}. ${advice}`

@@ -10,7 +10,9 @@ test('the warning about a long wait says that the client retries, and names the 
   try {
     await expect
       .poll(() => warn.mock.calls.map(([message]) => message), { timeout: 25_000 })
-      .toContainEqual(expect.stringMatching(/^The client is retrying \(.+sluice doctor\. Cause: ./))
+      .toContainEqual(
+        expect.stringMatching(/^The client is retrying \(.+\): .+ run: sluice doctor$/),
+      )
   } finally {
     await client.close()
     await creating
