@@ -16,7 +16,6 @@ import {
   type TopicId,
 } from '../../base/id.ts'
 import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
-import { flushCountKey } from '../../core/config/kafka-names.ts'
 import { type RestoreRecordsRequest } from '../../core/api/restore-records.ts'
 import { restoredPosition } from '../../core/backup/restored-state.ts'
 import {
@@ -291,14 +290,8 @@ class Restore {
     const { admin, backup, name, options } = this.#deps
     const { spec } = backup
     const { brokers } = await admin.describeCluster()
-    // `flush` and `flush.messages` are one config, so an override of either replaces both.
-    const flushKeys = ['flush', flushCountKey]
-    const setsFlush = flushKeys.some((key) => options.config?.[key] !== undefined)
     const kept = Object.entries(spec.configs).filter(
-      ([key]) =>
-        !sourceOnlyPattern.test(key) &&
-        key !== originsKey &&
-        !(setsFlush && flushKeys.includes(key)),
+      ([key]) => !sourceOnlyPattern.test(key) && key !== originsKey,
     )
     const config = { ...Object.fromEntries(kept), ...options.config, [restoreKey]: this.#source }
     const replicationFactor =
