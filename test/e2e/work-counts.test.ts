@@ -7,10 +7,10 @@ import { operations } from '../bench/counts/operations.ts'
 import { WorkCounter } from '../bench/counts/work-counter.ts'
 
 const expected: Record<keyof typeof operations, Readonly<Record<string, number>>> = {
-  produce: { callCount: 5040, functionCount: 804, promiseCount: 43, heapKiB: 134 },
-  'produce and tail fetch': { callCount: 5840, functionCount: 914, promiseCount: 43, heapKiB: 160 },
-  'offset commit': { callCount: 4900, functionCount: 854, promiseCount: 112, heapKiB: 159 },
-  'queue job': { callCount: 17_330, functionCount: 1123, promiseCount: 362, heapKiB: 525 },
+  produce: { callCount: 4260, functionCount: 787, promiseCount: 40, heapKiB: 108 },
+  'produce and tail fetch': { callCount: 5000, functionCount: 894, promiseCount: 43, heapKiB: 136 },
+  'offset commit': { callCount: 4090, functionCount: 844, promiseCount: 90, heapKiB: 128 },
+  'queue job': { callCount: 14_750, functionCount: 1192, promiseCount: 300, heapKiB: 412 },
 }
 const growthMax = 1.2
 
