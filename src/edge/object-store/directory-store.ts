@@ -1,7 +1,7 @@
 /**
  * An object store in a local directory, where each key is a path. Several processes can use it concurrently. An object
- * is written to a temporary file, synced and renamed, so it appears atomically. Conditional writes of a key are
- * serialized by a directory lock.
+ * is written to a temporary file, synced and renamed, so it appears atomically. Conditional writes of a key take turns
+ * through a directory lock, which expires so that a suspended process cannot block the others.
  */
 import { createHash, randomUUID } from 'node:crypto'
 import fs from 'node:fs/promises'
@@ -24,6 +24,8 @@ const internalDirectory = '.sluice'
 /** A temporary file of this age was left behind by a process that crashed. */
 const tempFileAgeMsMax = 3_600_000
 const lockRetryMs = 2
+const lockExpiryMs = 5000
+const swapPrefix = 'swap-'
 
 const operatorCodes = ['EACCES', 'EPERM', 'EROFS', 'ENOENT', 'ENOTDIR', 'EISDIR']
 
@@ -59,8 +61,18 @@ export class DirectoryStore implements ObjectStore {
     })
   }
 
-  async put(key: string, slices: readonly Uint8Array[]): Promise<void> {
-    await this.#wrapErrors(`writing ${key}`, async () => this.#write(key, slices))
+  async put(key: string, slices: readonly Uint8Array[], signal: AbortSignal): Promise<void> {
+    await this.#wrapErrors(`writing ${key}`, async () => {
+      const tempDirectory = path.join(this.#root, internalDirectory, 'drafts')
+      await this.#files.makeDirectory(tempDirectory)
+      await this.#removeStaleTempFiles(tempDirectory)
+      await this.#write(key, path.join(tempDirectory, randomUUID()), slices, () => {
+        // The caller may have repeated the call and then freed the slices, which leaves this file without its bytes.
+        if (signal.aborted)
+          throw new ObjectStoreFault(`writing ${key} in ${this.url} was cancelled`)
+        return true
+      })
+    })
   }
 
   async swap(
@@ -69,11 +81,22 @@ export class DirectoryStore implements ObjectStore {
     signal: AbortSignal,
   ): Promise<string | undefined> {
     return this.#wrapErrors(`writing ${key}`, async () => {
-      const lock = await this.#lock(key, signal)
+      // Keys are hashed onto 256 locks, so lock directories never need to be cleaned up.
+      const name = versionOf(Buffer.from(key)).slice(0, 2)
+      const directory = path.join(this.#root, internalDirectory, 'locks', name)
+      const tempFile = path.join(directory, swapPrefix + randomUUID())
+      const lock = await this.#lock(directory, signal)
       try {
-        if ((await this.get(key))?.version !== version) return undefined
-        await this.#write(key, [bytes])
-        return versionOf(bytes)
+        const isWritten = await this.#write(key, tempFile, [bytes], async () => {
+          await fenceOthers(tempFile)
+          return (await this.get(key))?.version === version
+        })
+        return isWritten ? versionOf(bytes) : undefined
+      } catch (cause) {
+        if (!isAbsent(cause)) throw cause
+        throw new ObjectStoreFault(
+          `writing ${key} in ${this.url} took so long that its lock expired`,
+        )
       } finally {
         await lock.release()
       }
@@ -107,11 +130,13 @@ export class DirectoryStore implements ObjectStore {
       .toSorted()
   }
 
-  async #write(key: string, slices: readonly Uint8Array[]): Promise<void> {
-    const tempDirectory = path.join(this.#root, internalDirectory, 'drafts')
-    const [tempFile, target] = [path.join(tempDirectory, randomUUID()), this.#pathOf(key)]
-    await this.#files.makeDirectory(tempDirectory)
-    await this.#removeStaleTempFiles(tempDirectory)
+  /** Returns false if `mayReplace` did, which is called between writing the temporary file and renaming it. */
+  async #write(
+    key: string,
+    tempFile: string,
+    slices: readonly Uint8Array[],
+    mayReplace: () => boolean | Promise<boolean>,
+  ): Promise<boolean> {
     try {
       const file = await this.#files.open(tempFile, { mode: 'create' })
       try {
@@ -120,7 +145,11 @@ export class DirectoryStore implements ObjectStore {
       } finally {
         await file.close()
       }
-      await this.#moveIntoPlace(tempFile, target)
+      const isReplaced = await mayReplace()
+      await (isReplaced
+        ? this.#moveIntoPlace(tempFile, this.#pathOf(key))
+        : fs.rm(tempFile, { force: true }))
+      return isReplaced
     } catch (cause) {
       await fs.rm(tempFile, { force: true })
       throw cause
@@ -151,14 +180,11 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  /** Keys are hashed onto 256 locks, so lock directories never need to be cleaned up. */
-  async #lock(key: string, signal: AbortSignal): Promise<DirectoryLock> {
-    const name = versionOf(Buffer.from(key)).slice(0, 2)
-    const directory = path.join(this.#root, internalDirectory, 'locks', name)
+  async #lock(directory: string, signal: AbortSignal): Promise<DirectoryLock> {
     await this.#files.makeDirectory(directory)
     for (;;)
       try {
-        return await lockDirectory(directory)
+        return await lockDirectory(directory, lockExpiryMs)
       } catch (cause) {
         if (!(cause instanceof StorageFault) || cause.code !== 'locked' || signal.aborted)
           throw cause
@@ -185,6 +211,17 @@ export class DirectoryStore implements ObjectStore {
       throw new ObjectStoreFault(message, 'failed', needsOperator)
     }
   }
+}
+
+/**
+ * Deletes the temporary files of all other swaps under this lock, so that their renames fail. Each swap creates its file,
+ * then fences, then compares. Of two that overlap, one therefore either deletes the other's file or reads its result.
+ */
+async function fenceOthers(tempFile: string): Promise<void> {
+  const { dir, base } = path.parse(tempFile)
+  for (const name of await fs.readdir(dir))
+    if (name.startsWith(swapPrefix) && name !== base)
+      await fs.rm(path.join(dir, name), { force: true })
 }
 
 function versionOf(bytes: Uint8Array): string {

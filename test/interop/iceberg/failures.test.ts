@@ -173,12 +173,9 @@ async function killOne(run: Run, round: number, count: number): Promise<void> {
 async function pauseWriter(run: Run, count: number): Promise<void> {
   const { running, client, feed, warehouse } = run
   const id = await until('the table has a writer', stepLimitMs, async () => writerOf(client))
-  // A process that is suspended within a conditional write to a directory keeps its lock, and nobody could take over.
-  await strike(run, {
-    id,
-    signal: 'SIGSTOP',
-    at: warehouse.heal ? /\.metadata\.json$/ : /\.parquet$/,
-  })
+  // On a directory, the writer then holds the lock of the pointer.
+  const at = warehouse.heal ? /\.metadata\.json$/ : /locks\/\w+\/swap-/
+  await strike(run, { id, signal: 'SIGSTOP', at })
   await feed.writeUpTo(count)
   await until('another broker commits', stepLimitMs, async () => {
     await client.admin.tables.flush(events, { timeoutMs: 10_000 })

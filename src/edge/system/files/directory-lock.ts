@@ -19,6 +19,8 @@ import { withStorageFault, systemCodeOf } from './file-fault.ts'
 
 const lockName = 'LOCK'
 const attemptCountMax = 8
+/** Ends the content of a lock that expires. Release 0.3.3 ignores it, and waits for the holder. */
+const expiringMark = ' expiring\n'
 /** Directories that this process has locked. The lock file cannot distinguish two holders within one process. */
 const heldByThisProcess = new Set<string>()
 
@@ -27,13 +29,18 @@ interface LockHolder {
   readonly startedAt: string
 }
 
-/** Acquires the lock, or rejects with a `locked` fault that names the holder. */
-export async function lockDirectory(directory: string): Promise<DirectoryLock> {
+/**
+ * Acquires the lock, or rejects with a `locked` fault that names the holder. Among the callers that pass `expiryMs`, a
+ * lock of that age is stale even if its holder lives, so they must fence an earlier holder themselves.
+ */
+export async function lockDirectory(directory: string, expiryMs?: number): Promise<DirectoryLock> {
   const real = await withStorageFault(`lock ${directory}`, async () => fs.realpath(directory))
   if (heldByThisProcess.has(real)) throw locked(directory, process.pid)
   heldByThisProcess.add(real)
+  const end = expiryMs === undefined ? '\n' : expiringMark
+  const content = `${process.pid} ${await startTimeOf(process.pid)} ${randomUUID()}${end}`
   try {
-    await withStorageFault(`lock ${directory}`, async () => acquire(real))
+    await withStorageFault(`lock ${directory}`, async () => acquire(real, content, expiryMs))
   } catch (cause) {
     heldByThisProcess.delete(real)
     throw cause
@@ -42,15 +49,14 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
     release: async () => {
       if (!heldByThisProcess.has(real)) return
       // On a read-only disk the file remains, and `acquire` later treats it as stale.
-      await fs.rm(path.join(real, lockName), { force: true }).catch(() => undefined)
+      await removeOwnLock(path.join(real, lockName), content).catch(() => undefined)
       heldByThisProcess.delete(real)
     },
   }
 }
 
-async function acquire(directory: string): Promise<void> {
+async function acquire(directory: string, content: string, expiryMs = Infinity): Promise<void> {
   const file = path.join(directory, lockName)
-  const content = `${process.pid} ${await startTimeOf(process.pid)} ${randomUUID()}\n`
   for (let count = 0; count < attemptCountMax; count++) {
     if (await tryCreate(file, content)) return
     const found = await contentOf(file)
@@ -58,7 +64,8 @@ async function acquire(directory: string): Promise<void> {
     const holder = parseHolder(found)
     // Locks that this process holds were rejected earlier, so a file with its PID is a leftover.
     const isStale = holder === undefined || holder.pid === process.pid || !(await isAlive(holder))
-    if (!isStale) throw locked(directory, holder.pid)
+    if (!isStale && !(found.endsWith(expiringMark) && (await ageMsOf(file)) > expiryMs))
+      throw locked(directory, holder.pid)
     await removeStaleLock(file, found)
   }
   throw new StorageFault('locked', `${directory} is being locked by other processes`)
@@ -92,6 +99,18 @@ async function removeStaleLock(file: string, stale: string): Promise<void> {
   }
   if ((await contentOf(aside)) !== stale) await fs.link(aside, file).catch(() => undefined)
   await fs.rm(aside, { force: true })
+}
+
+/** An expired lock may belong to another process by now. */
+async function removeOwnLock(file: string, content: string): Promise<void> {
+  if (content.endsWith(expiringMark) && (await contentOf(file)) !== content) return
+  await fs.rm(file, { force: true })
+}
+
+/** A file that was removed meanwhile has the age 0. */
+async function ageMsOf(file: string): Promise<number> {
+  const found = await fs.stat(file).catch(() => undefined)
+  return found === undefined ? 0 : Math.abs(Date.now() - found.mtimeMs)
 }
 
 async function contentOf(file: string): Promise<string | undefined> {
