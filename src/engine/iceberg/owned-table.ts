@@ -122,6 +122,7 @@ export class OwnedTable {
   #needsRebuild(problem: string): TableFault {
     return new TableFault(
       `${problem}. Repair the warehouse, or fill the table again from the topic: sluice table rebuild ${this.#term.topic}`,
+      { isPermanent: true },
     )
   }
 }

@@ -13,7 +13,7 @@ const cachedSchemaCount = 100
 
 export function encoderOf({ ports }: Pick<TableDeps, 'ports'>): TableEncoder {
   if (ports.tableEncoder !== undefined) return ports.tableEncoder
-  throw new TableFault('This kind of node cannot write Iceberg tables')
+  throw new TableFault('This kind of node cannot write Iceberg tables', { isPermanent: true })
 }
 
 export class RowEncoding {

@@ -40,6 +40,19 @@ export interface TableDeps extends WarehouseDeps {
 /** A table cannot continue now, for a reason other than a failed request to its store. */
 export class TableFault extends Error {
   override readonly name = 'TableFault'
+  /** Only an operator can end it. */
+  readonly isPermanent: boolean
+
+  constructor(message: string, { isPermanent = false } = {}) {
+    super(message)
+    this.isPermanent = isPermanent
+  }
+}
+
+/** Whether a caller should not wait for a retry. The writer still retries, so that it notices a repair. */
+export function isPermanent(cause: unknown): boolean {
+  if (cause instanceof ObjectStoreFault) return cause.code !== 'failed'
+  return cause instanceof TableFault && cause.isPermanent
 }
 
 /** Returns the message of a fault that a table retries. Rethrows anything else, which is a bug. */

@@ -17,7 +17,7 @@ import { offAbort, onAbort } from '../runtime/on-abort.ts'
 import { Semaphore, SemaphoreFullError } from '../runtime/semaphore.ts'
 import { OwnedTable, type WriterTerm } from './owned-table.ts'
 import { TableAppender } from './table-appender.ts'
-import { reasonOf, type TableDeps, TableFault } from './table-deps.ts'
+import { isPermanent, reasonOf, type TableDeps, TableFault } from './table-deps.ts'
 import { TableMaintenance } from './table-maintenance.ts'
 import { partitionsOf, readEnds } from './topic-offsets.ts'
 import { type Warehouse } from './warehouse.ts'
@@ -67,6 +67,8 @@ export class TableWriter {
   #roundCount = 0
   /** The last metadata that this writer confirmed or wrote, and the round in which it did. */
   #known: { readonly metadata: TableMetadata; readonly round: number } | undefined
+  /** The last round that failed in a way that only an operator can end. */
+  #blocked: { readonly reason: string; readonly round: number } | undefined
   #caughtUpAtMs: number
   #failure:
     | { readonly reason: string; readonly sinceMs: number; readonly isLogged: boolean }
@@ -147,6 +149,8 @@ export class TableWriter {
         const leftMs = deadlineAtMs - clock.nowMs()
         if (leftMs <= 0) return this.#flushTimedOut(missing)
         await this.#roundEnded.wait({ signal, timeout: { clock, ms: leftMs } })
+        if (this.#blocked !== undefined && this.#blocked.round >= firstRound)
+          return reject('POLICY_VIOLATION', this.#blocked.reason)
         if (topic === undefined || this.#known === undefined || this.#known.round < firstRound)
           continue
         const { positions } = this.#known.metadata
@@ -193,11 +197,13 @@ export class TableWriter {
   async #attemptRound(): Promise<number> {
     let problem: string | undefined
     let hasMore = false
+    const round = ++this.#roundCount
     try {
-      ;({ problem, hasMore } = await this.#inTurn(async (turn) => this.#round(turn)))
+      ;({ problem, hasMore } = await this.#inTurn(async (turn) => this.#round(turn, round)))
     } catch (cause) {
       if (cause instanceof SemaphoreFullError) return flushIntervalMs
       problem = reasonOf(cause)
+      if (isPermanent(cause)) this.#blocked = { reason: problem, round }
     }
     this.#noteFailure(problem)
     if (problem === undefined) this.#backoff.reset()
@@ -207,10 +213,11 @@ export class TableWriter {
 
   async #round(
     turn: Turn,
+    round: number,
   ): Promise<{ readonly problem: string | undefined; readonly hasMore: boolean }> {
     const { table, appender, topic, policy } = turn
     const { ports, metadata: images } = this.#deps
-    const [startMs, round] = [ports.clock.nowMs(), ++this.#roundCount]
+    const startMs = ports.clock.nowMs()
     await table.own(policy)
     const { key, snapshots } = table.current().metadata
     if (key !== policy.key && snapshots.length === 0) await table.reset(policy)

@@ -50,7 +50,8 @@ export class TableAdmin {
 
   /**
    * Commits without waiting for the commit interval, and resolves once the table has every record that was
-   * acknowledged before the call. A backfill can need a longer `timeoutMs`.
+   * acknowledged before the call. A backfill can need a longer `timeoutMs`. Rejects at once with `POLICY_VIOLATION` if
+   * the table is paused or needs a repair.
    */
   async flush(table: NamedTopic, options: CallOptions = {}): Promise<void> {
     await this.#alter('flush', table, options)

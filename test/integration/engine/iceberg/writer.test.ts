@@ -1,7 +1,12 @@
 /** Tests a table's writer: commits, failover, store faults, pauses and the operator's commands. */
 import { expect, test } from 'vitest'
-import { utf8 } from '../../../../src/base/bytes.ts'
-import { pointerPath } from '../../../../src/core/iceberg/table/layout.ts'
+import { textOf, utf8 } from '../../../../src/base/bytes.ts'
+import {
+  filePath,
+  pointerPath,
+  pointerTextOf,
+  versionOfPath,
+} from '../../../../src/core/iceberg/table/layout.ts'
 import { type StoreRequest, storeFaultKinds } from '../../../../src/sim/network/sim-object-store.ts'
 import { numbers, type TableFixture, withTables } from './table-fixture.ts'
 
@@ -123,6 +128,30 @@ test('a new leader fences the table before it reads, so the late commit of its p
   })
 })
 
+test.each([
+  [
+    'is reassigned',
+    async ({ admin }: TableFixture) =>
+      admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2, 3] }]),
+  ],
+  ['is killed', async (fixture: TableFixture) => fixture.failOver(1, 2)],
+])('a flush whose writer %s continues on the next one', async (_, move) => {
+  await withTables(3, async (fixture) => {
+    await fixture.createTable([[1, 2, 3]])
+    await fixture.send(0, 3)
+    fixture.store.faults = ({ key }) => (key.includes('/iceberg/') ? 'refused' : undefined)
+    const flushing = fixture.admin.tables.flush('t', { timeoutMs: 300_000 })
+    await fixture.on.sleep(1000)
+    await move(fixture)
+    await fixture.on.until(() => fixture.replica(2)?.state.leader() !== undefined)
+    fixture.store.faults = () => undefined
+    const startMs = fixture.on.nowMs()
+    await flushing
+    expect(fixture.on.nowMs() - startMs).toBeLessThan(15_000)
+    expect(await fixture.stored()).toEqual(numbers(0, 3))
+  })
+})
+
 test('an invalid record becomes a row, or pauses its partition until a resume', async () => {
   await withTables(1, async (fixture) => {
     await fixture.createTable([[1], [1]], { 'sluice.iceberg.invalid.records': 'pause' })
@@ -193,7 +222,23 @@ test('a rebuild makes a diverged table match the log, and its old files are dele
   })
 })
 
+async function expectFlushToNeedRebuild(fixture: TableFixture): Promise<void> {
+  const startMs = fixture.on.nowMs()
+  await expect(fixture.admin.tables.flush('t')).rejects.toThrow('sluice table rebuild t')
+  expect(fixture.on.nowMs() - startMs).toBeLessThan(1000)
+}
+
 test.each([
+  [
+    'a location that is not the warehouse’s',
+    (objects: Map<string, Uint8Array>, prefix: string, path: string) => {
+      const bytes = utf8(
+        textOf(objects.get(prefix + path)).replaceAll('/iceberg/', '/old/iceberg/'),
+      )
+      const moved = filePath('metadata', { version: versionOfPath(path), random: 0, bytes })
+      objects.set(prefix + moved, bytes).set(prefix + pointerPath, utf8(pointerTextOf(moved)))
+    },
+  ],
   [
     'a missing pointer',
     (objects: Map<string, Uint8Array>, prefix: string) => objects.delete(prefix + pointerPath),
@@ -221,6 +266,7 @@ test.each([
       reason: expect.stringContaining('sluice table rebuild t') as unknown,
     })
     expect(fixture.keys('.parquet')).toHaveLength(1)
+    await expectFlushToNeedRebuild(fixture)
     await fixture.act('rebuild')
     expect(await fixture.flushed()).toEqual(numbers(0, 3))
   })
