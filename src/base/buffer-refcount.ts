@@ -50,8 +50,8 @@ export function releaseSlice(slice: Uint8Array): void {
   memory.transfer?.(0)
 }
 
-/** Frees a large buffer now, instead of at a later garbage collection. It must have no other user. */
-export function freeBuffer(memory: ArrayBufferLike): void {
+/** Frees a buffer of `bytesMin` or more now, instead of at a later garbage collection. It must have no other user. */
+export function freeBuffer(memory: ArrayBufferLike, bytesMin = freedBytesMin): void {
   const freeable = memory as Freeable
-  if (memory.byteLength >= freedBytesMin) freeable.transfer?.(0)
+  if (memory.byteLength >= bytesMin) freeable.transfer?.(0)
 }

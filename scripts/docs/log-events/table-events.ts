@@ -12,7 +12,7 @@ export const tableEvents: LogEvents = {
   ),
   'table-records-invalid': warn(
     'Records that could not be converted became rows with an error.',
-    'Read `error`, or query the rows whose `_kafka_error` is not null.',
+    'Query the rows whose `_kafka_error` is not null. `partition` and `offset` name the last one.',
   ),
   'table-offsets-skipped': warn(
     'Records were deleted from the topic before its table read them.',

@@ -2,6 +2,7 @@
  * The entry point of the worker thread that encodes the rows of Iceberg tables. `edge/parquet/thread-encoder.ts` starts
  * it and sends it one call at a time.
  */
+import { getPriority, setPriority } from 'node:os'
 import { parentPort } from 'node:worker_threads'
 import { freeBuffer } from '../../base/buffer-refcount.ts'
 import { type EncodedFile } from '../../core/iceberg/rows/requests.ts'
@@ -9,6 +10,18 @@ import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { inlineTableEncoder } from '../../edge/parquet/inline-encoder.ts'
 import type { EncoderCall, EncoderReply } from '../../edge/parquet/thread-encoder.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
+
+/** Gives the thread about a tenth of a core that the broker's other threads also want. */
+const nicenessAdded = 10
+const nicenessMax = 19
+
+// Only Linux has a priority for each thread. Elsewhere this would slow the whole broker.
+if (process.platform === 'linux')
+  try {
+    setPriority(Math.min(nicenessMax, getPriority() + nicenessAdded))
+  } catch {
+    // A sandbox may forbid it, which only costs latency.
+  }
 
 const encoder = inlineTableEncoder(nativeCompressor())
 

@@ -99,7 +99,8 @@ export class ManifestFiles {
     const { bytes, rowCount, partitionValue, columns } = file
     const path = await this.#store.write('data', metadata.version + 1, bytes)
     const sizeBytes = bytes.length
-    freeBuffer(bytes.buffer)
+    // Also a small one: a commit can have thousands, and they have reached the old generation by now.
+    freeBuffer(bytes.buffer, 0)
     return { path, partitioning, partitionValue, rowCount, sizeBytes, columns }
   }
 

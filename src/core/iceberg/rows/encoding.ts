@@ -10,6 +10,7 @@ import { RecordCursor } from '../../record/batch-reader.ts'
 import { schemaIdAt } from '../../schema/wire-format.ts'
 import { type TableSchema, timestampFieldId } from '../schema.ts'
 import { type RowSize } from './columns.ts'
+import { DeferredRecords } from './deferred-records.ts'
 import { requestLimits } from './limits.ts'
 import { partitionValueOf } from './partitioning.ts'
 import {
@@ -21,7 +22,6 @@ import {
   type Row,
 } from './requests.ts'
 import {
-  type Binding,
   type BuiltRow,
   type RecordPosition,
   RowBuilder,
@@ -47,11 +47,6 @@ export interface BatchPosition {
   readonly at: number
 }
 
-interface Deferred extends RecordPosition {
-  readonly partition: number
-  readonly binding: Binding | undefined
-}
-
 type Invalid = Pick<Extract<EncodeResult, { type: 'encoded' }>, 'invalidCount' | 'lastInvalid'>
 
 /** The work of starting and ending one column of a file. */
@@ -66,7 +61,9 @@ export class Encoding {
   readonly #request: EncodeRequest
   readonly #parts: EncodingParts
   readonly #builder: RowBuilder
-  readonly #deferred = new Map<number | null, (Deferred | BuiltRow)[]>()
+  readonly #records = new DeferredRecords()
+  /** By table partition: an index in `#records`, or the row of an unreadable batch. */
+  readonly #deferred = new Map<number | null, (number | BuiltRow)[]>()
   readonly #schemaIds = new Set<number>()
   readonly #missingIds = new Set<number>()
   #open: { readonly partitionValue: number | null; readonly file: FileWriter } | undefined
@@ -134,7 +131,7 @@ export class Encoding {
     for (const [partitionValue, records] of this.#deferred) {
       const file = this.#parts.openFile(this.#builder.schema)
       for (const one of records) {
-        const built = 'row' in one ? one : this.#builder.build(one.partition, one, one.binding)
+        const built = typeof one === 'number' ? this.#rebuild(one) : one
         file.add(built.row, built)
       }
       const { columns, ...rest } = file.finish()
@@ -142,6 +139,7 @@ export class Encoding {
       const kept = isMany ? columns.filter(({ fieldId }) => fieldId <= timestampFieldId) : columns
       files.push({ ...rest, columns: kept, partitionValue })
     }
+    this.#records.close()
     const schema = files.length === 0 ? this.#request.schema : this.#builder.schema
     return {
       type: 'encoded',
@@ -150,6 +148,11 @@ export class Encoding {
       ...this.#invalid,
       ...(this.#stop && { stop: this.#stop }),
     }
+  }
+
+  #rebuild(index: number): BuiltRow {
+    const record = this.#records.get(index)
+    return this.#builder.build(record.partition, record, record.binding)
   }
 
   #addRecord(batch: BatchPosition, record: RecordPosition): void {
@@ -173,7 +176,7 @@ export class Encoding {
     }
     const built = this.#builder.build(partition, record, binding)
     if (this.#accepts(batch, record.offset, built))
-      this.#place(partitionValue, built, () => deferredOf(record, partition, binding))
+      this.#place(partitionValue, built, () => this.#records.add(record, partition, binding))
   }
 
   #isFull(partitionValue: number | null, schemaId?: number): boolean {
@@ -204,12 +207,12 @@ export class Encoding {
       this.#stop = { reason: 'invalid', runIndex, offset, error }
       return false
     }
-    const lastInvalid = { partition: run.partition, offset, error }
+    const lastInvalid = { partition: run.partition, offset }
     this.#invalid = { invalidCount: this.#invalid.invalidCount + 1, lastInvalid }
     return true
   }
 
-  #place(partitionValue: number | null, built: BuiltRow, defer: () => Deferred | BuiltRow): void {
+  #place(partitionValue: number | null, built: BuiltRow, defer: () => number | BuiltRow): void {
     assert(this.#stop === undefined, 'a row was added after the end of its request')
     this.#rowCount++
     this.#rowBytes += built.bytes
@@ -223,23 +226,4 @@ export class Encoding {
 
 function firstOffsetOf({ run, at }: BatchPosition): number {
   return Math.max(run.fromOffset, baseOffset(run.batches, at))
-}
-
-/** Copies the fields one by one, because the cursor is reused and has private state. */
-function deferredOf(record: RecordPosition, partition: number, binding?: Binding): Deferred {
-  const { bytes, offset, timestampMs, keyAt, keyBytes, valueAt, valueBytes } = record
-  const { headersAt, recordEnd } = record
-  return {
-    bytes,
-    offset,
-    timestampMs,
-    keyAt,
-    keyBytes,
-    valueAt,
-    valueBytes,
-    headersAt,
-    recordEnd,
-    partition,
-    binding,
-  }
 }

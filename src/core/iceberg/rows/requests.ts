@@ -52,12 +52,8 @@ export type EncodeResult =
       readonly files: readonly EncodedFile[]
       /** The number of rows with a `_kafka_error`. */
       readonly invalidCount: number
-      /** The error of the last such row. */
-      readonly lastInvalid?: {
-        readonly partition: number
-        readonly offset: number
-        readonly error: string
-      }
+      /** The last such row. It is logged, so it omits the error, which can quote the record. */
+      readonly lastInvalid?: { readonly partition: number; readonly offset: number }
       /** Absent if every record was encoded. */
       readonly stop?: EncodeStop
     }
