@@ -83,7 +83,10 @@ export function systemPorts(
     telemetry,
     entropy,
     metrics: () => [...host.metrics(), tls.expiryMetric()],
-    files: systemFileStore({ syncLatencyOf: host.syncLatencyOf }),
+    files: systemFileStore({
+      usesDirectIo: nodeSettings['log.direct.io.enable'],
+      syncLatencyOf: host.syncLatencyOf,
+    }),
     stores: levelStores(),
     transport,
     listeners: {

@@ -10,7 +10,7 @@ import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { supportsExtensions } from '../../core/metadata/features.ts'
-import { rackAwareSelector } from '../../core/config/settings/replication-settings.ts'
+import { hasFollowerReads } from '../../core/config/settings/replication-settings.ts'
 import { TableHolds } from '../iceberg/table-holds.ts'
 import { Warehouse } from '../iceberg/warehouse.ts'
 import { Announcer } from '../partitions/announcer.ts'
@@ -332,7 +332,7 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
     isr,
     storage,
     throttle: base.throttle,
-    hasFollowerReads: base.nodeConfig.settings['replica.selector.class'] === rackAwareSelector,
+    hasFollowerReads: hasFollowerReads(base.nodeConfig.settings),
   })
   announcer.addFollowers(sessions)
   return { isr, storage, producerMaintenance, appender, sessions }

@@ -37,6 +37,7 @@ import {
   type TopicImage,
 } from '../../core/metadata/image/image.ts'
 import { mayHaveLeft, originalReplicas } from '../../core/metadata/image/reassignment.ts'
+import { hasFollowerReads } from '../../core/config/settings/replication-settings.ts'
 import { isCompacted } from '../../core/config/settings/topic-settings.ts'
 import { type MetadataDelta } from '../../core/metadata/delta/delta.ts'
 import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
@@ -381,6 +382,7 @@ export class ReplicaManager {
       log,
       config,
       clock,
+      hasFollowerReads: hasFollowerReads(this.#deps.nodeConfig.settings),
       tiers: this.#deps.tiers,
     })
     this.#deps.producerMaintenance.load(hosted)

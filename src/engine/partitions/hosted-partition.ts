@@ -45,6 +45,8 @@ export interface HostedPartitionOptions {
   readonly log: PartitionLog
   readonly config: TopicConfig
   readonly clock: Clock
+  /** True if consumers may fetch from followers. */
+  readonly hasFollowerReads?: boolean
   /** Finds a replica's remote records. Undefined if there are none. */
   readonly tiers?:
     | { readonly of: (hosted: HostedPartition) => RemoteRecords | undefined }
@@ -93,6 +95,7 @@ export class HostedPartition {
   /** How far the partition's state machine has replayed the log. Compaction keeps the tombstones after that offset. */
   replayedTo: (() => Offset) | undefined
   readonly #clock: Clock
+  readonly #hasFollowerReads: boolean
   readonly #tiers: HostedPartitionOptions['tiers']
   #config: TopicConfig
   /** The policy that was last applied to the log. */
@@ -114,6 +117,7 @@ export class HostedPartition {
     this.log = options.log
     this.state = new Partition({ localId: options.localId, log: options.log })
     this.#clock = options.clock
+    this.#hasFollowerReads = options.hasFollowerReads ?? false
     this.#tiers = options.tiers
     this.producers = new ProducerStateManager(options.log, options.clock)
     this.#config = options.config
@@ -242,6 +246,7 @@ export class HostedPartition {
     assert(leader !== undefined && !this.#isBusy, 'an append without leadership')
     assert(this.producers.isCurrent(), 'a leader appended before its producer state was loaded')
     const endBefore = this.log.endOffset()
+    this.log.setRarelyRead(false)
     this.log.submit(bytes, mayHaveGaps, listener)
     this.producers.appended(bytes)
     this.counts.records += this.log.endOffset() - endBefore
@@ -253,6 +258,10 @@ export class HostedPartition {
   appendAsFollower(bytes: Uint8Array, listener: AppendListener): void {
     assert(this.producers.isCurrent(), 'a follower appended before its producer state was loaded')
     this.followerAppendAtMs = this.#clock.nowMs()
+    // Compaction and state machines read a follower's log too.
+    this.log.setRarelyRead(
+      !this.#hasFollowerReads && !this.isInternal && !isCompacted(this.#config),
+    )
     this.log.submit(bytes, true, listener)
     this.producers.appended(bytes)
   }

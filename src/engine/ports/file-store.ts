@@ -7,6 +7,12 @@
  * because the kernel may mark lost pages as clean.
  */
 
+/** The alignment that a write needs to bypass the page cache. */
+export const pageBytes = 4096
+
+/** Whether written bytes should stay in the page cache, because they are likely to be read soon. */
+export type CacheMode = 'cached' | 'uncached'
+
 export interface OpenFileOptions {
   /** `read` and `write` require an existing file. `create` fails with `exists` if there is one. */
   readonly mode: 'read' | 'write' | 'create'
@@ -20,9 +26,14 @@ export interface File {
   readonly read: (position: number, length: number) => Promise<Uint8Array>
   /**
    * Writes the slices consecutively from `position` in one vectored write. Rejects with `denied` if the file is
-   * read-only.
+   * read-only. `uncached` is a hint that does not affect durability. It applies only if the write starts and ends at
+   * a multiple of `pageBytes`.
    */
-  readonly write: (position: number, slices: readonly Uint8Array[]) => Promise<void>
+  readonly write: (
+    position: number,
+    slices: readonly Uint8Array[],
+    cacheMode?: CacheMode,
+  ) => Promise<void>
   /** Calls fdatasync. When it resolves, all earlier writes and the file size are durable. */
   readonly sync: () => Promise<void>
   /** Size in bytes. */

@@ -247,6 +247,14 @@ export class PartitionLog {
     return this.#log.configure(policy)
   }
 
+  /**
+   * States that the log's new records are unlikely to be read from disk soon, so that large writes need not fill the
+   * page cache. It is a hint, which a reopened directory forgets.
+   */
+  setRarelyRead(isRarelyRead: boolean): void {
+    this.#log.state.setRarelyRead(isRarelyRead && this.#log.deps.settings.usesDirectIo)
+  }
+
   /** Returns the newest producer snapshot that is valid for this log's records. */
   producersSnapshot(): ProducersSnapshot | undefined {
     return this.#log.state.producers.newest(this.#log.state)

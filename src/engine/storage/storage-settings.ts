@@ -21,6 +21,8 @@ export interface StorageSettings {
   readonly directSyncBytesMin: number
   /** A log with at least this many bytes in one group writes to a dedicated segment file. */
   readonly ownFileBytesMin: number
+  /** Whether large writes of rarely read logs are padded to whole pages, and bypass the page cache. */
+  readonly usesDirectIo: boolean
   /** A log is checkpointed once the journal holds this many of its bytes. */
   readonly checkpointBytes: number
   /**
@@ -67,6 +69,7 @@ export function dataStorageSettings(settings: Settings, directoryCount = 1): Sto
     directBytesMin: 32 * kib,
     directSyncBytesMin: 256 * kib,
     ownFileBytesMin: 256 * kib,
+    usesDirectIo: settings['log.direct.io.enable'],
     checkpointBytes: 64 * kib,
     checkpointLingerMs: 1000,
     tableLingerMs: 250,

@@ -3,6 +3,7 @@
  * table rows and segment files of a crashed directory reveal these points before recovery changes anything. The
  * simulator and the crash tests on real files count them, and fail if a reachable point was never hit.
  */
+import { pageBytes } from '../../engine/ports/file-store.ts'
 import { uint32At } from '../../base/big-endian.ts'
 import { type DirectoryId } from '../../base/id.ts'
 import {
@@ -15,7 +16,6 @@ import { type KeyValueEntry } from '../../engine/ports/key-value-store.ts'
 import { decodeExtent } from '../../engine/storage/table/extent.ts'
 import {
   decodeGroup,
-  groupAlignBytes,
   ringSeed,
   groupHeadBytesAt,
   type JournalEntry,
@@ -111,7 +111,7 @@ function groupsIn(bytes: Uint8Array, seed: number): readonly JournalGroup[] {
   for (let at = 0; at < bytes.length;) {
     const group = decodeGroup(bytes, at, seed)
     if (group !== undefined) groups.push({ ...group, bytes, isVoid: false })
-    at = group?.endAt ?? at + groupAlignBytes
+    at = group?.endAt ?? at + pageBytes
   }
   return groups
 }

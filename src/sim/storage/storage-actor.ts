@@ -64,6 +64,8 @@ export class StorageActor {
   readonly #keyedRandom: Random
   /** Random stream for secondary decisions, which must not shift the main stream. */
   readonly #auxiliaryRandom: Random
+  /** Random stream that decides which appends bypass the page cache. Undefined if none do. */
+  readonly #cacheRandom: Random | undefined
   #epoch = 0
   #tag = 0
   #wasTruncated = false
@@ -73,6 +75,8 @@ export class StorageActor {
     this.#deps = deps
     this.#keyedRandom = deps.random.fork('keyed')
     this.#auxiliaryRandom = deps.random.fork('beside')
+    const cacheRandom = deps.random.fork('cache')
+    this.#cacheRandom = cacheRandom.chance(0.4) ? cacheRandom : undefined
   }
 
   /** Resolves when the actor has been stopped or its directory has failed. */
@@ -127,6 +131,7 @@ export class StorageActor {
   async #append(log: PartitionLog): Promise<void> {
     const { model, random, count } = this.#deps
     if (random.chance(0.03)) this.#epoch += 1
+    log.setRarelyRead(this.#cacheRandom?.chance(0.8) === true)
     const appended: Promise<void>[] = []
     for (let left = 1 + random.below(4); left > 0; left--) {
       this.#tag += 1

@@ -39,6 +39,7 @@ export const smallStorage: StorageSettings = {
   directBytesMin: 4 * kib,
   directSyncBytesMin: 0,
   ownFileBytesMin: 4 * kib,
+  usesDirectIo: true,
   checkpointBytes: 8 * kib,
   checkpointLingerMs: 100,
   tableLingerMs: 50,

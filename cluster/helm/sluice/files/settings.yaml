@@ -185,6 +185,7 @@ rules:
   log.dir.failure.timeout.ms: {}
   log.dir.reserve.bytes: {"expected":"an integer of at least 0, or -1","pattern":"^-?\\d{1,16}$","min":0,"max":9007199254740991,"also":-1,"allowsUnlimited":true}
   log.dir: {}
+  log.direct.io.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   log.dirs: {"isString":true,"isList":true,"isRequired":true}
   log.flush.interval.messages: {}
   log.flush.interval.ms: {"expected":"an integer of at least 10","pattern":"^-?\\d{1,16}$","min":10,"max":9007199254740991,"allowsUnlimited":true}

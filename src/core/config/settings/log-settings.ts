@@ -62,6 +62,11 @@ export const logSettings = {
     'Maximum time that a record stays unsynced with log.flush=interval, in ms.',
     { min: 10 },
   ),
+  'log.direct.io.enable': boolean(
+    'static',
+    true,
+    'Whether journal writes and large writes of follower replicas bypass the page cache (O_DIRECT), on Linux file systems that support it. That saves CPU time and leaves the cache to leaders.',
+  ),
   'log.scrub.interval.ms': int(
     'static',
     7 * day,

@@ -7,6 +7,11 @@ const mib = 1024 * 1024
 /** The value of `replica.selector.class` that enables fetch from follower (KIP-392). */
 export const rackAwareSelector = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
+/** Whether consumers may fetch from followers. */
+export function hasFollowerReads(settings: { readonly 'replica.selector.class': string }): boolean {
+  return settings['replica.selector.class'] === rackAwareSelector
+}
+
 export const replicationSettings = {
   'default.replication.factor': int(
     'dynamic',

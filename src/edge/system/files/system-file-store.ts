@@ -9,6 +9,7 @@ import path from 'node:path'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import { type FileStore, type OpenFileOptions } from '../../../engine/ports/file-store.ts'
 import { type Histogram } from '../../../engine/runtime/histogram.ts'
+import { AlignedBuffers, DirectIo } from './direct-io.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { withStorageFault, systemCodeOf } from './file-fault.ts'
 import { PrivateDirectories } from './private-directories.ts'
@@ -16,6 +17,8 @@ import { SystemFile } from './system-file.ts'
 
 interface SystemFileStoreOptions {
   readonly hasDurableOpen?: boolean
+  /** Lets `uncached` writes use O_DIRECT, which only Linux has. Defaults to true. */
+  readonly usesDirectIo?: boolean
   /** Returns the histogram for the syncs of a file. Called once, when the file is opened. */
   readonly syncLatencyOf?: (file: string) => Histogram | undefined
 }
@@ -26,9 +29,11 @@ interface SystemFileStoreOptions {
  */
 export function systemFileStore({
   hasDurableOpen = process.platform === 'linux',
+  usesDirectIo = true,
   syncLatencyOf,
 }: SystemFileStoreOptions = {}): FileStore {
   const privateDirectories = new PrivateDirectories()
+  const buffers = usesDirectIo && process.platform === 'linux' ? new AlignedBuffers() : undefined
   return {
     open: async (file, options) =>
       withStorageFault(`open ${file}`, async () => {
@@ -43,6 +48,9 @@ export function systemFileStore({
           isDurable,
           syncsWrites: isDurable && !hasDurableOpen,
           syncLatency: syncLatencyOf?.(file),
+          directIo:
+            buffers &&
+            new DirectIo({ path: file, handle, isDurable: isDurable && hasDurableOpen, buffers }),
         })
       }),
     list: async (directory) =>

@@ -6,10 +6,11 @@ import { writev } from 'node:fs'
 import { type FileHandle } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { StorageFault } from '../../../engine/ports/fault.ts'
-import { type File } from '../../../engine/ports/file-store.ts'
+import { type CacheMode, type File } from '../../../engine/ports/file-store.ts'
 import { type Histogram } from '../../../engine/runtime/histogram.ts'
 import { Notifier } from '../../../engine/runtime/notifier.ts'
-import { toStorageFault, withStorageFault } from './file-fault.ts'
+import { type DirectIo } from './direct-io.ts'
+import { systemCodeOf, toStorageFault, withStorageFault } from './file-fault.ts'
 
 /** Linux's limit on the buffers of one `writev` call. */
 const slicesMax = 1024
@@ -29,6 +30,8 @@ interface SystemFileOptions {
   readonly syncsWrites: boolean
   /** Records the duration of each sync and of each durable write. */
   readonly syncLatency: Histogram | undefined
+  /** Undefined if every write uses the page cache. */
+  readonly directIo: DirectIo | undefined
 }
 
 export class SystemFile implements File {
@@ -59,7 +62,7 @@ export class SystemFile implements File {
   }
 
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every acknowledgement
-  write(position: number, slices: readonly Uint8Array[]): Promise<void> {
+  write(position: number, slices: readonly Uint8Array[], cacheMode?: CacheMode): Promise<void> {
     const { isDurable, syncsWrites, syncLatency } = this.#options
     const latency = isDurable ? syncLatency : undefined
     const startMs = latency === undefined ? 0 : performance.now()
@@ -76,7 +79,7 @@ export class SystemFile implements File {
         if (cause === undefined) this.#handle.datasync().then(onDone, onDone)
         else onDone(cause)
       }
-      this.#writeAll(position, mergeAdjacent(slices), syncsWrites ? thenSync : onDone)
+      this.#writeAll(position, slices, cacheMode, syncsWrites ? thenSync : onDone)
     })
   }
 
@@ -99,7 +102,7 @@ export class SystemFile implements File {
       const slices: Uint8Array[] = []
       for (let at = size; at < length; at += zeroBytes) slices.push(zeros.subarray(0, length - at))
       await new Promise<void>((resolve, reject) => {
-        this.#writeAll(size, slices, (cause) => {
+        this.#writeAll(size, slices, 'cached', (cause) => {
           if (cause === undefined) resolve()
           else reject(cause)
         })
@@ -112,7 +115,13 @@ export class SystemFile implements File {
     this.#isClosed = true
     // A write that is still queued would go to the next file that gets this descriptor.
     await this.#written.until(() => this.#writingCount === 0)
-    await withStorageFault(`close ${this.#path}`, async () => this.#handle.close())
+    await withStorageFault(`close ${this.#path}`, async () => {
+      try {
+        await this.#options.directIo?.close()
+      } finally {
+        await this.#handle.close()
+      }
+    })
   }
 
   /**
@@ -122,30 +131,33 @@ export class SystemFile implements File {
   #writeAll(
     position: number,
     slices: readonly Uint8Array[],
+    cacheMode: CacheMode | undefined,
     onDone: (cause?: Error) => void,
   ): void {
-    if (this.#isClosed || !this.#options.canWrite || slices.length === 0) {
+    const { canWrite, directIo } = this.#options
+    let totalBytes = 0
+    for (const { length } of slices) totalBytes += length
+    if (this.#isClosed || !canWrite || totalBytes === 0) {
       onDone(this.#isClosed ? this.#closedFault('write') : this.#readOnlyFault())
       return
     }
-    let totalBytes = 0
-    for (const { length } of slices) totalBytes += length
-    const fits = totalBytes <= writeBytesMax && slices.length <= slicesMax
-    writev(
-      this.#handle.fd,
-      fits ? slices : firstWriteOf(slices),
-      position,
-      (cause, writtenBytes) => {
-        this.#writingCount -= 1
-        if (this.#isClosed) this.#written.notify()
-        if (cause !== null || writtenBytes === 0) {
-          onDone(cause ?? new StorageFault('io', `write ${this.#path}: nothing written`))
-          return
-        }
-        if (writtenBytes === totalBytes) onDone()
-        else this.#writeAll(position + writtenBytes, skipBytes(slices, writtenBytes), onDone)
-      },
-    )
+    const direct =
+      cacheMode === 'uncached' ? directIo?.prepare(position, slices, totalBytes) : undefined
+    const part = direct === undefined ? firstWriteOf(mergeAdjacent(slices)) : [direct.bytes]
+    writev(direct?.fd ?? this.#handle.fd, part, position, (cause, writtenBytes) => {
+      this.#writingCount -= 1
+      if (this.#isClosed) this.#written.notify()
+      if (direct !== undefined) directIo?.release(direct)
+      if (direct !== undefined && cause !== null && systemCodeOf(cause) === 'EINVAL') {
+        // The file system needs a larger alignment, and has written nothing.
+        directIo?.disable()
+        this.#writeAll(position, slices, 'cached', onDone)
+      } else if (cause !== null || writtenBytes === 0)
+        onDone(cause ?? new StorageFault('io', `write ${this.#path}: nothing written`))
+      else if (writtenBytes === totalBytes) onDone()
+      else
+        this.#writeAll(position + writtenBytes, skipBytes(slices, writtenBytes), cacheMode, onDone)
+    })
     this.#writingCount += 1
   }
 

@@ -6,7 +6,7 @@ import { type NodeId } from '../../../base/id.ts'
 import { findListener } from '../../../base/listener-name.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type FetchRequest, type PartitionFetch } from '../../../core/api/fetch.ts'
-import { rackAwareSelector } from '../../../core/config/settings/replication-settings.ts'
+import { hasFollowerReads } from '../../../core/config/settings/replication-settings.ts'
 import { servesFollowerReads } from '../../../core/metadata/features.ts'
 import { checkFollowerRead, selectReadReplica } from '../../../core/replica/follower-reads.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
@@ -61,7 +61,7 @@ export function selectFollower(
   { rack, listener }: { readonly rack: string; readonly listener: string },
 ): NodeId | undefined {
   const { settings } = nodeConfig
-  if (settings['replica.selector.class'] !== rackAwareSelector) return undefined
+  if (!hasFollowerReads(settings)) return undefined
   const leader = hosted.state.leader()
   if (leader === undefined || rack === settings['broker.rack']) return undefined
   const nowMs = ports.clock.nowMs()

@@ -6,18 +6,20 @@
  * written twice. A log that is checkpointed into shared files also has segments, but they get a dedicated file only
  * once the log makes a large write.
  */
+import { type CacheMode } from '../../ports/file-store.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { type LogPolicy } from '../log-policy.ts'
 import { type LogRow } from '../table/rows.ts'
+import { aligned } from './page-alignment.ts'
 import { segmentHeaderBytes, type Reservation, type SegmentOwner } from './segment-files.ts'
 
 /** Allocates space in the files that a log shares with other logs of its topic. */
 export interface SharedAllocator {
   /**
    * Reserves space after all earlier reservations, for bytes that the caller writes immediately. Returns undefined if
-   * no file is ready.
+   * no file is ready. Consecutive reservations with the same `uncachedWrite` are adjacent, and share no page with others.
    */
-  readonly reserve: (bytes: number) => Reservation | undefined
+  readonly reserve: (bytes: number, uncachedWrite?: symbol) => Reservation | undefined
 }
 
 /** The size and age of a segment. */
@@ -75,14 +77,15 @@ export class SegmentWriter {
    * Reserves space in the segment's dedicated file. Returns undefined if no file is ready, in which case the caller
    * prepares one and meanwhile writes to a shared file or the journal.
    */
-  reserve(request: SpaceRequest): Reservation | undefined {
+  reserve(request: SpaceRequest, cacheMode: CacheMode): Reservation | undefined {
     if (this.readySegment(request) === undefined) return undefined
     const current = this.#current
     if (current?.file !== 'open') return undefined
     const handle = this.#deps.files.holdWriter(current.fileId)
     if (handle === undefined) return undefined
-    const { position } = current
-    current.position += request.bytes
+    const isPadded = cacheMode === 'uncached'
+    const position = isPadded ? aligned(current.position) : current.position
+    current.position = position + (isPadded ? aligned(request.bytes) : request.bytes)
     this.fill(request)
     if (this.#next === undefined && current.bytes > this.#log.policy.segmentBytes * 0.75)
       this.prepareSoon({ ...request, bytes: this.#log.policy.segmentBytes })

@@ -3,10 +3,12 @@
  * writer can resume the last file of the previous incarnation, and rolls to a file prepared in the background when the
  * current one is full. A file's row is written before the file is created, so a crash leaves no stray file.
  */
+import { type CacheMode } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { put } from '../table/log-table.ts'
 import { sharedRow } from '../table/rows.ts'
 import { type TableDeps } from '../table/segment-table.ts'
+import { aligned, padded } from './page-alignment.ts'
 import { sharedOwner, type Reservation, type SegmentHandle } from './segment-files.ts'
 import { type SharedAllocator } from './segment-writer.ts'
 import { type SharedSpace } from './shared-space.ts'
@@ -19,6 +21,8 @@ interface Output {
   /** Held until the writer leaves the file. */
   readonly handle: SegmentHandle
   position: number
+  /** The uncached write to which the last reservation belongs, if any. */
+  uncachedWrite?: symbol | undefined
 }
 
 export class SharedWriter implements SharedAllocator {
@@ -39,23 +43,26 @@ export class SharedWriter implements SharedAllocator {
    * Writes the slices, and syncs them if `isDurable`. The caller must then add their extents to the table. Until it
    * does, the file cannot be deleted.
    */
-  async write(slices: readonly Uint8Array[], isDurable: boolean): Promise<Reservation> {
+  async write(
+    slices: readonly Uint8Array[],
+    isDurable: boolean,
+    cacheMode: CacheMode = 'cached',
+  ): Promise<Reservation> {
     const bytes = slices.reduce((sum, { length }) => sum + length, 0)
-    let reservation = this.reserve(bytes)
-    for (; reservation === undefined; reservation = this.reserve(bytes)) await this.#preparing.run()
+    const uncachedWrite = cacheMode === 'uncached' ? Symbol() : undefined
+    let reservation = this.reserve(bytes, uncachedWrite)
+    for (; reservation === undefined; reservation = this.reserve(bytes, uncachedWrite))
+      await this.#preparing.run()
     const { handle, position } = reservation
     await this.#deps.guard.run(async () => {
-      await handle.file.write(position, slices)
+      await handle.file.write(position, padded(slices, cacheMode), cacheMode)
       if (isDurable) await handle.file.sync()
     })
     return reservation
   }
 
-  /**
-   * Reserves space after all earlier reservations, for bytes that the caller writes immediately. Returns undefined if
-   * no file is ready.
-   */
-  reserve(bytes: number): Reservation | undefined {
+  /** See `SharedAllocator.reserve`. */
+  reserve(bytes: number, uncachedWrite?: symbol): Reservation | undefined {
     const { shared, settings } = this.#deps
     if (!this.#hasSpace()) this.#roll()
     const current = this.#current
@@ -63,6 +70,8 @@ export class SharedWriter implements SharedAllocator {
     if (this.#next === undefined && isNearlyFull)
       this.#deps.lifecycle.spawn('prepare-shared', async () => this.#preparing.run())
     if (current === undefined || !this.#hasSpace()) return undefined
+    if (current.uncachedWrite !== uncachedWrite) current.position = aligned(current.position)
+    current.uncachedWrite = uncachedWrite
     const { handle, position } = current
     current.position += bytes
     shared.recordReservation(handle.fileId, bytes)

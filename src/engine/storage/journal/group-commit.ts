@@ -7,7 +7,9 @@
  */
 import { present } from '../../../base/assert.ts'
 import { type Offset } from '../../../base/id.ts'
+import { type CacheMode } from '../../ports/file-store.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
+import { padded } from '../files/page-alignment.ts'
 import { type SegmentHandle } from '../files/segment-files.ts'
 import { type AppendListener, isBehind } from '../log-query.ts'
 import { type LogState } from '../log/log-state.ts'
@@ -25,6 +27,13 @@ import { type CommittedGroup, type JournalRing } from './journal-ring.ts'
 
 export interface GroupCommitDeps extends GroupPlannerDeps {
   readonly cache: TailCache
+}
+
+/** One system call to a segment file. */
+interface FileWrite {
+  readonly first: Extent
+  readonly cacheMode: CacheMode
+  readonly slices: Uint8Array[]
 }
 
 export class GroupCommit {
@@ -129,7 +138,10 @@ export class GroupCommit {
     this.#inFlight = group
     const { location, direct, journaled } = group
     const directWrites = direct.length === 0 ? undefined : this.#writeDirect(direct)
-    const journalWrite = location.generation.file.file.write(location.position, group.slices)
+    // Only recovery reads the journal, but `flush=interval` must not wait for the disk.
+    const cacheMode = this.ring.mode === 'ack' ? 'uncached' : 'cached'
+    const { file } = location.generation.file
+    const journalWrite = file.write(location.position, group.slices, cacheMode)
     // While the disk is busy, copy small appends out of the large network frames that they arrived in.
     for (const { entry } of journaled) if (entry !== undefined) entry.tail.detach(entry)
     const written =
@@ -138,23 +150,26 @@ export class GroupCommit {
     return isMarked ? written.then(async () => this.#writeMark(group)) : written
   }
 
-  /** Issues one write per file. The appends of logs that share a file are contiguous in it. */
+  /** Issues one write per file and cache mode, because those appends are contiguous, and at most one sync per file. */
   #writeDirect(direct: readonly DirectWrite[]): Promise<void>[] {
-    const writes = new Map<
-      SegmentHandle,
-      { readonly first: Extent; readonly slices: Uint8Array[] }
-    >()
-    for (const { handle, extents, entries } of direct) {
-      let write = writes.get(handle)
-      if (write === undefined) {
-        write = { first: present(extents[0], 'an extent of a direct write'), slices: [] }
-        writes.set(handle, write)
+    const byFile = new Map<SegmentHandle, FileWrite[]>()
+    for (const { handle, extents, entries, cacheMode } of direct) {
+      const writes = byFile.get(handle) ?? []
+      byFile.set(handle, writes)
+      let write = writes.at(-1)
+      if (write?.cacheMode !== cacheMode) {
+        write = { first: present(extents[0], 'an extent of a direct write'), cacheMode, slices: [] }
+        writes.push(write)
       }
       for (const { bytes } of entries) write.slices.push(bytes)
     }
-    return Array.from(writes, async ([{ file }, { first, slices }]) => {
-      await file.write(first.position, slices)
-      if (isShared(first) && this.ring.mode === 'ack') await file.sync()
+    return Array.from(byFile, async ([{ file }, writes]) => {
+      let needsSync = false
+      for (const { first, slices, cacheMode } of writes) {
+        await file.write(first.position, padded(slices, cacheMode), cacheMode)
+        needsSync = isShared(first) && this.ring.mode === 'ack'
+      }
+      if (needsSync) await file.sync()
     })
   }
 
@@ -219,9 +234,9 @@ export class GroupCommit {
   /** Records the extents of a direct write. Returns the number of bytes that the journal no longer needs to hold. */
   #completeDirect(direct: DirectWrite, { number, generation }: CommittedGroup): number {
     const { cache, interval, disk } = this.#deps
-    const { log, items, absorbed, entries, extents, handle } = direct
+    const { log, items, absorbed, entries, extents, handle, cacheMode } = direct
     log.place(extents)
-    for (const entry of entries) cache.add(entry)
+    for (const entry of entries) cache.add(entry, cacheMode)
     for (const item of items) advanceDurable(item)
     this.ring.hold(generation)
     const holds = [generation]

@@ -13,6 +13,8 @@
  * - The appends and truncations of a log are written in call order.
  * - Each of them is in exactly one group. If one does not fit, it waits, and so does every later write of its log.
  */
+import { type CacheMode } from '../../ports/file-store.ts'
+import { paddingOf } from '../files/page-alignment.ts'
 import { type Reservation, type SegmentHandle } from '../files/segment-files.ts'
 import { type HeldEntry, type LogState } from '../log/log-state.ts'
 import { extentBytesMax, extentsOf, maxTimestampOf } from '../log/placement.ts'
@@ -21,12 +23,7 @@ import { type Checkpointer } from '../maintenance/checkpointer.ts'
 import { type Extent } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type IntervalFlush } from './interval-flush.ts'
-import {
-  groupHeadBytes,
-  type JournalEntry,
-  paddingOf,
-  type TruncationEntry,
-} from './journal-group.ts'
+import { groupHeadBytes, type JournalEntry, type TruncationEntry } from './journal-group.ts'
 import { type CommittedGroup, type GroupLocation, type JournalRing } from './journal-ring.ts'
 
 /** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
@@ -50,6 +47,7 @@ export interface DirectWrite {
   readonly entries: readonly TailEntry[]
   readonly extents: readonly Extent[]
   readonly handle: SegmentHandle
+  readonly cacheMode: CacheMode
 }
 
 interface SegmentReservation extends Reservation {
@@ -84,6 +82,8 @@ interface Selection {
   entryCount: number
   bodiesBytes: number
   readonly bodiesBytesMax: number
+  /** Identifies the group's uncached write to each shared file. */
+  uncachedWrite: symbol | undefined
 }
 
 export class GroupPlanner {
@@ -178,9 +178,11 @@ export class GroupPlanner {
       entryCount: 0,
       bodiesBytes: 0,
       bodiesBytesMax,
+      uncachedWrite: undefined,
     }
     const directBytesMin = this.#directBytesMin(queues, bodiesBytesMax)
-    for (const queue of queues.values()) {
+    const isDirect = this.#ring.mode === 'ack' && directBytesMin !== Infinity
+    for (const queue of isDirect ? uncachedFirst(queues.values()) : queues.values()) {
       const { log, writes, appendCount } = queue
       log.setWritesDirectly(queue.appendBytes >= directBytesMin)
       const count = countWithinSegment(queue)
@@ -256,24 +258,37 @@ export class GroupPlanner {
     const entries: TailEntry[] = []
     for (const { entry } of [...log.held, ...items])
       if (entry !== undefined && !entry.isGone) entries.push(entry)
-    const reserved = this.#reserveFor(log, entries)
+    const reserved = this.#reserveFor(log, entries, group)
     if (reserved === undefined) return undefined
     group.entryCount = entryCount
     const { handle, segmentId, position } = reserved
     const extents = extentsOf(entries, { segmentId, fileId: handle.fileId, position })
-    return { log, items, absorbed: log.takeHeld(), entries, extents, handle }
+    return {
+      log,
+      items,
+      absorbed: log.takeHeld(),
+      entries,
+      extents,
+      handle,
+      cacheMode: log.cacheMode(),
+    }
   }
 
   /**
    * Reserves space in the log's dedicated file if that is ready and the write reaches `ownFileBytesMin` or the
    * journal's group limit. Otherwise reserves space in a shared file.
    */
-  #reserveFor(log: LogState, entries: readonly TailEntry[]): SegmentReservation | undefined {
+  #reserveFor(
+    log: LogState,
+    entries: readonly TailEntry[],
+    group: Selection,
+  ): SegmentReservation | undefined {
     const { writer } = log
+    const cacheMode = log.cacheMode()
     const bytes = entries.reduce((sum, entry) => sum + entry.bytes.length, 0)
     const request = { bytes, newestMs: maxTimestampOf(entries) }
     if (bytes >= Math.min(this.#deps.settings.ownFileBytesMin, this.#ring.bodiesBytesMax())) {
-      const own = writer.reserve(request)
+      const own = writer.reserve(request, cacheMode)
       if (own !== undefined) return { ...own, segmentId: own.handle.fileId }
       writer.prepareSoon(request)
     }
@@ -282,11 +297,20 @@ export class GroupPlanner {
       writer.prepareSoon()
       return undefined
     }
-    const location = log.sharedAllocator.reserve(bytes)
+    const uncachedWrite = cacheMode === 'uncached' ? (group.uncachedWrite ??= Symbol()) : undefined
+    const location = log.sharedAllocator.reserve(bytes, uncachedWrite)
     if (location === undefined) return undefined
     writer.fill(request)
     return { ...location, segmentId }
   }
+}
+
+/** Orders the logs so that a shared file needs at most two writes, one for each cache mode. */
+function uncachedFirst(queues: Iterable<LogQueue>): readonly LogQueue[] {
+  const uncached: LogQueue[] = []
+  const cached: LogQueue[] = []
+  for (const queue of queues) (queue.log.cacheMode() === 'uncached' ? uncached : cached).push(queue)
+  return uncached.concat(cached)
 }
 
 /**

@@ -25,17 +25,14 @@ import { crc32c, portableCrc32c } from '../../../base/crc32c.ts'
 import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { epoch, offset, type DirectoryId, type Offset } from '../../../base/id.ts'
 import { Slab } from '../../../base/slab.ts'
+import { aligned } from '../files/page-alignment.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { type RunSummary } from '../log/run.ts'
-
-/** Every group starts at a multiple of this size. */
-export const groupAlignBytes = 4096
 
 const magic = 0x534c4a47
 const formatNumber = 1
 const headerBytes = 64
 const entryBytes = 64
-const zeros = new Uint8Array(groupAlignBytes)
 const heads = new Slab()
 const kinds = ['held', 'extent', 'truncate', 'restart', 'drop', 'start'] as const
 
@@ -103,19 +100,6 @@ export function ringSeed(directoryId: DirectoryId, mode: FlushMode): number {
 /** Returns the size of a group's header and entries. */
 export function groupHeadBytes(entryCount: number): number {
   return headerBytes + entryCount * entryBytes
-}
-
-/** Rounds up to the next group boundary. */
-export function aligned(bytes: number): number {
-  return Math.ceil(bytes / groupAlignBytes) * groupAlignBytes
-}
-
-/**
- * Returns the zeros that extend a group of this size to the next boundary. A write that ends inside a page must first
- * read that page from disk, unless it is cached, and a recycled journal file often is not. Recovery ignores the zeros.
- */
-export function paddingOf(groupBytes: number): Uint8Array {
-  return zeros.subarray(0, aligned(groupBytes) - groupBytes)
 }
 
 /** Encodes the header and entries. The returned `crc` goes into the next group's header. */

@@ -15,8 +15,8 @@ import { type File } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { closeOnFailure } from '../directory/write-guard.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
+import { aligned } from '../files/page-alignment.ts'
 import {
-  aligned,
   encodeGroup,
   ringSeed,
   groupHeadBytes,

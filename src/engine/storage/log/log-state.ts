@@ -18,6 +18,7 @@
 import { assert } from '../../../base/assert.ts'
 import { offset, type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { EpochHistory } from '../../../core/record/epoch-history.ts'
+import { type CacheMode } from '../../ports/file-store.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { SegmentWriter, type SegmentFill, type SharedAllocator } from '../files/segment-writer.ts'
@@ -124,6 +125,7 @@ class MutableLogState {
   writesDirectly = false
   /** The number of appends, truncations and checkpoints in flight. */
   inFlightCount = 0
+  #isRarelyRead = false
   #held: HeldEntry[] = []
   #placed: Extent[] = []
   /** The number of table changes that are queued or being written. */
@@ -159,6 +161,16 @@ class MutableLogState {
   /** The entries that are in the journal but not yet in a segment file, oldest first. */
   get held(): readonly HeldEntry[] {
     return this.#held
+  }
+
+  /** See `PartitionLog.setRarelyRead`. */
+  setRarelyRead(isRarelyRead: boolean): void {
+    this.#isRarelyRead = isRarelyRead
+  }
+
+  /** How large writes to segment files treat the page cache. `flush=interval` relies on the cache for its speed. */
+  cacheMode(): CacheMode {
+    return this.#isRarelyRead && this.row.flush === 'ack' ? 'uncached' : 'cached'
   }
 
   /** True if the log has no write, checkpoint or table change in flight. */

@@ -9,6 +9,7 @@
  */
 import { present } from '../../../base/assert.ts'
 import { type Offset } from '../../../base/id.ts'
+import { type CacheMode } from '../../ports/file-store.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import {
   sliceRun,
@@ -244,8 +245,12 @@ export class TailCache {
     this.#bytesMax = bytesMax
   }
 
-  /** Makes an entry eligible for eviction. */
-  add(entry: TailEntry): void {
+  /**
+   * Makes a written entry eligible for eviction. An `uncached` one is evicted now, unless older entries of its log are
+   * cached. Its buffer then dies young, instead of waiting for a full garbage collection.
+   */
+  add(entry: TailEntry, cacheMode: CacheMode): void {
+    if (cacheMode === 'uncached') entry.tail.dropFront(entry)
     if (entry.isGone) return
     const { buffer } = entry.bytes
     const count = this.#buffers.get(buffer) ?? 0

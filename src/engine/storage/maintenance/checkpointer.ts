@@ -4,6 +4,7 @@
  * per log would cost more than the data itself. A log is queued at most once.
  */
 import { present } from '../../../base/assert.ts'
+import { type CacheMode } from '../../ports/file-store.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type SharedWriter } from '../files/shared-writer.ts'
 import { type IntervalFlush, type PlacedExtents } from '../journal/interval-flush.ts'
@@ -137,12 +138,29 @@ export class Checkpointer {
   /** True if a checkpoint is urgent, there is enough data for a round, or one log holds a quarter of a segment. */
   #hasRound(): boolean {
     if (this.#isUrgent) return true
-    let bytes = 0
-    for (const { heldBytes, policy } of this.#queue) {
-      bytes += heldBytes
+    for (const { heldBytes, policy } of this.#queue)
       if (heldBytes >= policy.segmentBytes / 4) return true
-    }
-    return bytes >= roundThresholdFactor * this.#deps.settings.checkpointBytes
+    const { cached, uncached } = this.#queuedBytes()
+    return Math.max(cached, uncached) >= roundThresholdFactor * this.#deps.settings.checkpointBytes
+  }
+
+  #queuedBytes(): Record<CacheMode, number> {
+    const bytes = { cached: 0, uncached: 0 }
+    for (const log of this.#queue) bytes[log.cacheMode()] += log.heldBytes
+    return bytes
+  }
+
+  /**
+   * A round is one write, so it takes the logs of the cache mode that has more data. A little uncached data is not
+   * worth a separate fsync, and is written with the cached data.
+   */
+  #planRound(): { readonly logs: readonly LogState[]; readonly cacheMode: CacheMode } {
+    const { cached, uncached } = this.#queuedBytes()
+    if (uncached <= this.#deps.settings.directSyncBytesMin)
+      return { logs: roundOf(this.#queue), cacheMode: 'cached' }
+    const cacheMode = uncached > cached ? 'uncached' : 'cached'
+    const logs = roundOf([...this.#queue].filter((log) => log.cacheMode() === cacheMode))
+    return { logs, cacheMode }
   }
 
   /** Checkpoints all held entries of the given logs now. Their rows are queued when this resolves. */
@@ -152,7 +170,7 @@ export class Checkpointer {
       const busy = logs.find((log) => this.#checkpointing.has(log))
       const remaining = logs.filter(({ held }) => held.length > 0)
       if (busy !== undefined) await busy.changed.wait()
-      else if (remaining.length > 0) await this.#runRound(roundOf(remaining), true)
+      else if (remaining.length > 0) await this.#runRound(roundOf(remaining), true, 'cached')
       else return
     }
   }
@@ -174,18 +192,23 @@ export class Checkpointer {
   }
 
   async #runNextRound(): Promise<void> {
-    const logs = roundOf(this.#queue)
+    const { logs, cacheMode } = this.#planRound()
     for (const log of logs) this.#queue.delete(log)
     this.#isUrgent &&= this.#queue.size > 0
     const isDurable = logs.some(({ row }) => row.flush === 'ack')
     await this.#runRound(
       logs.filter((log) => this.#isEligible(log)),
       isDurable,
+      cacheMode,
     )
   }
 
   /** With `isDurable`, the data is synced immediately. Otherwise `IntervalFlush` syncs it later. */
-  async #runRound(logs: readonly LogState[], isDurable: boolean): Promise<void> {
+  async #runRound(
+    logs: readonly LogState[],
+    isDurable: boolean,
+    cacheMode: CacheMode,
+  ): Promise<void> {
     const inputs = logs.map(takeRoundInput)
     for (const log of logs) this.#checkpointing.add(log)
     const { guard, interval, output } = this.#deps
@@ -197,13 +220,15 @@ export class Checkpointer {
         segmentIds.set(input, await segmentFor(input))
         for (const { bytes } of input.entries) slices.push(bytes)
       }
-      const reservation = slices.length === 0 ? undefined : await output.write(slices, isDurable)
+      const reservation =
+        slices.length === 0 ? undefined : await output.write(slices, isDurable, cacheMode)
       let position = reservation?.position ?? 0
       const placed = inputs.map((input) => {
         const segmentId = segmentIds.get(input)
         const at = { segmentId: segmentId ?? 0, fileId: reservation?.handle.fileId ?? 0, position }
         position += input.bytes
-        return this.#place(input, segmentId === undefined ? [] : extentsOf(input.entries, at))
+        const extents = segmentId === undefined ? [] : extentsOf(input.entries, at)
+        return this.#place(input, extents, cacheMode)
       })
       if (reservation !== undefined) interval.addExtents(reservation.handle, placed, isDurable)
       else for (const each of placed) interval.addDurableExtents(each)
@@ -212,9 +237,13 @@ export class Checkpointer {
     this.#releaseHeldBytes(inputs.reduce((sum, { heldBytes }) => sum + heldBytes, 0))
   }
 
-  #place({ log, held, entries }: LogInRound, extents: readonly Extent[]): PlacedExtents {
+  #place(
+    { log, held, entries }: LogInRound,
+    extents: readonly Extent[],
+    cacheMode: CacheMode,
+  ): PlacedExtents {
     log.place(extents)
-    for (const entry of entries) this.#deps.cache.add(entry)
+    for (const entry of entries) this.#deps.cache.add(entry, cacheMode)
     const group = present(held.at(-1), 'what was settled').group
     return { log, extents, group, holds: held.map(({ generation }) => generation) }
   }

@@ -3,12 +3,8 @@
  * the bodies. The second pass reads only the bodies that are needed, combining small ones into one read.
  */
 import { Defect } from '../../../base/assert.ts'
-import {
-  decodeGroup,
-  groupAlignBytes,
-  groupHeadBytesAt,
-  type DecodedGroup,
-} from '../journal/journal-group.ts'
+import { pageBytes } from '../../ports/file-store.ts'
+import { decodeGroup, groupHeadBytesAt, type DecodedGroup } from '../journal/journal-group.ts'
 import { type RingFile } from '../journal/journal-ring.ts'
 
 /** A decoded group and its location in a journal file. */
@@ -33,12 +29,12 @@ export async function scanGroups(
   const window = new ReadWindow(file)
   let at = 0
   while (at < file.capacity) {
-    if (!window.has(at, groupAlignBytes)) await window.moveTo(at)
+    if (!window.has(at, pageBytes)) await window.moveTo(at)
     const headBytes = groupHeadBytesAt(window.bytes, at - window.from) ?? 0
     if (!window.has(at, headBytes) && at + headBytes <= file.capacity)
       await window.moveTo(at, headBytes)
     const group = decodeGroup(window.bytes, at - window.from, seed)
-    at += groupAlignBytes
+    at += pageBytes
     if (group === undefined) continue
     const { bodiesAt, endAt, ...rest } = group
     const bodiesPosition = window.from + bodiesAt

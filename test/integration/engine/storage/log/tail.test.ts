@@ -21,7 +21,7 @@ test('batches evicted from the cache retain no memory', () => {
   const entries = Array.from({ length: 10 }, (_, index) => {
     const bytes = batchAt(index)
     const entry = tail.push(runOf([bytes]), bytes)
-    cache.add(entry)
+    cache.add(entry, 'cached')
     return entry
   })
   const held = entries.filter(({ bytes, cached }) => bytes.length > 0 || cached !== undefined)
