@@ -1,8 +1,10 @@
 /**
  * An open file on the host. Reads and writes use explicit positions, and writes are vectored (`writev`). A durable file
  * is opened with O_DSYNC, which saves the thread pool round trip of a separate sync.
+ *
+ * Reads and writes use the descriptor, because each call of a `FileHandle` allocates two native buffers.
  */
-import { writev } from 'node:fs'
+import { read, writev } from 'node:fs'
 import { type FileHandle } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { StorageFault } from '../../../engine/ports/fault.ts'
@@ -38,8 +40,9 @@ export class SystemFile implements File {
   readonly #path: string
   readonly #handle: FileHandle
   readonly #options: SystemFileOptions
-  readonly #written = new Notifier()
-  #writingCount = 0
+  readonly #callEnded = new Notifier()
+  /** The system calls in flight on the descriptor. */
+  #callCount = 0
   #isClosed = false
 
   constructor(path: string, handle: FileHandle, options: SystemFileOptions) {
@@ -48,16 +51,25 @@ export class SystemFile implements File {
     this.#options = options
   }
 
-  async read(position: number, length: number): Promise<Uint8Array> {
-    return this.#run('read', async () => {
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every read
+  read(position: number, length: number): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
       const bytes = Buffer.allocUnsafeSlow(length)
-      let at = 0
-      while (at < length) {
-        const { bytesRead } = await this.#handle.read(bytes, at, length - at, position + at)
-        if (bytesRead === 0) break
-        at += bytesRead
+      const readFrom = (at: number): void => {
+        if (this.#isClosed) reject(this.#closedFault('read'))
+        else if (at === length) resolve(bytes)
+        else {
+          read(this.#handle.fd, bytes, at, length - at, position + at, (cause, readBytes) => {
+            this.#endCall()
+            if (cause !== null) reject(toStorageFault(cause, `read ${this.#path}`))
+            else if (readBytes === 0) resolve(bytes.subarray(0, at))
+            else if (at + readBytes === length) resolve(bytes)
+            else readFrom(at + readBytes)
+          })
+          this.#callCount += 1
+        }
       }
-      return bytes.subarray(0, at)
+      readFrom(0)
     })
   }
 
@@ -113,8 +125,8 @@ export class SystemFile implements File {
   async close(): Promise<void> {
     if (this.#isClosed) return
     this.#isClosed = true
-    // A write that is still queued would go to the next file that gets this descriptor.
-    await this.#written.until(() => this.#writingCount === 0)
+    // A call that is still queued would go to the next file that gets this descriptor.
+    await this.#callEnded.until(() => this.#callCount === 0)
     await withStorageFault(`close ${this.#path}`, async () => {
       try {
         await this.#options.directIo?.close()
@@ -124,10 +136,7 @@ export class SystemFile implements File {
     })
   }
 
-  /**
-   * Makes system calls until all slices are written, then calls `onDone`. The `writev` of a `FileHandle` allocates two
-   * native buffers per call, so this uses the descriptor.
-   */
+  /** Makes system calls until all slices are written, then calls `onDone`. */
   #writeAll(
     position: number,
     slices: readonly Uint8Array[],
@@ -145,8 +154,7 @@ export class SystemFile implements File {
       cacheMode === 'uncached' ? directIo?.prepare(position, slices, totalBytes) : undefined
     const part = direct === undefined ? firstWriteOf(mergeAdjacent(slices)) : [direct.bytes]
     writev(direct?.fd ?? this.#handle.fd, part, position, (cause, writtenBytes) => {
-      this.#writingCount -= 1
-      if (this.#isClosed) this.#written.notify()
+      this.#endCall()
       if (direct !== undefined) directIo?.release(direct)
       if (direct !== undefined && cause !== null && systemCodeOf(cause) === 'EINVAL') {
         // The file system needs a larger alignment, and has written nothing.
@@ -158,7 +166,12 @@ export class SystemFile implements File {
       else
         this.#writeAll(position + writtenBytes, skipBytes(slices, writtenBytes), cacheMode, onDone)
     })
-    this.#writingCount += 1
+    this.#callCount += 1
+  }
+
+  #endCall(): void {
+    this.#callCount -= 1
+    if (this.#isClosed) this.#callEnded.notify()
   }
 
   #closedFault(operation: string): StorageFault {

@@ -1,4 +1,4 @@
-/** A file's descriptor stays open while writes use it. */
+/** A file's descriptor stays open while reads and writes use it. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,4 +19,19 @@ test('closing a file waits for its writes in flight', async () => {
   await file.close()
   expect(writtenCount).toBe(16)
   await Promise.all(writes)
+})
+
+test('closing a file waits for its reads in flight', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'sluice-close-'))
+  onTestFinished(async () => rm(directory, { recursive: true }))
+  const file = await systemFileStore().open(join(directory, 'a'), { mode: 'create' })
+  await file.allocate(4_000_000)
+  let readCount = 0
+  const reads = Array.from({ length: 64 }, async () => {
+    expect(await file.read(0, 4_000_000)).toHaveLength(4_000_000)
+    readCount += 1
+  })
+  await file.close()
+  expect(readCount).toBe(64)
+  await Promise.all(reads)
 })
