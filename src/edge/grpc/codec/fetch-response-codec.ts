@@ -4,12 +4,12 @@
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
-import { releaseSlice } from '../../../base/buffer-refcount.ts'
 import { rejectionMessage } from './error-codec.ts'
 import {
   bytesSize,
   intSize,
   messageSize,
+  referencedBytesOf,
   SizedMessage,
   sizeOfSlices,
   type WireMessage,
@@ -32,9 +32,7 @@ export interface SpecificFields<F> {
   readonly writeLast?: (writer: ProtobufWriter, fetched: F) => void
 }
 
-/**
- * Encodes a response lazily: the records are copied when the message is written, and their buffers are released then.
- */
+/** Encodes a response lazily: the records are read when the message is written, and their buffers are released then. */
 export function fetchedMessage<F extends Fetched>(
   partitions: readonly F[],
   specific: SpecificFields<F>,
@@ -51,19 +49,23 @@ export function fetchedMessage<F extends Fetched>(
     return { fetched, error, recordBytes, length }
   })
   let length = 0
-  for (const part of parts) length += messageSize(part.length)
-  return new SizedMessage(length, (writer) => {
+  let referencedBytes = 0
+  for (const part of parts) {
+    length += messageSize(part.length)
+    referencedBytes += referencedBytesOf(part.fetched.records)
+  }
+  const write = (writer: ProtobufWriter): void => {
     for (const { fetched, error, recordBytes, length: partLength } of parts) {
       writer.fieldHeader(1, partLength)
       writer.ascii(1, fetched.topicId)
       writer.int(2, fetched.partition)
       if (error !== undefined) writer.message(3, error)
       specific.write(writer, fetched)
-      writer.slices(7, recordBytes, fetched.records)
-      for (const slice of fetched.records) releaseSlice(slice)
+      writer.storedRecords(7, recordBytes, fetched.records)
       specific.writeLast?.(writer, fetched)
     }
-  })
+  }
+  return new SizedMessage(length, write, referencedBytes)
 }
 
 /** Decodes the partitions of a response, each with `readEntry`. */

@@ -11,7 +11,14 @@ import type { Mapping } from '../mapping/mapping.ts'
 import { shapeCodec } from '../mapping/shape-codec.ts'
 import { type ServiceFile } from '../proto.ts'
 import { readRejection, rejectionMessage } from './error-codec.ts'
-import { intSize, messageSize, SizedMessage, type WireMessage, ProtobufReader } from './protobuf.ts'
+import {
+  intSize,
+  messageSize,
+  SizedMessage,
+  type WireMessage,
+  ProtobufReader,
+  type ProtobufWriter,
+} from './protobuf.ts'
 
 /** The body of a client frame. A request stays encoded until it is admitted. `malformed` carries the decoding error. */
 type CallBody =
@@ -182,11 +189,12 @@ function frame(fields: {
 }): WireMessage {
   const { correlationId, timeoutMs = 0, body } = fields
   const length = intSize(correlationId) + intSize(timeoutMs) + messageSize(body.length)
-  return new SizedMessage(length, (writer) => {
+  const write = (writer: ProtobufWriter): void => {
     writer.int(field.correlationId, correlationId)
     writer.int(field.timeoutMs, timeoutMs)
     writer.message(fields.field, body)
-  })
+  }
+  return new SizedMessage(length, write, body instanceof SizedMessage ? body.referencedBytes : 0)
 }
 
 function readBody(file: ServiceFile, bodyField: number, body: Buffer | undefined): CallBody {

@@ -1,12 +1,13 @@
 /**
  * A minimal protobuf reader and writer for the messages that carry records. A message is sized first and then written
- * directly into its outgoing frame, so record bytes are copied once. The reader returns views into the
+ * directly into its outgoing frame, so record bytes are copied at most once. The reader returns views into the
  * received frame. The writer omits fields that have their default value.
  *
  * It supports only what those messages need: integers from 0 to 2^53 − 1, strings, bytes, nested messages, and field
  * numbers up to 15, whose tags fit in one byte.
  */
 import { assert } from '../../../base/assert.ts'
+import { releaseSlice } from '../../../base/buffer-refcount.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { type TopicId } from '../../../base/id.ts'
 import { readTopicId } from './branded-values.ts'
@@ -27,23 +28,46 @@ export function asBuffer(message: WireMessage): Buffer {
   return message as Buffer
 }
 
-/** A message of known size that is serialized only when `copy` is called. */
+/** From this size, sending stored records as a separate buffer costs less than copying them into the frame. */
+const referencedBytesMin = 64 * 1024
+
+/** Stored records that are sent from their own buffer, after the first `at` bytes of the frame. */
+export interface ReferencedSlice {
+  readonly at: number
+  readonly slice: Uint8Array
+}
+
+/** A message of known size that is serialized only when `copy` or `writeTo` is called. */
 export class SizedMessage implements WireMessage {
   readonly length: number
   readonly byteLength: number
+  /** The part of `length` that a writer with a list of references does not copy. */
+  readonly referencedBytes: number
   readonly #write: (writer: ProtobufWriter) => void
 
-  constructor(length: number, write: (writer: ProtobufWriter) => void) {
+  constructor(length: number, write: (writer: ProtobufWriter) => void, referencedBytes = 0) {
     this.length = length
     this.byteLength = length
+    this.referencedBytes = referencedBytes
     this.#write = write
   }
 
   copy(out: Buffer, at: number): void {
-    const writer = new ProtobufWriter(out, at)
-    this.#write(writer)
-    assert(writer.at === at + this.length, 'the encoded message differs from its computed size')
+    this.writeTo(new ProtobufWriter(out, at))
   }
+
+  writeTo(writer: ProtobufWriter): void {
+    const end = writer.length + this.length
+    this.#write(writer)
+    assert(writer.length === end, 'the encoded message differs from its computed size')
+  }
+}
+
+/** How many bytes of these slices `ProtobufWriter.storedRecords` may send by reference. */
+export function referencedBytesOf(slices: readonly Uint8Array[]): number {
+  let bytes = 0
+  for (const { length } of slices) if (length >= referencedBytesMin) bytes += length
+  return bytes
 }
 
 /** Serializes a message now, given an upper bound of its size. */
@@ -54,7 +78,7 @@ export function writtenMessage(
   const out = Buffer.allocUnsafe(bytesMax)
   const writer = new ProtobufWriter(out, 0)
   write(writer)
-  const length = writer.at
+  const { length } = writer
   assert(length <= bytesMax, 'the encoded message exceeds its upper bound')
   const copy = (to: Buffer, at: number): void => {
     for (let index = 0; index < length; index++) to[at + index] = out[index] ?? 0
@@ -105,16 +129,20 @@ export function messageSize(length: number): number {
 /** Writes fields into a buffer that the caller has sized. */
 export class ProtobufWriter {
   readonly #out: Buffer
+  readonly #references: ReferencedSlice[] | undefined
   #at: number
+  #referencedBytes = 0
 
-  constructor(out: Buffer, at: number) {
+  /** With `references`, large stored records are listed there instead of being copied. */
+  constructor(out: Buffer, at: number, references?: ReferencedSlice[]) {
     this.#out = out
     this.#at = at
+    this.#references = references
   }
 
-  /** Index of the next byte. */
-  get at(): number {
-    return this.#at
+  /** The bytes before the next field, including the referenced ones. */
+  get length(): number {
+    return this.#at + this.#referencedBytes
   }
 
   /** Writes an integer field, unless it is 0. */
@@ -166,18 +194,31 @@ export class ProtobufWriter {
     this.#raw(bytes)
   }
 
-  /** Writes one bytes field from slices whose total size is `length`, unless it is empty. */
-  slices(field: number, length: number, slices: readonly Uint8Array[]): void {
+  /**
+   * Writes one bytes field from slices of a log, whose total size is `length`, unless it is empty. Releases the slices
+   * that it copies. The owner of the references releases the others once they are sent.
+   */
+  storedRecords(field: number, length: number, slices: readonly Uint8Array[]): void {
     if (length === 0) return
     this.fieldHeader(field, length)
-    for (const slice of slices) this.#raw(slice)
+    for (const slice of slices)
+      if (this.#references !== undefined && slice.length >= referencedBytesMin) {
+        this.#references.push({ at: this.#at, slice })
+        this.#referencedBytes += slice.length
+      } else {
+        this.#raw(slice)
+        releaseSlice(slice)
+      }
   }
 
   /** Writes a nested message, including its tag and length. */
   message(field: number, message: WireMessage): void {
     this.fieldHeader(field, message.length)
-    message.copy(this.#out, this.#at)
-    this.#at += message.length
+    if (message instanceof SizedMessage) message.writeTo(this)
+    else {
+      message.copy(this.#out, this.#at)
+      this.#at += message.length
+    }
   }
 
   #raw(bytes: Uint8Array): void {

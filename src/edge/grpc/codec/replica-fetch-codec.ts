@@ -122,7 +122,7 @@ export function readReplicaFetchRequest(bytes: Buffer): ReplicaFetchRequest {
   }
 }
 
-/** Encodes a response lazily: the records are copied only when the message is written. */
+/** Encodes a response lazily: the records are read only when the message is written. */
 export function replicaFetchResponseMessage(response: ReplicaFetchResponse): WireMessage {
   return fetchedMessage(response.partitions, specificFields)
 }

@@ -6,7 +6,13 @@
 import type { Http2Stream } from 'node:http2'
 import type { Writable } from 'node:stream'
 import { setInt32 } from '../../../base/big-endian.ts'
-import type { WireMessage } from '../codec/protobuf.ts'
+import { releaseSlice } from '../../../base/buffer-refcount.ts'
+import {
+  ProtobufWriter,
+  type ReferencedSlice,
+  SizedMessage,
+  type WireMessage,
+} from '../codec/protobuf.ts'
 import { FramePool } from './frame-pool.ts'
 import { prefixBytes } from './message-reader.ts'
 
@@ -16,28 +22,61 @@ const pool = new FramePool()
 export function writeDirectly(call: Writable, stream: Http2Stream): void {
   const writeWithGrpc = call._write.bind(call)
   call._write = (message: WireMessage, encoding, onWritten) => {
-    const frame = stream.writable ? frameOf(message) : undefined
-    // grpc-js encounters the same closed stream or serialization error, and ends the call.
-    if (frame === undefined) writeWithGrpc(message, encoding, onWritten)
-    else
-      stream.write(frame, (error) => {
-        // A destroyed stream reports its writes as complete while the socket may still reference part of them.
-        if (error instanceof Error || stream.destroyed) return
-        pool.release(frame)
-        onWritten()
-      })
+    const references: ReferencedSlice[] = []
+    const frame = stream.writable ? frameOf(message, references) : undefined
+    if (frame === undefined) {
+      // grpc-js encounters the same closed stream or serialization error, and ends the call.
+      writeWithGrpc(message, encoding, onWritten)
+      return
+    }
+    const onSent = (error: Error | null | undefined): void => {
+      // A destroyed stream reports its writes as complete while the socket may still reference part of them.
+      if (error instanceof Error || stream.destroyed) return
+      pool.release(frame)
+      for (const { slice } of references) releaseSlice(slice)
+      onWritten()
+    }
+    if (references.length === 0) stream.write(frame, onSent)
+    else writeParts(stream, partsOf(frame, references), onSent)
   }
 }
 
-/** Serializes a message with its prefix. Returns undefined if that fails. */
-function frameOf(message: WireMessage): Buffer | undefined {
+/** Serializes a message with its prefix, except for the slices that it adds to `references`. Undefined on failure. */
+function frameOf(message: WireMessage, references: ReferencedSlice[]): Buffer | undefined {
   try {
-    const frame = pool.take(prefixBytes + message.length)
+    const isSized = message instanceof SizedMessage
+    const frame = pool.take(prefixBytes + message.length - (isSized ? message.referencedBytes : 0))
     frame[0] = 0
     setInt32(frame, 1, message.length)
-    message.copy(frame, prefixBytes)
+    if (isSized && message.referencedBytes > 0)
+      message.writeTo(new ProtobufWriter(frame, prefixBytes, references))
+    else message.copy(frame, prefixBytes)
     return frame
   } catch {
     return undefined
   }
+}
+
+function partsOf(frame: Buffer, references: readonly ReferencedSlice[]): readonly Uint8Array[] {
+  const parts: Uint8Array[] = []
+  let from = 0
+  for (const { at, slice } of references) {
+    if (at > from) parts.push(frame.subarray(from, at))
+    parts.push(slice)
+    from = at
+  }
+  if (from < frame.length) parts.push(frame.subarray(from))
+  return parts
+}
+
+/** Passes the parts to the stream as one vectored write. */
+function writeParts(
+  stream: Http2Stream,
+  parts: readonly Uint8Array[],
+  onSent: (error: Error | null | undefined) => void,
+): void {
+  stream.cork()
+  let leftCount = parts.length
+  for (const part of parts) stream.write(part, --leftCount === 0 ? onSent : undefined)
+  stream.uncork()
 }

@@ -39,9 +39,9 @@ export async function fetch(
     const followed = request.rack === undefined ? undefined : followedStates(deps, request)
     const read = readAll(deps, request, context)
     const partitions = read instanceof Promise ? await read : read
-    const isOver = isEnough(partitions, request) || deps.ports.clock.nowMs() >= deadlineAtMs
+    const isDue = isEnough(partitions, request) || deps.ports.clock.nowMs() >= deadlineAtMs
     // The signal comes last, because reading it creates it.
-    if (isOver || context.signal?.aborted === true) return { ok: true, value: { partitions } }
+    if (isDue || context.signal?.aborted === true) return { ok: true, value: { partitions } }
     if (partitions.some(({ preferredReadReplica }) => preferredReadReplica !== undefined)) {
       // A broker that is shutting down may exit before a held response is sent.
       if (followed?.size === 0 || deps.registrationState.state() === 'stopping')

@@ -1,4 +1,5 @@
-/** The disk reads that a large response was built from are freed once it is serialized. */
+/** The disk reads that a large response was built from are freed once it is sent. */
+import { randomBytes } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { trackBuffer } from '../../../../../src/base/buffer-refcount.ts'
@@ -32,5 +33,33 @@ test('concurrent large responses arrive intact, and their read buffers are freed
     return records !== undefined && Buffer.alloc(bytesMax, fill).equals(records)
   })
   expect(await Promise.all(results)).toEqual(fills.map(() => true))
-  expect(reads.map(({ length }) => length)).toEqual(fills.map(() => 0))
+  await expect.poll(() => reads.map(({ length }) => length)).toEqual(fills.map(() => 0))
+})
+
+const [small, large] = [64 * 1024 - 1, 64 * 1024]
+
+test.each([
+  [[[large]]],
+  [[[large, large]]],
+  [[[small, large, 1, large, small]]],
+  [[[large], [], [small], [3_000_000, 7]]],
+])('copied and referenced slices of sizes %j arrive in order', async (sizes) => {
+  const [highWatermark, lastStableOffset, logStartOffset] = [offset(9), offset(8), offset(1)]
+  const partitions = sizes.map((lengths, index) => ({
+    topicId: topic,
+    partition: partitionIndex(index),
+    highWatermark,
+    lastStableOffset,
+    logStartOffset,
+    records: lengths.map((length) => randomBytes(length)),
+  }))
+  await using both = await pair({
+    fetch: async () => Promise.resolve({ ok: true, value: { partitions } }),
+  })
+  const request = { waitMsMax: 0, bytesMin: 1, bytesMax: 1, isolation: 'uncommitted' } as const
+  const options = { timeoutMs: 20_000 }
+  const outcome = await both.channel.request('fetch', { ...request, partitions: [] }, options)
+  const encoded = (all: readonly { readonly records: readonly Uint8Array[] }[]) =>
+    all.map((each) => ({ ...each, records: Buffer.concat(each.records).toString('base64') }))
+  expect(encoded(outcome.ok ? outcome.value.partitions : [])).toEqual(encoded(partitions))
 })
