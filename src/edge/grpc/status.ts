@@ -65,8 +65,15 @@ export function sessionExpiredStatus({
   return { code: status.UNAVAILABLE, details: message }
 }
 
-/** Returns true if the status makes the entire connection unusable, not just the call. */
-export function breaksConnection(code: status): boolean {
+/**
+ * Returns true if the status makes the entire connection unusable, not just the call. grpc-js keeps a connection after
+ * an error of the local HTTP/2 session, although every later call fails too once the session has no stream IDs left.
+ */
+export function breaksConnection({
+  code,
+  details,
+}: Pick<StatusObject, 'code' | 'details'>): boolean {
+  if (code === status.INTERNAL) return details.includes('internal client error')
   return code === status.UNAVAILABLE || code === status.FAILED_PRECONDITION
 }
 

@@ -24,8 +24,8 @@ import { type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
 export interface StreamOwner {
   /** Called for every received frame, which shows that the peer is alive. */
   readonly onReceived: (response: HelloAnswer | undefined) => void
-  /** Called when the stream ends. `code` is its gRPC status, or undefined if the peer rejected the Hello. */
-  readonly onEnded: (fault: TransportFault, code: status | undefined) => void
+  /** Called when the stream ends. `ended` is its gRPC status, or undefined if the peer rejected the Hello. */
+  readonly onEnded: (fault: TransportFault, ended: StatusObject | undefined) => void
   /** Called when a request times out. */
   readonly onTimeout: () => void
 }
@@ -175,7 +175,7 @@ export class ClientStream<A extends ApiName> {
         pending.settle(reject('MESSAGE_TOO_LARGE', message))
       } else pending.settle(fault)
     }
-    owner.onEnded(fault, endStatus.code)
+    owner.onEnded(fault, endStatus)
   }
 
   #rejectAll(fault: TransportFault): void {

@@ -262,9 +262,9 @@ export class Connection {
       onReceived: (response) => {
         this.#onReceived(response)
       },
-      onEnded: (fault, code) => {
-        if (code === status.UNIMPLEMENTED) this.#unsupportedStreams.add(api)
-        if (code === undefined || breaksConnection(code)) this.close(fault)
+      onEnded: (fault, ended) => {
+        if (ended?.code === status.UNIMPLEMENTED) this.#unsupportedStreams.add(api)
+        if (ended === undefined || breaksConnection(ended)) this.close(fault)
         else if (this.#streams.get(api) === stream) this.#streams.delete(api)
       },
       onTimeout: () => {
@@ -353,7 +353,7 @@ export class Connection {
     } else {
       const fault = faultOf(ended, target)
       promise.reject(fault)
-      if (breaksConnection(ended.code)) this.close(fault)
+      if (breaksConnection(ended)) this.close(fault)
       else if (fault.code === 'timeout') this.#onTimeout()
     }
   }
