@@ -25,6 +25,7 @@ const configs = {
   state: { 'cleanup.policy': 'compact' },
   archive: { 'remote.storage.enable': 'true', 'local.retention.ms': '0', 'retention.ms': '-1' },
   jobs: {},
+  table: { 'sluice.iceberg.mode': 'string' },
 } as const
 const recordCount = 4
 const noDeadline = { atMs: Infinity }
@@ -52,6 +53,7 @@ export class Tenant {
     await admin.quotas.set({ clientId: name }, { producer_byte_rate: 1_000_000 })
     const { client, machine } = cluster.newClient(name)
     await this.#produce(client)
+    await admin.tables.flush(`${name}-table`)
     await Promise.all([
       this.#consume(client),
       this.#work(client),
@@ -77,6 +79,9 @@ export class Tenant {
       if (groupId.startsWith(`${name}-`)) await admin.groups.delete(groupId)
     for (const each of await admin.listTopics())
       if (each.name.startsWith(`${name}-`)) await admin.deleteTopic(each.name)
+    // A table outlives its topic.
+    for (const table of await admin.tables.list())
+      if (table.topic === `${name}-table`) await admin.tables.delete(table.name)
     await admin.quotas.set({ clientId: name }, { producer_byte_rate: undefined })
     await admin.acls.remove({ principal: `User:${name}` })
     await this.#alterUser(undefined)
@@ -88,6 +93,7 @@ export class Tenant {
     for (let index = 0; index < recordCount; index++) {
       await producer.send(state, { key: 'key', value: String(index) })
       await producer.send(this.#topic('archive'), { value: String(index) })
+      await producer.send(this.#topic('table'), { value: String(index) })
       await producer.send(jobs, { key: String(index), value: index === 0 ? 'fail' : 'work' })
     }
     await producer.send(jobs, { value: 'due', delayMs: 3 * dayMs, deduplicationId: this.#name })
