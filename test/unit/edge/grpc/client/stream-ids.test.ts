@@ -28,7 +28,7 @@ test.each(['unary call', 'new stream'])(
     const call = async () => both.channel.request('describe-quorum', {}, options)
     const produce = async () => both.channel.request('produce', produceOf(10), options)
     await call()
-    session?.setNextStreamID(lastStreamId)
+    ;(session as unknown as { setNextStreamID: (id: number) => void }).setNextStreamID(lastStreamId)
     expect(await call()).toEqual(served)
     expect(await faultCodeOf(kind === 'unary call' ? call() : produce())).toBe('disconnected')
     expect([await call(), await produce()]).toEqual([served, producedAt(1)])
