@@ -97,3 +97,8 @@ export function incarnationId(value: string): IncarnationId {
   assert(isUuid(value), `not an incarnation ID: ${value}`)
   return value as IncarnationId
 }
+
+/** Returns a partition's key in maps. */
+export function partitionKey(id: { readonly topicId: string; readonly partition: number }): string {
+  return `${id.topicId}/${id.partition}`
+}

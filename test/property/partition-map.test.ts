@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { partitionIndex, topicId } from '../../src/base/id.ts'
-import { partitionKey } from '../../src/core/replica/fetch-session.ts'
+import { partitionIndex, topicId, partitionKey } from '../../src/base/id.ts'
 import { PartitionMap } from '../../src/core/replica/partition-map.ts'
 
 const anyStep = fc.record({

@@ -18,13 +18,12 @@
  *
  * Unavailable partitions, and what depends on them, are skipped from `pause` on (`partial-point.ts`).
  */
-import { partitionIndex } from '../../base/id.ts'
+import { partitionIndex, partitionKey } from '../../base/id.ts'
 import { type BackupStepRequest, type BackupStepResponse } from '../api/backup.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { schemasTopic } from '../api/schemas.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { type TopicOwnership } from '../ownership/topic-ownership.ts'
-import { partitionKey } from '../replica/fetch-session.ts'
 import { type Outage } from './partial-point.ts'
 import { type PointGaps } from './restore-point.ts'
 import { type CutTopics } from './selection.ts'

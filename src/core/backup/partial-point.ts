@@ -2,7 +2,7 @@
  * Decides what a restore point leaves out while partitions are unavailable. State that is only consistent together is
  * left out together, and nothing is filled in from an older restore point. The rest is an ordinary cut.
  */
-import { partitionIndex, type TopicId } from '../../base/id.ts'
+import { partitionIndex, type TopicId, partitionKey } from '../../base/id.ts'
 import { type BackupStepResponse } from '../api/backup.ts'
 import {
   offsetsTopic,
@@ -14,7 +14,6 @@ import { schemasTopic } from '../api/schemas.ts'
 import { coordinatorPartition } from '../coordinator/coordinator-partition.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { type TopicOwnership } from '../ownership/topic-ownership.ts'
-import { partitionKey } from '../replica/fetch-session.ts'
 import { type GroupsDocument, type PointDocument, type PointGaps } from './restore-point.ts'
 import { type CutTopics, ownershipOf } from './selection.ts'
 

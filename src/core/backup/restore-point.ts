@@ -3,7 +3,7 @@
  * which a restore point contains only in encrypted form.
  */
 import { present } from '../../base/assert.ts'
-import { partitionIndex } from '../../base/id.ts'
+import { partitionIndex, partitionKey } from '../../base/id.ts'
 import { type PartitionCopy, partitionCopy } from '../api/backup.ts'
 import { type ConfigResource, configResource } from '../api/cluster-admin.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
@@ -20,7 +20,6 @@ import { groupResourcePrefix } from '../config/settings/group-settings.ts'
 import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
 import { originalReplicas } from '../metadata/image/reassignment.ts'
 import { takeoverKey, takeoverOf } from '../metadata/schemas-topic.ts'
-import { partitionKey } from '../replica/fetch-session.ts'
 import { scramMechanisms } from '../security/scram.ts'
 import { inventoryOf } from '../tiered/inventory.ts'
 import { type TopicSpec } from '../tiered/manifest.ts'

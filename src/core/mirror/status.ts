@@ -1,7 +1,13 @@
 /**
  * Builds a mirror's status from the metadata image, the reports of its partition leaders and the source's end offsets.
  */
-import { offset, partitionIndex, type PartitionIndex, type TopicId } from '../../base/id.ts'
+import {
+  offset,
+  partitionIndex,
+  type PartitionIndex,
+  type TopicId,
+  partitionKey,
+} from '../../base/id.ts'
 import {
   type MirrorPartitionReport,
   type MirrorPartitionStatus,
@@ -40,10 +46,6 @@ export interface StatusContext {
 interface TopicIdPartition {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
-}
-
-export function partitionKey({ topicId, partition }: TopicIdPartition): string {
-  return `${topicId}/${partition}`
 }
 
 export function mirrorStatus(context: StatusContext): MirrorStatus {

@@ -3,7 +3,7 @@
  * and so does the silence of the broker that coordinates it.
  */
 import { groupBy } from '../../base/group-by.ts'
-import { isUuid } from '../../base/id.ts'
+import { isUuid, partitionKey } from '../../base/id.ts'
 import {
   type BackupStepRequest,
   type BackupStepResponse,
@@ -12,7 +12,6 @@ import {
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type PointDocument, pointDocument } from '../../core/backup/restore-point.ts'
 import { nextSequence } from '../../core/backup/series.ts'
-import { partitionKey } from '../../core/replica/fetch-session.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Timer } from '../ports/clock.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'

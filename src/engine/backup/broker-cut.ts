@@ -3,7 +3,7 @@
  * partitions that the broker led when the attempt began. Every step throws `AttemptFailure` if it cannot be completed.
  */
 import { assert, present } from '../../base/assert.ts'
-import { type Offset, partitionIndex } from '../../base/id.ts'
+import { type Offset, partitionIndex, partitionKey } from '../../base/id.ts'
 import { type BackupStepRequest } from '../../core/api/backup.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../core/api/internal-topics.ts'
@@ -14,7 +14,6 @@ import { cutTopics, ownershipOf } from '../../core/backup/selection.ts'
 import { parseBackupTopics } from '../../core/config/backup-topics.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { isCompacted } from '../../core/config/settings/topic-settings.ts'
-import { partitionKey } from '../../core/replica/fetch-session.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { bytesOf, type TopicSpec } from '../../core/tiered/manifest.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'

@@ -3,9 +3,9 @@
  * log, or the stale source of a log directory move, would be trusted to hold all records that the replica has
  * acknowledged.
  */
-import { type DirectoryId, type NodeId } from '../../base/id.ts'
+import { type DirectoryId, type NodeId, partitionKey } from '../../base/id.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type BrokerIdentity, isUpToDateImage } from './broker-identity.ts'

@@ -2,11 +2,17 @@
  * Collects the committed offsets and lag of the groups that this broker coordinates, for a metrics scrape. It queries
  * the partition leaders for their end offsets on demand and keeps no state between scrapes.
  */
-import { type NodeId, type Offset, type PartitionIndex, partitionIndex } from '../../base/id.ts'
+import {
+  type NodeId,
+  type Offset,
+  type PartitionIndex,
+  partitionIndex,
+  partitionKey,
+} from '../../base/id.ts'
 import { scheduledTopic, shareStateTopic } from '../../core/api/internal-topics.ts'
 import { localNodePrincipal } from '../../core/api/request-context.ts'
 import { type ScheduledTopicCounts } from '../../core/api/scheduled.ts'
-import { type PartitionId, partitionKey } from '../../core/replica/fetch-session.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { consumerLag, scheduledBacklog } from '../../core/coordinator/lag.ts'

@@ -5,7 +5,8 @@
  *
  * Invariant: the writes to a partition resume in arrival order, all in one turn, so none overtakes another.
  */
-import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
+import { partitionKey } from '../../base/id.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type ProducerMaintenance } from '../partitions/producer-maintenance.ts'
 import { type Ports } from '../ports/ports.ts'

@@ -3,7 +3,13 @@
  * controller gives every unfenced broker a fresh session, because it does not know when the previous controller last
  * heard from them.
  */
-import { type BrokerEpoch, type IncarnationId, type NodeId, type Offset } from '../../base/id.ts'
+import {
+  type BrokerEpoch,
+  type IncarnationId,
+  type NodeId,
+  type Offset,
+  partitionKey,
+} from '../../base/id.ts'
 import { type BrokerHeartbeatRequest, type LeaderlessLog } from '../../core/api/broker-heartbeat.ts'
 import { type LogReports } from '../../core/controller/election/log-reports.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -64,7 +70,7 @@ export class HeartbeatManager {
       return
     }
     if (session.logs === 'unsupported' || leaderless.logs.length === 0) session.logs = new Map()
-    for (const log of leaderless.logs) session.logs.set(`${log.topicId}/${log.partition}`, log)
+    for (const log of leaderless.logs) session.logs.set(partitionKey(log), log)
   }
 
   /** See `LogReports.of`. */
@@ -72,7 +78,7 @@ export class HeartbeatManager {
     const session = this.#sessions.get(broker.id)
     if (session?.epoch !== broker.epoch) return 'pending'
     if (session.logs === 'unsupported') return session.logs
-    return session.logs.get(`${topicPartition.topicId}/${topicPartition.partition}`) ?? 'pending'
+    return session.logs.get(partitionKey(topicPartition)) ?? 'pending'
   }
 
   /** Marks a heartbeat as held until the returned function is called. */

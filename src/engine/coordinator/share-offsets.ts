@@ -3,7 +3,7 @@
  * group has members, but the offsets are in `__share_group_state`, possibly on another broker. A change therefore takes
  * two steps, and joins are blocked between them.
  */
-import { type Offset, offset } from '../../base/id.ts'
+import { type Offset, offset, partitionKey } from '../../base/id.ts'
 import { type DeleteGroupsResponse, joiningEpoch } from '../../core/api/consumer-groups.ts'
 import { type ItemError, type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
@@ -22,7 +22,7 @@ import {
 import { type SubscriptionResolver } from '../../core/coordinator/group/subscription-resolver.ts'
 import { type GroupDecision, type GroupsView } from '../../core/coordinator/group/view.ts'
 import { decideShareGroupIsEmpty } from '../../core/coordinator/share/share-decisions.ts'
-import { type PartitionId, partitionKey } from '../../core/replica/fetch-session.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { shareLag } from '../../core/coordinator/lag.ts'
 import { decodeShare } from '../../core/replica/share/saved-share.ts'
 import { decided } from '../../core/state-machine/state-machine.ts'

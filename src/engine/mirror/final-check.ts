@@ -4,12 +4,12 @@
  * and ACLs.
  */
 import { assert } from '../../base/assert.ts'
-import { offset, partitionIndex } from '../../base/id.ts'
+import { offset, partitionIndex, partitionKey } from '../../base/id.ts'
 import { type MirrorDifference, type NoteCopiesRequest } from '../../core/api/mirrors.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { limitedReport } from '../../core/metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
-import { partitionKey, type SourceEnds } from '../../core/mirror/status.ts'
+import { type SourceEnds } from '../../core/mirror/status.ts'
 import { type GroupSyncResult } from './group-sync.ts'
 import { type SourceScan } from './source-scan.ts'
 

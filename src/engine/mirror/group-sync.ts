@@ -6,14 +6,13 @@
  * then reads the source's. So no commit can replace an offset with one that was read from the source earlier.
  */
 import { assert } from '../../base/assert.ts'
-import { partitionIndex } from '../../base/id.ts'
+import { partitionIndex, partitionKey } from '../../base/id.ts'
 import { type ErrorCode, isRetriable, type ItemError } from '../../core/api/error-code.ts'
 import { type LocalOffset, type MirrorDifference } from '../../core/api/mirrors.ts'
 import { mirrorStateAt, topicsOfMirror } from '../../core/metadata/image/mirrors.ts'
 import { type MirroredTopicRecord } from '../../core/metadata/records/mirror.ts'
 import { offsetDifference, type OffsetPair, planCommit } from '../../core/mirror/group-offsets.ts'
 import { type Matches, summarizeNames } from '../../core/mirror/names.ts'
-import { partitionKey } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
 import { createOffsetsTopic, LocalOffsets, noCoordinator } from './local-offsets.ts'

@@ -1,12 +1,11 @@
 /** Collects every live broker's report on the mirror partitions that it leads. */
-import { type NodeId } from '../../base/id.ts'
+import { type NodeId, partitionKey } from '../../base/id.ts'
 import {
   type MirrorPartitionReport,
   type OffsetShard,
   type ReportMirrorRequest,
 } from '../../core/api/mirrors.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { partitionKey } from '../../core/mirror/status.ts'
 import { type MirrorDeps } from './mirror-deps.ts'
 
 export interface MirrorReports {

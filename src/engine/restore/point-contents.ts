@@ -1,4 +1,5 @@
 /** Lists everything in a restore point, without a cluster. Of its records, only schemas and scheduled records are read. */
+import { partitionKey } from '../../base/id.ts'
 import { groupBy } from '../../base/group-by.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
@@ -6,7 +7,6 @@ import { pointOwnership } from '../../core/backup/point-ownership.ts'
 import { type PointDocument } from '../../core/backup/restore-point.ts'
 import { isQuotaEntity } from '../../core/config/client-quotas.ts'
 import { consumerLag, shareLag } from '../../core/coordinator/lag.ts'
-import { partitionKey } from '../../core/replica/fetch-session.ts'
 import { decodeShare } from '../../core/replica/share/saved-share.ts'
 import { bytesOf } from '../../core/tiered/manifest.ts'
 import { type Compressor } from '../ports/compressor.ts'

@@ -3,7 +3,13 @@
  * previous incarnation from all leaderships and ISRs (it may have lost unsynced records), and removes unclean logs from
  * the ISR and ELR. All of this happens before the broker can be unfenced.
  */
-import { brokerEpoch, offset, type ClusterId, type DirectoryId } from '../../../base/id.ts'
+import {
+  brokerEpoch,
+  offset,
+  type ClusterId,
+  type DirectoryId,
+  partitionKey,
+} from '../../../base/id.ts'
 import {
   type RegisterBrokerRequest,
   type RegisterBrokerResponse,
@@ -135,8 +141,10 @@ function uncleanLogsOf(view: ClusterView, request: RegisterBrokerRequest): reado
   const incomplete = new Set(
     directories.flatMap(({ mayMissLogs, directoryId }) => (mayMissLogs ? [directoryId] : [])),
   )
-  const known = new Set(reported.map(nameOf))
-  const lost = new Set(view.image.brokers.get(brokerId)?.uncleanLogs.filter(isLostLog).map(nameOf))
+  const known = new Set(reported.map(partitionKey))
+  const lost = new Set(
+    view.image.brokers.get(brokerId)?.uncleanLogs.filter(isLostLog).map(partitionKey),
+  )
   const missing = partitionsWhere(view.image, ({ replicas }) => replicas.includes(brokerId))
     .map((target) => {
       const { replicas, directories: replicaDirectories } = registrationAt(target)
@@ -145,10 +153,10 @@ function uncleanLogsOf(view: ClusterView, request: RegisterBrokerRequest): reado
       const isGone =
         replicaDirectory !== undefined &&
         (incomplete.has(replicaDirectory) || isRemoved(replicaDirectory, request))
-      return isGone || (lost.size > 0 && lost.has(nameOf(id))) ? id : undefined
+      return isGone || (lost.size > 0 && lost.has(partitionKey(id))) ? id : undefined
     })
     .filter((id) => id !== undefined)
-    .filter((id) => !known.has(nameOf(id)))
+    .filter((id) => !known.has(partitionKey(id)))
   return [
     ...reported,
     ...missing.map((target) => ({ ...target, reason: 'corrupt' as const, endOffset: offset(0) })),
@@ -161,10 +169,6 @@ function isRemoved(id: DirectoryId, request: RegisterBrokerRequest): boolean {
   return !request.directories.some(({ directoryId }) => directoryId === id)
 }
 
-function nameOf({ topicId, partition }: Pick<UncleanLog, 'topicId' | 'partition'>): string {
-  return `${topicId}/${partition}`
-}
-
 function endPreviousIncarnation(
   draft: Draft,
   request: RegisterBrokerRequest,
@@ -172,14 +176,14 @@ function endPreviousIncarnation(
 ): void {
   const { brokerId } = request
   const view = draft.view()
-  const unclean = new Set(uncleanLogs.map(nameOf))
+  const unclean = new Set(uncleanLogs.map(partitionKey))
   const placement = new DirectoryPlacement(view.image)
   const isHere = ({ replicas }: PartitionRegistration): boolean => replicas.includes(brokerId)
   const changes = partitionsWhere(view.image, isHere).map((target) => {
     const directories = movedDirectories(target, request, placement)
     const isUnclean =
       unclean.size > 0 &&
-      unclean.has(nameOf({ topicId: target.topic.id, partition: target.partition }))
+      unclean.has(partitionKey({ topicId: target.topic.id, partition: target.partition }))
     const intent: { -readonly [K in keyof ChangeIntent]: ChangeIntent[K] } = {}
     if (isUnclean) intent.unclean = brokerId
     if (directories !== undefined) intent.assignment = { directories }

@@ -1,5 +1,5 @@
 /** Collects the inputs that every leader election strategy reads for one partition. */
-import { type NodeId } from '../../../base/id.ts'
+import { type NodeId, partitionKey } from '../../../base/id.ts'
 import { topicSetting } from '../../config/effective-config.ts'
 import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
 import { isRecovering } from '../cluster/recovery.ts'
@@ -115,7 +115,7 @@ function uncleanLogOf(
   if (logs.length === 0) return undefined
   const byPartition =
     uncleanByPartition.get(logs) ??
-    new Map(logs.toReversed().map((log) => [`${log.topicId}/${log.partition}`, log]))
+    new Map(logs.toReversed().map((log) => [partitionKey(log), log]))
   uncleanByPartition.set(logs, byPartition)
-  return byPartition.get(`${target.topic.id}/${target.partition}`)
+  return byPartition.get(partitionKey({ topicId: target.topic.id, partition: target.partition }))
 }

@@ -3,7 +3,7 @@
  * the current leader with the current leader and partition epochs. Every proposed member must be active, with the same
  * broker epoch that the leader saw in its fetches.
  */
-import { type NodeId } from '../../../base/id.ts'
+import { type NodeId, partitionKey } from '../../../base/id.ts'
 import {
   type AlterPartitionRequest,
   type AlterPartitionResponse,
@@ -31,7 +31,7 @@ export function decideAlterPartition(
   const seen = new Set<string>()
   const partitions = request.partitions.map((alteration) => {
     // Only a partition that is listed twice depends on earlier records of this decision.
-    const key = `${alteration.topicId}/${alteration.partition}`
+    const key = partitionKey(alteration)
     const known = seen.has(key) ? draft.view() : view
     seen.add(key)
     return alter(known, draft, request.brokerId, alteration)

@@ -3,8 +3,7 @@
  * takes only a group's newest statuses, and the cancellations that must still take effect.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
-import { offset, type Offset } from '../../../base/id.ts'
-import { partitionKey } from '../../replica/fetch-session.ts'
+import { offset, type Offset, partitionKey } from '../../../base/id.ts'
 import {
   type JobStatus,
   type JobWindow,

@@ -6,9 +6,10 @@
  * - A job's outcome is set once. Changes may be repeated, and those of different partitions arrive in any order.
  * - A status is deleted only together with its window, or with a window that starts above it.
  */
+import { partitionKey } from '../../../base/id.ts'
 import { type JobChange, type JobChanges } from '../../api/jobs.ts'
 import { type SaveShareStateRequest, type ShareStart } from '../../api/share-groups.ts'
-import { type PartitionId, partitionKey } from '../../replica/fetch-session.ts'
+import { type PartitionId } from '../../replica/fetch-session.ts'
 import { decodeJobBackup } from './job-backup.ts'
 import { JobReader, type JobSource } from './job-reader.ts'
 import {

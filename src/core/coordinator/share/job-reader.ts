@@ -2,14 +2,14 @@
  * Derives the state of a group's jobs from its delivery states and its job statuses. A job that has left its partition
  * is reported as completed only if a status says so, or if it would have a status had it ended in any other way.
  */
-import { offset, type Offset, type TopicId } from '../../../base/id.ts'
+import { offset, type Offset, type TopicId, partitionKey } from '../../../base/id.ts'
 import {
   type DescribeJobsRequest,
   jobCountMax,
   type JobDescription,
   type StoredJobState,
 } from '../../api/jobs.ts'
-import { type PartitionId, partitionKey } from '../../replica/fetch-session.ts'
+import { type PartitionId } from '../../replica/fetch-session.ts'
 import { decodeShare, type SavedRange, type SavedShare } from '../../replica/share/saved-share.ts'
 import { type JobPosition, type JobStatus } from './job-records.ts'
 import { type JobTable } from './job-table.ts'

@@ -1,5 +1,6 @@
 /** The job statuses and windows of one `__share_group_state` partition, as its log has them, and the memory they take. */
-import { type PartitionId, partitionKey } from '../../replica/fetch-session.ts'
+import { partitionKey } from '../../../base/id.ts'
+import { type PartitionId } from '../../replica/fetch-session.ts'
 import {
   type JobPosition,
   type JobRecord,

@@ -1,6 +1,6 @@
 /**
  * Enforces a share group's concurrency and rate limits across its partitions. A partition leader needs a permit for each
- * record that it acquires, and asks for permits when it saves its state.
+ * record that it acquires, and requests permits when it saves its state.
  *
  * Invariants, which hold through any failover because a record is delivered only after its lock is stored:
  * - Permits are granted only while stored locks and reserved permits stay within the concurrency limit.
@@ -10,13 +10,12 @@
  * The order of waiting partitions is kept only in memory, since it affects only fairness.
  */
 import { type Moment } from '../../../base/ages.ts'
-import { type NodeId, type TopicId } from '../../../base/id.ts'
+import { type NodeId, type TopicId, partitionKey } from '../../../base/id.ts'
 import {
   type SaveShareStateRequest,
   type SaveShareStateResponse,
   type ShareLimits,
 } from '../../api/share-groups.ts'
-import { partitionKey } from '../../replica/fetch-session.ts'
 import { sizeOf } from '../../replica/share/open-ranges.ts'
 import { decodeShare } from '../../replica/share/saved-share.ts'
 import { type Decision } from '../../state-machine/state-machine.ts'
@@ -66,7 +65,7 @@ export class PermitDispenser {
   readonly #usages = new WeakMap<Uint8Array, Usage>()
   /** When each ledger was written, on the monotonic clock. */
   readonly #writtenAtMs = new WeakMap<PermitLedger, number>()
-  /** By group, then by `partitionKey` in the order of their turns. The group that asked last is last. */
+  /** By group, then by `partitionKey` in the order of their turns. The group with the latest request is last. */
   readonly #waiters = new Map<string, Map<string, Waiter>>()
 
   /** Decides a save of a group with limits: stores the states, and grants permits. */
@@ -97,7 +96,7 @@ export class PermitDispenser {
     this.#grant(account, { groupId, saves }, context)
     const records = [...decision.records]
     if (saves.length > 0) records.push(...this.#write(account, { groupId, ledger }, context))
-    // A repeated request is told of the permits that its first attempt was granted.
+    // A repeated request receives the permits that its first attempt was granted.
     const grantedCounts = request.partitions.map((save) => {
       const key = partitionKey(save)
       const reserved = account.reservations.get(key)
@@ -211,7 +210,7 @@ export class PermitDispenser {
     return [{ ...record, ledger }]
   }
 
-  /** Also forgets the expired waiters of the group, and of the group that has not asked for the longest time. */
+  /** Also forgets the expired waiters of the group, and of the group whose last request is the oldest. */
   #waitersOf(groupId: string, { nowMs }: Moment): Map<string, Waiter> {
     const waiters = this.#waiters.get(groupId) ?? new Map<string, Waiter>()
     this.#waiters.delete(groupId)

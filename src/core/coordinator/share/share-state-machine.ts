@@ -18,6 +18,7 @@ import {
   type PartitionIndex,
   topicId,
   type TopicId,
+  partitionKey,
 } from '../../../base/id.ts'
 import { type ItemError, reject } from '../../api/error-code.ts'
 import {
@@ -28,7 +29,6 @@ import {
   type SaveShareStateRequest,
   type SaveShareStateResponse,
 } from '../../api/share-groups.ts'
-import { partitionKey } from '../../replica/fetch-session.ts'
 import { decodeShare, encodeShare, initialShare } from '../../replica/share/saved-share.ts'
 import {
   decided,

@@ -2,7 +2,7 @@
  * Builds a broker's history for `sluice why`: its state changes, and their effect on its leaderships and ISR
  * memberships.
  */
-import { type NodeId, type TopicId } from '../../../base/id.ts'
+import { type NodeId, type TopicId, partitionKey } from '../../../base/id.ts'
 import { type PastEvent } from '../../api/explain.ts'
 import { type PartitionChangeRecord } from '../records/partition.ts'
 import { BrokerCauses } from './broker-causes.ts'
@@ -34,7 +34,7 @@ export class BrokerHistorian implements Historian {
           what: `${record.key} was ${record.value === undefined ? 'unset' : `set to ${record.value}`}`,
         })
       if (record.type === 'partition') {
-        const key = `${record.topicId}/${record.partition}`
+        const key = partitionKey(record)
         this.#setMembership(key, record.leader === this.#id, record.isr.includes(this.#id))
       }
       if (record.type === 'remove-topic') this.#forget(record.topicId)
@@ -56,7 +56,7 @@ export class BrokerHistorian implements Historian {
 
   /** Returns true if the change affects this broker. */
   #change(record: PartitionChangeRecord): boolean {
-    const key = `${record.topicId}/${record.partition}`
+    const key = partitionKey(record)
     const [wasLed, wasInSync] = [this.#led.has(key), this.#inSync.has(key)]
     const isLed = record.leader === undefined ? wasLed : record.leader === this.#id
     const isInSync = record.isr?.includes(this.#id) ?? wasInSync

@@ -17,7 +17,7 @@ import { LeaderHints, type NodeEndpoint } from './leader-hints.ts'
 import {
   closingEpoch,
   openingEpoch,
-  partitionKey,
+  sharePartitionKey,
   type SessionError,
   type ShareTopicPartition,
 } from './share-sessions.ts'
@@ -153,7 +153,7 @@ function planShareRequest<P>(
       const { lockMs = 0, partitions: update = [] } = outcome.ok ? outcome.value : {}
       const byKey = new Map(
         update.map((result) => [
-          partitionKey({ ...result, partitionIndex: result.partition }),
+          sharePartitionKey({ ...result, partitionIndex: result.partition }),
           result,
         ]),
       )
@@ -162,7 +162,7 @@ function planShareRequest<P>(
         const invalid = 'code' in entry ? undefined : entry.invalid
         return resultOf(
           requestPartition,
-          error ?? byKey.get(partitionKey(requestPartition)),
+          error ?? byKey.get(sharePartitionKey(requestPartition)),
           invalid,
         )
       })
@@ -205,16 +205,16 @@ function partitionsOf(
   for (const requestPartition of limits === undefined || limits.recordCountMax === 0
     ? []
     : sessionPartitions)
-    requestPartitions.set(partitionKey(requestPartition), {
+    requestPartitions.set(sharePartitionKey(requestPartition), {
       ...requestPartition,
       batches: [],
       isFetched: true,
     })
   for (const requestPartition of named) {
     const { batches = [], isFetched = false } =
-      requestPartitions.get(partitionKey(requestPartition)) ?? {}
+      requestPartitions.get(sharePartitionKey(requestPartition)) ?? {}
     if (requestPartition.batches.length > 0 || limits === undefined)
-      requestPartitions.set(partitionKey(requestPartition), {
+      requestPartitions.set(sharePartitionKey(requestPartition), {
         ...requestPartition,
         batches: [...batches, ...requestPartition.batches],
         isFetched,

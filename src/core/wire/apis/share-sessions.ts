@@ -2,6 +2,7 @@
  * Share sessions (KIP-932): a member lists its partitions once, then sends only changes, and numbers its requests with
  * a session epoch. As in Kafka, a session ends when its connection closes.
  */
+import { partitionKey } from '../../../base/id.ts'
 
 export interface ShareTopicPartition {
   readonly topicId: string
@@ -67,8 +68,12 @@ export class ShareSessions {
     if (epoch !== session.epoch) return invalidSessionEpoch
     session.epoch = epoch === epochMax ? 1 : epoch + 1
     for (const { topicId, partitionIndex } of changes.added)
-      session.partitions.set(partitionKey({ topicId, partitionIndex }), { topicId, partitionIndex })
-    for (const partition of changes.forgotten) session.partitions.delete(partitionKey(partition))
+      session.partitions.set(sharePartitionKey({ topicId, partitionIndex }), {
+        topicId,
+        partitionIndex,
+      })
+    for (const partition of changes.forgotten)
+      session.partitions.delete(sharePartitionKey(partition))
     let partitionCount = 0
     for (const { partitions } of this.#sessions.values()) partitionCount += partitions.size
     if (this.#sessions.size <= sessionCountMax && partitionCount <= partitionCountMax)
@@ -78,6 +83,6 @@ export class ShareSessions {
   }
 }
 
-export function partitionKey({ topicId, partitionIndex }: ShareTopicPartition): string {
-  return `${topicId}/${partitionIndex}`
+export function sharePartitionKey({ topicId, partitionIndex }: ShareTopicPartition): string {
+  return partitionKey({ topicId, partition: partitionIndex })
 }

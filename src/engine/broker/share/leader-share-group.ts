@@ -3,6 +3,7 @@
  * to the share coordinator in flight. A busy group therefore needs one replicated write for all changes made during the
  * previous write.
  */
+import { partitionKey } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type OffsetSpec } from '../../../core/api/list-offsets.ts'
@@ -18,7 +19,6 @@ import {
   parseStartRule,
 } from '../../../core/config/settings/group-settings.ts'
 import { type MetadataImage } from '../../../core/metadata/image/image.ts'
-import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { type GroupJobChanges } from '../../../core/replica/share/job-changes.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
@@ -286,7 +286,7 @@ export class LeaderShareGroup {
     }
   }
 
-  /** Asks for permits again once the coordinator has some. The wait is a separate request, so that it delays no save. */
+  /** Requests permits again once the coordinator has some. The wait is a separate request, so that it delays no save. */
   async #awaitPermits(signal: AbortSignal): Promise<void> {
     const groupId = this.#groupId
     const request = { groupId, partitions: [], limits: this.#limits(), waitMsMax: permitWaitMs }

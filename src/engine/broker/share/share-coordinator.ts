@@ -3,7 +3,7 @@
  * broker leads. `ShareStateMachine` makes the decisions.
  */
 import { assert } from '../../../base/assert.ts'
-import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
+import { type PartitionIndex, type TopicId, partitionKey } from '../../../base/id.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
@@ -37,7 +37,6 @@ import {
   ShareStateMachine,
 } from '../../../core/coordinator/share/share-state-machine.ts'
 import { supportsJobStatus } from '../../../core/metadata/features.ts'
-import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import { decided, type Decision } from '../../../core/state-machine/state-machine.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { longTermOf, momentOf } from '../../runtime/skipped-time.ts'
@@ -150,7 +149,7 @@ export class ShareCoordinator {
     })
   }
 
-  /** The response is only a hint to ask again, so it reads uncommitted state and does not confirm the leadership. */
+  /** The response is only a hint to repeat the request, so it reads uncommitted state and does not confirm the leadership. */
   async #awaitPermits(
     request: { readonly groupId: string; readonly limits: ShareLimits; readonly waitMsMax: number },
     context: RequestContext,

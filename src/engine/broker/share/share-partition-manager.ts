@@ -7,7 +7,7 @@
  *   under this broker's claim. A deposed leader therefore delivers nothing.
  * - Acquired records that cannot be sent are released without counting as a delivery.
  */
-import { offset } from '../../../base/id.ts'
+import { offset, partitionKey } from '../../../base/id.ts'
 import { type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { isValidReport } from '../../../core/api/jobs.ts'
@@ -24,7 +24,6 @@ import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { type GroupConfig } from '../../../core/config/settings/group-settings.ts'
 import { type OrderedShare } from '../../../core/health/queue-health.ts'
 import { supportsJobStatus } from '../../../core/metadata/features.ts'
-import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import {
   type Acquisition,
   type FetchBudget,

@@ -5,7 +5,12 @@
  * Invariants: a partition is released only when no record is in progress and its offset is committed, or after the
  * rebalance timeout. Until then, the member reports it as owned.
  */
-import { partitionIndex, type PartitionIndex, type TopicId } from '../../../base/id.ts'
+import {
+  partitionIndex,
+  type PartitionIndex,
+  type TopicId,
+  partitionKey,
+} from '../../../base/id.ts'
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 import { type Rejection } from '../../../core/api/error-code.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
@@ -340,7 +345,7 @@ export class GroupSession implements MemberHost {
 
   /** Reconciles the held partitions with the assignment: adds the new ones and releases the revoked ones. */
   #reconcile(): void {
-    const assignedKeys = new Set(this.#assigned.map(keyOf))
+    const assignedKeys = new Set(this.#assigned.map(partitionKey))
     for (const [key, partition] of this.#partitions) {
       const isAssigned = assignedKeys.has(key) && this.#topicNames.includes(partition.reader.topic)
       if (!isAssigned && partition.isHeld()) {
@@ -351,7 +356,7 @@ export class GroupSession implements MemberHost {
       const name = this.#topicNames.find(
         (topic) => this.#cluster.cache.topic(topic)?.id === topicPartition.topicId,
       )
-      if (this.#partitions.has(keyOf(topicPartition))) return []
+      if (this.#partitions.has(partitionKey(topicPartition))) return []
       // The topic may have just been created. A metadata refresh resolves its ID to a name.
       if (name === undefined) this.#cluster.refreshSoon()
       return name === undefined ? [] : [this.#addPartition(name, topicPartition)]
@@ -396,7 +401,7 @@ export class GroupSession implements MemberHost {
       },
     })
     this.#byReader.set(reader, partition)
-    this.#partitions.set(keyOf(topicPartition), partition)
+    this.#partitions.set(partitionKey(topicPartition), partition)
     return partition
   }
 
@@ -466,7 +471,7 @@ export class GroupSession implements MemberHost {
   async #release(partition: GroupPartition, stopped = this.#stopReading(partition)): Promise<void> {
     await stopped
     await this.#flush()
-    const key = keyOf({ topicId: partition.topicId, partition: partition.reader.partition })
+    const key = partitionKey({ topicId: partition.topicId, partition: partition.reader.partition })
     if (this.#partitions.get(key) !== partition) return
     this.#partitions.delete(key)
     this.#emit('revoked', [partition], this.#revocationCause(partition))
@@ -514,13 +519,9 @@ export class GroupSession implements MemberHost {
   }
 }
 
-function keyOf({ topicId, partition }: AssignedPartition): string {
-  return `${topicId}/${partition}`
-}
-
 /** Groups partitions by topic, deduplicated and sorted, so that equal reports serialize identically. */
 function listsOf(partitions: readonly AssignedPartition[]): readonly TopicPartitionList[] {
-  const byKey = new Map(partitions.map((one) => [keyOf(one), one]))
+  const byKey = new Map(partitions.map((one) => [partitionKey(one), one]))
   const byTopic = new Map<TopicId, PartitionIndex[]>()
   for (const [, { topicId, partition }] of [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)))
     byTopic.set(topicId, [...(byTopic.get(topicId) ?? []), partition])

@@ -3,7 +3,7 @@
  * that waits for records and one that acknowledges, so an acknowledgement never waits behind an empty partition.
  * Acknowledgements that accumulate while a request is in flight go with the next one.
  */
-import { type NodeId } from '../../../base/id.ts'
+import { type NodeId, partitionKey } from '../../../base/id.ts'
 import { isRetriable, type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { packAccepts, unpackAcquired } from '../../../core/api/packed-shares.ts'
 import {
@@ -135,7 +135,7 @@ export class ShareFetcher<K, V> {
     this.pollSoon()
   }
 
-  /** Tells the leader that a record has started, so that it counts toward the group's rate limit from now on. */
+  /** Reports to the leader that a record has started, so that it counts toward the group's rate limit from now on. */
   reportStart(job: Job<K, V>): void {
     const { source, deliveryCount } = job
     const { offset } = job.record
@@ -467,13 +467,6 @@ function byKey(outcome: Outcome<ShareFetchResponse>): ReadonlyMap<string, ShareP
       ? outcome.value.partitions.map((one) => [partitionKey(one), unpackAcquired(one)])
       : [],
   )
-}
-
-function partitionKey({
-  topicId,
-  partition,
-}: Pick<SharePartitionFetch, 'topicId' | 'partition'>): string {
-  return `${topicId}/${partition}`
 }
 
 function noLeader(name: string): ItemError {
