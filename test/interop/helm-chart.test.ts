@@ -203,7 +203,7 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
       })
   })
 
-  test('on OpenShift, no pod asks for a user or group ID', async () => {
+  test('on OpenShift, no pod requests a user or group ID', async () => {
     const template = ['template', 'sluice', chart]
     expect(await helm(template)).toMatch(/runAsUser: 1000/)
     for (const text of [

@@ -14,7 +14,7 @@ interface S3Address {
 
 export interface TableAccess extends S3Address {
   readonly name: string
-  /** The table's directory, which tells a bucket from a local directory. */
+  /** The table's directory, which distinguishes a bucket from a local directory. */
   readonly location: string
   readonly catalogUrl: string
   /** Set if the catalog requires authentication. */

@@ -23,7 +23,7 @@ export function tableNotes(table: TableDescription): readonly string[] {
   return notes.filter((note) => typeof note === 'string')
 }
 
-/** What an action will do. Throws `SluiceError` if the table's state rules it out, so that nobody confirms it in vain. */
+/** What an action will do. Throws `SluiceError` if the table's state rules it out, before the user is prompted. */
 export function describeTableAction(table: TableDescription, action: TableAction): string {
   const { name, topic, state, contents } = table
   const hasWriter = state !== 'disabled' && state !== 'topic-deleted'

@@ -1,6 +1,6 @@
 /**
  * The short form of first deliveries and their accepts in a share fetch. In a group that is ordered by key, nearly every
- * record is a range of its own, and a message for each would cost more than running an empty job. Only the sender and
+ * record is a separate range, and a message for each would cost more than running an empty job. Only the sender and
  * the receiver of a request see this form.
  */
 import { offset } from '../../base/id.ts'

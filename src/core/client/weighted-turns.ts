@@ -42,7 +42,7 @@ export class WeightedTurns {
 
   /**
    * How many of `count` free slots a level may fetch jobs for. Levels with a backlog split them by whose turns come
-   * next. Any other level may ask for all, because its fetch will probably just wait.
+   * next. Any other level may request all, because its fetch will probably just wait.
    */
   share(level: number, count: number, demands: readonly LevelDemand[]): number {
     if (demands[level]?.hasBacklog !== true) return count

@@ -104,7 +104,7 @@ function checkCoverage(
   ]
 }
 
-/** Returns undefined unless a restore is unfinished. A broker cannot tell whether its command is still running. */
+/** Returns undefined unless a restore is unfinished. A broker does not know whether its command is still running. */
 export function restoreHealth(image: MetadataImage): DutyHealth | undefined {
   const progress = image.configs.get(clusterResource)?.[clusterRestoreKey] ?? ''
   const detail =

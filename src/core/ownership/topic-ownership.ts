@@ -1,6 +1,6 @@
 /**
  * Says which topics features own, and which topics belong together. Backups, restores, mirrors, `apply`, `export`,
- * `doctor`, deletions and the console all ask this class, so that they agree.
+ * `doctor`, deletions and the console all use this class, so that they agree.
  */
 import { unreachable } from '../../base/assert.ts'
 import { groupBy } from '../../base/group-by.ts'

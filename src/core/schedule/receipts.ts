@@ -26,7 +26,7 @@ const retentionMs = 300_000
 const expiryStepMs = 10_000
 /** How long the ID of a delayed job lasts by default. */
 const defaultRetentionMs = 86_400_000
-/** The part of `scheduled.pending.max.records` above which only receipts that were asked for are written. */
+/** The part of `scheduled.pending.max.records` above which only requested receipts are written. */
 const defaultShare = 0.1
 
 /**

@@ -147,7 +147,7 @@ function partsOf({ children }: Column, cursors: readonly (Cursor | undefined)[])
   return children.map((child) => nextCell(child, cursors))
 }
 
-/** A column's first leaf is as old as the column, so it tells whether the file has the column, and what its shape is. */
+/** A column's first leaf is as old as the column, so it shows whether the file has the column, and what its shape is. */
 function nextCell(column: Column, cursors: readonly (Cursor | undefined)[]): Cell {
   const cursor = cursors[column.firstLeaf]
   if (cursor === undefined) return null

@@ -141,7 +141,7 @@ class MessageMapper {
         ? scalarOf(scalarNames.get(field.scalar))
         : enumScalar(field.enum)
     if (field.fieldKind === 'message') return this.message(message)
-    // A list or map is a level of its own.
+    // A list or map counts as one more level.
     return this.#walk.enter(field, () => this.message(message)) ?? this.#asJson(message)
   }
 

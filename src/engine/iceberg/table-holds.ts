@@ -1,6 +1,6 @@
 /**
- * Tells retention and compaction how far each table has read, so that they remove nothing that it still needs. A broker
- * reads that from the warehouse in the background, and only when they ask. Until it knows, it retains everything.
+ * Reports to retention and compaction how far each table has read, so that they remove nothing that it still needs. A broker
+ * reads that from the warehouse in the background, and only on demand. Until it knows, it retains everything.
  */
 import { offset, type Offset, type TopicId } from '../../base/id.ts'
 import { hasTable } from '../../core/iceberg/table/table-policy.ts'
@@ -16,7 +16,7 @@ interface Hold {
   readAtMs: number
 }
 
-/** One pass of retention asks once for each partition. */
+/** One pass of retention queries once for each partition. */
 const refreshIntervalMs = 1000
 
 export class TableHolds {

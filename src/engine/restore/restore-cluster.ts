@@ -57,7 +57,7 @@ export interface ClusterRestoreOptions extends Pick<
   readonly skipsAcls?: boolean
   /** If set, the restore skips corrupt or missing records. */
   readonly onSkipped?: (topic: string, loss: BackupLoss) => void
-  /** Called at once, because a resumed restore cannot tell these users from the ones that it has created. */
+  /** Called at once, because a resumed restore cannot distinguish these users from the ones that it has created. */
   readonly onUsersKept?: (kept: NotRestored) => void
   /** Called with a topic's backup and its effective configuration before any record is copied. */
   readonly onConfigured?: (

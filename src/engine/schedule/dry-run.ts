@@ -1,5 +1,5 @@
 /**
- * Decides a change of a schedule with `validateOnly`. It uses a round of its own that is never appended, so it writes
+ * Decides a change of a schedule with `validateOnly`. It uses a separate round that is never appended, so it writes
  * nothing, and works before `__scheduled` exists.
  */
 import { type Outcome } from '../../core/api/error-code.ts'

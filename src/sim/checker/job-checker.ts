@@ -54,7 +54,7 @@ export class JobChecker {
     if (state === 'completed' && !(job.hasSucceeded && result === name))
       this.#violate('job-state', `${name} is completed, with the result ${JSON.stringify(result)}`)
     if (state === 'cancelled' && !job.wasCancelRequested)
-      this.#violate('job-state', `${name} is cancelled, although no caller asked for that`)
+      this.#violate('job-state', `${name} is cancelled, although no caller requested that`)
     const attemptMax = job.cancelledIn === 'waiting' ? 0 : attempts
     if (state === 'cancelled' && job.attemptMax > attemptMax)
       this.#violate(

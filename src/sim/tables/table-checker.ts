@@ -1,5 +1,5 @@
 /**
- * Checks a table after every change of the store, and compares its final rows with what the producers were told.
+ * Checks a table after every change of the store, and compares its final rows with the producers' acknowledgements.
  *
  * - I1: every acknowledged record is a row at its offset, once. Offsets never go back, and none is skipped.
  * - I2: a transaction's records are all rows or none is, as its outcome says.

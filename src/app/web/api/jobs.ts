@@ -37,7 +37,7 @@ export const jobHandlers = {
     if (state === 'completed' || state === 'dead') throw ended(state)
     const effects: Partial<Record<typeof state, string>> = {
       scheduled: ' No group will receive it.',
-      running: ' Its handler is told to stop, and may still finish.',
+      running: ' Its handler is signaled to stop, and may still finish.',
     }
     return {
       summary: `Cancels job ${id}, which is ${state} in group ${group}.${effects[state] ?? ''}`,

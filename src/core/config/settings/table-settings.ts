@@ -28,7 +28,7 @@ export const tableNodeSettings = {
   ),
 } as const
 
-/** These have no node default, because a table is a copy of the data that the topic's owner must ask for. */
+/** These have no node default, because a table is a copy of the data that the topic's owner must opt in to. */
 export const tableTopicSettings = {
   [tableModeKey]: choice(
     'topic',

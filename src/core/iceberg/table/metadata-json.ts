@@ -57,7 +57,7 @@ export function formatMetadata(metadata: TableMetadata): string {
 
 function propertiesOf(metadata: TableMetadata): Readonly<Record<string, string>> {
   return {
-    // Tells an engine's maintenance procedures that they must not delete files.
+    // Prevents an engine's maintenance procedures from deleting files.
     'gc.enabled': 'false',
     'sluice.format': propertiesFormat,
     'sluice.version': String(metadata.version),

@@ -23,7 +23,7 @@ export class PermitAllowance {
    * the nearest leader would always win.
    */
   readonly #demands = new Map<string, number>()
-  /** Whether the coordinator has the demand, so that asking again is pointless until it has permits. */
+  /** Whether the coordinator has the demand, so that another request is pointless until it has permits. */
   #isAsked = false
   #mayBeKnown = false
 

@@ -1,6 +1,6 @@
 /**
  * Limits how long a connection takes to open. grpc-js has no connect timeout and keeps a name's addresses for 30 s, so
- * a connection to a host's former address would hang until the kernel gives up. The owner closes such a connection, and
+ * a connection to a host's former address would hang until the kernel's timeout. The owner closes such a connection, and
  * its next one resolves the name again.
  */
 import dns from 'node:dns'

@@ -1,4 +1,4 @@
-/** Tells a schedule whether its previous job is finished in a share group. */
+/** Checks whether a schedule's previous job is finished in a share group. */
 import { present } from '../../../base/assert.ts'
 import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'

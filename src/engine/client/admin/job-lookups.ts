@@ -1,4 +1,4 @@
-/** Asks for the states of jobs. Concurrent lookups in one queue share a request, so that many callers can poll. */
+/** Queries the states of jobs. Concurrent lookups in one queue share a request, so that many callers can poll. */
 import {
   type DescribeJobsRequest,
   jobCountMax,

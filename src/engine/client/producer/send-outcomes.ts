@@ -1,6 +1,6 @@
 /**
  * Completes the sends that have a deduplication window. The produce response only says that `__scheduled` has the record,
- * so this asks that partition's leader whether it was a duplicate, and where it was delivered. Concurrent sends share
+ * so this checks with that partition's leader whether it was a duplicate, and where it was delivered. Concurrent sends share
  * one request for each topic and partition of `__scheduled`.
  */
 import { type Offset, type PartitionIndex } from '../../../base/id.ts'
@@ -51,7 +51,7 @@ export class SendOutcomes {
     return this.#unfinished.size
   }
 
-  /** Returns a function that tells whether the sends that are unfinished now have finished. */
+  /** Returns a function that reports whether the sends that are unfinished now have finished. */
   snapshot(): () => boolean {
     const sends = [...this.#unfinished]
     return () => !sends.some((send) => this.#unfinished.has(send))

@@ -8,7 +8,7 @@ import { type NodeId } from '../../../base/id.ts'
 const turnMsMax = 400
 
 export class BacklogProbe {
-  /** The leaders that can be asked now. */
+  /** The leaders that can be queried now. */
   #leaders: readonly NodeId[] = []
   /** Leaders whose last response had no records. */
   readonly #drained = new Set<NodeId>()

@@ -23,7 +23,7 @@ interface ReporterDeps {
   readonly ending: AbortSignal
 }
 
-/** What an attempt has to report. The processor completes it as the attempt goes on. */
+/** What an attempt has to report. The processor completes it during the attempt. */
 type AttemptReport = { -readonly [Field in keyof JobReport]: JobReport[Field] }
 
 const resultDefaults = { retentionMs: 86_400_000, bytesMax: 16_384 }

@@ -46,7 +46,7 @@ export class Job<K, V> {
   originId: TopicId
   /** The group is ordered by key, so the job stays in its partition during any backoff. */
   isOrdered = false
-  /** The group has a rate limit, and the leader has yet to be told that the job has started. */
+  /** The group has a rate limit, and the worker has yet to report that the job has started. */
   reportsStart = false
   /** The cluster keeps job statuses. */
   isTracked = false

@@ -71,7 +71,7 @@ test('a delayed record holds its ID while it is pending, and cancelling it ends 
   })
 })
 
-test('a record is judged by the time of its send, also if its transaction commits after the window', async () => {
+test('a record is deduplicated by the time of its send, also if its transaction commits after the window', async () => {
   await onSchedule(1, async ({ client, producer, values, sleep }) => {
     await producer.send('jobs', { value: 'first', ...windowed })
     await client.producer({ transactionalId: 't' }).transaction(async (tx) => {

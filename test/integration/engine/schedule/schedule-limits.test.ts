@@ -82,7 +82,7 @@ test('a maximum count holds through catching up and upserts, and counts no manua
   })
 })
 
-test('each manual run produces one record with a time of its own, and moves no occurrence', async () => {
+test('each manual run produces one record with a unique time, and moves no occurrence', async () => {
   await onSchedule(1, async ({ client, values, sleep }) => {
     const { schedules } = client.admin
     await expect(schedules.runNow('jobs', 'a')).rejects.toMatchObject({

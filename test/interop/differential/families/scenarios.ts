@@ -1,6 +1,6 @@
 /**
  * Fixed sequences for the states and values that the other families avoid, mostly because the two products are known to
- * differ there. Each is a sequence of its own, so that no difference ends the comparison of another.
+ * differ there. Each is a separate sequence, so that no difference ends the comparison of another.
  */
 import { nativeCompressor } from '../../../../src/edge/compression/codecs.ts'
 import { encodeVersioned } from '../../../../src/core/wire/versioned.ts'

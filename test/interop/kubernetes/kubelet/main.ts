@@ -14,5 +14,5 @@ for (const [name, scenario] of Object.entries(scenarios)) {
     process.exitCode = 1
   }
 }
-// A client that gave up in a failed scenario may still be retrying.
+// A client of a failed scenario may still be retrying.
 process.exit()

@@ -44,7 +44,7 @@ class Coordinator {
     this.apply(this.machine.decideClaim({ groupId, claimId, partitions }))
   }
 
-  /** Asks for 10 permits, keeps none, and returns the grant. */
+  /** Requests 10 permits, keeps none, and returns the grant. */
   ask(partition: number, sequence: number, startedCount = 0): number | undefined {
     const state = encodeShare({ ...initialShare(0), startedCount })
     const save = {
@@ -89,7 +89,7 @@ test('a grant survives the coordinator, is repeated for the same request, and en
   expect([coordinator.ask(0, 3), coordinator.ask(1, 2)]).toEqual([0, 3])
 })
 
-test('the partition that has waited longest gets a freed permit, unless its leader has stopped asking', () => {
+test('the partition that has waited longest gets a freed permit, unless its leader has stopped requesting permits', () => {
   const coordinator = new Coordinator({ concurrency: 1 })
   expect([coordinator.ask(0, 1), coordinator.ask(1, 1), coordinator.ask(0, 2)]).toEqual([1, 0, 0])
   coordinator.nowMs += 3000

@@ -182,7 +182,7 @@ describe('a request', () => {
     })
   })
 
-  test('asks for at most 1,000 schemas, and continues whatever the answer is', async () => {
+  test('requests at most 1,000 schemas, and continues whatever the response is', async () => {
     const records = Array.from({ length: 1001 }, (_, at) => ({ value: framed(at) }))
     const request = requestOf(batchOf([...records, { value: utf8('plain') }]), [], {
       mode: 'schema',

@@ -1,4 +1,4 @@
-/** The checker of order per key must tell a return from that of an earlier delivery with the same delivery count. */
+/** The checker of order per key must distinguish a return from that of an earlier delivery with the same delivery count. */
 import { expect, test } from 'vitest'
 import { LimitChecker } from '../../../../src/sim/checker/limit-checker.ts'
 

@@ -120,7 +120,8 @@ async function cancel(
   if (state === undefined) throw notFound(topic, id, group)
   if (!isCancelled)
     throw new CommandError('FAILED', `Job ${id} was not cancelled: it is already ${state}.`)
-  const effect = state === 'running' ? ' Its handler is told to stop, and may still finish.' : ''
+  const effect =
+    state === 'running' ? ' Its handler is signaled to stop, and may still finish.' : ''
   shell.printResult(
     { topic, group, id, state },
     `Cancelled job ${id}, which was ${state}.${effect}`,

@@ -365,7 +365,7 @@ export class ClassicGroup {
     }
     this.#persistThen(this.snapshot(), (failure, storedAtMs) => {
       if (member.join === undefined || this.#phase !== 'stable') return
-      // A leader that cannot be told to skip the assignment must not learn that it leads (KIP-814).
+      // A leader whose protocol version cannot skip the assignment must not learn that it leads (KIP-814).
       const asLeader = canSkipAssignment
         ? { isAssignmentSkipped: true }
         : { leaderId: holder.id, members: [] }

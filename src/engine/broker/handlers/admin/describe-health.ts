@@ -1,4 +1,4 @@
-/** Handles `describe-health`: collects the state of this broker's background duties, which `core/health` judges. */
+/** Handles `describe-health`: collects the state of this broker's background duties, which `core/health` evaluates. */
 import { type Outcome } from '../../../../core/api/error-code.ts'
 import { type BrokerHealth } from '../../../../core/api/health.ts'
 import { restoreHealth } from '../../../../core/health/backup-health.ts'

@@ -162,7 +162,7 @@ test('records that are already past retention cause one warning that names the s
 })
 
 test.each(['refused', 'timeout'] as const)(
-  'a first connection that fails with %s for seconds gives up early only if it is refused',
+  'a first connection that fails with %s for seconds times out early only if it is refused',
   async (code) => {
     await using cluster = await startCluster(1)
     const startMs = cluster.nowMs()

@@ -103,7 +103,7 @@ test('share groups and their settings require metadata.version 4, and prevent a 
   await setLevel(6)
   await cluster.advance(100)
   await client.admin.queues.pause('g')
-  // Unsetting the config would not help, so the error does not ask for that.
+  // Unsetting the config would not help, so the error does not suggest that.
   await expect(setLevel(5)).rejects.toThrow('The level cannot be lowered')
 })
 

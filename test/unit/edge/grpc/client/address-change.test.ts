@@ -49,7 +49,7 @@ test('a connection that does not open times out, and its requests have had no ef
   await channel.close()
 })
 
-test('a client that reconnects gives up early on the TCP handshake', async () => {
+test('a client that reconnects uses a short timeout for the TCP handshake', async () => {
   const listener = await serve(named('old'))
   const lookup = resolveTo('127.0.0.1')
   const channel = connect(listener.endpoint.port, { host: 'node.test', role: 'client' })
