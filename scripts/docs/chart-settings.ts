@@ -4,7 +4,8 @@
  */
 import { type IntSetting, type Setting } from '../../src/core/config/define.ts'
 import {
-  kafkaAliases,
+  settingAliases,
+  standardSettingNames,
   kafkaKeyPrefixes,
   kafkaKeys,
   needlessKeys,
@@ -26,7 +27,7 @@ interface Rule {
   readonly isList?: true
   readonly isRegex?: true
   readonly isRequired?: true
-  /** A text or list, for which the empty string means unset. */
+  /** A string or list, for which the empty string means unset. */
   readonly isString?: true
 }
 
@@ -80,12 +81,13 @@ function ruleOf(setting: Setting): Rule {
 }
 
 function kafkaRuleOf(name: string): Rule {
-  const alias = kafkaAliases[name]
+  const alias = settingAliases[name]
   if (alias === undefined) {
     const isAccepted = parseSettings([{ source: 'file', where: '', values: { [name]: '?' } }]).ok
     return isAccepted ? {} : { expected: 'empty, because Sluice lacks this feature', pattern: '^$' }
   }
   const setting: Setting = settings[alias.key]
+  if (standardSettingNames.get(alias.key) === name) return ruleOf(setting)
   return setting.type === 'int' ? ruleOf(inUnit(setting, Number(alias.convert('1')))) : {}
 }
 

@@ -49,10 +49,13 @@ export async function callApi<E extends EndpointName>(
 export async function callApiPartial<E extends EndpointName>(
   endpoint: E,
   request: ApiRequest<E>,
-): Promise<{ readonly value: EndpointResponse<E>; readonly unheardBrokers: readonly string[] }> {
+): Promise<{
+  readonly value: EndpointResponse<E>
+  readonly unresponsiveBrokers: readonly string[]
+}> {
   const response = await send(endpoint, request)
-  const unheardBrokers = response.headers.get('sluice-unheard-brokers')?.split(',') ?? []
-  return { value: (await response.json()) as EndpointResponse<E>, unheardBrokers }
+  const unresponsiveBrokers = response.headers.get('sluice-unresponsive-brokers')?.split(',') ?? []
+  return { value: (await response.json()) as EndpointResponse<E>, unresponsiveBrokers }
 }
 
 /**

@@ -8,8 +8,8 @@ export interface Health {
   /** Undefined while they are loading, or if the caller may not see them. */
   readonly findings: DoctorView['findings'] | undefined
   readonly brokers: readonly Pick<BrokerView, 'id' | 'state'>[]
-  readonly groups: readonly Pick<GroupRow, 'group' | 'memberCount' | 'standstill'>[]
-  readonly node: Pick<NodeView, 'hasController' | 'unheardBrokers'>
+  readonly groups: readonly Pick<GroupRow, 'group' | 'memberCount' | 'stuck'>[]
+  readonly node: Pick<NodeView, 'hasController' | 'unresponsiveBrokers'>
 }
 
 export interface Banner {
@@ -32,10 +32,10 @@ export function bannersOf(health: Health): readonly Banner[] {
   const failed = findings.filter(({ ok, isOutage }) => !ok && !isOutage)
   const outage = outageOf(health)
   const byCause = new Map<string, { readonly message: string; readonly groups: string[] }>()
-  for (const { group, memberCount, standstill } of health.groups) {
-    if (standstill === null || memberCount === 0) continue
-    const key = causeOf(group, standstill, failed, outage !== undefined)
-    const known = byCause.get(key) ?? { message: standstill.message, groups: [] }
+  for (const { group, memberCount, stuck } of health.groups) {
+    if (stuck === null || memberCount === 0) continue
+    const key = causeOf(group, stuck, failed, outage !== undefined)
+    const known = byCause.get(key) ?? { message: stuck.message, groups: [] }
     byCause.set(key, known)
     known.groups.push(group)
   }
@@ -67,7 +67,7 @@ export function bannersOf(health: Health): readonly Banner[] {
 /** Groups with equal keys share a banner. The key of a doctor's finding is the name of its check. */
 function causeOf(
   group: string,
-  { cause, topic, partition, offset }: NonNullable<GroupRow['standstill']>,
+  { cause, topic, partition, offset }: NonNullable<GroupRow['stuck']>,
   failed: DoctorView['findings'],
   hasOutage: boolean,
 ): string {
@@ -80,28 +80,28 @@ function causeOf(
 
 function outageOf({ findings = [], brokers, node }: Health): Banner | undefined {
   const down = brokers.filter(({ state }) => state === 'fenced').map(({ id }) => id)
-  const silent = node.unheardBrokers.filter((id) => !down.includes(id))
+  const unresponsive = node.unresponsiveBrokers.filter((id) => !down.includes(id))
   const caused = findings.filter(({ isOutage }) => isOutage)
   const causes = [
     ...(node.hasController
       ? []
       : ['No controller is active, so this page shows the last known state.']),
     ...(down.length === 0 ? [] : [`${subjectOf(down)} down.`]),
-    ...(silent.length === 0 ? [] : [`${subjectOf(silent)} not responding.`]),
+    ...(unresponsive.length === 0 ? [] : [`${subjectOf(unresponsive)} not responding.`]),
   ]
   const urgency = (check: string): number => Number(check === 'leaders')
   const effects = caused
     .filter(({ check }) => check !== 'brokers' || down.length === 0)
     .toSorted((one, other) => urgency(other.check) - urgency(one.check))
     .map(({ message }) => message)
-  const stale = node.unheardBrokers.length === 0 ? [] : ['Groups may be missing or stale.']
+  const stale = node.unresponsiveBrokers.length === 0 ? [] : ['Groups may be missing or stale.']
   const [message, ...details] = [
     ...(causes.length === 0 ? [] : [causes.join(' ')]),
     ...effects,
     ...stale,
   ]
   if (message === undefined) return undefined
-  return { kind: 'outage', message, details, groups: [], brokerIds: [...down, ...silent] }
+  return { kind: 'outage', message, details, groups: [], brokerIds: [...down, ...unresponsive] }
 }
 
 function subjectOf(ids: readonly number[]): string {

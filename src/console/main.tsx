@@ -106,7 +106,7 @@ function Frame({ info }: { readonly info: NodeView }): VNode {
           Node {info.nodeId}
           {!info.allowsChanges && ', read-only'} · <a href="api/v1/openapi.json">API</a>
         </span>
-        {info.hasLogins && (
+        {info.requiresCredentials && (
           <span>
             {escapeControls(info.principal)}{' '}
             <button

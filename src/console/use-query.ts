@@ -10,7 +10,7 @@ export interface QueryResult<T> {
   /** When `value` was received. */
   readonly atMs?: number | undefined
   /** The brokers whose data is missing from `value`. */
-  readonly unheardBrokers?: readonly string[]
+  readonly unresponsiveBrokers?: readonly string[]
   readonly error?: ApiError
 }
 

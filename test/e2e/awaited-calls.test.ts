@@ -110,8 +110,8 @@ const programs: Readonly<Record<string, string>> = {
     const options = { retry: { attempts: 1 }, deadLetter: 'NAME.failed', signal: stop.signal }
     await client.admin.createTopic('NAME.failed')
     await quiet.consumer({ group: 'NAME', from: 'earliest' }).run('NAME', fail, options)
-    const { letters } = await client.admin.deadLetters.list('NAME.failed')
-    await client.admin.deadLetters.retry('NAME.failed', { ids: [letters[0].id] })
+    const { records } = await client.admin.deadLetters.list('NAME.failed')
+    await client.admin.deadLetters.retry('NAME.failed', { ids: [records[0].id] })
     await client.admin.deadLetters.delete('NAME.failed')`,
   'mirrors.promote': `await client.admin.mirrors.start({ from: '${source.address}', topics: 'copied' })
     await client.admin.mirrors.promote()`,

@@ -160,7 +160,7 @@ test('one command restores users, ACLs and records into a new cluster that alrea
   })
   await withFlippedByte(await fileEndingIn('.records'), async () => {
     expect((await cli(...restore, '--key-file', 'key')).stderr).toMatch(
-      /already existed in this cluster, and keep their credentials: bob\.[^]*orders has lost[^]*--skip-damaged/,
+      /already existed in this cluster, and keep their credentials: bob\.[^]*orders has lost[^]*--skip-corrupt/,
     )
   })
   const restored = await cli(...restore, '--key-file', 'key', '--json')

@@ -175,9 +175,9 @@ test('a dry run fails on a corrupt object and on an active group, as the restore
   const restore = ['restore', '--whole-cluster', '--dry-run', '--bootstrap', target.bootstrap]
   expect(await backup(restore, 'corrupt')).toMatchObject({
     status: 1,
-    stderr: expect.stringMatching(/has lost[^]*would stop.*--skip-damaged/) as unknown,
+    stderr: expect.stringMatching(/has lost[^]*would stop.*--skip-corrupt/) as unknown,
   })
-  expect(JSON.stringify(await jsonOf([...restore, '--skip-damaged'], 'corrupt'))).toContain(
+  expect(JSON.stringify(await jsonOf([...restore, '--skip-corrupt'], 'corrupt'))).toContain(
     'orders has lost',
   )
   expect(await backup(['describe'], 'corrupt')).toMatchObject({

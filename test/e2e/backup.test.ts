@@ -180,7 +180,7 @@ test('list flags future timestamps, and list and restore warn of expired records
   expect(stderr).toMatch(/^\d+ bytes of aged-again are older .* run the command again with/)
 })
 
-test('a corrupt backup does not block other topics, and --skip-damaged completes its restore', async () => {
+test('a corrupt backup does not block other topics, and the deprecated --skip-damaged completes its restore', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const objectOf = async (name: string): Promise<string> => {
     await client.admin.createTopic(name, {
@@ -209,7 +209,7 @@ test('a corrupt backup does not block other topics, and --skip-damaged completes
     stdout: 'Topic whole restored: 1 offsets in 1 partition.\n',
   })
   expect(stopped.stderr).toMatch(
-    /torn is only partly restored.*\n +offsets 0 to 0 .* shorter .*\n.*--skip-damaged/,
+    /torn is only partly restored.*\n +offsets 0 to 0 .* shorter .*\n.*--skip-corrupt/,
   )
   const finished = await cli(...restore, '--skip-damaged')
   expect(finished.stderr).toContain('The backup of torn has lost offsets 0 to 0 of partition 0')

@@ -47,8 +47,8 @@ test('the script reports its actions, joins a node through a seed, and leaves a 
 test('the script sets up a cluster with TLS and SASL from a settings file and certificates from sluice cert', async () => {
   const cert = async (...args: readonly string[]): Promise<CommandResult> =>
     sluice(['cert', ...args, '--dir', dir])
-  expect((await cert('issue', 'first')).stderr).toContain('create them: sluice cert authority')
-  await cert('authority')
+  expect((await cert('issue', 'first')).stderr).toContain('create them: sluice cert ca')
+  await cert('ca')
   expect((await cert('authority')).stderr).toContain('already exists')
   for (const name of ['first', 'second']) await cert('issue', name, '--host', '127.0.0.1')
   expect((await cert('issue', 'second')).stdout).toContain('It is valid for 127.0.0.1.')

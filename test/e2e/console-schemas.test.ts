@@ -184,7 +184,7 @@ test('dead letters, scheduled records, downloads and the CLI show each format as
     await producer.send(name, { key: bytes, value: bytes, delayMs: 3_600_000 })
   }
   const decoded = formats.map(() => ({ readableKey: { json }, readableValue: { json } }))
-  const queue = { waiting: { records: decoded }, dead: { letters: decoded } }
+  const queue = { waiting: { records: decoded }, dead: { records: decoded, letters: decoded } }
   await expect
     .poll(async () => api.call('GET /topics/{topic}/queue', { name }), polling)
     .toMatchObject(queue)

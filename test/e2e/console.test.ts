@@ -207,10 +207,11 @@ test('a trailing transaction marker does not make a group stuck, an open transac
   await client.admin.groups.resetOffsets('careful', { offset: 1 }, { topic: 'pay' })
   await expect
     .poll(async () => api.call('GET /groups/{group}', { name: 'careful' }), polling)
-    .toMatchObject({ lag: 1, standstill: null, partitions: [{ committed: 1, end: 2 }] })
+    .toMatchObject({ lag: 1, stuck: null, partitions: [{ committed: 1, end: 2 }] })
   await api.call('POST /groups/{group}/reset', { name: 'careful', input: { shift: -1 } })
   expect(await api.call('GET /groups/{group}', { name: 'careful' })).toMatchObject({
     lag: 2,
+    stuck: { cause: 'no-members' },
     standstill: { cause: 'no-members' },
   })
 
@@ -267,7 +268,7 @@ test('a share group reports its lag and its in-flight records', async () => {
   const inFlight: unknown = expect.toSatisfy((count: number) => count > 0)
   await expect
     .poll(groupOf, polling)
-    .toMatchObject({ group: 'workers', lag: 10, standstill: null, shared: { inFlight, dead: 0 } })
+    .toMatchObject({ group: 'workers', lag: 10, stuck: null, shared: { inFlight, dead: 0 } })
 })
 
 test('every endpoint without path parameters matches its OpenAPI schema, and the script bundle is small', async () => {
@@ -361,9 +362,9 @@ test('with a broker down, the API returns the available data and names what it c
     [0, 1].map((partition) => ({ value: 'x', partition })),
   )
   await client.admin.groups.resetOffsets('lonely', 'earliest', { topic: 'alone' })
-  const standstillOf = async (): Promise<unknown> =>
-    (await api.call('GET /groups')).find((row) => row.group === group)?.standstill ?? null
-  await expect.poll(standstillOf, polling).toMatchObject({ cause: 'record' })
+  const diagnosisOf = async (): Promise<unknown> =>
+    (await api.call('GET /groups')).find((row) => row.group === group)?.stuck ?? null
+  await expect.poll(diagnosisOf, polling).toMatchObject({ cause: 'record' })
   const third = await browser?.newPage()
   await third?.goto(`http://${running.status.nodes[2]?.http ?? ''}/#/groups`)
   await third?.waitForResponse(
@@ -371,23 +372,20 @@ test('with a broker down, the API returns the available data and names what it c
   )
   await running.cluster.kill(3)
   // The group stays stuck throughout the failover.
-  const standstills: unknown[] = []
+  const diagnoses: unknown[] = []
   const statesOf = async (): Promise<readonly string[]> => {
-    standstills.push(await standstillOf())
+    diagnoses.push(await diagnosisOf())
     return (await api.call('GET /brokers')).map(({ state }) => state)
   }
   await expect.poll(statesOf, polling).toEqual(['running', 'running', 'fenced'])
   await expect
-    .poll(
-      async () => (await api.call('GET /groups/{group}', { name: 'lonely' })).standstill,
-      polling,
-    )
+    .poll(async () => (await api.call('GET /groups/{group}', { name: 'lonely' })).stuck, polling)
     .toMatchObject({ cause: 'no-leader', partition: 1 })
   expect(await api.call('GET /topics/{topic}/records', { name: 'alone' })).toMatchObject({
     records: [{ partition: 0 }],
     problems: [{ partition: 1 }],
   })
-  expect([...standstills, await standstillOf()]).not.toContain(null)
+  expect([...diagnoses, await diagnosisOf()]).not.toContain(null)
   expect(await api.call('GET /brokers/{broker}', { name: '3' })).toMatchObject({
     directories: null,
   })

@@ -61,10 +61,10 @@ test('lag excludes deleted records and includes transaction markers in every int
 
   async function lagsOf(group: string): Promise<object> {
     const { partitions } = await admin.groups.describe(group)
-    const { lag, standstill } = await api.call('GET /groups/{group}', { name: group })
+    const { lag, stuck } = await api.call('GET /groups/{group}', { name: group })
     const cli = (await describeWithCli(group)).partitions[0]?.lag
     const metric = (await samplesOf('kafka_consumergroup_lag', group))[0]?.count
-    return { cli, sdk: partitions[0]?.lag, api: lag, metric, isStuck: standstill !== null }
+    return { cli, sdk: partitions[0]?.lag, api: lag, metric, isStuck: stuck !== null }
   }
   for (const [group, lag] of Object.entries(expected))
     await expect

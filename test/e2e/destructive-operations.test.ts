@@ -39,7 +39,7 @@ async function addDeadLetters(name: string, reasons: readonly string[]): Promise
 }
 
 async function idsOf(name: string): Promise<readonly string[]> {
-  return (await client.admin.deadLetters.list(name)).letters.map(({ id }) => id)
+  return (await client.admin.deadLetters.list(name)).records.map(({ id }) => id)
 }
 
 test.each(['retry', 'delete'] as const)(

@@ -100,7 +100,8 @@ test('a log moves to another directory and back, and keeps its records', async (
     /^BROKER +PATH +STATE +FREE MB +TOTAL MB +SCRUBBED +LAST SCRUB +CORRUPT +LOG +MB +LAG\n/,
   )
   expect(table).toMatch(/ online +\d+\.\d +\d+\.\d +\d+ % +- +[-0]/)
-  for (const { scrub } of await describeLogDirs()) expect(scrub).toMatchObject({ damagedCount: 0 })
+  for (const { scrub } of await describeLogDirs())
+    expect(scrub).toMatchObject({ corruptCount: 0, damagedCount: 0 })
   expect(table).toMatch(/orders-0 +0\.\d +0 *\n/)
 }, 60_000)
 

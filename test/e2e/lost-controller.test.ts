@@ -77,7 +77,7 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
   const name = (await api.call('GET /groups')).find(({ state }) => state === 'Empty')?.group ?? ''
   await api.call('DELETE /groups/{group}', { name })
   await expect
-    .poll(async () => [await states(), (await api.call('GET /node')).unheardBrokers], polling)
+    .poll(async () => [await states(), (await api.call('GET /node')).unresponsiveBrokers], polling)
     .toEqual([['Empty', 'Unknown'], [1]])
 
   // Without a majority, the JSON API and the metrics report that there is no active controller.

@@ -102,7 +102,14 @@ test('a reassignment to a broker that is down is listed, and can be cancelled', 
   expect(late).toMatchObject({ status: 3, stdout: '' })
   const { stdout } = await cli(['reassign', 'status', '--json'])
   expect(JSON.parse(stdout)).toMatchObject([
-    { topic: 'parcels', partition: 0, from: [1, 2, 3], to: [4, 2, 3], copies: [{ broker: 4 }] },
+    {
+      topic: 'parcels',
+      partition: 0,
+      from: [1, 2, 3],
+      to: [4, 2, 3],
+      awaitedReplicas: [{ broker: 4 }],
+      copies: [{ broker: 4 }],
+    },
   ])
   expect((await cli(['reassign', 'cancel', 'parcels-0'])).status).toBe(0)
   expect((await cli(['reassign', 'status'])).stdout).toBe('No reassignment is in progress.\n')

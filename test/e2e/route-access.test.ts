@@ -282,7 +282,7 @@ test('an open node serves its heap to local callers until it may hold a secret, 
   // The request fails, but its password has now been in the process's memory.
   const mirror = { from: secured.bootstrap, topics: 'hidden' }
   const wrong = { mechanism: 'SCRAM-SHA-256', username: 'mistyped', password: secret } as const
-  await expect(client.admin.mirrors.start({ ...mirror, login: wrong })).rejects.toThrow(
+  await expect(client.admin.mirrors.start({ ...mirror, credentials: wrong })).rejects.toThrow(
     /login|cred/,
   )
   expect(await statusOf('/debug/heap')).toBe(403)

@@ -58,11 +58,13 @@ test('scheduled records can be sent, listed, delivered early, deleted and retrie
     waiting: { count: 0 },
     dead: {
       reasons: [{ reason: 'the topic calls was deleted' }],
+      records: [{ value: 'too late' }],
       letters: [{ value: 'too late' }],
     },
   })
   expect(JSON.parse((await cli('dlq', 'list', 'calls', '--json')).stdout)).toMatchObject({
     count: 1,
+    records: [{ value: 'too late' }],
     letters: [{ value: 'too late' }],
   })
   const unconfirmed = await cli('queue', 'delete', 'calls', '--all')

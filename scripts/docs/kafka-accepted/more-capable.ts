@@ -23,7 +23,7 @@ export const moreCapable: readonly AcceptedDifference[] = [
   },
   {
     difference:
-      'Every partition of a Fetch returns its first batch even if that exceeds the partition’s size limit, as long as the response has room. Kafka does so only for the first partition with records.',
+      'Every partition of a Fetch returns its first batch even if that exceeds the partition’s size limit, as long as the response is within its limit. Kafka does so only for the first partition with records.',
     reason: 'Partitions with large batches are read in parallel instead of one per fetch.',
     consequence:
       'A response can be larger than the sum of the partitions’ limits. The response’s limit holds as in Kafka.',

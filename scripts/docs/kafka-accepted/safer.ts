@@ -168,7 +168,7 @@ export const safer: readonly AcceptedDifference[] = [
     difference:
       'AlterClientQuotas rejects the removal of an unknown quota, and changes nothing for an entity that is listed twice. Kafka reports success for the first, and applies a change while it reports an error for the second.',
     reason:
-      'Kafka’s response does not say what happened: a misspelled quota stays in force, and a rejected one takes effect.',
+      'Kafka’s response does not say what happened: a misspelled quota stays in effect, and a rejected one takes effect.',
     consequence: 'None for valid requests.',
     signatures: [
       /^AlterClientQuotas entries\.ops\.key=(empty|unknown) entries\.errorCode: 0 -> 42$/,

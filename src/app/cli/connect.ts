@@ -2,7 +2,7 @@
  * Creates the SDK client of a command and always closes it afterwards. The SDK is imported lazily, so that commands
  * that need no cluster do not load it.
  */
-import { type SilentBroker } from '../../engine/client/cluster/request-all-brokers.ts'
+import { type UnresponsiveBroker } from '../../engine/client/cluster/request-all-brokers.ts'
 import type { UsedResources } from '../../engine/client/cluster/permissions.ts'
 import { type Client, type Logger } from '../sdk/client.ts'
 import { CommandError } from '../operations/failure.ts'
@@ -29,10 +29,10 @@ export function fanOutOptions(shell: Shell): { readonly timeoutMs: number } {
  * list, then fails and names them.
  */
 export class UnresponsiveBrokers {
-  readonly #brokers: SilentBroker[] = []
+  readonly #brokers: UnresponsiveBroker[] = []
 
   /** Callback for the SDK's list methods. */
-  readonly onSilentBroker = (broker: SilentBroker): void => {
+  readonly onUnresponsiveBroker = (broker: UnresponsiveBroker): void => {
     this.#brokers.push(broker)
   }
 

@@ -42,10 +42,12 @@ export interface VerifyResult {
   readonly journalGroupCount: number
   readonly findings: readonly Finding[]
   /** The verified directories of additional broker processes, such as `broker-1007`. The counts include them. */
+  readonly additionalDirectories: readonly string[]
+  /** The deprecated JSON key of `additionalDirectories`. */
   readonly furtherFolders: readonly string[]
 }
 
-type DirectoryResult = Omit<VerifyResult, 'furtherFolders'>
+type DirectoryResult = Omit<VerifyResult, 'additionalDirectories' | 'furtherFolders'>
 type Progress = (doneBytes: number, allBytes: number) => void
 
 /**
@@ -58,10 +60,10 @@ export async function verifyLogDirectory(
   metadata = metadataBeside(path),
 ): Promise<VerifyResult> {
   const all = [await verifyOne(path, progress, metadata)]
-  const furtherDirectories = (await readdir(path))
+  const additionalDirectories = (await readdir(path))
     .filter((name) => /^broker-\d+$/.test(name))
     .sort()
-  for (const name of furtherDirectories)
+  for (const name of additionalDirectories)
     all.push(await verifyAdditional(resolve(path, name), progress, metadata))
   const sum = (key: Exclude<keyof DirectoryResult, 'findings'>): number =>
     all.reduce((total, one) => total + one[key], 0)
@@ -71,7 +73,8 @@ export async function verifyLogDirectory(
     bytes: sum('bytes'),
     journalGroupCount: sum('journalGroupCount'),
     findings: all.flatMap(({ findings }) => findings),
-    furtherFolders: furtherDirectories,
+    additionalDirectories,
+    furtherFolders: additionalDirectories,
   }
 }
 

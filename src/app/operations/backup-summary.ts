@@ -19,6 +19,8 @@ export interface BackupSummary {
   readonly config: Readonly<Record<string, string>>
   readonly bytes: number
   /** The time of the latest upload of any partition. It can be recent even if uploads lag by hours. */
+  readonly uploadedAtMs: number | null
+  /** The deprecated JSON key of `uploadedAtMs`. */
   readonly copiedAtMs: number | null
   /** The largest record timestamp in the store. */
   readonly newestRecordAtMs: number | null
@@ -27,10 +29,14 @@ export interface BackupSummary {
   /** The bytes that are older than the topic's `retention.ms`. */
   readonly expiredBytes: number
   /** Partitions without a manifest: their leaders never reached the store, or the manifest is lost or corrupt. */
+  readonly missingPartitions: readonly number[]
+  /** The deprecated JSON key of `missingPartitions`. */
   readonly partitionsWithoutCopy: readonly number[]
   readonly partitions: readonly {
     readonly start: number
     readonly end: number
+    readonly uploadedAtMs: number | null
+    /** The deprecated JSON key of `uploadedAtMs`. */
     readonly copiedAtMs: number | null
     readonly newestRecordAtMs: number | null
   }[]
@@ -56,12 +62,16 @@ function summaryOf(
   const { spec, topicId, clusterId, manifests, deletedAtMs } = backup
   const all = [...manifests.values()]
   const indexes = Array.from({ length: spec.partitionCount }, (_, partition) => partition)
-  const timesOf = (some: typeof all): Pick<BackupSummary, 'copiedAtMs' | 'newestRecordAtMs'> => ({
-    copiedAtMs: latestOf(some.map(({ copiedAtMs }) => copiedAtMs)),
-    newestRecordAtMs: latestOf(
+  const missingPartitions = indexes.filter((partition) => !manifests.has(partition))
+  const timesOf = (
+    some: typeof all,
+  ): Omit<BackupSummary['partitions'][number], 'start' | 'end'> => {
+    const uploadedAtMs = latestOf(some.map(({ copiedAtMs }) => copiedAtMs))
+    const newestRecordAtMs = latestOf(
       some.flatMap(({ objects }) => objects.map(({ maxTimestampMs }) => maxTimestampMs)),
-    ),
-  })
+    )
+    return { uploadedAtMs, copiedAtMs: uploadedAtMs, newestRecordAtMs }
+  }
   return {
     name: spec.name,
     id: topicId,
@@ -72,7 +82,8 @@ function summaryOf(
     deletedAtMs: deletedAtMs ?? null,
     hasSetAside: hasSetAside(backup),
     expiredBytes: expiredBytes(backup, { ...topicDefaults, ...spec.configs }),
-    partitionsWithoutCopy: indexes.filter((partition) => !manifests.has(partition)),
+    missingPartitions,
+    partitionsWithoutCopy: missingPartitions,
     partitions: indexes.map((partition) => {
       const manifest = manifests.get(partition)
       if (manifest === undefined) return { start: 0, end: 0, ...timesOf([]) }
@@ -94,7 +105,7 @@ export function remarksOf(row: BackupSummary): readonly string[] {
     ...(row.deletedAtMs === null ? [] : [`deleted ${agoText(row.deletedAtMs)}`]),
     ...(missing === '' ? [] : [`no backup of ${missing}`]),
     ...(row.hasSetAside ? ['more with --set-aside'] : []),
-    ...((row.newestRecordAtMs ?? 0) > (row.copiedAtMs ?? 0) + skewMsMax
+    ...((row.newestRecordAtMs ?? 0) > (row.uploadedAtMs ?? 0) + skewMsMax
       ? ['has timestamps in the future']
       : []),
     ...(row.expiredBytes === 0
@@ -109,7 +120,7 @@ export function agoText(atMs: number | null): string {
 }
 
 /** Returns a phrase such as `partitions 1, 4`, or an empty string if every partition has a backup. */
-function missingPartitionsText({ partitionsWithoutCopy: missing }: BackupSummary): string {
+function missingPartitionsText({ missingPartitions: missing }: BackupSummary): string {
   return missing.length === 0
     ? ''
     : `partition${missing.length === 1 ? '' : 's'} ${missing.join(', ')}`

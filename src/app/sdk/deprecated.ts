@@ -7,6 +7,7 @@ import {
   type NewReassignment,
   type ReassignmentResult,
 } from '../../engine/client/admin/reassignment-admin.ts'
+import { type UnresponsiveBroker } from '../../engine/client/cluster/request-all-brokers.ts'
 import { type SluiceErrorDetails } from '../../engine/client/errors.ts'
 import { type DelayedRecord } from '../../engine/client/records.ts'
 import { type PartitionRef } from '../../engine/client/topic-handle.ts'
@@ -34,6 +35,9 @@ export type PartitionMove = NewReassignment
 
 /** @deprecated Use `DeadLetterRetryResult`. */
 export type RetriedLetters = DeadLetterRetryResult
+
+/** @deprecated Use `UnresponsiveBroker`. */
+export type SilentBroker = UnresponsiveBroker
 
 /** @deprecated Use `SluiceErrorDetails`. */
 export type SluiceErrorFacts = SluiceErrorDetails

@@ -9,6 +9,7 @@ export {
   type OffsetQuestion,
   type PartitionMove,
   type RetriedLetters,
+  type SilentBroker,
   type SluiceErrorFacts,
 } from './deprecated.ts'
 export { type TlsOptions } from './client-tls.ts'
@@ -29,8 +30,14 @@ export {
   type VoterOptions,
 } from '../../engine/client/admin/admin-types.ts'
 export {
+  type BrokerDetail,
+  type ClusterDetail,
+  type LogDirDetail,
+  type ScrubDetail,
+} from '../../engine/client/admin/cluster-details.ts'
+export {
   type ListOptions,
-  type SilentBroker,
+  type UnresponsiveBroker,
 } from '../../engine/client/cluster/request-all-brokers.ts'
 export {
   type ConsumedRecord,

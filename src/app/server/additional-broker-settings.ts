@@ -14,7 +14,9 @@ const portMax = 65_535
 export function planAdditionalBrokers(settings: Settings): readonly Settings[] {
   const count = settings['process.roles'].includes('broker') ? settings['broker.processes'] : 1
   if (count > 1 && settings['broker.machine'] !== -1)
-    throw invalid('applies only to the first node of a host: omit either it or broker.machine')
+    throw invalid(
+      'applies only to the first node of a host: omit either it or broker.host.id (broker.machine)',
+    )
   return Array.from({ length: count - 1 }, (_, index) => settingsFor(settings, index + 1))
 }
 

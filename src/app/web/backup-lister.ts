@@ -107,7 +107,7 @@ export class BackupLister {
   }
 
   #viewOf(row: BackupSummary): BackupsView['backups'][number] {
-    const { name, id, clusterId, partitions, bytes, copiedAtMs, newestRecordAtMs } = row
+    const { name, id, clusterId, partitions, bytes, uploadedAtMs, newestRecordAtMs } = row
     const { settings } = this.#shared.started
     const [endpoint, region] = [
       settings['remote.log.storage.endpoint'],
@@ -120,7 +120,8 @@ export class BackupLister {
       partitionCount: partitions.length,
       offsetCount: partitions.reduce((sum, { start, end }) => sum + end - start, 0),
       bytes,
-      copiedAtMs,
+      uploadedAtMs,
+      copiedAtMs: uploadedAtMs,
       newestRecordAtMs,
       deletedAtMs: row.deletedAtMs,
       remarks: remarksOf(row),

@@ -19,16 +19,16 @@ const tones = {
 export function Banners(health: Health): VNode {
   const all = bannersOf(health)
   const hidden = all.filter(({ kind }) => kind === 'stuck').slice(shownCountMax)
-  const standstillOf = ({ kind, groups: [first] }: Banner): GroupRow['standstill'] | undefined =>
-    kind === 'stuck' ? health.groups.find(({ group }) => group === first)?.standstill : undefined
+  const diagnosisOf = ({ kind, groups: [first] }: Banner): GroupRow['stuck'] | undefined =>
+    kind === 'stuck' ? health.groups.find(({ group }) => group === first)?.stuck : undefined
   return (
     <>
       {all
         .filter((banner) => !hidden.includes(banner))
         .map((banner) => {
-          const standstill = standstillOf(banner)
-          return standstill ? (
-            <StuckNote group={banner.groups[0] ?? ''} standstill={standstill}>
+          const stuck = diagnosisOf(banner)
+          return stuck ? (
+            <StuckNote group={banner.groups[0] ?? ''} stuck={stuck}>
               <StuckGroups names={banner.groups} />
             </StuckNote>
           ) : (

@@ -4,7 +4,7 @@ import { node } from '../api.ts'
 import { Note } from './basics.tsx'
 
 function unresponsiveBrokers(): readonly number[] {
-  return node.value?.unheardBrokers ?? []
+  return node.value?.unresponsiveBrokers ?? []
 }
 
 /** Names the unresponsive brokers. Renders nothing if there are none. */

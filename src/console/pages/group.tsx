@@ -59,8 +59,8 @@ export function Group({ name }: { readonly name: string }): VNode {
       <Loaded result={result}>
         {(group) => (
           <>
-            {group.standstill && (
-              <StuckNote group={name} standstill={group.standstill}>
+            {group.stuck && (
+              <StuckNote group={name} stuck={group.stuck}>
                 This group is {group.members.length === 0 ? 'inactive' : 'stuck'}.
               </StuckNote>
             )}
@@ -162,7 +162,7 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
         {
           head: 'Lag',
           by: ({ lag }) => lag ?? -1,
-          cell: ({ lag, end, stillMs }) => (
+          cell: ({ lag, end, stuckMs }) => (
             <div class="measure">
               <Meter share={(lag ?? 0) / greatest} tone={members.length > 0 ? 'warn' : 'plain'} />
               {lag === null ? (
@@ -170,8 +170,8 @@ function Lags({ group: { partitions, members } }: { readonly group: GroupView })
               ) : (
                 count(lag)
               )}
-              {stillMs >= stuckMsMin && members.length > 0 && (
-                <Badge tone="warn">stuck for {duration(stillMs)}</Badge>
+              {stuckMs >= stuckMsMin && members.length > 0 && (
+                <Badge tone="warn">stuck for {duration(stuckMs)}</Badge>
               )}
             </div>
           ),

@@ -57,8 +57,8 @@ export function Groups(): VNode {
   )
 }
 
-function isStuck({ standstill, memberCount }: GroupRow): boolean {
-  return standstill !== null && memberCount > 0
+function isStuck({ stuck, memberCount }: GroupRow): boolean {
+  return stuck !== null && memberCount > 0
 }
 
 export function GroupTable(props: {
@@ -107,10 +107,10 @@ const columns: readonly Column<GroupRow>[] = [
   },
 ]
 
-export function State({ state, standstill }: Pick<GroupRow, 'state' | 'standstill'>): VNode {
-  if (state === 'Empty' || standstill?.cause === 'no-members')
+export function State({ state, stuck }: Pick<GroupRow, 'state' | 'stuck'>): VNode {
+  if (state === 'Empty' || stuck?.cause === 'no-members')
     return <Badge tone="plain">inactive</Badge>
-  if (standstill !== null) return <Badge tone="bad">stuck</Badge>
+  if (stuck !== null) return <Badge tone="bad">stuck</Badge>
   if (state === 'Unknown') return <Badge tone="warn">coordinator unavailable</Badge>
   return (
     <Badge tone={state === 'Stable' ? 'good' : 'warn'}>
@@ -122,18 +122,18 @@ export function State({ state, standstill }: Pick<GroupRow, 'state' | 'standstil
 /** Explains why a group is stuck, with a link to the details. The children are shown first, in bold. */
 export function StuckNote(props: {
   readonly group: string
-  readonly standstill: StuckDiagnosis
+  readonly stuck: StuckDiagnosis
   readonly children: ComponentChildren
 }): VNode {
-  const { group, standstill } = props
-  const { cause, message, topic } = standstill
+  const { group, stuck } = props
+  const { cause, message, topic } = stuck
   const historyLink = [
     link(['why'], { type: 'group', name: group }),
     'View membership history',
   ] as const
   const showsRecords = node.value?.showsRecords === true
   const next = {
-    record: showsRecords ? [recordLink(standstill), 'View the record'] : historyLink,
+    record: showsRecords ? [recordLink(stuck), 'View the record'] : historyLink,
     transaction: [link(['transactions']), 'View open transactions'],
     'no-leader': [link(['topics', topic, 'partitions']), 'View partitions'],
     'no-members': historyLink,
@@ -146,7 +146,7 @@ export function StuckNote(props: {
       {cause === 'no-members' && showsRecords && (
         <>
           {' · '}
-          <a href={recordLink(standstill)}>View the next record</a>
+          <a href={recordLink(stuck)}>View the next record</a>
         </>
       )}
     </Note>

@@ -20,10 +20,10 @@ export function Overview(): VNode {
   const brokers = useQuery('GET /brokers')
   const groups = useQuery('GET /groups').value
   const topics = useQuery('GET /topics', {}, 5000).value
-  const { hasController = true, unheardBrokers = [], clusterId } = node.value ?? {}
+  const { hasController = true, unresponsiveBrokers = [], clusterId } = node.value ?? {}
   const isDenied = doctor.error?.status === 403
   const behind = (groups ?? [])
-    .filter(({ lag, isLagKnown, standstill }) => lag > 0 || !isLagKnown || standstill !== null)
+    .filter(({ lag, isLagKnown, stuck }) => lag > 0 || !isLagKnown || stuck !== null)
     .toSorted((one, other) => other.lag - one.lag)
     .toSorted((one, other) => Math.sign(other.memberCount) - Math.sign(one.memberCount))
   // The last findings stay while a request fails, but a cluster is called healthy only on current evidence.
@@ -41,7 +41,7 @@ export function Overview(): VNode {
           findings={doctor.value?.findings.filter(({ ok }) => !ok || isCurrent)}
           brokers={brokers.value ?? []}
           groups={behind}
-          node={{ hasController, unheardBrokers }}
+          node={{ hasController, unresponsiveBrokers }}
         />
         {isDenied ? (
           <Note tone="plain">

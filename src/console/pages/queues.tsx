@@ -3,7 +3,8 @@
  */
 import type { VNode } from 'preact'
 import type { EndpointRequest } from '../../core/web/endpoints.ts'
-import type { GroupRow, QueueView } from '../../core/web/views.ts'
+import type { QueueView } from '../../core/web/queue-views.ts'
+import type { GroupRow } from '../../core/web/views.ts'
 import { PageHeader, Loaded, Meter, ResourceLink, Section } from '../components/basics.tsx'
 import { ChangeButton } from '../components/change.tsx'
 import { type Column, Table } from '../components/table.tsx'
@@ -254,12 +255,12 @@ function DeadLetters({
       </Section>
       <Section
         title={
-          dead.count > dead.letters.length ? `First ${dead.letters.length} records` : 'Records'
+          dead.count > dead.records.length ? `First ${dead.records.length} records` : 'Records'
         }
       >
         <Table
           label="Dead-letter records"
-          rows={dead.letters}
+          rows={dead.records}
           empty=""
           columns={[
             { head: 'Time', is: 'extra', cell: ({ atMs }) => dateTime(atMs) },

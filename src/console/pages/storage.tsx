@@ -245,8 +245,8 @@ const backupColumns: readonly Column<BackupsView['backups'][number]>[] = [
   {
     head: 'Last upload',
     is: 'number',
-    by: ({ copiedAtMs }) => copiedAtMs ?? -1,
-    cell: ({ copiedAtMs }) => <Age atMs={copiedAtMs} />,
+    by: ({ uploadedAtMs }) => uploadedAtMs ?? -1,
+    cell: ({ uploadedAtMs }) => <Age atMs={uploadedAtMs} />,
   },
   {
     head: 'Newest record',

@@ -17,7 +17,7 @@ import { count, counted, duration, escapeControls } from '../format.ts'
 
 export function Transactions(): VNode {
   const result = useQuery('GET /transactions')
-  const { value: all, unheardBrokers = [] } = result
+  const { value: all, unresponsiveBrokers = [] } = result
   const longCount = all?.filter(({ isHanging }) => isHanging).length ?? 0
   const details = all && [
     `${count(all.filter(({ state }) => state === 'ongoing').length)} open`,
@@ -26,9 +26,10 @@ export function Transactions(): VNode {
   return (
     <>
       <PageHeader title="Transactions" details={details} />
-      {unheardBrokers.length > 0 && (
+      {unresponsiveBrokers.length > 0 && (
         <Note tone="warn">
-          No response from broker {unheardBrokers.join(' and ')}, so transactions may be missing.
+          No response from broker {unresponsiveBrokers.join(' and ')}, so transactions may be
+          missing.
         </Note>
       )}
       {longCount > 0 && (
@@ -49,7 +50,7 @@ export function Transactions(): VNode {
             empty={
               rows.length > 0 ? (
                 'No matching transactional IDs.'
-              ) : unheardBrokers.length > 0 ? (
+              ) : unresponsiveBrokers.length > 0 ? (
                 'None found on the responding brokers.'
               ) : (
                 <>

@@ -40,6 +40,7 @@ export type DescribedLog = Value<typeof describedLog>
 export const scrubProgress = shape({
   /** Completed fraction of the current pass, from 0 to 1. */
   share: real,
+  /** When the current pass started. */
   startedAtMs: integer,
   /** Corrupt ranges found in the current pass. */
   damagedCount: count,
@@ -71,12 +72,15 @@ export const objectStoreState = shape({
 export type ObjectStoreState = Value<typeof objectStoreState>
 
 export const describedLogDir = shape({
+  /** The directory's path on the broker. */
   path: text,
   /** Absent if the directory could not be opened. */
   directoryId: optional(directoryId),
+  /** Whether the directory works, and whether it is short of free space. */
   state: enumOf(['online', 'low', 'full', 'offline']),
   /** Disk space. Absent if the disk does not respond. */
   disk: optional(shape({ freeBytes: count, totalBytes: count, reserveBytes: count })),
+  /** The directory's logs. */
   logs: list(describedLog),
   /** Absent if scrubbing is disabled or the directory is not open. */
   scrub: optional(scrubProgress),

@@ -24,13 +24,19 @@ import {
 
 /** A registered broker. */
 export const brokerDescription = shape({
+  /** The node ID. */
   id: nodeId,
+  /** Increases with each registration. */
   epoch: brokerEpoch,
+  /** The value of `broker.rack`, if it is set. */
   rack: optional(text),
   /** The first broker on the same host, if that is not this broker. */
   machine: optional(nodeId),
+  /** The advertised listeners. */
   endpoints: list(endpoint),
+  /** The broker has no session with the controller, or has not caught up yet. */
   isFenced: flag,
+  /** The broker is handing over its leaderships before it stops. */
   inControlledShutdown: flag,
   /** The broker is being drained and is assigned no new replicas. */
   isDraining: optional(trueOrAbsent),
@@ -79,12 +85,14 @@ export const metadata = {
   }),
   /** All fields come from the same metadata image. */
   response: shape({
+    /** The cluster's ID. */
     clusterId,
     /** The active controller, if known. */
     controllerId: optional(nodeId),
     /** The metadata log offset of this image. */
     metadataOffset: offset,
     brokers: list(brokerDescription),
+    /** The requested topics. */
     topics: list(topicDescription),
   }),
 }

@@ -248,7 +248,7 @@ export const changeScheduled = {
     /** Records for other topics are treated as not found. */
     topic: optional(text),
     /** Skips records that may already have been delivered. `cancel` returns UNKNOWN_OUTCOME for them. */
-    sparesDoubtful: optional(flag),
+    skipsInDoubt: optional(flag),
     /** Selects the pending record of `topic` with this deduplication ID, instead of `ids`. The response has one result. */
     deduplicationId: optional(text),
   }),

@@ -67,7 +67,7 @@ const acknowledgement = shape({
    * - `reject`: never deliver them again.
    * - `renew`: restart the acquisition lock.
    * - `return`: processing never started, so this delivery does not count.
-   * - `start`: processing has started. Only a worker that was asked to (`reportsStarts`) sends this.
+   * - `start`: processing has started. A worker sends this only after a response with `reportsStarts`.
    * - `discard`: never deliver them. The caller need not hold them, or be a member. A record that a member holds is
    *   complete once its lock ends. It needs `metadata.version` 6.
    */
@@ -294,9 +294,9 @@ export const saveShareState = {
         claimId: text,
         sequence: count,
         state: copiedBytes,
-        /** With `limits`: the unused permits that the leader keeps. It gives up all others. */
+        /** With `limits`: the unused permits that the leader keeps. It releases all others. */
         keptPermitCount: optional(count),
-        /** With `limits`: the additional permits that it asks for. */
+        /** With `limits`: the additional permits that it requests. */
         wantedPermitCount: optional(count),
         jobs: optional(jobChanges),
       }),

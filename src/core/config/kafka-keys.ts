@@ -12,8 +12,8 @@ import { parseListenerKey } from './settings/listener-settings.ts'
 import { type SettingKey } from './settings.ts'
 import { isSettingKey } from './settings/topic-settings.ts'
 
-/** The Sluice setting that a Kafka key is an alias of. */
-export interface KafkaAlias {
+/** The Sluice setting that a key is an alias of. */
+export interface SettingAlias {
   readonly key: SettingKey
   /**
    * Converts Kafka's value to the setting's unit. A non-numeric value is returned unchanged, so that the parser rejects
@@ -34,7 +34,7 @@ const hour = 3_600_000
  * If several keys are aliases of one setting, the first one that is set wins. As in Kafka, ms takes precedence over
  * minutes, and minutes over hours.
  */
-export const kafkaAliases: Readonly<Record<string, KafkaAlias>> = {
+export const kafkaAliases: Readonly<Record<string, SettingAlias>> = {
   'broker.id': { key: 'node.id', convert: same },
   'log.dir': { key: 'log.dirs', convert: same },
   'log.retention.minutes': { key: 'log.retention.ms', convert: times(60_000) },
@@ -52,6 +52,20 @@ export const kafkaAliases: Readonly<Record<string, KafkaAlias>> = {
     key: 'controller.quorum.bootstrap.servers',
     convert: (value) => value.replaceAll(/(^|,)\s*\d+@/g, '$1'),
   },
+}
+
+/** The standard name of each setting whose released name is deprecated. Output keeps the released name, which programs read. */
+export const standardSettingNames: ReadonlyMap<SettingKey, string> = new Map([
+  ['broker.machine', 'broker.host.id'],
+  ['http.plaintext.login.enable', 'http.plaintext.auth.enable'],
+] as const)
+
+/** Every other name under which a setting can be given. */
+export const settingAliases: Readonly<Record<string, SettingAlias>> = {
+  ...kafkaAliases,
+  ...Object.fromEntries(
+    Array.from(standardSettingNames, ([key, name]) => [name, { key, convert: same }] as const),
+  ),
 }
 
 /**
@@ -141,7 +155,7 @@ export const kafkaKeyPrefixes: readonly string[] = [...ignoredPrefixes, ...kafka
 
 /** All Kafka keys known here, used to suggest a correction for a misspelled key. */
 export const kafkaKeys: readonly string[] = [
-  ...Object.keys(kafkaAliases),
+  ...Object.keys(settingAliases),
   ...ignoredKeys,
   ...kafkaSecurityKeys,
 ]
@@ -173,5 +187,5 @@ export function isIgnoredDynamicKey(text: string): boolean {
 }
 
 function isSettingOrAlias(key: string): boolean {
-  return isSettingKey(key) || Object.hasOwn(kafkaAliases, key)
+  return isSettingKey(key) || Object.hasOwn(settingAliases, key)
 }

@@ -5,7 +5,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
-import { classifyKafkaKey, kafkaKeys, kafkaAliases } from './kafka-keys.ts'
+import { classifyKafkaKey, kafkaKeys, settingAliases } from './kafka-keys.ts'
 import { missingProtection } from './kafka-security-keys.ts'
 import {
   listenerKeyName,
@@ -285,19 +285,19 @@ export function declarationOf(key: AnyKey): Setting {
 function isKnown(key: string): boolean {
   if (parseListenerKey(key) !== undefined) return true
   return (
-    isSettingKey(key) || Object.hasOwn(kafkaAliases, key) || classifyKafkaKey(key) !== undefined
+    isSettingKey(key) || Object.hasOwn(settingAliases, key) || classifyKafkaKey(key) !== undefined
   )
 }
 
 /**
- * The raw values of a layer by setting. A setting's own key takes precedence over its Kafka aliases, and among those
+ * The raw values of a layer by setting. A setting's own key takes precedence over its aliases, and among those
  * the first in the table wins.
  */
 function rawValuesIn({ values, nameOf = identity }: SettingLayer): ReadonlyMap<AnyKey, RawValue> {
   const given = new Map<AnyKey, RawValue>()
   for (const [name, value] of Object.entries(values))
     if (isSettingKey(name)) given.set(name, { raw: unquoted(value), name: nameOf(name) })
-  for (const [name, { key, convert }] of Object.entries(kafkaAliases)) {
+  for (const [name, { key, convert }] of Object.entries(settingAliases)) {
     const value = values[name]
     if (value === undefined || given.has(key)) continue
     given.set(key, { raw: convert(unquoted(value)), name: nameOf(name) })
@@ -346,7 +346,7 @@ function shadowedAliasWarnings(given: {
   readonly values: ReadonlyMap<AnyKey, RawValue>
 }): readonly string[] {
   const { values, where, nameOf = identity } = given.layer
-  return Object.entries(kafkaAliases).flatMap(([name, { key, convert }]) => {
+  return Object.entries(settingAliases).flatMap(([name, { key, convert }]) => {
     const [value, used] = [values[name], given.values.get(key)]
     if (value === undefined || used === undefined || independentAliases.includes(name)) return []
     if (convert(unquoted(value)) === used.raw) return []

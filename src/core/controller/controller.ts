@@ -103,11 +103,11 @@ export class Controller {
   }
 
   /** Decides to fence an unresponsive broker. */
-  decideFence(silent: {
+  decideFence(expired: {
     readonly brokerId: NodeId
     readonly brokerEpoch: BrokerEpoch
   }): Decision<{ readonly isFenced: boolean }> {
-    return decideFence(this.#view(), silent)
+    return decideFence(this.#view(), expired)
   }
 
   /** Decides on one step of automatic preferred leader election. */

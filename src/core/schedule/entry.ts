@@ -264,11 +264,6 @@ export function readTarget(reader: ByteReader): Target {
   return { topicId: id, partition: partitionIndex(partition) }
 }
 
-/** Returns a string that identifies a target in a map. */
-export function targetKey(target: Target): string {
-  return `${target.topicId}/${target.partition}`
-}
-
 function writeField(writer: ByteWriter, field: Uint8Array | undefined): ByteWriter {
   return field === undefined ? writer.varint(-1) : writer.varint(field.length).bytes(field)
 }

@@ -12,7 +12,7 @@
  * - A target has at most one delivery batch in flight, so the producer epochs that it sees only increase.
  */
 import { assert } from '../../base/assert.ts'
-import { offset, type Offset } from '../../base/id.ts'
+import { offset, type Offset, partitionKey } from '../../base/id.ts'
 import { type ItemError, type Rejection } from '../api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
 import {
@@ -20,7 +20,6 @@ import {
   encodeEntry,
   hasSharedLane,
   isInDoubt,
-  targetKey,
   markInDoubt,
   type Entry,
   type Receipt,
@@ -215,7 +214,7 @@ export class Round {
 
   /** Whether an entry is in a delivery batch, and may therefore be in its topic. */
   isBeingDelivered({ id, entry }: StoredEntry): boolean {
-    return this.#schedule.deliveries.get(targetKey(entry))?.ids.includes(id) === true
+    return this.#schedule.deliveries.get(partitionKey(entry))?.ids.includes(id) === true
   }
 
   /** Cancels or retries an entry. `bytes` is what the index holds for `id`. */
@@ -238,7 +237,7 @@ export class Round {
   }
 
   #change(
-    { action, topic, sparesDoubtful, caller }: EntryChange,
+    { action, topic, skipsInDoubt, caller }: EntryChange,
     stored: StoredEntry,
   ): ScheduledChange {
     const { id, entry } = stored
@@ -247,7 +246,7 @@ export class Round {
     const rejection = this.#validator.authorizeChange(caller, entry)
     if (rejection !== undefined) return { isDone: false, error: itemErrorOf(rejection) }
     if (this.isBeingDelivered(stored)) return { isDone: false }
-    if (sparesDoubtful === true && isInDoubt(entry))
+    if (skipsInDoubt === true && isInDoubt(entry))
       return { isDone: false, ...(action === 'cancel' && { error: inDoubtError(entry) }) }
     if (action === 'cancel') {
       this.#release(stored)

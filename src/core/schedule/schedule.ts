@@ -9,7 +9,7 @@
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { setInt32, setInt64 } from '../../base/big-endian.ts'
-import { offset, type Offset } from '../../base/id.ts'
+import { offset, type Offset, partitionKey } from '../../base/id.ts'
 import {
   decodeEntry,
   laneBytes,
@@ -17,7 +17,6 @@ import {
   isSchedule,
   readLane,
   sharedLane,
-  targetKey,
   type EntryKind,
   type EntryHeader,
   type SharedKind,
@@ -203,14 +202,15 @@ export class Schedule {
     if (known !== undefined) return known
     const target = readLane(new ByteReader(bytes))
     const key = Uint8Array.of(keyTypes.lane, ...bytes)
-    const lane = { ...target, topic, targetKey: targetKey(target), key, count: 0, first }
+    const lane = { ...target, topic, targetKey: partitionKey(target), key, count: 0, first }
     this.lanes.set(name, lane)
     return lane
   }
 
   #trackDelivery(record: ScheduleRecord): void {
-    if (record.type === 'delivery') this.deliveries.set(targetKey(record.delivery), record.delivery)
-    if (record.type === 'delivery-ended') this.deliveries.delete(targetKey(record.target))
+    if (record.type === 'delivery')
+      this.deliveries.set(partitionKey(record.delivery), record.delivery)
+    if (record.type === 'delivery-ended') this.deliveries.delete(partitionKey(record.target))
   }
 
   #trackHeld(batch: HeldBatch): void {

@@ -119,7 +119,7 @@ export function checkCaller(
     if (request.isLocal || request.isEncrypted || rules.allowsPlaintextAuth) return undefined
     const advice = rules.hasTls
       ? 'use HTTPS on the same port'
-      : 'configure a SASL_SSL listener, or put a TLS-terminating proxy in front of this port and set http.plaintext.login.enable=true'
+      : 'configure a SASL_SSL listener, or put a TLS-terminating proxy in front of this port and set http.plaintext.auth.enable=true'
     return forbidden('TLS_REQUIRED', `Remote clients must authenticate over TLS: ${advice}.`)
   }
   if (request.isLocal || request.hasCertificate || isExempt || rules.allowsRemoteAccess)

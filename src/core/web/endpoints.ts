@@ -27,6 +27,7 @@ import {
   scheduleView,
 } from './schedule-views.ts'
 import * as jobViews from './job-views.ts'
+import { queueRow, queueView } from './queue-views.ts'
 import * as schemaViews from './schema-views.ts'
 import * as operatorViews from './operator-views.ts'
 import * as tableViews from './table-views.ts'
@@ -296,11 +297,11 @@ export const endpoints = {
     schemaViews.newSchema,
   ),
 
-  'GET /queues': plainEndpoint('Topics with scheduled records', emptyObject, list(views.queueRow)),
+  'GET /queues': plainEndpoint('Topics with scheduled records', emptyObject, list(queueRow)),
   'GET /topics/{topic}/queue': recordsEndpoint(
     'Scheduled records, and dead-letter records by reason; scans all dead-letter records',
     object({}, { reason: text, logicalTypes }),
-    views.queueView,
+    queueView,
   ),
   'POST /topics/{topic}/queue/retry': changeEndpoint(
     'Retries dead-letter records, or delivers a scheduled record now',

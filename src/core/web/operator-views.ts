@@ -1,5 +1,6 @@
 /** The response schemas of the endpoints for one broker, mirrors, tiered storage and backups. Null is as in `views.ts`. */
 import {
+  deprecated,
   described,
   enumOf,
   flag,
@@ -122,7 +123,8 @@ export const backupsView = object({
       partitionCount: integer,
       offsetCount: integer,
       bytes: integer,
-      copiedAtMs: described('The latest upload of any partition.', nullable(real)),
+      uploadedAtMs: described('The latest upload of any partition.', nullable(real)),
+      copiedAtMs: deprecated('uploadedAtMs', nullable(real)),
       newestRecordAtMs: nullable(real),
       deletedAtMs: nullable(real),
       remarks: list(text),

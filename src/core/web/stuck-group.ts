@@ -16,7 +16,7 @@ export interface PartitionProgress {
   /** Client ID of the member that the partition is assigned to. */
   readonly owner: string | undefined
   /** How long the offset has not advanced despite lag. */
-  readonly stillMs: number
+  readonly stuckMs: number
 }
 
 /**
@@ -32,17 +32,17 @@ export interface ProgressSample {
 }
 
 /**
- * Returns `stillMs` after the next poll. The time is paused while the progress is unknown, so a failover neither clears
+ * Returns `stuckMs` after the next poll. The time is paused while the progress is unknown, so a failover neither clears
  * the diagnosis of a stuck group nor makes a healthy group look stuck.
  */
-export function nextStillMs(
-  before: ProgressSample & { readonly stillMs: number },
+export function nextStuckMs(
+  before: ProgressSample & { readonly stuckMs: number },
   now: ProgressSample,
   elapsedMs: number,
 ): number {
   const samples = [before.hasBacklog, now.hasBacklog]
   if (before.committed !== now.committed || samples.includes(false)) return 0
-  return before.stillMs + (samples.includes(undefined) ? 0 : elapsedMs)
+  return before.stuckMs + (samples.includes(undefined) ? 0 : elapsedMs)
 }
 
 /**
@@ -61,7 +61,7 @@ export function diagnoseStuckGroup(
       `${nameOf(leaderless)} has no available leader, so it cannot be consumed. Start the brokers that host its replicas.`,
     )
   const lagging = partitions
-    .filter((each) => lagOf(each) > 0 && (memberCount === 0 || each.stillMs >= stuckAfterMs))
+    .filter((each) => lagOf(each) > 0 && (memberCount === 0 || each.stuckMs >= stuckAfterMs))
     .toSorted((left, right) => lagOf(right) - lagOf(left))
   const [worst] = lagging
   if (worst === undefined) return undefined

@@ -14,6 +14,7 @@ import {
   nullable,
   object,
   real,
+  deprecated,
   described,
   text,
   integer,
@@ -29,17 +30,19 @@ export const nodeView = object({
   clusterId: text,
   roles: list(text),
   principal: described('The caller.', text),
-  hasLogins: flag,
+  requiresCredentials: described('Whether callers must authenticate.', flag),
+  hasLogins: deprecated('requiresCredentials', flag),
   showsRecords: described('The setting http.records.enable.', flag),
   allowsChanges: described('The setting http.changes.enable.', flag),
   hasController: described(
     'False while no controller is active. Other responses then show the last known state.',
     flag,
   ),
-  unheardBrokers: described(
+  unresponsiveBrokers: described(
     'Brokers whose groups the last status poll missed. Those groups are missing from lists or have the state Unknown.',
     ids,
   ),
+  unheardBrokers: deprecated('unresponsiveBrokers', ids),
   brokerHosts: described('On a controller-only node: the hosts of the brokers.', list(text)),
   consoles: described(
     'The HTTP ports of the running nodes that are brokers, as of the last status poll.',
@@ -245,7 +248,7 @@ export const stepView = object(
 )
 export type StepView = Json<typeof stepView>
 
-const standstillView = described(
+const stuckView = described(
   'Why the group is stuck despite having lag; null if it is making progress. In the state Unknown, the last diagnosis.',
   nullable(
     object({
@@ -257,7 +260,7 @@ const standstillView = described(
     }),
   ),
 )
-export type StuckDiagnosis = NonNullable<Json<typeof standstillView>>
+export type StuckDiagnosis = NonNullable<Json<typeof stuckView>>
 
 const sharedView = described(
   'For a share group: records in flight, awaiting a retry, and dead since the group was created.',
@@ -274,7 +277,8 @@ const groupFields = {
   type: text,
   state: text,
   ...lagFields,
-  standstill: standstillView,
+  stuck: stuckView,
+  standstill: deprecated('stuck', stuckView),
 }
 
 export const groupRow = object({
@@ -307,10 +311,11 @@ export const groupView = object({
       lag: nullable(integer),
       member: nullable(text),
       shared: sharedView,
-      stillMs: described(
+      stuckMs: described(
         'Minimum time for which the offset has not advanced despite lag.',
         integer,
       ),
+      stillMs: deprecated('stuckMs', integer),
     }),
   ),
   topology: described(
@@ -330,51 +335,6 @@ export const groupView = object({
   ),
 })
 export type GroupView = Json<typeof groupView>
-
-export const queueRow = object({
-  topic: text,
-  waitingCount: described('Number of scheduled records.', integer),
-  deadCount: described('Number of scheduled records that could not be delivered.', integer),
-})
-
-const previewFields = {
-  key: described('Key and value are truncated to 1024 bytes.', jsonBytes),
-  value: jsonBytes,
-  valueBytes: integer,
-}
-
-export const queueView = object({
-  topic: text,
-  waiting: object({
-    count: integer,
-    records: list(
-      object(
-        { scheduleId: text, deliverAtMs: integer, partition: integer, ...previewFields },
-        readableFields,
-      ),
-    ),
-  }),
-  dead: object({
-    count: integer,
-    reasons: list(object({ reason: text, count: integer })),
-    letters: list(
-      object(
-        {
-          id: text,
-          reason: text,
-          code: nullable(text),
-          stack: nullable(text),
-          atMs: integer,
-          topic: text,
-          group: nullable(text),
-          ...previewFields,
-        },
-        readableFields,
-      ),
-    ),
-  }),
-})
-export type QueueView = Json<typeof queueView>
 
 const quorumReplica = object({
   id: integer,

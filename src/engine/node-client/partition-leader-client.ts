@@ -33,7 +33,11 @@ export function partitionLeaders(ports: ClientPorts): OpenPartitionLeaders {
       listen,
       new ClusterView(
         { ...ports, transport: localTransport(listen, ports) },
-        { clientId: `door of node ${listen.nodeId}`, bootstrap: [localAddress], connectTimeoutMs },
+        {
+          clientId: `pubsub of node ${listen.nodeId}`,
+          bootstrap: [localAddress],
+          connectTimeoutMs,
+        },
       ),
     )
 }

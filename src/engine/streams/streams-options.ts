@@ -47,10 +47,16 @@ export interface StreamsEvent {
   /** The event type. */
   readonly type: 'tasks-moved'
   /** IDs of the tasks newly assigned to this process, as subtopology and partition: `0_3`. */
-  readonly taken: readonly string[]
+  readonly assigned: readonly string[]
   /** IDs of the tasks revoked from this process. */
-  readonly given: readonly string[]
+  readonly revoked: readonly string[]
   /** The reason for the rebalance, such as `worker-2 at 10.0.0.7 left`. */
+  readonly reason: string
+  /** @deprecated Use `assigned`. */
+  readonly taken: readonly string[]
+  /** @deprecated Use `revoked`. */
+  readonly given: readonly string[]
+  /** @deprecated Use `reason`. */
   readonly why: string
 }
 

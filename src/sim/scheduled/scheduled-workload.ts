@@ -333,13 +333,13 @@ export class ScheduledWorkload implements ScenarioWorkload {
     await this.#deduplication.drain()
     if (this.#plan.hasDeadLetters) {
       await this.#setSizeLimit(false)
-      const { letters } = await admin.deadLetters.list(name, { countMax: Infinity })
-      for (const { value, reason } of letters) {
+      const { records } = await admin.deadLetters.list(name, { countMax: Infinity })
+      for (const { value, reason } of records) {
         const tracked = this.#checker.find(nameIn(value))
         if (tracked !== undefined && reason.includes('may have arrived')) tracked.mayRepeat = true
         this.#context.count('dead letters')
       }
-      await admin.deadLetters.retry(name, { ids: letters.map(({ id }) => id) })
+      await admin.deadLetters.retry(name, { ids: records.map(({ id }) => id) })
     }
     const undelivered = this.#checker.firstUndelivered()
     const [remaining] = await admin.scheduled.counts()

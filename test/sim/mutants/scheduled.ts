@@ -54,8 +54,8 @@ export const scheduledMutants: readonly Mutant[] = [
     name: 'a dead-letter record that may have been delivered can be cancelled or expedited',
     stagedIn: 'test/integration/engine/schedule/in-doubt.test.ts',
     file: 'src/core/schedule/round.ts',
-    find: 'sparesDoubtful === true && isInDoubt(entry)',
-    replacement: 'sparesDoubtful === false && isInDoubt(entry)',
+    find: 'skipsInDoubt === true && isInDoubt(entry)',
+    replacement: 'skipsInDoubt === false && isInDoubt(entry)',
   },
   {
     ...defaults,
@@ -175,7 +175,7 @@ export const scheduledMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    name: 'a duplicate is judged by the time of its resolution',
+    name: 'a duplicate is detected by the time of its resolution',
     stagedIn: 'test/integration/engine/schedule/deduplication-window.test.ts',
     file: 'src/core/schedule/deduplication.ts',
     find: 'entry.deduplication?.sentAtMs ?? round.now.elapsedMs',

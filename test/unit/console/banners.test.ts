@@ -50,7 +50,7 @@ function healthOf(state: State): Health {
     findings: doctorViewOf(info).findings,
     brokers: ids.map((id) => ({ id, state: down.includes(id) ? 'fenced' : 'running' })),
     groups,
-    node: { hasController, unheardBrokers: silent },
+    node: { hasController, unresponsiveBrokers: silent },
   }
 }
 
@@ -59,8 +59,8 @@ function stuck(
   cause: StuckDiagnosis['cause'],
   offset = 5,
 ): Health['groups'][number] {
-  const standstill = { cause, message: cause, topic: 'orders', partition: 0, offset }
-  return { group, memberCount: cause === 'no-members' ? 0 : 1, standstill }
+  const stuck = { cause, message: cause, topic: 'orders', partition: 0, offset }
+  return { group, memberCount: cause === 'no-members' ? 0 : 1, stuck }
 }
 
 const full = { directories: [{ broker: 1, path: '/data', state: 'full' }] } as const

@@ -24,6 +24,7 @@ rules:
   backup.series.id: {"expected":"an ID of 22 characters","pattern":"^[A-Za-z0-9_-]{22}$","isString":true}
   backup.topics: {"expected":"a regular expression for topic names, such as .* or orders|payments","pattern":"[|([{]|^(?:[\\w.+*?^$-]|\\\\.|[^\\w.+*?^$\\\\-][*?])*$","isRegex":true,"isString":true}
   broker.heartbeat.interval.ms: {"expected":"an integer of at least 10","pattern":"^-?\\d{1,16}$","min":10,"max":9007199254740991,"allowsUnlimited":true}
+  broker.host.id: {"expected":"an integer from 0 to 2147483647, or -1","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647,"also":-1,"allowsUnlimited":true}
   broker.id.generation.enable: {}
   broker.id: {"expected":"an integer from 0 to 2147483647","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647}
   broker.machine: {"expected":"an integer from 0 to 2147483647, or -1","pattern":"^-?\\d{1,16}$","min":0,"max":2147483647,"also":-1,"allowsUnlimited":true}
@@ -146,6 +147,7 @@ rules:
   http.changes.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   http.host.names: {"expected":"a list of full host names without a scheme or port, or *","pattern":"^(\\*|[\\w.-]+)$","isString":true,"isList":true}
   http.listener: {"expected":"host:port","isString":true}
+  http.plaintext.auth.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   http.plaintext.login.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   http.records.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}
   http.remote.access.enable: {"expected":"true or false","pattern":"(?i)^(true|false)$"}

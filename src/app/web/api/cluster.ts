@@ -42,16 +42,22 @@ export const clusterHandlers = {
     const hosts = brokers.flatMap(({ isFenced, endpoints }) =>
       isFenced ? [] : endpoints.map(({ host }) => host),
     )
+    const { requiresCredentials } = shared.rules
+    const unresponsiveBrokers = roles.includes('broker')
+      ? shared.service(StatusPoller).unresponsiveBrokers()
+      : []
     return Promise.resolve({
       nodeId,
       clusterId,
       roles,
       principal: request.caller.principal,
-      hasLogins: shared.rules.requiresCredentials,
+      requiresCredentials,
+      hasLogins: requiresCredentials,
       showsRecords: settings['http.records.enable'],
       allowsChanges: settings['http.changes.enable'],
       hasController: quorum.leaderId !== undefined,
-      unheardBrokers: roles.includes('broker') ? shared.service(StatusPoller).unheardBrokers() : [],
+      unresponsiveBrokers,
+      unheardBrokers: unresponsiveBrokers,
       brokerHosts: [...new Set(hosts)],
       consoles: roles.includes('broker') ? shared.service(StatusPoller).consoles() : [],
     })

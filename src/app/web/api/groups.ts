@@ -21,7 +21,7 @@ export const groupHandlers = {
     const { nodeId } = shared.listen
     if (
       status.groups.length === 0 &&
-      shared.service(StatusPoller).unheardBrokers().includes(nodeId)
+      shared.service(StatusPoller).unresponsiveBrokers().includes(nodeId)
     )
       throw new SluiceError(
         'COORDINATOR_NOT_AVAILABLE',
@@ -87,8 +87,14 @@ export const groupHandlers = {
     const { transactions } = access.client().admin
     const { clock } = access.shared.started.ports
     const unresponsive: number[] = []
-    const found = await transactions.list({}, { onSilentBroker: ({ id }) => unresponsive.push(id) })
-    if (unresponsive.length > 0) setHeader('sluice-unheard-brokers', unresponsive.join())
+    const found = await transactions.list(
+      {},
+      { onUnresponsiveBroker: ({ id }) => unresponsive.push(id) },
+    )
+    if (unresponsive.length > 0) {
+      setHeader('sluice-unresponsive-brokers', unresponsive.join())
+      setHeader('sluice-unheard-brokers', unresponsive.join()) // deprecated
+    }
     const all = await mapBounded(16, found, async (listed): Promise<TransactionView> => {
       const { transactionalId, state, producerId, producerEpoch } = listed
       const open = state === 'ongoing' ? await transactions.describe(transactionalId) : undefined

@@ -32,7 +32,7 @@ export const queueHandlers = {
     ])
     const [waitingRecords, deadLetters] = await Promise.all([
       withReadableFields(access.client(), waiting, { logicalTypes }),
-      withReadableFields(access.client(), dead.letters, { logicalTypes }),
+      withReadableFields(access.client(), dead.records, { logicalTypes }),
     ])
     const records = waitingRecords.map(
       ({
@@ -57,7 +57,7 @@ export const queueHandlers = {
         }
       },
     )
-    const letters = deadLetters.map(
+    const deadRecords = deadLetters.map(
       ({ group = null, code = null, stack = null, key, value, ...deadLetter }) => {
         return { ...deadLetter, group, code, stack, key: jsonBytes(key), value: jsonBytes(value) }
       },
@@ -66,7 +66,12 @@ export const queueHandlers = {
     return {
       topic: name,
       waiting: { count, records },
-      dead: { count: dead.count, reasons: dead.reasons, letters },
+      dead: {
+        count: dead.count,
+        reasons: dead.reasons,
+        records: deadRecords,
+        letters: deadRecords,
+      },
     }
   },
 
@@ -90,7 +95,7 @@ async function planDeadLetterChange(
   }
   const { deadLetters, scheduled } = access.client().admin
   const selection = { reason, exactReason, ids: id === undefined ? undefined : [id] }
-  const { count, letters, snapshot } = await listDeadLetters(access, name, {
+  const { count, records, snapshot } = await listDeadLetters(access, name, {
     ...selection,
     snapshot: requested.snapshot,
   })
@@ -117,12 +122,12 @@ async function planDeadLetterChange(
   }
   if (count === 0)
     throw new SluiceError('RESOURCE_NOT_FOUND', `${name} has no matching dead-letter record.`)
-  const origins = [...new Set(letters.map(({ topic }) => topic))].join(', ')
+  const origins = [...new Set(records.map(({ topic }) => topic))].join(', ')
   const which = counted(count, 'dead-letter record')
   return {
     summary:
       verb === 'retry'
-        ? `Resends ${which} to ${origins}${count > letters.length ? ' and any other source topics' : ''}. Every group that consumes those topics receives them.`
+        ? `Resends ${which} to ${origins}${count > records.length ? ' and any other source topics' : ''}. Every group that consumes those topics receives them.`
         : `Deletes ${which}.`,
     command,
     snapshot,

@@ -38,7 +38,7 @@ export interface GroupPosition {
   readonly hasOnlyMarkers?: true
   readonly memberId: string | undefined
   /** How long the group has been at this offset with records waiting. */
-  readonly stillMs: number
+  readonly stuckMs: number
   /** Set only for share groups, whose `committed` is the share-partition start offset. */
   readonly shared?: SharedProgress | undefined
 }
@@ -60,7 +60,7 @@ export interface ClusterStatus {
   /** The scheduled records for a share group's topics. Undefined if they could not be counted. */
   readonly backlogOf: ((topics: readonly string[]) => readonly ScheduledBacklog[]) | undefined
   /** Brokers whose groups are missing or stale: they did not respond, or are down and cannot be failed over. */
-  readonly unheardBrokers: readonly NodeId[]
+  readonly unresponsiveBrokers: readonly NodeId[]
   /** The cache of `findTrailingMarkers`: whether a group's lag in a partition contains no records. */
   readonly markers: ReadonlyMap<string, boolean>
   /** The HTTP address of each node's first broker, if it has one. It is requested once per broker epoch. */

@@ -5,7 +5,7 @@
 import { type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'
-import { nextStillMs } from '../../../core/web/stuck-group.ts'
+import { nextStuckMs } from '../../../core/web/stuck-group.ts'
 import { type ClusterStatus, type GroupPosition, type PolledGroup } from './cluster-status.ts'
 
 export type FetchedOffset = Pick<GroupPosition, 'topicId' | 'partition' | 'committed' | 'shared'> &
@@ -78,10 +78,10 @@ export function positionsOf(
     const now = { committed, hasBacklog: isCurrent ? lag > 0 : undefined }
     // A share group can make progress past an unacknowledged record, so a fixed start offset does not mean that it is
     // stuck.
-    const stillMs =
+    const stuckMs =
       previous === undefined || was === undefined || shared !== undefined
         ? 0
-        : nextStillMs(sampleOf(was, previous), now, atMs - previous.seen.atMs)
+        : nextStuckMs(sampleOf(was, previous), now, atMs - previous.seen.atMs)
     return {
       topicId,
       partition,
@@ -90,20 +90,20 @@ export function positionsOf(
       lag,
       lastKnownLag: lag ?? was?.lastKnownLag,
       memberId: owners.get(key),
-      stillMs,
+      stuckMs,
       shared,
     }
   })
 }
 
 function sampleOf(
-  { committed, lag, hasOnlyMarkers, stillMs }: GroupPosition,
+  { committed, lag, hasOnlyMarkers, stuckMs }: GroupPosition,
   { isStale }: PolledGroup,
-): Parameters<typeof nextStillMs>[0] {
+): Parameters<typeof nextStuckMs>[0] {
   const isKnown = lag !== undefined && isStale !== true
   return {
     committed,
-    stillMs,
+    stuckMs,
     hasBacklog: isKnown ? lag > 0 && hasOnlyMarkers !== true : undefined,
   }
 }

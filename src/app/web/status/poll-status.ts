@@ -85,7 +85,7 @@ export async function pollStatus(
     topics,
     groups: skipTrailingMarkers(groups, markers),
     backlogOf,
-    unheardBrokers: [...unresponsive].toSorted((one, other) => one - other),
+    unresponsiveBrokers: [...unresponsive].toSorted((one, other) => one - other),
     consoles,
     directories,
     markers,

@@ -114,11 +114,11 @@ export class StatusPoller {
   }
 
   /** The brokers whose groups are missing from the last poll, except those that have returned since. */
-  unheardBrokers(): ClusterStatus['unheardBrokers'] {
+  unresponsiveBrokers(): ClusterStatus['unresponsiveBrokers'] {
     const { brokers } = this.#image()
     const hasReturned = (id: NodeId): boolean =>
       brokers.get(id)?.isFenced === false && brokers.get(id) !== this.#polledBrokers?.get(id)
-    return this.#last?.unheardBrokers.filter((id) => !hasReturned(id)) ?? []
+    return this.#last?.unresponsiveBrokers.filter((id) => !hasReturned(id)) ?? []
   }
 
   /** The HTTP addresses of the brokers in the last poll. */
@@ -202,11 +202,15 @@ export class StatusPoller {
  * The history values of a poll, in priority order: cluster, topics, groups. Later series are dropped if the history is
  * full. An unknown lag is NaN, and so is every sum that includes it.
  */
-function valuesOf({ topics, groups, unheardBrokers }: ClusterStatus): ReadonlyMap<string, number> {
+function valuesOf({
+  topics,
+  groups,
+  unresponsiveBrokers,
+}: ClusterStatus): ReadonlyMap<string, number> {
   // A series of zeros gets no slot in the history, so use a tiny value to reserve the cluster-wide ones.
   const values = new Map([
     ['rate', Number.MIN_VALUE],
-    ['lag', unheardBrokers.length > 0 ? NaN : Number.MIN_VALUE],
+    ['lag', unresponsiveBrokers.length > 0 ? NaN : Number.MIN_VALUE],
   ])
   const add = (name: string, value = 0): void => {
     values.set(name, (values.get(name) ?? 0) + value)

@@ -37,7 +37,7 @@ export async function findTrailingMarkers(
   for (const { described, positions } of input.groups.values())
     for (const progress of positions.filter(({ lag = 0 }) => lag > 0 && lag <= lagMax)) {
       const known = input.before?.get(keyOf(progress))
-      const isUnchanged = described.members.length === 0 || progress.stillMs > 0
+      const isUnchanged = described.members.length === 0 || progress.stuckMs > 0
       if (known !== undefined) markers.set(keyOf(progress), known)
       else if (isUnchanged && pending.size < fetchCountMax) pending.set(keyOf(progress), progress)
     }

@@ -179,9 +179,9 @@ export class VisibleStatus {
   group(group: PolledGroup): GroupView {
     const { assignor: protocol, members, topology } = group.described
     const partitions = this.#progressOf(group).map(
-      ({ topic, partition, position, end = null, stillMs }) => {
+      ({ topic, partition, position, end = null, stuckMs }) => {
         const { committed = null, lag = null, memberId: member = null, shared = null } = position
-        return { topic, partition, committed, end, lag, member, stillMs, shared }
+        return { topic, partition, committed, end, lag, member, stuckMs, stillMs: stuckMs, shared }
       },
     )
     const visibleNames = new Set(this.#names.values())
@@ -291,7 +291,15 @@ export class VisibleStatus {
     group: PolledGroup,
   ): Pick<
     GroupView,
-    'group' | 'type' | 'state' | 'lag' | 'isLagKnown' | 'standstill' | 'shared' | 'scheduled'
+    | 'group'
+    | 'type'
+    | 'state'
+    | 'lag'
+    | 'isLagKnown'
+    | 'stuck'
+    | 'standstill'
+    | 'shared'
+    | 'scheduled'
   > {
     const { groupId, type, state, members } = group.described
     const progress = this.#progressOf(group)
@@ -316,8 +324,13 @@ export class VisibleStatus {
     const measured = progress.filter(
       ({ end, position }) => end === undefined || position.lag !== undefined,
     )
-    const standstill = diagnoseStuckGroup({ state, memberCount: members.length }, measured) ?? null
-    return { ...summary, state: group.isStale === true ? 'Unknown' : state, standstill }
+    const stuck = diagnoseStuckGroup({ state, memberCount: members.length }, measured) ?? null
+    return {
+      ...summary,
+      state: group.isStale === true ? 'Unknown' : state,
+      stuck,
+      standstill: stuck,
+    }
   }
 
   #progressOf({
@@ -330,11 +343,11 @@ export class VisibleStatus {
       const topic = this.#names.get(topicId)
       const { end, stable: lastStableOffset } =
         this.#status.topics.get(topicId)?.partitions[partition] ?? {}
-      const stillMs = Math.round(position.stillMs)
+      const stuckMs = Math.round(position.stuckMs)
       const owner = clients.get(memberId)
       return topic === undefined
         ? []
-        : { topic, partition, offset, end, lastStableOffset, owner, stillMs, position }
+        : { topic, partition, offset, end, lastStableOffset, owner, stuckMs, position }
     })
   }
 }

@@ -78,6 +78,7 @@ const scopes = { all: 'TOPIC_SCOPE_ALL', none: 'TOPIC_SCOPE_NONE' } as const
 export const fieldOverrides: Readonly<Record<string, FieldTranslation | Renamed>> = {
   'ListOffsetsRequest.partitions': { name: 'questions' },
   'OffsetForLeaderEpochRequest.partitions': { name: 'questions' },
+  'ChangeScheduledRequest.skipsInDoubt': { name: 'sparesDoubtful' },
   'InitProducerIdResponse.producerId': identityField('producerId', readProducerId),
   'InitProducerIdResponse.producerEpoch': identityField('producerEpoch', readProducerEpoch),
   'OffsetQuestion.question': field<OffsetSpec, wire.OffsetQuestion>(

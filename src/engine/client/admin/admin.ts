@@ -11,8 +11,7 @@ import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { type OffsetSpec } from '../../../core/api/list-offsets.ts'
 import { type FeatureDescription } from '../../../core/api/features.ts'
 import { type BrokerHealth } from '../../../core/api/health.ts'
-import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
-import { type MetadataResponse, type PartitionDescription } from '../../../core/api/metadata.ts'
+import { type PartitionDescription } from '../../../core/api/metadata.ts'
 import { type AnyBrokerApi } from '../../../core/api/operations.ts'
 import {
   type AddVoterRequest,
@@ -41,6 +40,7 @@ import { retryUntilDone } from '../cluster/request-leaders.ts'
 import { type ClusterView } from '../cluster/cluster-view.ts'
 import { CoordinatorClient } from '../cluster/coordinator-client.ts'
 import { errorOfRejection, SluiceError } from '../errors.ts'
+import * as details from './cluster-details.ts'
 import { topicDependents } from './dependents.ts'
 import { DeadLetterAdmin } from './dead-letter-admin.ts'
 import { checkDeletions, checkEnds, deleteRecords } from './delete-records.ts'
@@ -264,12 +264,12 @@ export class Admin {
   /** Returns one broker's view of the brokers, the controller and, optionally, all topics. */
   async describeCluster(
     options: CallOptions & { readonly topics?: 'all' | 'none' } = {},
-  ): Promise<MetadataResponse> {
+  ): Promise<details.ClusterDetail> {
     const response = await this.#request('metadata', { topics: options.topics ?? 'none' }, options)
     // Caches the brokers so that the next call can reach new ones. Even a broker that is partitioned from the cluster
     // responds.
     this.#cluster.cache.update({ ...response, topics: [] })
-    return response
+    return details.clusterDetailOf(response)
   }
 
   /**
@@ -290,10 +290,10 @@ export class Admin {
   async describeLogDirs(
     broker: number,
     options: CallOptions & { readonly topics?: readonly NamedTopic[] } = {},
-  ): Promise<readonly DescribedLogDir[]> {
-    const { topics } = options
-    const request = topics === undefined ? {} : { topics: topics.map(nameOf) }
-    return (await this.#request('describe-log-dirs', request, options, broker)).directories
+  ): Promise<readonly details.LogDirDetail[]> {
+    const request = options.topics === undefined ? {} : { topics: options.topics.map(nameOf) }
+    const { directories } = await this.#request('describe-log-dirs', request, options, broker)
+    return directories.map(details.logDirDetailOf)
   }
 
   /** Reports whether a broker's backups, uploads, restores, mirrors and schedules work, as `sluice doctor` does. */

@@ -56,6 +56,8 @@ export interface DeadLetterList {
   /** Counts by reason, most frequent first. Reasons beyond the first 1000 are counted as `(other reasons)`. */
   readonly reasons: readonly { readonly reason: string; readonly count: number }[]
   /** The first `countMax` matching records. */
+  readonly records: readonly DeadLetter[]
+  /** @deprecated Use `records`. */
   readonly letters: readonly DeadLetter[]
   /**
    * An opaque string. Pass it to `retry` or `delete` with the same selection to change only the records that this list
@@ -121,7 +123,7 @@ export class DeadLetterAdmin {
     const snapshot = new ListSnapshot()
     const { countMax = listedCountDefault } = options
     const counts = new Map<string, number>()
-    const letters: DeadLetter[] = []
+    const records: DeadLetter[] = []
     let count = 0
     const note = (found: FoundRecord): void => {
       const { letter: deadLetter } = found
@@ -129,7 +131,7 @@ export class DeadLetterAdmin {
       const isKnown = counts.has(deadLetter.reason) || counts.size < reasonCountMax
       const reason = isKnown ? deadLetter.reason : '(other reasons)'
       counts.set(reason, (counts.get(reason) ?? 0) + 1)
-      if (count++ < countMax) letters.push(deadLetter)
+      if (count++ < countMax) records.push(deadLetter)
     }
     try {
       for await (const chunk of this.#pages(nameOf(topic), isSelected, options)) chunk.forEach(note)
@@ -143,7 +145,8 @@ export class DeadLetterAdmin {
     }
     const reasons = Array.from(counts, ([reason, each]) => ({ reason, count: each }))
     reasons.sort((left, right) => right.count - left.count)
-    return { count, reasons, letters, snapshot: snapshot.toString() }
+    // oxlint-disable-next-line typescript/no-deprecated -- released programs read it
+    return { count, reasons, records, letters: records, snapshot: snapshot.toString() }
   }
 
   /**
@@ -198,11 +201,11 @@ export class DeadLetterAdmin {
         incompleteCount += incomplete.length - recoveredCount
         const topic = selected[0]?.topic
         if (topic === undefined) continue
-        const letters = selected.map(({ stored }) => stored)
+        const records = selected.map(({ stored }) => stored)
         await topic.prepare()
-        if (action === 'retry') await this.#republish(producer, { topic, letters }, options)
-        else await topic.markHandled(producer, 'delete', letters)
-        count += letters.length
+        if (action === 'retry') await this.#republish(producer, { topic, records }, options)
+        else await topic.markHandled(producer, 'delete', records)
+        count += records.length
       }
       return { count, incompleteCount }
     } catch (cause) {
@@ -235,12 +238,12 @@ export class DeadLetterAdmin {
    */
   async #republishOriginals(
     producer: Producer,
-    letters: readonly { readonly topic: DeadLetterTopic; readonly stored: StoredDeadLetter }[],
+    records: readonly { readonly topic: DeadLetterTopic; readonly stored: StoredDeadLetter }[],
     options: CallOptions,
   ): Promise<number> {
     const deps = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
     let count = 0
-    for (const { topic, stored } of letters) {
+    for (const { topic, stored } of records) {
       const original = await readOriginal(deps, stored)
       if (original === undefined) continue
       await topic.prepare()
@@ -261,25 +264,25 @@ export class DeadLetterAdmin {
     producer: Producer,
     {
       topic,
-      letters,
-    }: { readonly topic: DeadLetterTopic; readonly letters: readonly StoredDeadLetter[] },
+      records,
+    }: { readonly topic: DeadLetterTopic; readonly records: readonly StoredDeadLetter[] },
     options: CallOptions,
   ): Promise<void> {
     const partitionCounts = new Map<string, number>()
-    for (const name of new Set(letters.map((deadLetter) => deadLetter.topic))) {
+    for (const name of new Set(records.map((deadLetter) => deadLetter.topic))) {
       const origin = await existingTopic(this.#cluster, name, this.#deadline(options))
       const message = `the source topic ${name} no longer exists: create it, or delete its dead-letter records`
       if (origin === undefined) throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message)
       partitionCounts.set(name, origin.partitions.length)
     }
     const writer = this.#writer(producer, options)
-    const sent = letters.map(async ({ record, topic: to, partition, headers }) => {
+    const sent = records.map(async ({ record, topic: to, partition, headers }) => {
       const partitionExists = partition < (partitionCounts.get(to) ?? 0)
       const { key, value } = record.raw()
       return writer.send(to, { key, value, headers, ...(partitionExists && { partition }) })
     })
     const outcomes = await Promise.allSettled(sent)
-    const written = letters.filter((_, index) => outcomes[index]?.status === 'fulfilled')
+    const written = records.filter((_, index) => outcomes[index]?.status === 'fulfilled')
     await topic.markHandled(producer, 'retry', written)
     await Promise.all(sent)
   }
@@ -296,8 +299,8 @@ export class DeadLetterAdmin {
         scheduledPartition,
         options,
       )) {
-        const letters = page.map((entry) => fromScheduled(entry, name, scheduledPartition))
-        yield letters
+        const records = page.map((entry) => fromScheduled(entry, name, scheduledPartition))
+        yield records
           .filter((deadLetter) => isSelected(deadLetter, undefined))
           .map((deadLetter) => ({ type: 'scheduled', letter: deadLetter }))
       }

@@ -74,14 +74,14 @@ export class DeadLetterTopic {
   ): Promise<UsedResources> {
     const topics = [this.#topic.name]
     const origins = new Set<string>()
-    const letters = this.#readExcept(async () => {
+    const deadLetters = this.#readExcept(async () => {
       topics.push(this.#settledName)
       return this.#readHandled().catch((cause: unknown) => {
         if (!isAuthorizationError(cause)) throw cause
         return new Map<number, Range[]>()
       })
     })
-    for await (const deadLetter of letters) {
+    for await (const deadLetter of deadLetters) {
       if (action === 'list') break
       if (isSelected(deadLetter)) origins.add(deadLetter.topic)
     }
@@ -128,10 +128,10 @@ export class DeadLetterTopic {
   async markHandled(
     producer: Producer,
     action: string,
-    letters: readonly StoredDeadLetter[],
+    deadLetters: readonly StoredDeadLetter[],
   ): Promise<void> {
     const byPartition = new Map<number, Range[]>()
-    for (const { partition, offset } of letters.map(({ record }) => record)) {
+    for (const { partition, offset } of deadLetters.map(({ record }) => record)) {
       const ranges = byPartition.get(partition) ?? []
       byPartition.set(partition, ranges)
       const last = ranges.at(-1)

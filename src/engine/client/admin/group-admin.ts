@@ -144,7 +144,7 @@ export class GroupAdmin {
     this.#deps = deps
   }
 
-  /** Lists all groups, sorted by name. With `onSilentBroker`, tolerates brokers that do not respond. */
+  /** Lists all groups, sorted by name. With `onUnresponsiveBroker`, tolerates brokers that do not respond. */
   async list(options: ListOptions = {}): Promise<readonly ListedGroup[]> {
     const call = { deadline: this.#deadline(options), options }
     const request = { knowsShareGroups: true } as const

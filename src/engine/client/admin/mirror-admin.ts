@@ -39,10 +39,12 @@ export interface NewMirror {
    * that each broker resolves: `${env:NAME}`, `${file:PATH}` or `${file:PATH:KEY}`, within the brokers' `mirror.secrets.*` settings.
    * OAUTHBEARER also takes `extensions`, a list of `{ name, value }`, and `tokenCa`, the PEM certificates of the CA of `tokenUrl`.
    */
+  readonly credentials?: SourceCredentials
+  /** @deprecated Use `credentials`. */
   readonly login?: SourceCredentials
   /**
    * TLS settings, as PEM strings. `{}` trusts the CAs that Node.js trusts. Each string can be a reference, as in
-   * `login`. Default: plaintext connections.
+   * `credentials`. Default: plaintext connections.
    */
   readonly tls?: Partial<SourceTls>
 }
@@ -88,9 +90,16 @@ export class MirrorAdmin {
    * await client.admin.mirrors.start({ from: 'kafka:9092', topics: 'orders.*' })
    */
   async start(mirror: NewMirror, options: CallOptions = {}): Promise<StartMirrorResponse> {
-    const { tls, groups = '.*', copiesAcls = true, syncMs = 5000, ...rest } = mirror
+    const { credentials, tls, groups = '.*', copiesAcls = true, syncMs = 5000, ...rest } = mirror
+    // oxlint-disable-next-line typescript/no-deprecated -- released programs pass it
+    if (credentials !== undefined && mirror.login !== undefined)
+      throw new SluiceError(
+        'INVALID_ARGUMENT',
+        'mirrors.start was given both credentials and its deprecated name, login. Remove login.',
+      )
+    const sasl = credentials !== undefined && { login: credentials }
     const encrypted = tls !== undefined && { tls: { checksHost: true, ...tls } }
-    const settings = { ...rest, groups, copiesAcls, syncMs, ...encrypted }
+    const settings = { ...rest, groups, copiesAcls, syncMs, ...sasl, ...encrypted }
     const deadline = this.#deadline(options)
     return requestAnyBroker(this.#cluster, 'start-mirror', { settings }, { deadline })
   }

@@ -25,10 +25,10 @@ export async function listGroupFacts(
   client: ListingClient,
   timeoutMs: number,
 ): Promise<readonly GroupFacts[] | undefined> {
-  const silent: unknown[] = []
-  const onSilentBroker = (broker: unknown): number => silent.push(broker)
-  const listed = await client.admin.groups.list({ timeoutMs, onSilentBroker })
-  if (silent.length > 0) return undefined
+  const unresponsive: unknown[] = []
+  const onUnresponsiveBroker = (broker: unknown): number => unresponsive.push(broker)
+  const listed = await client.admin.groups.list({ timeoutMs, onUnresponsiveBroker })
+  if (unresponsive.length > 0) return undefined
   const cluster = client.connection()
   return readGroupFacts(cluster, listed, { atMs: cluster.ports.clock.nowMs() + timeoutMs })
 }

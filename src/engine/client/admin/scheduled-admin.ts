@@ -173,7 +173,7 @@ export class ScheduledAdmin {
   ): Promise<boolean> {
     checkSelector('scheduled.cancel', options, ['topic'])
     const { doneCount, isCertain } = await this.#client.change(
-      { action: 'cancel', sparesDoubtful: true },
+      { action: 'cancel', skipsInDoubt: true },
       selectionOf(scheduleId, options),
       options,
     )
@@ -193,7 +193,7 @@ export class ScheduledAdmin {
   ): Promise<boolean> {
     checkSelector('scheduled.deliverNow', options, ['topic'])
     const { doneCount } = await this.#client.change(
-      { action: 'retry', sparesDoubtful: true },
+      { action: 'retry', skipsInDoubt: true },
       selectionOf(scheduleId, options),
       options,
     )
@@ -274,7 +274,7 @@ export class ScheduledClient {
 
   /** Rejects with the first error. `isCertain` is true if no attempt had an unknown outcome. */
   async change(
-    what: Pick<ChangeScheduledRequest, 'action' | 'sparesDoubtful'>,
+    what: Pick<ChangeScheduledRequest, 'action' | 'skipsInDoubt'>,
     selection: ScheduledSelection,
     options: CallOptions & { readonly topic?: NamedTopic },
   ): Promise<{ readonly doneCount: number; readonly isCertain: boolean }> {

@@ -32,7 +32,7 @@ export class TransactionAdmin {
   }
 
   /**
-   * Lists the transactional IDs that match all filters, sorted by name. With `onSilentBroker`, tolerates brokers that
+   * Lists the transactional IDs that match all filters, sorted by name. With `onUnresponsiveBroker`, tolerates brokers that
    * do not respond.
    */
   async list(

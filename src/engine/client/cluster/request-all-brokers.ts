@@ -22,7 +22,7 @@ const pauseMs = 200
 const concurrencyMax = 8
 
 /** A registered broker that did not respond, or that is down with no other broker able to take over. */
-export interface SilentBroker {
+export interface UnresponsiveBroker {
   /** Node ID of the broker. */
   readonly id: number
   /** Why its entries are missing. */
@@ -35,13 +35,15 @@ export interface ListOptions extends CallOptions {
    * Called for each broker that did not respond, whose entries are then omitted. Without this callback, the call
    * rejects with that broker's error.
    */
-  readonly onSilentBroker?: (broker: SilentBroker) => void
+  readonly onUnresponsiveBroker?: (broker: UnresponsiveBroker) => void
+  /** @deprecated Use `onUnresponsiveBroker`, which takes precedence. */
+  readonly onSilentBroker?: (broker: UnresponsiveBroker) => void
 }
 
 /** APIs that each broker serves for the groups or transactions that it coordinates. */
 type ListApi = 'list-groups' | 'list-transactions'
 
-/** Returns the responses of all live brokers or, with `onSilentBroker`, of those that respond. */
+/** Returns the responses of all live brokers or, with `onUnresponsiveBroker`, of those that respond. */
 export async function requestAllBrokers<A extends ListApi>(
   cluster: ClusterView,
   api: A,
@@ -55,24 +57,28 @@ export async function requestAllBrokers<A extends ListApi>(
     await cluster.refreshUntilReached(deadline)
     const brokers = cluster.cache.brokers.filter(({ isFenced }) => !isFenced)
     const responses: Apis[A]['response'][] = []
-    const silent: SilentBroker[] = []
+    const unresponsive: UnresponsiveBroker[] = []
     await mapBounded(concurrencyMax, brokers, async ({ id }) => {
       try {
         responses.push(await sendOne(cluster, id, { api, request, deadline }))
       } catch (cause) {
         const error = sluiceErrorOf(cause, `the request ${api}`)
         if (!error.isRetriable) throw error
-        silent.push({ id, error })
+        unresponsive.push({ id, error })
       }
     })
-    silent.push(
-      ...awaitedBrokersIn(api, responses).filter(({ id }) => !silent.some((one) => one.id === id)),
+    unresponsive.push(
+      ...awaitedBrokersIn(api, responses).filter(
+        ({ id }) => !unresponsive.some((one) => one.id === id),
+      ),
     )
-    const [first] = silent
+    const [first] = unresponsive
     if (first === undefined) return responses
     if (clock.nowMs() + pauseMs >= untilMs) {
-      if (options.onSilentBroker === undefined || responses.length === 0) throw first.error
-      for (const broker of silent) options.onSilentBroker(broker)
+      // oxlint-disable-next-line typescript/no-deprecated -- released programs pass it
+      const report = options.onUnresponsiveBroker ?? options.onSilentBroker
+      if (report === undefined || responses.length === 0) throw first.error
+      for (const broker of unresponsive) report.call(options, broker)
       return responses
     }
     await sleep(clock, pauseMs, deadline.signal)
@@ -86,7 +92,7 @@ export async function requestAllBrokers<A extends ListApi>(
 function awaitedBrokersIn(
   api: ListApi,
   responses: readonly Apis[ListApi]['response'][],
-): readonly SilentBroker[] {
+): readonly UnresponsiveBroker[] {
   const topic = api === 'list-groups' ? offsetsTopic : transactionsTopic
   const message = `a partition of ${topic} has no leader: sluice topic describe ${topic}`
   const ids = new Set(responses.flatMap(({ awaitedBrokers = [] }) => awaitedBrokers))

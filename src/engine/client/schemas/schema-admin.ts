@@ -34,8 +34,12 @@ export interface NewSchema {
 /** The state of the registry, or the settings of one subject. */
 export interface SchemaRegistryDescription {
   /** The explicitly configured settings. */
+  readonly configured: SchemaSettings
+  /** The effective settings, including inherited ones and defaults. */
+  readonly effective: SchemaSettings
+  /** @deprecated Use `configured`. */
   readonly own: SchemaSettings
-  /** The effective settings. */
+  /** @deprecated Use `effective`. */
   readonly inForce: SchemaSettings
   /** Problems found in records written by another registry, such as one ID with two schemas. */
   readonly findings: readonly string[]
@@ -77,11 +81,9 @@ export class SchemaAdmin {
     options: CallOptions & { readonly subject?: string } = {},
   ): Promise<SchemaRegistryDescription> {
     const { subject } = options
-    return this.#request(
-      'describe-schema-registry',
-      subject === undefined ? {} : { subject },
-      options,
-    )
+    const request = subject === undefined ? {} : { subject }
+    const response = await this.#request('describe-schema-registry', request, options)
+    return { ...response, configured: response.own, effective: response.inForce }
   }
 
   /**

@@ -8,7 +8,7 @@ import { type StreamsClient } from '../streams-options.ts'
 
 const describeTimeoutMs = 30_000
 
-/** Rejects if a broker does not list its groups, unless `options.onSilentBroker` is given. */
+/** Rejects if a broker does not list its groups, unless `options.onUnresponsiveBroker` is given. */
 export async function findAppTopics(
   client: StreamsClient,
   applicationId: string,

@@ -513,7 +513,9 @@ export class StreamThread {
       given: given.map((task) => this.#nameOf(task)),
     }
     this.#cluster.ports.telemetry.log('info', 'streams-tasks-moved', event)
-    this.#deps.options.onEvent(copyOf(event))
+    this.#deps.options.onEvent(
+      copyOf({ ...event, assigned: event.taken, revoked: event.given, reason: why }),
+    )
   }
 
   #nameOf(task: number): string {

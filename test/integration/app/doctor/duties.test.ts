@@ -56,7 +56,7 @@ function overviewOf({ findings }: DoctorView): ReturnType<typeof bannersOf> {
     findings,
     brokers: [],
     groups: [],
-    node: { hasController: true, unheardBrokers: [] },
+    node: { hasController: true, unresponsiveBrokers: [] },
   })
 }
 

@@ -229,8 +229,8 @@ test('a record without a valid context starts a trace, and keeps its own headers
     [undefined, '_OTHER'],
   ])
   instrumentation.disable()
-  const { letters } = await client.admin.deadLetters.list('plain-dead')
-  expect(letters).toHaveLength(2)
+  const { records } = await client.admin.deadLetters.list('plain-dead')
+  expect(records).toHaveLength(2)
   expect(await client.admin.deadLetters.retry('plain-dead')).toMatchObject({ count: 2 })
   expect((await read('plain', 4)).map((record) => record.headers.length)).toEqual([0, 2, 1, 2])
 })

@@ -108,7 +108,7 @@ beforeAll(async () => {
       if (value === 'bad') throw new Error('bad job')
     }
     await work(fixture, failBad, (seen) => seen.length === 2)
-    const [first] = (await admin.deadLetters.list('jobs.dead')).letters
+    const [first] = (await admin.deadLetters.list('jobs.dead')).records
     await admin.deadLetters.delete('jobs.dead', { ids: [first?.id ?? ''] })
     for (const value of ['done', 'slow', 'done']) await producer.send(jobs, { value })
     const hold = async (value: string): Promise<void> => {

@@ -65,7 +65,7 @@ test('a new cluster gets all schemas and settings, and assigns no ID that the ol
     ])
     expect(await schemas.get(1)).toMatchObject(recordOf('f0'))
     await expect(schemas.get(4)).rejects.toThrow('permanently deleted')
-    expect((await schemas.describe({ subject: 'list' })).inForce).toMatchObject({
+    expect((await schemas.describe({ subject: 'list' })).effective).toMatchObject({
       compatibility: 'FULL',
       mode: 'READONLY',
     })
@@ -107,7 +107,7 @@ test('an interrupted restore resumes, and a registry with other IDs keeps its sc
     expect(await restore(fixture)).toMatchObject({ versionCount: 4 })
     expect(await schemas.describe()).toMatchObject({
       schemaCount: 5,
-      inForce: { compatibility: 'BACKWARD' },
+      effective: { compatibility: 'BACKWARD' },
     })
   })
 })

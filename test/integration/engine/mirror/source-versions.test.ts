@@ -67,16 +67,23 @@ test('SASL extensions reach the source from metadata.version 5, which they keep 
     const login = { mechanism: 'OAUTHBEARER', username: 'a', password: 'b', extensions } as const
     const sent = (): string => textOf(fixture.kafka.lastAuthBytes)
     fixture.fill(fixture.log(), 1)
-    await expect(fixture.start({ login: { ...login, mechanism: 'PLAIN' } })).rejects.toThrow(
-      /needs the mechanism OAUTHBEARER/,
-    )
+    for (const option of ['credentials', 'login'])
+      await expect(fixture.start({ [option]: { ...login, mechanism: 'PLAIN' } })).rejects.toThrow(
+        /needs the mechanism OAUTHBEARER/,
+      )
+    // oxlint-disable-next-line typescript/no-deprecated -- the subject of this check
+    await expect(fixture.start({ credentials: login, login })).rejects.toThrow(/Remove login/)
     await lower()
     await fixture.eventually(async () =>
-      (await fixture.start({ login })).problems.join().includes('needs metadata.version 5'),
+      (await fixture.start({ credentials: login })).problems
+        .join()
+        .includes('needs metadata.version 5'),
     )
     expect(sent()).not.toContain('lkc-1')
     await admin.updateFeatures({ 'metadata.version': 5 })
-    await fixture.eventually(async () => (await fixture.start({ login })).problems.length === 0)
+    await fixture.eventually(
+      async () => (await fixture.start({ credentials: login })).problems.length === 0,
+    )
     // A status request connects with the stored settings.
     fixture.kafka.lastAuthBytes = new Uint8Array(0)
     await fixture.awaitState('caught-up')

@@ -152,8 +152,8 @@ test('replacing or cancelling the record of another sender needs delete permissi
         eve.admin.scheduled.cancel({ topic: 'jobs', deduplicationId: 'unused' }),
       ).rejects.toMatchObject(denied)
       expect(await client.admin.scheduled.list('jobs')).toMatchObject([{ principal: 'User:ann' }])
-      const { letters } = await client.admin.deadLetters.list('jobs')
-      expect(letters.map(({ reason }) => reason)).toEqual([
+      const { records } = await client.admin.deadLetters.list('jobs')
+      expect(records.map(({ reason }) => reason)).toEqual([
         expect.stringContaining('may not replace'),
       ])
     },

@@ -27,8 +27,8 @@ test('a record with the wrong schema is dead-lettered alone, and the rest of its
   )
   await cluster.advance(10_000)
 
-  const { reasons, letters } = await admin.deadLetters.list('orders')
-  expect(letters.map(({ key }) => new TextDecoder().decode(key))).toEqual(wrong)
+  const { reasons, records } = await admin.deadLetters.list('orders')
+  expect(records.map(({ key }) => new TextDecoder().decode(key))).toEqual(wrong)
   expect(reasons).toEqual([
     { reason: expect.stringContaining('schema ID 99') as unknown, count: 4 },
   ])

@@ -100,13 +100,13 @@ test('a record whose topic was deleted or recreated is dead-lettered with that r
     await expect(admin.deadLetters.retry('mail')).rejects.toThrow('create it first')
     await admin.createTopic('mail', { partitions: 1 })
     await sleep(1500)
-    const { reasons, letters } = await admin.deadLetters.list('mail')
+    const { reasons, records } = await admin.deadLetters.list('mail')
     expect(reasons).toEqual([
       { reason: 'the topic mail was deleted and recreated', count: 2 },
       { reason: 'the topic mail was deleted', count: 1 },
     ])
     expect(await admin.listOffsets('mail', { type: 'latest' })).toMatchObject([{ offset: 0 }])
-    expect(await admin.deadLetters.delete('mail', { ids: [letters[2]?.id ?? ''] })).toBe(1)
+    expect(await admin.deadLetters.delete('mail', { ids: [records[2]?.id ?? ''] })).toBe(1)
     expect(await admin.deadLetters.retry('mail')).toEqual({ count: 2, incompleteCount: 0 })
     await sleep(200)
     expect(await admin.listOffsets('mail', { type: 'latest' })).toMatchObject([{ offset: 2 }])

@@ -80,7 +80,7 @@ test('a process warms up large stores before taking over their tasks, and report
   const reasons: string[] = []
   const second = new StreamsApp(cluster.client({ clientId: 'second' }), wordCount(), {
     ...options,
-    onEvent: ({ taken, why }) => reasons.push(`${taken.join(' ')}: ${why}`),
+    onEvent: ({ assigned, reason }) => reasons.push(`${assigned.join(' ')}: ${reason}`),
   })
   await second.start()
   await cluster.waitUntil(() => second.metrics().some(({ state }) => state === 'standby'))

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import {
   type PartitionProgress,
   diagnoseStuckGroup,
-  nextStillMs,
+  nextStuckMs,
   stuckAfterMs,
 } from '../../../../src/core/web/stuck-group.ts'
 
@@ -14,18 +14,18 @@ const stuck: PartitionProgress = {
   end: 9,
   lastStableOffset: 9,
   owner: 'app',
-  stillMs: stuckAfterMs,
+  stuckMs: stuckAfterMs,
 }
 
 test.each([
   ['Stable', 1, {}, 'record'],
-  ['Stable', 1, { stillMs: 5000 }, undefined],
+  ['Stable', 1, { stuckMs: 5000 }, undefined],
   ['Stable', 1, { offset: 9 }, undefined],
   ['Stable', 1, { lastStableOffset: 5 }, 'transaction'],
   ['Stable', 1, { owner: undefined }, 'no-owner'],
-  ['Stable', 1, { end: undefined, stillMs: 0 }, 'no-leader'],
+  ['Stable', 1, { end: undefined, stuckMs: 0 }, 'no-leader'],
   ['PreparingRebalance', 2, {}, 'rebalance'],
-  ['Empty', 0, { stillMs: 0 }, 'no-members'],
+  ['Empty', 0, { stuckMs: 0 }, 'no-members'],
   ['Empty', 0, { offset: 9 }, undefined],
 ])('%s with %d members and %j: %s', (state, memberCount, overrides, cause) => {
   expect(diagnoseStuckGroup({ state, memberCount }, [{ ...stuck, ...overrides }])?.cause).toBe(
@@ -37,7 +37,7 @@ test('the stuck partition with the largest lag is reported', () => {
   const partitions = [
     stuck,
     { ...stuck, partition: 1, offset: 2 },
-    { ...stuck, partition: 2, offset: 0, stillMs: 0 },
+    { ...stuck, partition: 2, offset: 0, stuckMs: 0 },
   ]
   expect(diagnoseStuckGroup({ state: 'Stable', memberCount: 1 }, partitions)).toMatchObject({
     partition: 1,
@@ -52,7 +52,7 @@ test.each([
   ['restarts after a commit', [undefined, true], 6, 0],
   ['restarts without lag', [true, false], 5, 0],
   ['starts when records arrive', [false, true], 5, 0],
-])('the time without progress %s', (_, [hadBacklog, hasBacklog], committed, stillMs) => {
-  const before = { committed: 5, hasBacklog: hadBacklog, stillMs: 20_000 }
-  expect(nextStillMs(before, { committed, hasBacklog }, 1000)).toBe(stillMs)
+])('the time without progress %s', (_, [hadBacklog, hasBacklog], committed, stuckMs) => {
+  const before = { committed: 5, hasBacklog: hadBacklog, stuckMs: 20_000 }
+  expect(nextStuckMs(before, { committed, hasBacklog }, 1000)).toBe(stuckMs)
 })

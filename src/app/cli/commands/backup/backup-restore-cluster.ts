@@ -31,7 +31,7 @@ export interface ClusterRestoreFlags extends StoreOptions {
   readonly users?: boolean
   readonly usersOnly?: boolean
   readonly acls?: boolean
-  readonly skipDamaged?: boolean
+  readonly skipCorrupt?: boolean
 }
 
 export async function restoreWholeCluster(
@@ -80,7 +80,7 @@ export async function restoreWholeCluster(
         flags.dryRun === true
           ? 'The restore would stop there.'
           : 'The cluster is only partly restored, and its topics do not accept writes yet.'
-      const advice = `${state} Put these objects back and run the command again, or add --skip-damaged to continue without them.`
+      const advice = `${state} Put these objects back and run the command again, or add --skip-corrupt to continue without them.`
       throw new CommandError('FAILED', `${cause.message}\n${advice}`)
     }
   })
@@ -139,7 +139,7 @@ async function restoreUsersOnly(
 function callbacks(
   shell: Shell,
   { document }: RestorePoint,
-  { skipDamaged = false }: ClusterRestoreFlags,
+  { skipCorrupt = false }: ClusterRestoreFlags,
   lost: NotRestored[],
 ): Pick<ClusterRestoreOptions, 'onCopied' | 'onSkipped' | 'onConfigured' | 'onUsersKept'> {
   const total = formatBytes(bytesOf(document.topics.flatMap(({ partitions }) => partitions)))
@@ -168,7 +168,7 @@ function callbacks(
     onUsersKept: ({ message }) => {
       shell.note(message)
     },
-    ...(skipDamaged && { onSkipped }),
+    ...(skipCorrupt && { onSkipped }),
   }
 }
 

@@ -33,7 +33,7 @@ interface PointRestore {
     readonly point?: string
     readonly dryRun?: boolean
     readonly schemas?: boolean
-    readonly skipDamaged?: boolean
+    readonly skipCorrupt?: boolean
   }
   readonly options: RestoreOptions
 }

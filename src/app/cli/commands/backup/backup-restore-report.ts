@@ -51,7 +51,7 @@ export function noteNotRestored(
 export function progressCallbacks(
   shell: Shell,
   { backup, name }: { readonly backup: TopicBackup; readonly name: string },
-  { skipDamaged = false, dryRun = false }: ReportFlags & { readonly skipDamaged?: boolean },
+  { skipCorrupt = false, dryRun = false }: ReportFlags & { readonly skipCorrupt?: boolean },
   notRestored: NotRestored[],
 ): Pick<RestoreOptions, 'onConfigured' | 'onCopied' | 'onSkipped'> {
   const total = formatBytes(
@@ -85,7 +85,7 @@ export function progressCallbacks(
     onCopied: (more) => {
       shell.progress(`${backup.spec.name}: ${formatBytes((copiedBytes += more))} of ${total}`)
     },
-    ...(skipDamaged && { onSkipped }),
+    ...(skipCorrupt && { onSkipped }),
   }
 }
 
@@ -99,7 +99,7 @@ export function partialRestoreMessage(
       ? `The restore of ${name} would stop. Its backup has lost`
       : `Topic ${name} is only partly restored, and does not accept writes yet. Its backup has lost`,
     ...message.split('\n').map((line) => `  ${line}`),
-    'Put these objects back and run the command again, or add --skip-damaged to continue without them.',
+    'Put these objects back and run the command again, or add --skip-corrupt to continue without them.',
   ].join('\n')
 }
 

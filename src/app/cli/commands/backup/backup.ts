@@ -108,7 +108,7 @@ function addRestoreCommand(backup: Command): void {
         'restore only the users that the cluster lacks, as after --no-users',
       )
         .implies({ wholeCluster: true })
-        .conflicts(['users', 'acls', 'config', 'replicationFactor', 'skipDamaged']),
+        .conflicts(['users', 'acls', 'config', 'replicationFactor', 'skipCorrupt', 'skipDamaged']),
     )
     .option('--no-acls', 'with --whole-cluster, do not restore ACLs')
     .option(
@@ -122,7 +122,10 @@ function addRestoreCommand(backup: Command): void {
     )
     .option('--config <key=value>', 'override a topic setting (repeatable)', collect)
     .option('--set-aside', 'restore the log as it was before an unclean leader election')
-    .option('--skip-damaged', 'skip corrupt or missing objects, and report their offsets')
+    .option('--skip-corrupt', 'skip corrupt or missing objects, and report their offsets')
+    .addOption(
+      new Option('--skip-damaged', 'deprecated: use --skip-corrupt').implies({ skipCorrupt: true }),
+    )
     .option('--no-schemas', 'do not restore the schema registry')
     .action(restore)
 }
@@ -167,7 +170,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
       ...[row.name, row.id, row.clusterId, String(row.partitions.length)],
       String(row.partitions.reduce((sum, { start, end }) => sum + end - start, 0)),
       formatBytes(row.bytes),
-      agoText(row.copiedAtMs),
+      agoText(row.uploadedAtMs),
       newestRecordsText(row),
       remarksOf(row).join(', '),
     ]),
@@ -196,8 +199,8 @@ function newestRecordsText({ partitions }: BackupSummary): string {
   const nowMs = Date.now()
   const ages = partitions
     // A record is at least as old as its upload, whatever its timestamp says.
-    .flatMap(({ newestRecordAtMs: atMs, copiedAtMs }) =>
-      atMs === null ? [] : [Math.min(atMs, copiedAtMs ?? atMs)],
+    .flatMap(({ newestRecordAtMs: atMs, uploadedAtMs }) =>
+      atMs === null ? [] : [Math.min(atMs, uploadedAtMs ?? atMs)],
     )
     .toSorted((one, other) => other - one)
     .map((atMs) => formatDuration(Math.max(0, nowMs - atMs)))

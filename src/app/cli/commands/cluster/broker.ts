@@ -51,7 +51,7 @@ async function list(_: object, command: Command): Promise<void> {
     client.admin.describeCluster({ topics: 'all' }),
   )
   const brokers = cluster.brokers.map((broker) => brokerJson(broker, cluster))
-  const isShared = brokers.some(({ id, machine }) => machine !== id)
+  const isShared = brokers.some(({ id, hostId }) => hostId !== id)
   await shell.printTable(brokers, {
     head: [
       'ID',
@@ -71,7 +71,7 @@ async function list(_: object, command: Command): Promise<void> {
       String(one.leads.length),
       String(one.holds.length),
       one.isController ? 'active' : '-',
-      ...(isShared ? [String(one.machine)] : []),
+      ...(isShared ? [String(one.hostId)] : []),
     ]),
   })
 }
@@ -117,6 +117,8 @@ interface PrintedBroker {
   readonly epoch: number
   readonly rack: string | null
   /** The ID of the first broker on the same host. */
+  readonly hostId: number
+  /** The deprecated JSON key of `hostId`. */
   readonly machine: number
   readonly endpoints: BrokerDescription['endpoints']
   readonly isController: boolean
@@ -133,6 +135,7 @@ function brokerJson(broker: BrokerDescription, cluster: MetadataResponse): Print
     state: brokerStateOf(broker),
     epoch: broker.epoch,
     rack: broker.rack ?? null,
+    hostId: hostIdOf(broker),
     machine: hostIdOf(broker),
     endpoints: broker.endpoints,
     isController: cluster.controllerId === broker.id,

@@ -15,7 +15,7 @@ export interface ReassignmentProgress {
    * fraction of the leader's log that has been replicated, from 0 to 1, or null if unknown. `bytesPerSecondMax` is the
    * throttle, or null if there is none.
    */
-  readonly copies: readonly {
+  readonly awaitedReplicas: readonly {
     readonly broker: number
     readonly isInSync: boolean
     /** Set while the broker is fenced, which blocks the reassignment. */
@@ -23,6 +23,8 @@ export interface ReassignmentProgress {
     readonly share: number | null
     readonly bytesPerSecondMax: number | null
   }[]
+  /** The deprecated JSON key of `awaitedReplicas`. */
+  readonly copies: ReassignmentProgress['awaitedReplicas']
 }
 
 const requestTimeoutMs = 5000
@@ -58,24 +60,26 @@ export async function reassignmentProgress(
     const awaited = targetReplicas(move).filter(
       (id) => addingReplicas.includes(id) || (removingReplicas.length > 0 && !isr.includes(id)),
     )
+    const awaitedReplicas = awaited.map((broker) => {
+      const bytes = bytesOf.get(`${topic}-${partition}@${broker}`)
+      const isInSync = isr.includes(broker)
+      const limits = [rates.get(leader ?? -1)?.sends, rates.get(broker)?.fetches]
+      const least = Math.min(...limits.map((rate) => rate ?? Infinity))
+      return {
+        broker,
+        isInSync,
+        ...(!serving.includes(broker) && { isDown: true as const }),
+        share: isInSync ? 1 : fractionOf(bytes, leaderBytes),
+        bytesPerSecondMax: least === Infinity ? null : least,
+      }
+    })
     return {
       topic,
       partition,
       from: originalReplicas(move),
       to: targetReplicas(move),
-      copies: awaited.map((broker) => {
-        const bytes = bytesOf.get(`${topic}-${partition}@${broker}`)
-        const isInSync = isr.includes(broker)
-        const limits = [rates.get(leader ?? -1)?.sends, rates.get(broker)?.fetches]
-        const least = Math.min(...limits.map((rate) => rate ?? Infinity))
-        return {
-          broker,
-          isInSync,
-          ...(!serving.includes(broker) && { isDown: true as const }),
-          share: isInSync ? 1 : fractionOf(bytes, leaderBytes),
-          bytesPerSecondMax: least === Infinity ? null : least,
-        }
-      }),
+      awaitedReplicas,
+      copies: awaitedReplicas,
     }
   })
 }

@@ -262,12 +262,12 @@ async function status(_: object, command: Command): Promise<void> {
       head: ['PARTITION', 'FROM', 'TO', 'COPIED'],
       rows: moves.map((one) => [
         ...[`${one.topic}-${one.partition}`, one.from.join(','), one.to.join(',')],
-        one.copies.map(replicaText).join(', '),
+        one.awaitedReplicas.map(replicaText).join(', '),
       ]),
     })
 }
 
-function replicaText(replica: ReassignmentProgress['copies'][number]): string {
+function replicaText(replica: ReassignmentProgress['awaitedReplicas'][number]): string {
   const { broker, isInSync, share, bytesPerSecondMax: rate } = replica
   if (isInSync) return `${broker}: in sync`
   if (replica.isDown) return `${broker}: down`

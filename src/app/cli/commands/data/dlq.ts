@@ -107,38 +107,40 @@ async function list(
   else await printDeadLetters(shell, { topic, reason, exactReason, countMax }, dead)
 }
 
+type ListedDeadLetters = Omit<DeadLetterList, 'letters'>
+
 /** Lists dead-letter records, and decodes those that have a schema. */
 export async function readableDeadLetters(
   client: Client,
   topic: string,
   choice: DeadLetterSelector,
-): Promise<DeadLetterList> {
+): Promise<ListedDeadLetters> {
   const dead = await client.admin.deadLetters.list(topic, choice)
-  return {
-    ...dead,
-    letters: await withReadableFields(client, dead.letters, { logicalTypes: true }),
-  }
+  const records = await withReadableFields(client, dead.records, { logicalTypes: true })
+  return { ...dead, records }
 }
 
-export function deadLettersJson(dead: DeadLetterList): object {
-  return { ...dead, letters: dead.letters.map(recordJson) }
+/** `letters` is the deprecated JSON key of `records`. */
+export function deadLettersJson(dead: ListedDeadLetters): object {
+  const records = dead.records.map(recordJson)
+  return { ...dead, records, letters: records }
 }
 
 export async function printDeadLetters(
   shell: Shell,
   { topic, reason, exactReason, countMax }: Omit<Selection, 'ids'> & { readonly countMax: number },
-  { count, reasons, letters }: DeadLetterList,
+  { count, reasons, records }: ListedDeadLetters,
 ): Promise<void> {
   shell.printResult({}, `${topic} has ${counted(count, 'dead-letter record')}.`)
-  if (letters.length === 0) return
+  if (records.length === 0) return
   await shell.printTable(reasons, {
     head: ['COUNT', 'REASON'],
     rows: reasons.slice(0, countMax).map((each) => [String(each.count), each.reason]),
   })
   shell.printResult({}, ' ')
-  await shell.printTable(letters, {
+  await shell.printTable(records, {
     head: ['ID', 'TIME', 'TOPIC', 'GROUP', 'KEY', 'VALUE', 'REASON'],
-    rows: letters.map((record) => [
+    rows: records.map((record) => [
       record.id,
       new Date(Math.max(0, record.atMs)).toISOString(),
       record.topic,

@@ -41,6 +41,8 @@ interface SetOptions extends LimitOptions {
 }
 
 const help = `
+A schedule produces a record repeatedly. For single delayed records, see: sluice scheduled --help
+
 Examples:
   sluice schedule set reports daily --cron '0 9 * * MON-FRI' --time-zone Europe/Berlin --value '{"kind":"sales"}'
   sluice schedule set checks ping --every 30s --value ping

@@ -20,6 +20,8 @@ export interface PendingRecords {
 }
 
 const help = `
+A scheduled record is delivered once. For repeating jobs, see: sluice schedule --help
+
 Examples:
   echo 'call ann' | sluice produce reminders --delay 10m
   sluice scheduled list

@@ -260,19 +260,22 @@ async function configure(
 ): Promise<void> {
   const shell = Shell.of(command)
   const of = subject === undefined ? {} : { subject }
-  const { own, inForce, findings } = await withClientWarnIfStale(shell, async ({ admin }) => {
-    if (Object.keys(settings).length > 0) await admin.schemas.configure(settings, of)
-    return admin.schemas.describe(of)
-  })
+  const { configured, effective, findings } = await withClientWarnIfStale(
+    shell,
+    async ({ admin }) => {
+      if (Object.keys(settings).length > 0) await admin.schemas.configure(settings, of)
+      return admin.schemas.describe(of)
+    },
+  )
   const others = subject === undefined ? 'default' : 'all subjects'
   await shell.printTable(
-    { ...of, ...inForce, own, findings },
+    { ...of, ...effective, configured, own: configured, findings },
     {
       head: ['SETTING', 'VALUE', 'SOURCE'],
-      rows: Object.entries(inForce).map(([key, value]) => [
+      rows: Object.entries(effective).map(([key, value]) => [
         key,
         String(value),
-        key in own ? (subject ?? 'set') : others,
+        key in configured ? (subject ?? 'set') : others,
       ]),
     },
   )

@@ -87,20 +87,20 @@ async function find(client: Client, id: string, options: ListOptions = {}): Prom
 async function describe(id: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { group, topics } = await withClientWarnIfStale(shell, async (client) =>
-    find(client, id, { onSilentBroker: () => undefined }),
+    find(client, id, { onUnresponsiveBroker: () => undefined }),
   )
   const activeTaskIds = activeTaskIdsOf(group)
   const members = group.members.map(({ memberId, clientId, host, assignment, tasks: all = [] }) => {
     const named = (role: GroupTask['role']): readonly string[] =>
       all.filter((one) => one.role === role).map(({ task }) => task)
     const taskIds = named('active')
-    const copies = [...named('standby'), ...named('warmup')]
+    const standbyTaskIds = [...named('standby'), ...named('warmup')]
     // Instances of an older version are assigned partitions of the tasks topic instead of tasks.
     const tasks =
       group.type === 'streams'
         ? taskIds.map((task) => activeTaskIds.indexOf(task))
         : assignment.map(({ partition }) => partition)
-    return { id: memberId, clientId, host, tasks, taskIds, copies }
+    return { id: memberId, clientId, host, tasks, taskIds, standbyTaskIds, copies: standbyTaskIds }
   })
   const partitions = group.partitions
     .filter(({ topic }) => topic !== tasksTopic(id))
@@ -120,9 +120,10 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
   if (shell.options.json) return
   const lag = partitions.reduce((sum, one) => sum + one.lag, 0)
   shell.note(`${id} is ${group.state}, with a lag of ${lag} records.`)
-  for (const { clientId, host, tasks, taskIds, copies } of members) {
+  for (const { clientId, host, tasks, taskIds, standbyTaskIds } of members) {
     const which = taskIds.length === 0 ? '' : `: ${taskIds.join(', ')}`
-    const standbyText = copies.length === 0 ? '' : `, and standby replicas of ${copies.join(', ')}`
+    const standbyText =
+      standbyTaskIds.length === 0 ? '' : `, and standby replicas of ${standbyTaskIds.join(', ')}`
     shell.note(`  ${clientId} at ${host} runs ${tasks.length} tasks${which}${standbyText}`)
   }
   shell.note(`Internal topics: ${topics.length === 0 ? 'none' : topics.join(', ')}.`)
@@ -168,13 +169,15 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     ...subjects.map((subject) => [`subject ${subject}`, 'delete']),
     ...(hasDirectory ? [[directory, 'delete']] : []),
   ]
+  const deletedDirectory = hasDirectory ? directory : null
   const json = {
     applicationId: id,
     dryRun,
     offsets,
     deletedTopics: topics,
     ...(subjects.length > 0 && { deletedSubjects: subjects }),
-    deletedFolder: hasDirectory ? directory : null,
+    deletedDirectory,
+    deletedFolder: deletedDirectory,
   }
   await shell.printTable(json, { head: ['RESOURCE', 'ACTION'], rows })
   if (dryRun) shell.note('Nothing was changed. Omit --dry-run to apply the changes.')

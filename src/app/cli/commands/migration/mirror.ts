@@ -100,8 +100,10 @@ async function start(options: StartOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { topics, except, groups, acls: copiesAcls, throttle = 'none' } = options
   const rate = throttleRate(throttle)
+  const { login: credentials, ...connection } = sourceAccessOf(options, shell)
   const mirror = {
-    ...sourceAccessOf(options, shell),
+    ...connection,
+    ...(credentials !== undefined && { credentials }),
     topics,
     groups,
     copiesAcls,

@@ -94,19 +94,13 @@ async function verify(shell: Shell, path: string, metadata?: string): Promise<vo
   }
   const verified = await verifyLogDirectory(path, progress, metadata)
   shell.endProgress()
-  const {
-    logCount,
-    extentCount,
-    bytes,
-    journalGroupCount,
-    findings,
-    furtherFolders: furtherDirectories,
-  } = verified
+  const { logCount, extentCount, bytes, journalGroupCount, findings, additionalDirectories } =
+    verified
   const lines = findings.map(({ what, name, problem }) => `${what} ${name}: ${problem}`)
   const outcome = findings.length === 0 ? 'no problems found' : `problems found: ${findings.length}`
   const counts = `${logCount} logs, ${extentCount} extents, ${bytes} bytes, ${journalGroupCount} groups in the journal`
   const additional =
-    furtherDirectories.length === 0 ? '' : `, with ${furtherDirectories.join(', ')}`
+    additionalDirectories.length === 0 ? '' : `, with ${additionalDirectories.join(', ')}`
   const sum = `${counts}${additional}: ${outcome}`
   shell.printResult(verified, [...lines, sum].join('\n'))
   if (findings.length > 0) process.exitCode = exitStatus.failed

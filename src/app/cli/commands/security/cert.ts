@@ -22,7 +22,7 @@ const help = `
 The CA key is not encrypted, and certificates cannot be revoked. In production, use your organisation's CA.
 
 Examples:
-  sluice cert authority                                  # writes certs/ca.pem and certs/ca.key
+  sluice cert ca                                         # writes certs/ca.pem and certs/ca.key
   sluice cert issue node-1 --host 10.0.0.1 --host node-1.example.com
   sluice cert issue ann                                  # client certificate for User:CN=ann`
 
@@ -34,12 +34,13 @@ export function addCommand(program: Command): void {
     .description('Create TLS certificates for development and tests.')
     .addHelpText('after', help)
   cert
-    .command('authority')
+    .command('ca')
+    .alias('authority') // deprecated
     .description('Create a certificate authority (CA): certificate ca.pem and signing key ca.key')
     .option('--dir <dir>', 'output directory', 'certs')
     .option('--name <text>', 'common name of the CA', 'Sluice authority')
     .option('--days <count>', 'validity period in days', '3650')
-    .action(authority)
+    .action(writeCa)
   cert
     .command('issue <name>')
     .description('Create or renew NAME.pem, which holds a certificate and its key')
@@ -49,7 +50,7 @@ export function addCommand(program: Command): void {
     .action(issue)
 }
 
-function authority(options: CertOptions & { readonly name: string }, command: Command): void {
+function writeCa(options: CertOptions & { readonly name: string }, command: Command): void {
   const [file, keyFile] = caFiles(options)
   const taken = [file, keyFile].find((path) => existsSync(path))
   if (taken !== undefined)
@@ -80,7 +81,7 @@ function issue(
   if (!existsSync(trusted) || !existsSync(keyFile))
     throw new CommandError(
       'FAILED',
-      `${resolve(options.dir)} has no ca.pem and ca.key. Specify their directory with --dir, or create them: ${commandLine('cert authority', [], { dir: options.dir })}`,
+      `${resolve(options.dir)} has no ca.pem and ca.key. Specify their directory with --dir, or create them: ${commandLine('cert ca', [], { dir: options.dir })}`,
     )
   const issuer = { certificate: readFileSync(trusted, 'utf8'), key: readFileSync(keyFile, 'utf8') }
   const file = resolve(options.dir, `${name}.pem`)

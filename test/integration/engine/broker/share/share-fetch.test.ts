@@ -184,7 +184,7 @@ test('the admin API lists the dead-letter records of the broker, and retries tho
   await fetch('ann', ack('reject', 1))
   await cluster.advance(1000)
   const deadLetter = { reason: 'Offset rejected by client.', topic: 'jobs', group: 'g' }
-  expect((await admin.deadLetters.list('dlq')).letters).toMatchObject([
+  expect((await admin.deadLetters.list('dlq')).records).toMatchObject([
     { ...deadLetter, id: '0@0', valueBytes: 0 },
     { ...deadLetter, id: '0@1', valueBytes: 6 },
   ])

@@ -115,7 +115,8 @@ const changes: Readonly<Record<string, Change>> = {
   configureSchemas: {
     api: 'configure-schemas',
     perform: async (admin) => admin.schemas.configure({ compatibility: 'FULL' }),
-    isApplied: async (admin) => (await admin.schemas.describe()).own.compatibility === 'FULL',
+    isApplied: async (admin) =>
+      (await admin.schemas.describe()).configured.compatibility === 'FULL',
   },
   removeVoter: {
     api: 'remove-voter',

@@ -58,7 +58,7 @@ test('dead letters are selected by reason or ID, and each is retried once as its
     'timeout 4',
     'corrupt 5',
   ])
-  const { count, reasons, letters } = await deadLetters.list('jobs.dead', { countMax: 1 })
+  const { count, reasons, records } = await deadLetters.list('jobs.dead', { countMax: 1 })
   expect({ count, reasons }).toEqual({
     count: 5,
     reasons: [
@@ -66,7 +66,7 @@ test('dead letters are selected by reason or ID, and each is retried once as its
       { reason: 'corrupt', count: 2 },
     ],
   })
-  expect(letters).toMatchObject([{ id: '0@0', topic: 'jobs', group: 'resize' }])
+  expect(records).toMatchObject([{ id: '0@0', topic: 'jobs', group: 'resize' }])
   expect(await deadLetters.retry('jobs.dead', { reason: 'time' })).toMatchObject({ count: 3 })
   expect(await deadLetters.retry('jobs.dead', { reason: 'time' })).toMatchObject({ count: 0 })
   expect(await deadLetters.delete('jobs.dead', { ids: ['0@1', '0@2'] })).toBe(1)
@@ -74,8 +74,9 @@ test('dead letters are selected by reason or ID, and each is retried once as its
   expect(await jobsFrom(client, 5)).toEqual(
     [1, 3, 4].map((number) => ({ key: utf8('k'), value: utf8(`timeout ${number}`), headers })),
   )
-  expect((await deadLetters.list('jobs.dead')).letters.map(({ id }) => id)).toEqual(['0@4'])
-  expect(await deadLetters.list('jobs')).toMatchObject({ count: 0, reasons: [], letters: [] })
+  expect((await deadLetters.list('jobs.dead')).records.map(({ id }) => id)).toEqual(['0@4'])
+  expect(await deadLetters.list('jobs.dead')).toMatchObject({ letters: [{ id: '0@4' }] }) // the deprecated name
+  expect(await deadLetters.list('jobs')).toMatchObject({ count: 0, reasons: [], records: [] })
 })
 
 test('a dead letter without its payload is not retried as an empty record, and a misspelt filter selects nothing', async () => {

@@ -45,7 +45,7 @@ async function fail(topic: string, reasons: readonly string[]): Promise<void> {
 }
 
 async function idsOf(topic: string, choice: DeadLetterSelector = {}): Promise<readonly string[]> {
-  return (await admin.deadLetters.list(topic, choice)).letters.map(({ id }) => id).sort()
+  return (await admin.deadLetters.list(topic, choice)).records.map(({ id }) => id).sort()
 }
 
 const choices: readonly (readonly [DeadLetterSelector, number])[] = [
@@ -68,10 +68,10 @@ test.each(
   const topic = await newTopic()
   const reasons = ['order 1', 'order 12', 'order 1', 'order 2', '']
   await fail(topic, reasons)
-  const { letters, snapshot } = await admin.deadLetters.list(topic, row.choice)
-  expect(letters).toHaveLength(row.count)
+  const { records, snapshot } = await admin.deadLetters.list(topic, row.choice)
+  expect(records).toHaveLength(row.count)
   await fail(topic, reasons)
-  const others = (await idsOf(topic)).filter((id) => !letters.some((each) => each.id === id))
+  const others = (await idsOf(topic)).filter((id) => !records.some((each) => each.id === id))
   await admin.deadLetters[row.action](topic, { ...row.choice, snapshot })
   expect(await idsOf(topic)).toEqual(others)
 })

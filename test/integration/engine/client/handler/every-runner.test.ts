@@ -68,8 +68,8 @@ async function start(values: readonly string[], compression: 'none' | 'gzip' = '
     producer,
     warnings,
     deadReasons: async () =>
-      (await admin.deadLetters.list('dead')).letters.map((one) => one.reason),
-    deadLetters: async () => (await admin.deadLetters.list('dead')).letters,
+      (await admin.deadLetters.list('dead')).records.map((one) => one.reason),
+    deadLetters: async () => (await admin.deadLetters.list('dead')).records,
     outCount: async () => (await admin.listOffsets('out', { type: 'latest' }))[0]?.offset,
     /** Closes the client once `isDone`. Rejects if the run does. */
     finish: async (running: Promise<void>, isDone: () => boolean) => {

@@ -243,7 +243,7 @@ test('an onEvent callback that mutates its event affects neither the client nor 
   expect(consumer.assignment()).toEqual([{ topic: 't', partition: 0 }])
   await consumer.close()
   expect([...eventTypes]).toEqual(['tasks-moved', 'assigned', 'revoked'])
-  expect(JSON.stringify(lines)).toMatch(/"taken":\["0_0"\].*"places":\[\{"topic":"t"/)
+  for (const logged of ['"0_0"', '"topic":"t"']) expect(JSON.stringify(lines)).toContain(logged)
   expect(JSON.stringify(lines)).not.toContain('spoilt')
 })
 

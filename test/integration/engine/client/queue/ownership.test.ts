@@ -117,8 +117,8 @@ test.each([
     stop.abort()
     await running
     const isWhole = kind === 'compressed'
-    const { letters } = await client.admin.deadLetters.list(deadLetter)
-    expect(letters).toMatchObject([{ valueBytes: isWhole ? value.length : 0 }])
+    const { records } = await client.admin.deadLetters.list(deadLetter)
+    expect(records).toMatchObject([{ valueBytes: isWhole ? value.length : 0 }])
     const isReported = warnings.some((line) => line.includes(`${deadLetter} without its key`))
     expect(isReported).toBe(!isWhole)
     expect(await client.admin.deadLetters.retry(deadLetter)).toEqual({
@@ -171,7 +171,7 @@ test('a job of a deleted topic is dead-lettered, not run by the topic that takes
   await client.admin.scheduled.deliverNow(id)
   await acknowledged('purged.purged.retry', 'purged')
   expect(next.seen).toEqual([])
-  expect((await client.admin.deadLetters.list('purged.dead')).letters).toMatchObject([
+  expect((await client.admin.deadLetters.list('purged.dead')).records).toMatchObject([
     { topic: 'purged', valueBytes: 3, reason: expect.stringContaining('was deleted') as unknown },
   ])
 })

@@ -151,7 +151,7 @@ test('a job is dead-lettered once its own or the default time to live has elapse
   const dead = async () => client.admin.deadLetters.list('expiring.dead')
   await cluster.waitUntil(async () => (await dead()).count === 3)
   expect(one.started).toEqual(['long', 'backoff', 'delayed'])
-  expect((await dead()).letters.map(({ code }) => code)).toEqual(Array(3).fill('JOB_EXPIRED'))
+  expect((await dead()).records.map(({ code }) => code)).toEqual(Array(3).fill('JOB_EXPIRED'))
   await client.admin.deadLetters.retry('expiring.dead', { reason: '(500)' })
   await cluster.waitUntil(() => one.started.includes('short'))
   for (const ttlMs of [0, -1, 1.5, NaN, '5' as never])

@@ -1,0 +1,53 @@
+/**
+ * The results of `describeCluster` and `describeLogDirs`. They are the brokers' responses, with a standard name beside
+ * each field whose name in the protocol is deprecated.
+ */
+import { type NodeId } from '../../../base/id.ts'
+import { type DescribedLogDir, type ScrubProgress } from '../../../core/api/log-directories.ts'
+import { type BrokerDescription, type MetadataResponse } from '../../../core/api/metadata.ts'
+
+/** A registered broker. */
+export interface BrokerDetail extends Omit<BrokerDescription, 'machine'> {
+  /** The ID of the first broker on the same host, which may be this broker. */
+  readonly hostId: NodeId
+  /** @deprecated Use `hostId`. This field is absent for the first broker on a host. */
+  readonly machine?: NodeId
+}
+
+/** One broker's view of the cluster. */
+export interface ClusterDetail extends Omit<MetadataResponse, 'brokers'> {
+  /** The registered brokers, including fenced ones. */
+  readonly brokers: readonly BrokerDetail[]
+}
+
+/** Progress of the scrubber, which repeatedly verifies all data of a log directory in the background. */
+export interface ScrubDetail extends Omit<ScrubProgress, 'damagedCount' | 'lastDamagedCount'> {
+  /** Number of corrupt ranges found in the current pass. */
+  readonly corruptCount: number
+  /** Number of corrupt ranges found in the previous pass. */
+  readonly lastCorruptCount: number
+  /** @deprecated Use `corruptCount`. */
+  readonly damagedCount: number
+  /** @deprecated Use `lastCorruptCount`. */
+  readonly lastDamagedCount: number
+}
+
+/** A log directory of a broker. */
+export interface LogDirDetail extends Omit<DescribedLogDir, 'scrub'> {
+  /** Absent if scrubbing is disabled or the directory is not open. */
+  readonly scrub?: ScrubDetail
+}
+
+export function clusterDetailOf(response: MetadataResponse): ClusterDetail {
+  const brokers = response.brokers.map((broker) => ({
+    ...broker,
+    hostId: broker.machine ?? broker.id,
+  }))
+  return { ...response, brokers }
+}
+
+export function logDirDetailOf({ scrub, ...directory }: DescribedLogDir): LogDirDetail {
+  if (scrub === undefined) return directory
+  const { damagedCount: corruptCount, lastDamagedCount: lastCorruptCount } = scrub
+  return { ...directory, scrub: { ...scrub, corruptCount, lastCorruptCount } }
+}
