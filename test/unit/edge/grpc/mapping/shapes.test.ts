@@ -34,6 +34,7 @@ const substituteFields: Readonly<Record<string, readonly string[]>> = {
   OffsetQuestion: ['position', 'atTimeMs'],
   PartitionDeletion: ['beforeOffset'],
   ReassignmentWish: ['cancels'],
+  ChangeScheduledRequest: ['sparesDoubtful'],
   InitProducerIdResponse: ['identity'],
   FetchedOffset: ['offset', 'leaderEpoch', 'metadata'],
 }
