@@ -51,10 +51,11 @@ export function startSpan(
 }
 
 /**
- * Resolves with the failure if the handler throws or exceeds its time limit. Never rejects. The caller ends `span` once
- * it has acted on the outcome.
+ * Returns the failure if the handler throws or exceeds its time limit. Never throws or rejects. The result is no promise
+ * if the handler returns nothing, because suspending the caller costs more than a short handler. The caller ends `span`
+ * once it has acted on the outcome.
  */
-export async function runAttempt<R extends object, C extends AttemptContext>(
+export function runAttempt<R extends object, C extends AttemptContext>(
   handler: (record: R, context: C) => unknown,
   {
     record,
@@ -62,7 +63,7 @@ export async function runAttempt<R extends object, C extends AttemptContext>(
     span,
   }: { readonly record: R; readonly context: C; readonly span: ProcessSpan | undefined },
   rules: AttemptRules,
-): Promise<Failure | undefined> {
+): Failure | undefined | Promise<Failure | undefined> {
   const attemptCount = context.attempt // the handler may modify its context
   const { timeoutMs, group } = rules
   const { diagnostics, clock } = rules.cluster.ports
@@ -76,16 +77,10 @@ export async function runAttempt<R extends object, C extends AttemptContext>(
         })
   const published =
     diagnostics === undefined ? limited : () => diagnostics.handling(group, record, limited)
-  try {
-    await (clock.virtual === undefined
-      ? ProcessSpan.within(span, published)
-      : clock.virtual.runHandler(
-          async () => await ProcessSpan.within(span, published),
-          timeoutMs !== undefined,
-        ))
+  const succeeded = (): undefined => {
     span?.stopClock()
-    return undefined
-  } catch (error) {
+  }
+  const failed = (error: unknown): Failure => {
     // A shutdown has closed a producer under the handler. That is no failure, and the next run repeats the attempt.
     const isShutdown = rules.isStopping() && sluiceCauseOf(error)?.code === 'CLOSED'
     const errorClass = isShutdown ? 'transient' : classifyError(error)
@@ -93,6 +88,20 @@ export async function runAttempt<R extends object, C extends AttemptContext>(
     // A handler that was told to stop has not failed either.
     if (!isShutdown && !isAborted(context)) rules.onFailed(record, failure)
     return failure
+  }
+  try {
+    const result =
+      clock.virtual === undefined
+        ? ProcessSpan.within(span, published)
+        : clock.virtual.runHandler(
+            async () => await ProcessSpan.within(span, published),
+            timeoutMs !== undefined,
+          )
+    if (result !== undefined) return Promise.resolve(result).then(succeeded, failed)
+    succeeded()
+    return undefined
+  } catch (error) {
+    return failed(error)
   }
 }
 

@@ -148,7 +148,8 @@ export class JobProcessor<K, V> {
       const context = new JobContext(job, attempt)
       const span = startSpan(queued, attempt, rules)
       const handler = this.#reporter.recording(this.#deps.handler, job, report)
-      const failure = await runAttempt(handler, { record: queued, context, span }, rules)
+      const outcome = runAttempt(handler, { record: queued, context, span }, rules)
+      const failure = outcome instanceof Promise ? await outcome : outcome
       if (failure === undefined) {
         span?.end()
         const completion = this.#reporter.completion(report)
