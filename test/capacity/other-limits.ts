@@ -121,7 +121,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/broker/handlers/admin/explain.ts#recordCountMax',
     'engine/broker/replica-manager.ts#movedCountMax',
     'engine/broker/share/leader-share-partition.ts#readCountMax',
-    'engine/broker/share/leader-share-partition.ts#keyReadCountMax',
+    'engine/broker/share/read-keys.ts#keyReadCountMax',
     'engine/broker/share/leader-share-partition.ts#discardRangeCountMax',
     'core/replica/share/share-partition.ts#readGapMax',
     'engine/client/admin/dead-letter-admin.ts#reasonCountMax',

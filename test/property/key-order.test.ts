@@ -201,19 +201,27 @@ function delivering(keyCount: number, holder = worker): SharePartition {
   return share
 }
 
-test('reading keys pauses behind a backlog of many keys, until it shrinks or half a second has passed', () => {
+test('reading keys pauses behind a backlog of many keys, until it shrinks or a time in proportion to the read has passed', () => {
   const share = delivering(800)
   expect([share.wantsKeys(ordered(499)), share.nextDeadlineMs(0)]).toEqual([false, 500])
   expect(share.wantsKeys(ordered(500))).toBe(true)
-  share.acknowledge({ first: offset(0), last: offset(799), type: 'accept' }, worker, ordered(1))
-  share.acquire(
-    { first: offset(0), last: offset(1999) },
-    { holder: worker, countMax: 800 },
-    ordered(1),
-  )
-  expect(share.wantsKeys(ordered(1))).toBe(true)
+  // 400 keys still have a blocked record after the first round, and 100 after the second.
+  const accept = (first: number, last: number): boolean => {
+    const range = { first: offset(first), last: offset(last) }
+    share.acknowledge({ ...range, type: 'accept' }, worker, ordered(1))
+    share.acquire({ ...range, last: offset(1999) }, { holder: worker, countMax: 800 }, ordered(1))
+    return share.wantsKeys(ordered(1))
+  }
+  expect([accept(0, 799), accept(800, 1099)]).toEqual([false, true])
   // Neither a few keys with a backlog nor many keys without one cause a pause.
   expect([5, 1900].map((count) => delivering(count).wantsKeys(ordered(0)))).toEqual([true, true])
+})
+
+test('keys are read until a fetch can have all the records that it wants and that the locks allow', () => {
+  const share = delivering(1900)
+  share.acknowledge({ first: offset(0), last: offset(49), type: 'accept' }, worker, ordered(0))
+  expect([50, 51].map((count) => share.wantsKeys(ordered(0), count))).toEqual([false, true])
+  expect(share.wantsKeys({ ...ordered(0), openCountMax: 1900 }, 51)).toBe(false)
 })
 
 test('a return from an earlier epoch of a worker unlocks nothing, also on the next leader', () => {

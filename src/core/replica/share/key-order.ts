@@ -27,10 +27,10 @@ interface KeyQueue {
 /**
  * A backlog of many keys with several jobs each would always fill the lookahead, for few more available records. Those
  * would then be scattered over all of it, and every fetch and save would cost in proportion. So reading pauses after a
- * read that has blocked many records while many keys have blocked ones, until they are worked off or this time is over.
+ * read that has blocked many records while many keys have blocked ones, until they are worked off or its time is over.
  * A few keys with a large backlog cause no pause, because their records form few ranges.
  */
-const pause = { ms: 500, recordCountMin: 256, keyCountMin: 128 }
+const pause = { msPerRecord: 0.25, blockedCountMin: 64, keyCountMin: 128 }
 
 export class KeyOrder {
   readonly concurrency: number
@@ -42,6 +42,8 @@ export class KeyOrder {
   pausedUntilMs = -Infinity
   /** The number of keys that have blocked records. */
   #blockedKeyCount = 0
+  /** The records that the current read has added, and how many of them are blocked. */
+  #read = { count: 0, blockedCount: 0 }
   /** By the low bits of the hash, which a map finds much faster. A key whose low bits are taken has its negated hash. */
   readonly #byHash = new Map<number, KeyQueue>()
   readonly #byOffset = new Map<number, KeyQueue>()
@@ -58,23 +60,26 @@ export class KeyOrder {
     queue.offsets.push(at)
     this.#byOffset.set(at, queue)
     const isBlocked = queue.offsets.length > this.concurrency
+    this.#read.count += 1
+    if (isBlocked) this.#read.blockedCount += 1
     if (isBlocked) this.blockedCount += 1
     if (queue.offsets.length === this.concurrency + 1) this.#blockedKeyCount += 1
     return isBlocked
   }
 
-  /** Called when the records below `end` have been added, of which `blockedCount` were blocked. */
-  completeRead(end: number, blockedCount: number, nowMs: number): void {
+  /** Called when the records below `end` have been added. */
+  completeRead(end: number, nowMs: number): void {
+    const { count, blockedCount } = this.#read
     const pauses =
-      blockedCount >= pause.recordCountMin && this.#blockedKeyCount >= pause.keyCountMin
+      blockedCount >= pause.blockedCountMin && this.#blockedKeyCount >= pause.keyCountMin
+    this.#read = { count: 0, blockedCount: 0 }
     this.indexedTo = end
-    this.pausedUntilMs = pauses ? nowMs + pause.ms : -Infinity
+    this.pausedUntilMs = pauses ? nowMs + count * pause.msPerRecord : -Infinity
   }
 
-  /** Whether no keys should be read now, because the blocked records will replace the `heldCount` in flight. */
-  isPaused(nowMs: number, heldCount: number): boolean {
-    if (nowMs >= this.pausedUntilMs || this.#blockedKeyCount < pause.keyCountMin) return false
-    return this.blockedCount >= heldCount
+  /** Whether no keys should be read now, because the blocked records will replace those in flight. */
+  isPaused(nowMs: number): boolean {
+    return nowMs < this.pausedUntilMs && this.#blockedKeyCount >= pause.keyCountMin
   }
 
   /** Forgets finished records. The span may be far larger than the index. */

@@ -159,10 +159,11 @@ export class SharePartition {
     return this.#open.countBelow(indexedTo) >= (rules.order?.lookaheadCount ?? Infinity)
   }
 
-  /** Whether the keys of more records should be read, if no record is available. */
-  wantsKeys(rules: ShareRules): boolean {
-    const isPaused = this.#orderFor(rules)?.isPaused(rules.nowMs, this.#open.heldCount) ?? true
-    return !isPaused && this.#lockRoom(rules) > 0 && !this.isLookaheadFull(rules)
+  /** Whether the keys of more records should be read, because a fetch of `count` records would get fewer. */
+  wantsKeys(rules: ShareRules, count = 1): boolean {
+    const isPaused = this.#orderFor(rules)?.isPaused(rules.nowMs) ?? true
+    if (isPaused || this.isLookaheadFull(rules)) return false
+    return this.availableCount(Infinity, rules) < Math.min(count, this.#lockRoom(rules))
   }
 
   /** Indexes keys that were read from `firstUnindexed`. Ignores them if the settings have changed since. */
@@ -179,7 +180,7 @@ export class SharePartition {
       const isOpen = at >= from && (all[index]?.first ?? Infinity) <= at
       if (isOpen && order.add(at, hashes[position] ?? 0)) blocked.push(at)
     }
-    order.completeRead(last + 1, blocked.length, rules.nowMs)
+    order.completeRead(last + 1, rules.nowMs)
     this.#open.setBlocked(blocked, true)
     this.#open.splitAt(order.indexedTo)
   }

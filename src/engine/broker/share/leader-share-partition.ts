@@ -34,7 +34,7 @@ import { Semaphore } from '../../runtime/semaphore.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { type WheelEntry } from '../../runtime/timer-wheel.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
-import { readKeys } from './read-keys.ts'
+import { indexKeys } from './read-keys.ts'
 import { readRecords } from './read-records.ts'
 
 /** A claimed state and its context. */
@@ -53,7 +53,7 @@ export interface ClaimedShare {
 
 type Save = SaveShareStateRequest['partitions'][number]
 
-/** The most log reads per partition and request. Records to redeliver may lie far apart. */
+/** The most reads of records, and of keys, per partition and request. Records to redeliver may lie far apart. */
 const readCountMax = 16
 /**
  * How often the claim is confirmed while members fetch without changing anything, and how often a failed save is
@@ -64,9 +64,6 @@ const confirmMs = 5000
 const idleMs = 300_000
 /** Limits the set of known members. Forgetting one only costs an extra confirmation of the claim. */
 const memberCountMax = 10_000
-/** The most records whose keys one read indexes. The lookahead can be exceeded by this many. */
-const keyReadCountMax = 2048
-const keyReadBytesMax = 1_048_576
 /** The retry interval for records that exist but are not readable yet, such as remote records. */
 export const readRetryMs = 50
 /** Discarding single records far ahead splits ranges, and every save writes all of them. */
@@ -252,29 +249,25 @@ export class LeaderSharePartition {
     return this.#readLock.run(async () => {
       const acquisition = new Acquisition(this.state, budget)
       const versionBefore = this.state.version
-      let [hasIndexed, isDone] = [false, false]
-      let error: ItemError | undefined
       this.#isAcquiring = true
-      for (let count = 0; count < readCountMax && hasBudget(budget) && !isDone; count++) {
-        if (context.signal?.aborted === true) break
+      const indexed = this.#isOrdered() ? await this.#index(budget, isolation, context) : undefined
+      let error = indexed?.error
+      for (let count = 0; count < readCountMax && hasBudget(budget); count++) {
         const from = this.#next(acquisition.position, isolation)
-        const read =
-          from === undefined
-            ? await this.#indexKeys(isolation, context)
-            : await this.#acquireFrom(from, { acquisition, budget, isolation }, context)
-        hasIndexed ||= from === undefined && read !== undefined
-        error = read?.error
-        isDone = read === undefined || error !== undefined
+        if (from === undefined || context.signal?.aborted === true) break
+        const read = await this.#acquireFrom(from, { acquisition, budget, isolation }, context)
+        error = read?.error ?? error
+        if (read === undefined || read.error !== undefined) break
       }
       this.#isAcquiring = false
       if (acquisition.acquired.length > 0) this.servedAtMs = this.#deps.ports.clock.nowMs()
-      if (this.state.version !== versionBefore || hasIndexed) this.stateChanged()
+      if (this.state.version !== versionBefore || indexed !== undefined) this.stateChanged()
       else if (this.permits.count > 0 && this.isOwned()) this.#armTimer()
       return { acquisition, ...(error && { error }) }
     })
   }
 
-  /** Reads once and acquires. Like `#indexKeys`, returns undefined if it has read nothing. */
+  /** Reads once and acquires. Returns undefined if it has read nothing. */
   async #acquireFrom(
     from: Offset,
     {
@@ -303,23 +296,23 @@ export class LeaderSharePartition {
     return fetched
   }
 
-  /** Reads the keys of further records, if the group is ordered by key and has no record available. */
-  async #indexKeys(
+  /** Reads keys until enough records are available, so that one pass acquires them. Returns the last read, if any. */
+  async #index(
+    budget: FetchBudget,
     isolation: Isolation,
     context: RequestContext,
   ): Promise<Pick<PartitionFetched, 'error'> | undefined> {
-    const from = this.#nextToIndex(isolation)
-    if (from === undefined || this.#next(0, isolation) !== undefined) return undefined
-    const countMax = Math.min(keyReadCountMax, this.#claimed.config()['sluice.share.key.lookahead'])
-    const bytesMax = Math.min(keyReadBytesMax, this.#bytesOf(countMax))
-    const fetched = await readRecords(this.#deps, this, { from, bytesMax, isolation }, context)
-    if (fetched === undefined) return undefined
-    const { compressor } = this.#deps.ports
-    const { keys, error } = await readKeys(compressor, fetched.records, { from, countMax })
-    if (!this.isOwned()) return undefined
-    keys.last = Math.max(keys.last, (fetched.goneBefore ?? 0) - 1)
-    this.state.index(keys, this.rules())
-    return error === undefined || keys.last >= from ? fetched : { error }
+    let last: Pick<PartitionFetched, 'error'> | undefined
+    for (let count = 0; count < readCountMax && last?.error === undefined; count++) {
+      const wantedCount = Math.max(1, Math.min(budget.remainingCount, this.#permitCount()))
+      const from = this.#nextToIndex(isolation, wantedCount)
+      if (from === undefined || context.signal?.aborted === true) break
+      const query = { from, isolation, recordBytes: this.#bytesOf(1) }
+      const read = await indexKeys(this.#deps, this, query, context)
+      if (read === undefined) break
+      last = read
+    }
+    return last
   }
 
   isSaveDue(): boolean {
@@ -380,11 +373,15 @@ export class LeaderSharePartition {
     return this.#ifReadable(this.state.next(from, this.rules()), isolation)
   }
 
-  #nextToIndex(isolation: Isolation): Offset | undefined {
-    if (this.#claimed.config()['sluice.share.key.concurrency'] === 0) return undefined
+  #nextToIndex(isolation: Isolation, wantedCount = 1): Offset | undefined {
+    if (!this.#isOrdered() || !this.#isDelivering()) return undefined
     const rules = this.rules()
-    if (!this.#isDelivering() || !this.state.wantsKeys(rules)) return undefined
-    return this.#ifReadable(this.state.firstUnindexed(rules), isolation)
+    const from = this.#ifReadable(this.state.firstUnindexed(rules), isolation)
+    return from !== undefined && this.state.wantsKeys(rules, wantedCount) ? from : undefined
+  }
+
+  #isOrdered(): boolean {
+    return this.#claimed.config()['sluice.share.key.concurrency'] > 0
   }
 
   #isDelivering(): boolean {

@@ -1,6 +1,9 @@
-/** Reads the keys of fetched batches for a share group that is ordered by key. The compressor works off the event loop. */
+/** Reads the keys of records for a share group that is ordered by key. The compressor works off the event loop. */
 import { MalformedBytesError } from '../../../base/bytes.ts'
+import { type Offset } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
+import { type Isolation } from '../../../core/api/fetch.ts'
+import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
   baseOffset,
   batchBytes,
@@ -9,17 +12,45 @@ import {
   recordCount,
 } from '../../../core/record/batch-header.ts'
 import { collectKeys, type ReadKeys } from '../../../core/replica/share/key-order.ts'
+import { type ShareRules } from '../../../core/replica/share/share-partition.ts'
 import { type Compressor, openBatch } from '../../ports/compressor.ts'
 import { StorageFault } from '../../ports/fault.ts'
+import { type BrokerDeps } from '../broker-deps.ts'
+import { readRecords, type ReadShare } from './read-records.ts'
 
+/**
+ * The most records whose keys one read indexes. The lookahead can be exceeded by this many. The share of blocked records
+ * grows with the number read, and each blocked record splits a range.
+ */
+const keyReadCountMax = 512
+const keyReadBytesMax = 1_048_576
 /** No further batch is opened once this many bytes are decompressed. */
 const inflatedBytesMax = 16 * 1_048_576
+
+/** Reads once from `from`, and indexes the keys. Returns undefined if it has read nothing. */
+export async function indexKeys(
+  deps: BrokerDeps,
+  share: ReadShare & { readonly isOwned: () => boolean; readonly rules: () => ShareRules },
+  query: { readonly from: Offset; readonly isolation: Isolation; readonly recordBytes: number },
+  context: RequestContext,
+): Promise<{ readonly error?: ItemError } | undefined> {
+  const { from, isolation, recordBytes } = query
+  const countMax = Math.min(keyReadCountMax, share.rules().order?.lookaheadCount ?? 1)
+  const bytesMax = Math.min(keyReadBytesMax, countMax * recordBytes)
+  const fetched = await readRecords(deps, share, { from, bytesMax, isolation }, context)
+  if (fetched === undefined) return undefined
+  const { keys, error } = await readKeys(deps.ports.compressor, fetched.records, { from, countMax })
+  if (!share.isOwned()) return undefined
+  keys.last = Math.max(keys.last, (fetched.goneBefore ?? 0) - 1)
+  share.state.index(keys, share.rules())
+  return error === undefined || keys.last >= from ? fetched : { error }
+}
 
 /**
  * Returns the keys of up to `countMax` records from offset `from`. They end before a batch that cannot be decoded, and
  * `error` then says why: delivering its records without their keys would break the order.
  */
-export async function readKeys(
+async function readKeys(
   compressor: Compressor,
   slices: readonly Uint8Array[],
   { from, countMax }: { readonly from: number; readonly countMax: number },

@@ -13,7 +13,7 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { fetch } from '../handlers/fetch.ts'
 
-interface ReadShare {
+export interface ReadShare {
   readonly groupId: string
   readonly hosted: HostedPartition
   readonly state: SharePartition

@@ -71,6 +71,11 @@ const prefetchMs = 100
  * small it is.
  */
 const prefetchCountMax = 16_384
+/**
+ * Replaces `handlerSliceMs` with order per key. Acknowledgements unblock the next jobs, so they must leave while other
+ * jobs still run, or the worker and the leader would take turns.
+ */
+const orderedSliceMs = 3
 /** A handler that is still running this long after its signal aborted is reported in a warning. */
 const abortedMsMax = 2000
 /** Time limit for the final acknowledgements. */
@@ -80,7 +85,8 @@ export class QueueRun<K, V> {
   readonly #deps: QueueRunDeps<K, V>
   readonly #clock: Clock
   readonly #levels: readonly FetchedLevel<K, V>[]
-  readonly #turns: TimeSlicer
+  readonly #slicers: Readonly<Record<'unordered' | 'ordered', TimeSlicer>>
+  #turns: TimeSlicer
   readonly #background: Lifecycle
   readonly #lanes = new Set<Lane<K, V>>()
   /** Notified when a lane runs out of records. */
@@ -103,6 +109,7 @@ export class QueueRun<K, V> {
     this.#deps = deps
     this.#clock = cluster.ports.clock
     this.#turns = new TimeSlicer(this.#clock, handlerSliceMs)
+    this.#slicers = { unordered: this.#turns, ordered: new TimeSlicer(this.#clock, orderedSliceMs) }
     this.#background = lifecycleOf(fail)
     this.#waiting = new WaitingJobs(
       levels.map(({ weight }) => weight),
@@ -281,6 +288,7 @@ export class QueueRun<K, V> {
     } else this.#waiting.add(jobs)
     if (isolated !== undefined || ending.signal.aborted || admission.available() === 0)
       this.#returnWaitingUntil(Infinity)
+    if (jobs[0]) this.#turns = this.#slicers[jobs[0].isOrdered ? 'ordered' : 'unordered']
     if (this.#lanes.size === 0) this.#turns.restart()
     while (this.#lanes.size < Math.min(concurrency, this.#usefulLaneCount()))
       this.#startLane(async (lane) => this.#drain(lane))
@@ -302,6 +310,7 @@ export class QueueRun<K, V> {
       try {
         await work(lane)
       } catch (cause) {
+        this.#end(lane, returnUncounted)
         this.#fail(cause)
       }
       this.#decayRecent()
@@ -321,7 +330,9 @@ export class QueueRun<K, V> {
         await (this.#yielding ??= this.#yieldToEventLoop())
       const job = this.#deps.ending.signal.aborted ? undefined : this.#waiting.take()
       if (job === undefined) return
-      if (!job.isLost) await this.#process(job, lane)
+      if (job.isLost) continue
+      const { processor, fetcher } = this.#begin(job, lane)
+      this.#end(lane, await processor.process(job, fetcher))
     }
   }
 
@@ -331,7 +342,10 @@ export class QueueRun<K, V> {
     await sleep(this.#clock, 0) // the response that carried the record may carry others too
     await this.#untilFetchersIdle({ signal })
     if (signal.aborted) this.#acknowledge(job, returnUncounted)
-    else if (!job.isLost) await this.#process(job, lane)
+    else if (!job.isLost) {
+      const { processor, fetcher } = this.#begin(job, lane)
+      this.#end(lane, await processor.process(job, fetcher))
+    }
     this.#isolated = undefined
   }
 
@@ -343,10 +357,10 @@ export class QueueRun<K, V> {
     this.#yielding = undefined
   }
 
-  async #process(job: Job<K, V>, lane: Lane<K, V>): Promise<void> {
-    const hasLock = (): boolean => !job.isLost
+  /** Marks a job as running, until `#end`. They are not one async method, which would cost every job a suspension. */
+  #begin(job: Job<K, V>, lane: Lane<K, V>): FetchedLevel<K, V> {
     assert(
-      hasLock() && !this.#deps.ending.signal.aborted,
+      !job.isLost && !this.#deps.ending.signal.aborted,
       'a handler started without its lock or after the end',
     )
     assert(this.#runningCount < this.#deps.concurrency, 'more handlers run than concurrency allows')
@@ -354,20 +368,21 @@ export class QueueRun<K, V> {
       this.#isolated === undefined || (job === this.#isolated && this.#runningCount === 0),
       'another record is in progress beside the one that must be tried alone',
     )
-    const { processor, fetcher } = this.#levelOf(job)
-    let decision = returnUncounted
     lane.job = job
     this.#runningCount += 1
-    try {
-      decision = await processor.process(job, fetcher)
-    } finally {
-      lane.job = undefined
-      this.#runningCount -= 1
-      this.#recent.count += 1
-      // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.
-      if (!job.isLost || decision.type === 'accept' || decision.type === 'reject')
-        fetcher.acknowledge(job, decision)
-    }
+    return this.#levelOf(job)
+  }
+
+  /** Acknowledges the job of a lane, if it has one. */
+  #end(lane: Lane<K, V>, decision: AckDecision): void {
+    const { job } = lane
+    if (job === undefined) return
+    lane.job = undefined
+    this.#runningCount -= 1
+    this.#recent.count += 1
+    // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.
+    if (!job.isLost || decision.type === 'accept' || decision.type === 'reject')
+      this.#acknowledge(job, decision)
   }
 
   /** Returns the waiting records that were acquired at or before `acquiredAtMs`. */
