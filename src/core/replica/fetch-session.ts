@@ -9,13 +9,7 @@
  *   so a busy partition cannot starve the others by filling every response.
  * - A partition that has only newer offsets is deferred: it becomes a candidate when a response is sent anyway.
  */
-import {
-  type BrokerEpoch,
-  type NodeId,
-  type PartitionIndex,
-  type TopicId,
-  partitionKey,
-} from '../../base/id.ts'
+import { type BrokerEpoch, type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type ReplicaFetchRequest, type ReplicaPosition } from '../api/replica-fetch.ts'
 import { PartitionMap } from './partition-map.ts'
 
@@ -24,8 +18,6 @@ export interface PartitionId {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
-
-export { partitionKey }
 
 /** The session fields of the follower's next request. */
 export interface PlannedFetch {

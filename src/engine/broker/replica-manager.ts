@@ -16,6 +16,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import {
+  partitionKey,
   partitionIndex,
   type DirectoryId,
   type NodeId,
@@ -40,7 +41,7 @@ import { mayHaveLeft, originalReplicas } from '../../core/metadata/image/reassig
 import { hasFollowerReads } from '../../core/config/settings/replication-settings.ts'
 import { isCompacted } from '../../core/config/settings/topic-settings.ts'
 import { type MetadataDelta } from '../../core/metadata/delta/delta.ts'
-import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'

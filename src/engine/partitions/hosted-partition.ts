@@ -11,6 +11,7 @@
  *   confirms that it is not electable.
  */
 import {
+  partitionKey,
   offset,
   type DirectoryId,
   type Epoch,
@@ -23,7 +24,6 @@ import { type Writable } from '../../base/writable.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/settings/topic-settings.ts'
-import { partitionKey } from '../../core/replica/fetch-session.ts'
 import { Partition, type PartitionUpdate } from '../../core/replica/partition.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'

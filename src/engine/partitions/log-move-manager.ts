@@ -3,13 +3,13 @@
  * ReplicaAlterLogDirsManager. Moves run one at a time, are throttled, and are retried after a storage fault. The source
  * log is deleted only after the controller has recorded the new directory.
  */
-import { type DirectoryId } from '../../base/id.ts'
+import { partitionKey, type DirectoryId } from '../../base/id.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
-import { partitionKey, type PartitionId } from '../../core/replica/fetch-session.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { moveLog } from './log-move.ts'
 

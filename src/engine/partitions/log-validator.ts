@@ -3,7 +3,7 @@
  * records of uncompressed batches are checked in the turn in which they arrive. A compressed batch is decoded, off the
  * event loop, only if:
  * - its codec differs from the topic's,
- * - the write policy has a rule for individual records, or asks for full validation,
+ * - the write policy has a rule for individual records, or requires full validation,
  * - its max timestamp is unset or implausible, or
  * - it might decompress to more than consumers accept.
  *
@@ -191,7 +191,7 @@ export class LogValidator {
     const { policy, rules } = validation
     const source = compression(batch, 0)
     const codec = policy.codec === 'producer' ? source : policy.codec
-    // A topic without rules or a codec of its own accepts every batch that consumers can read.
+    // A topic without rules or a configured codec accepts every batch that consumers can read.
     const isLimited = codec !== source || (policy.hasRecordRules && source !== 'none')
     const plainBytesMax = isLimited
       ? Math.min(validation.remainingBytes, policy.batchBytesMax * inflatedPerBatchByte)

@@ -6,11 +6,10 @@
  * Invariant: as long as the controller may still accept a proposal, the leader's maximal ISR includes it
  * (`core/replica/leader.ts`).
  */
-import { type NodeId } from '../../../base/id.ts'
+import { partitionKey, type NodeId } from '../../../base/id.ts'
 import { type PartitionAlteration } from '../../../core/api/alter-partition.ts'
 import { type ErrorCode } from '../../../core/api/error-code.ts'
 import { type BrokerInfo } from '../../../core/replica/isr-change.ts'
-import { partitionKey } from '../../../core/replica/fetch-session.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { type Clock } from '../../ports/clock.ts'

@@ -45,14 +45,14 @@ export async function detectFollowerCrashes(
     const suspects = new Set(activePeers(deps).filter((id) => isSilent(deps, id)))
     const hosted = suspects.size === 0 ? [] : [...deps.partitions.all()]
     pauseMs = Math.max(checkIntervalMs, hosted.length / partitionsPerPauseMs)
-    for (const [id, partitions] of silentFollowers(hosted, suspects, clock.nowMs())) {
+    for (const [id, partitions] of unresponsiveFollowers(hosted, suspects, clock.nowMs())) {
       const hasCrashed = (await refusesConnections(deps, id, signal)) && isSilent(deps, id)
       if (hasCrashed) suspect(deps, id, partitions)
     }
   }
 }
 
-/** A fenced broker is in no ISR and may be silent for days, so it must not trigger a partition scan. */
+/** A fenced broker is in no ISR and may be down for days, so it must not trigger a partition scan. */
 function activePeers({ peers }: CrashDetectorDeps): readonly NodeId[] {
   return peers.ids().filter((id) => peers.info(id)?.isActive === true)
 }
@@ -69,13 +69,13 @@ function suspect(
   }
 }
 
-/** Maps each silent follower to the locally led partitions in which it is an ISR member and not yet suspected. */
-function silentFollowers(
+/** Maps each unresponsive follower to the locally led partitions in which it is an ISR member and not yet suspected. */
+function unresponsiveFollowers(
   all: readonly HostedPartition[],
   suspects: ReadonlySet<NodeId>,
   nowMs: number,
 ): ReadonlyMap<NodeId, readonly HostedPartition[]> {
-  const silent = new Map<NodeId, HostedPartition[]>()
+  const unresponsive = new Map<NodeId, HostedPartition[]>()
   for (const hosted of all) {
     const leader = hosted.state.leader()
     if (leader === undefined) continue
@@ -83,12 +83,12 @@ function silentFollowers(
       const follower = leader.follower(id)
       if (!suspects.has(id) || follower === undefined || follower.isSuspect) continue
       if (nowMs - follower.fetchedAtMs < silenceMs) continue
-      const partitions = silent.get(id) ?? []
+      const partitions = unresponsive.get(id) ?? []
       partitions.push(hosted)
-      silent.set(id, partitions)
+      unresponsive.set(id, partitions)
     }
   }
-  return silent
+  return unresponsive
 }
 
 function isSilent(deps: CrashDetectorDeps, id: NodeId): boolean {

@@ -11,7 +11,7 @@
  *   the position after that response.
  */
 import { unreachable } from '../../../base/assert.ts'
-import { type NodeId } from '../../../base/id.ts'
+import { partitionKey, type NodeId } from '../../../base/id.ts'
 import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import {
   type ReplicaFetched,
@@ -22,7 +22,7 @@ import {
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type Confirmations } from '../../../core/replica/confirmations.ts'
 import { checkReplicaFetch } from '../../../core/replica/fetch-check.ts'
-import { LeaderSession, partitionKey } from '../../../core/replica/fetch-session.ts'
+import { LeaderSession } from '../../../core/replica/fetch-session.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { DeadlineTimer } from '../../runtime/deadline-timer.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'

@@ -79,7 +79,7 @@ export class ReplicaFetcher {
   #endCycle: ((end: CycleEnd) => void) | undefined
   /** The fetch whose response is awaited. The response to any other is ignored. */
   #inFlight: ReplicaFetchRequest | undefined
-  /** Whether the leader was already asked to complete that fetch. */
+  /** Whether an empty request was already sent to make the leader complete that fetch. */
   #isLeaderWoken = false
   /** The updates of the last response that are not on disk yet. */
   #applyingCount = 0

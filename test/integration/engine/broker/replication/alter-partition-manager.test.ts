@@ -1,8 +1,9 @@
 /** Tests how `AlterPartitionManager` sends resignations and ISR changes. */
+import { partitionKey } from '../../../../../src/base/id.ts'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { type AlterPartitionRequest } from '../../../../../src/core/api/alter-partition.ts'
-import { type PartitionId, partitionKey } from '../../../../../src/core/replica/fetch-session.ts'
+import { type PartitionId } from '../../../../../src/core/replica/fetch-session.ts'
 import { AlterPartitionManager } from '../../../../../src/engine/broker/replication/alter-partition-manager.ts'
 import { Notifier } from '../../../../../src/engine/runtime/notifier.ts'
 
