@@ -163,6 +163,7 @@ const cases: readonly Case[] = [
   ...healthCases('ScheduleBlocked', 'schedules', 'blocked', 5),
   ...healthCases('ScheduleSkipped', 'schedules', 'skipped', 1),
   ...healthCases('QueueLookaheadFull', 'queues', 'lookahead-full', 15),
+  ...healthCases('QueueLookaheadFull', 'queues', 'lookahead-paused', 15),
   ...healthCases('TableFailing', 'tables', 'failing', 5),
   ...healthCases('TableFailing', 'tables', 'offline', 5),
   ...healthCases('TablePaused', 'tables', 'paused', 1),

@@ -217,6 +217,29 @@ test('reading keys pauses behind a backlog of many keys, until it shrinks or a t
   expect([5, 1900].map((count) => delivering(count).wantsKeys(ordered(0)))).toEqual([true, true])
 })
 
+test.each([
+  { recordCount: 512, everyMs: 130, isReported: true },
+  // Large records fill a read sooner, and each pause is shorter.
+  { recordCount: 64, everyMs: 20, isReported: true },
+  // The workers are busy, so that they fetch long after each pause has ended.
+  { recordCount: 512, everyMs: 400, isReported: false },
+])(
+  'pauses are reported once they have held up reading for a second: $recordCount keys every $everyMs ms',
+  ({ recordCount, everyMs, isReported }) => {
+    const share = delivering(200)
+    const reports = new Map<number, boolean | undefined>()
+    for (let [nowMs, first] = [1000, 2000]; nowMs < 2500; nowMs += everyMs, first += recordCount) {
+      expect(share.wantsKeys(ordered(nowMs))).toBe(true)
+      const read = { first, last: first + recordCount - 1 }
+      const offsets = [...offsetsOf(read)]
+      share.index({ ...read, offsets, hashes: offsets.map((at) => at % 200) }, ordered(nowMs))
+      reports.set(nowMs, share.order(ordered(nowMs))?.isHeldUp(nowMs))
+    }
+    for (const [atMs, isHeldUp] of reports) expect(isHeldUp).toBe(isReported && atMs >= 2000)
+    expect(share.order(ordered(3000))?.isHeldUp(3000)).toBe(false)
+  },
+)
+
 test('keys are read until a fetch can have all the records that it wants and that the locks allow', () => {
   const share = delivering(1900)
   share.acknowledge({ first: offset(0), last: offset(49), type: 'accept' }, worker, ordered(0))

@@ -115,6 +115,10 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         `A queue on ${topics} has so many jobs waiting for their keys that the jobs of other keys wait too`,
         'Let the blocking jobs finish, cancel them, or raise the group config sluice.share.key.lookahead. The metric sluice_share_group_lookahead_full names the group.',
       ],
+      'lookahead-paused': ({ topics }) => [
+        `A queue on ${topics} has jobs waiting for so many keys that its leader looks for other keys only slowly`,
+        'This ends when those jobs finish or the lookahead is full. Check whether they are slow or being retried. The metric sluice_share_group_lookahead_paused names the group.',
+      ],
     },
     tables: {
       failing: ({ topics }) => [

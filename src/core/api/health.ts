@@ -14,7 +14,7 @@ export const dutyConditions = {
   restores: ['unfinished'],
   mirrors: ['stopped', 'waiting', 'offline', 'behind', 'partial'],
   schedules: ['blocked', 'dead-lettered', 'skipped', 'offline', 'late'],
-  queues: ['lookahead-full'],
+  queues: ['lookahead-full', 'lookahead-paused'],
   tables: ['failing', 'paused', 'offline', 'behind'],
 } as const
 

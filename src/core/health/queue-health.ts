@@ -11,14 +11,19 @@ export interface OrderedShare {
   readonly blockedCount: number
   /** Whether the partition delivers nothing because its lookahead is full, although it has further records. */
   readonly isStalled: boolean
+  /** Likewise, because it has been pausing its lookahead for at least a second. */
+  readonly isPaused: boolean
 }
 
 /** Returns undefined if no group is ordered by key. The metrics name the groups, which the caller may not be allowed to see. */
 export function queueHealth(shares: readonly OrderedShare[]): DutyHealth | undefined {
   if (shares.length === 0) return undefined
-  const stalled = shares.filter(({ isStalled }) => isStalled)
+  const held = shares.filter(({ isStalled, isPaused }) => isStalled || isPaused)
   return dutyReport(
     'queues',
-    stalled.map(({ topic }) => ({ condition: 'lookahead-full', topic })),
+    held.map(({ topic, isStalled }) => ({
+      condition: isStalled ? 'lookahead-full' : 'lookahead-paused',
+      topic,
+    })),
   )
 }

@@ -186,6 +186,12 @@ export const metricCatalog = {
     'topic',
     'partition',
   ),
+  sluice_share_group_lookahead_paused: gauge(
+    '1 if so many keys have blocked records that the search for other keys has been slowed for a second or more, so that later records wait whatever their key. Exported by the partition leader.',
+    'consumergroup',
+    'topic',
+    'partition',
+  ),
 
   kafka_log_log_size: gauge('Size of a replica on disk, in bytes.', 'topic', 'partition'),
   sluice_log_directory_takes_records: gauge(

@@ -211,11 +211,11 @@ groups:
           action: Check that their partitions accept writes; sluice doctor names the topics.
           runbook_url: docs/operations/alerts-cluster.md#schedules-do-not-deliver
       - alert: SluiceQueueLookaheadFull
-        expr: max(sluice_health_problems{duty="queues",condition="lookahead-full"}) > 0
+        expr: max(sluice_health_problems{duty="queues",condition=~"lookahead-full|lookahead-paused"}) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: In a queue that is ordered by key, a few keys hold up all others.
+          summary: In a queue that is ordered by key, blocked keys hold up all others.
           action: Let the blocking jobs finish, cancel them, or raise sluice.share.key.lookahead; sluice doctor names the topics.
           runbook_url: docs/operations/alerts-cluster.md#a-key-holds-up-its-queue
       - alert: SluiceTableFailing

@@ -31,6 +31,8 @@ interface KeyQueue {
  * A few keys with a large backlog cause no pause, because their records form few ranges.
  */
 const pause = { msPerRecord: 0.25, blockedCountMin: 64, keyCountMin: 128 }
+/** Pauses hold up other keys once they have followed each other for `msMin`, with at most `gapMsMax` between two. */
+const holdUp = { msMin: 1000, gapMsMax: 100 }
 
 export class KeyOrder {
   readonly concurrency: number
@@ -40,6 +42,8 @@ export class KeyOrder {
   blockedCount = 0
   /** The latest end of the current pause in reading keys. */
   pausedUntilMs = -Infinity
+  /** The start of the current series of pauses, none of which has ended early. */
+  #pausedSinceMs = Infinity
   /** The number of keys that have blocked records. */
   #blockedKeyCount = 0
   /** The records that the current read has added, and how many of them are blocked. */
@@ -72,6 +76,7 @@ export class KeyOrder {
     const { count, blockedCount } = this.#read
     const pauses =
       blockedCount >= pause.blockedCountMin && this.#blockedKeyCount >= pause.keyCountMin
+    if (!this.#isInSeries(nowMs) || nowMs < this.pausedUntilMs) this.#pausedSinceMs = nowMs
     this.#read = { count: 0, blockedCount: 0 }
     this.indexedTo = end
     this.pausedUntilMs = pauses ? nowMs + count * pause.msPerRecord : -Infinity
@@ -80,6 +85,11 @@ export class KeyOrder {
   /** Whether no keys should be read now, because the blocked records will replace those in flight. */
   isPaused(nowMs: number): boolean {
     return nowMs < this.pausedUntilMs && this.#blockedKeyCount >= pause.keyCountMin
+  }
+
+  /** Whether the blocked records finish so slowly that only the timeouts of the pauses let reading advance. */
+  isHeldUp(nowMs: number): boolean {
+    return this.#isInSeries(nowMs) && nowMs - this.#pausedSinceMs >= holdUp.msMin
   }
 
   /** Forgets finished records. The span may be far larger than the index. */
@@ -95,6 +105,10 @@ export class KeyOrder {
     const offsets = Float64Array.from(this.#unblocked).sort()
     this.#unblocked = []
     return offsets
+  }
+
+  #isInSeries(nowMs: number): boolean {
+    return this.isPaused(nowMs - holdUp.gapMsMax)
   }
 
   #queueOf(hash: number): KeyQueue {

@@ -79,7 +79,7 @@ export class SharePartition {
       const inFlight = restoredRange({ ...range, last }, saved.savedAtMs, context)
       if (inFlight.holder === undefined) this.#start(inFlight)
       if (inFlight.holder !== undefined || !inFlight.isDiscarded) this.#open.append(inFlight)
-      // The coordinator counts a lock until it is told that the lock has ended.
+      // The coordinator counts a lock until it learns that the lock has ended.
       if (inFlight.phase !== range.phase) this.#version += 1
     }
     if (this.#cursor < saved.endOffset) this.#version += 1
@@ -95,11 +95,6 @@ export class SharePartition {
 
   get rangeCount(): number {
     return this.#open.all.length
-  }
-
-  /** The number of records that wait for earlier records of their key. */
-  get blockedCount(): number {
-    return this.#order?.blockedCount ?? 0
   }
 
   /** Increases the version, so that the next save replaces all earlier ones although the state is the same. */
@@ -157,6 +152,11 @@ export class SharePartition {
   isLookaheadFull(rules: ShareRules): boolean {
     const indexedTo = this.#orderFor(rules)?.indexedTo ?? 0
     return this.#open.countBelow(indexedTo) >= (rules.order?.lookaheadCount ?? Infinity)
+  }
+
+  /** The index of keys, for reports. Undefined unless the group is ordered by key. */
+  order(rules: ShareRules): Readonly<Pick<KeyOrder, 'blockedCount' | 'isHeldUp'>> | undefined {
+    return this.#orderFor(rules)
   }
 
   /** Whether the keys of more records should be read, because a fetch of `count` records would get fewer. */

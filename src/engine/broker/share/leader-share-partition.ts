@@ -100,7 +100,7 @@ export class LeaderSharePartition {
   #noSkips: Timer | undefined
   #isEnded = false
   #isAcquiring = false
-  /** The isolation level of the last fetch that asked for permits. */
+  /** The isolation level of the last fetch that requested permits. */
   #isolation: Isolation = 'uncommitted'
   /** A moving average of the record size, which keeps reads no larger than necessary. */
   #recordBytes = 1024
@@ -184,7 +184,7 @@ export class LeaderSharePartition {
   stateChanged(): void {
     if (!this.isOwned()) return
     for (const exhausted of this.jobs.takeExhausted()) this.logDiscarded(exhausted)
-    // A fetch also wakes for records that have no permits yet, in order to ask for them.
+    // A fetch also wakes for records that have no permits yet, in order to request them.
     if (this.#hasWork('uncommitted', true)) this.#notify()
     this.#armTimer()
     this.#claimed.onPendingWork(this)
@@ -201,7 +201,7 @@ export class LeaderSharePartition {
     return config['sluice.share.concurrency'] > 0 || config['sluice.share.rate.max'] > 0
   }
 
-  /** Asks the share coordinator for permits, if a fetch lacks only those. `changed` is notified when they arrive. */
+  /** Requests permits from the share coordinator, if a fetch lacks only those. `changed` is notified when they arrive. */
   askForPermits(budget: FetchBudget, isolation: Isolation): void {
     if (this.#permitCount() > 0 || this.#next(0, isolation) === undefined) return
     this.#isolation = isolation
@@ -230,14 +230,16 @@ export class LeaderSharePartition {
   orderedShare(): OrderedShare | undefined {
     const { groupId, hosted, state } = this
     const rules = this.rules()
-    const from = this.isOwned() ? state.firstUnindexed(rules) : undefined
-    if (from === undefined) return undefined
-    const isStalled =
-      from < hosted.state.highWatermark() &&
-      state.isLookaheadFull(rules) &&
+    const order = this.isOwned() ? state.order(rules) : undefined
+    if (order === undefined) return undefined
+    const isStarved =
+      (state.firstUnindexed(rules) ?? Infinity) < hosted.state.highWatermark() &&
       state.next(0, { ...rules, openCountMax: Infinity }) === undefined
+    const isFull = state.isLookaheadFull(rules)
+    const isStalled = isStarved && isFull
+    const isPaused = isStarved && !isFull && order.isHeldUp(rules.nowMs)
     const { topicName: topic, partition } = hosted
-    return { groupId, topic, partition, blockedCount: state.blockedCount, isStalled }
+    return { groupId, topic, partition, blockedCount: order.blockedCount, isStalled, isPaused }
   }
 
   /** Acquires the available records. The caller must wait until the change is saved before it responds. */

@@ -139,6 +139,10 @@ export class SharePartitionManager {
         'sluice_share_group_lookahead_full',
         samplesOf(({ isStalled }) => Number(isStalled)),
       ),
+      metric(
+        'sluice_share_group_lookahead_paused',
+        samplesOf(({ isPaused }) => Number(isPaused)),
+      ),
     ]
   }
 

@@ -85,7 +85,7 @@ export function runAttempt<R extends object, C extends AttemptContext>(
     const isShutdown = rules.isStopping() && sluiceCauseOf(error)?.code === 'CLOSED'
     const errorClass = isShutdown ? 'transient' : classifyError(error)
     const failure: Failure = { error, errorClass, attemptCount, span }
-    // A handler that was told to stop has not failed either.
+    // A handler that was signaled to stop has not failed either.
     if (!isShutdown && !isAborted(context)) rules.onFailed(record, failure)
     return failure
   }

@@ -1,4 +1,5 @@
 /** For every duty and condition of `dutyConditions`: ways to provoke it on a simulated cluster, and the alert that must fire. */
+import { expect } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type Duty, type DutyCondition } from '../../../../src/core/api/health.ts'
 import { retryTopicConfigs } from '../../../../src/core/ownership/names.ts'
@@ -437,6 +438,40 @@ export const failures: {
         },
         repair: async ({ client }) =>
           client.admin.alterConfig(shareGroup, { 'sluice.share.key.lookahead': '4' }),
+      },
+    ],
+    'lookahead-paused': [
+      {
+        name: 'the first jobs of many keys with a backlog are in a long backoff',
+        alert: 'QueueLookaheadFull',
+        says: /A queue on orders has jobs waiting for so many keys/,
+        provoke: async ({ client, brokers }) => {
+          await client.admin.alterConfig(shareGroup, {
+            'sluice.share.key.concurrency': '1',
+            'sluice.share.key.lookahead': '100000',
+          })
+          // The leader needs seven seconds to look past these.
+          const records = Array.from({ length: 28_000 }, (_, index) => ({
+            key: String(index % 128),
+            value: '',
+          }))
+          await client.producer().sendMany('orders', records)
+          const running = client.queue('orders', { group: shareGroup.name }).run(() => {
+            throw new RetryAfterError(hourMs)
+          })
+          // Only a worker that keeps fetching is held up. The run ends with the client.
+          running.catch(() => undefined)
+          await brokers.sleep(500)
+        },
+        // It ends when the leader reaches the end of the log. Until then, a metric names the group.
+        repair: async ({ brokers }) => {
+          const metrics = (await brokers.node(1).node?.metrics()) ?? []
+          const paused = metrics.find(({ name }) => name === 'sluice_share_group_lookahead_paused')
+          expect(paused?.samples).toMatchObject([
+            { labels: { consumergroup: 'workers' }, value: 1 },
+          ])
+          await brokers.sleep(2000)
+        },
       },
     ],
   },
