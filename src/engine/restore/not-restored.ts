@@ -6,6 +6,7 @@ import { commandLine } from '../../base/command-line.ts'
 import { groupBy } from '../../base/group-by.ts'
 import { isInternalTopic, scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
+import { tableModeKey } from '../../core/config/settings/table-settings.ts'
 import { TopicOwnership } from '../../core/ownership/topic-ownership.ts'
 import { countedKinds, type Inventory } from '../../core/tiered/inventory.ts'
 import { describeGaps } from '../../core/backup/partial-point.ts'
@@ -25,6 +26,7 @@ export interface NotRestored {
     | 'replication-factor'
     | 'topic-config'
     | 'record-ids'
+    | 'tables'
     | 'partial-point'
     | 'expired-records'
     | 'streams-state'
@@ -164,6 +166,12 @@ export async function configDifferences(
       'replication-factor',
       [name],
       `replication factor ${factor} instead of ${spec.replicationFactor}${cap}.`,
+    )
+  if ((spec.configs[tableModeKey] ?? 'disabled') !== 'disabled')
+    add(
+      'tables',
+      [name],
+      'no Iceberg table in the backup. A new table gets only the restored records.',
     )
   if (!keepsRecordIds)
     add(

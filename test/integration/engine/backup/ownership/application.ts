@@ -40,7 +40,7 @@ export const userTopics: Record<string, Record<string, string>> = {
   'broker-dlq': { 'errors.deadletterqueue.group.enable': 'true' },
   orders: {},
   'orders-failed': {},
-  customers: {},
+  customers: { 'sluice.iceberg.mode': 'string' },
   reminders: {},
   ...lookalikes,
 }
@@ -93,6 +93,7 @@ export async function runApplication(fixture: TieredFixture): Promise<void> {
     for (const key of ['1', '2', '3']) await open.send(text('orders'), { key, value: 'ann' })
     await open.send(text('reminders'), { value: 'tomorrow', delayMs: 86_400_000 })
   })
+  await admin.tables.flush('customers')
   await runQueues(fixture)
   await runConsumer(fixture)
   await countOrders(fixture)

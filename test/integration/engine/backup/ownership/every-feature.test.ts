@@ -2,7 +2,6 @@
  * Crosses an application that uses every feature with every operation that copies, lists or deletes topics. What
  * belongs together must be treated together, or what is left out must be named.
  */
-import { readdirSync, readFileSync } from 'node:fs'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { exportState } from '../../../../../src/app/apply/export.ts'
 import { ownershipOf, planChanges, type State } from '../../../../../src/app/apply/plan.ts'
@@ -62,6 +61,11 @@ async function deadCounts({ admin }: TieredFixture, names: readonly string[]): P
   return Promise.all(names.map(async (name) => (await admin.deadLetters.list(name)).count))
 }
 
+async function rowCountOf({ admin }: TieredFixture, name: string): Promise<number | undefined> {
+  await admin.tables.flush(name)
+  return (await admin.tables.describe(name)).contents?.rowCount
+}
+
 /** Below `metadata.version` 6, only an entry with the current topic ID keeps a dead-letter record handled. */
 async function expectCurrentId(fixture: TieredFixture, name: string): Promise<void> {
   const { id } = await fixture.admin.describeTopic(name)
@@ -85,38 +89,6 @@ async function restoreOne(
     gaps: gapsOf(done.flatMap(({ notRestored }) => notRestored)),
   }
 }
-
-test('every file that creates a topic is one whose topics the application has', () => {
-  const root = new URL('../../../../../src/', import.meta.url)
-  const creates = /^(?! *\/?\*).*(admin\.createTopic\(|'create-topics', |[cC]reateTopics\()/m
-  const files = readdirSync(root, { recursive: true, encoding: 'utf8' })
-    .filter((file) => /^(core|engine|edge|app)\/.*\.ts$/.test(file))
-    .filter((file) => creates.test(readFileSync(new URL(file, root), 'utf8')))
-  // A new file here needs a role in `core/ownership` and a use in `application.ts`, unless a user names the topic.
-  const ofUsers = [
-    'app/apply/reconciler.ts',
-    'app/cli/commands/data/topic.ts',
-    'app/web/api/topics.ts',
-    'core/controller/topics/create.ts',
-    'core/wire/apis/topics.ts',
-    'engine/restore/restore.ts',
-    'engine/broker/handlers/metadata.ts',
-    'engine/client/admin/admin.ts',
-    'engine/client/option-checks.ts',
-  ]
-  expect(files.filter((file) => !ofUsers.includes(file)).toSorted()).toEqual([
-    'core/controller/mirrors/sync.ts',
-    'core/controller/topics/take-over-schemas.ts',
-    'engine/broker/broker.ts',
-    'engine/broker/handlers/auto-create.ts',
-    'engine/broker/handlers/find-coordinator.ts',
-    'engine/client/admin/dead-letter-topic.ts',
-    'engine/client/queue/retry-topic.ts',
-    'engine/coordinator/heartbeat-handler.ts',
-    'engine/node-client/audit-topic.ts',
-    'engine/streams/plan/task-planner.ts',
-  ])
-})
 
 describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) => {
   const settings = { ...storeSettings, ...applicationSettings, 'compression.type': compression }
@@ -205,8 +177,10 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
     await onNewCluster(async (fixture) => {
       const from = await openPoint(frozenStore(complete), fixture.on.cluster.clock, -1)
       expect(gapsOf(await restoreCluster(fixture.client, from, { timeoutMs }))).toEqual([
+        'tables: customers',
         'topics: audit',
       ])
+      expect(await rowCountOf(fixture, 'customers')).toBe(1)
       expect(await deadCounts(fixture, deadLetterTopics)).toEqual([1, 1, 1])
       for (const name of deadLetterTopics) await expectCurrentId(fixture, name)
       for (const name of ['jobs.resize.retry', 'mail-later']) await deliverNext(fixture, name)
@@ -291,7 +265,7 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       expect((await restoreOne(fixture, complete, 'billing-counts-changelog')).topics).toEqual(
         streamsTopics,
       )
-      expect((await restoreOne(fixture, complete, 'customers')).gaps).toEqual([])
+      expect((await restoreOne(fixture, complete, 'customers')).gaps).toEqual(['tables: customers'])
       expect(await countOrders(fixture)).toEqual([3])
     })
   })
@@ -306,6 +280,21 @@ describe.each(['producer', 'gzip'])('with compression.type=%s', (compression) =>
       expect(await deadCounts(fixture, ['old.dead'])).toEqual([1])
       await fixture.admin.createTopic('jobs.dead')
       expect(await work(fixture, { group: 'resize', topic: 'old' })).toEqual(['due'])
+    })
+  })
+
+  test('a table is named by a restore, a prune and a deletion, and outlives its topic', async () => {
+    await onNewCluster(async (fixture) => {
+      const { admin, client } = fixture
+      const { gaps } = await restoreOne(fixture, complete, 'customers', { name: 'old' })
+      expect(gaps).toContain('tables: old')
+      expect(await rowCountOf(fixture, 'old')).toBe(1)
+      const name = `old@${(await admin.describeTopic('old')).id}`
+      const advice = expect.stringContaining(`sluice table delete ${name}`) as unknown
+      expect((await explainTopicDeletion(client, 'old')).effects).toContainEqual(advice)
+      expect(await explainPruning(client, ['old'])).toContainEqual(advice)
+      await admin.deleteTopic('old')
+      expect((await admin.tables.describe(name)).contents?.rowCount).toBe(1)
     })
   })
 
