@@ -72,6 +72,7 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
     [{ external, brokers: { processes: 2 } }, 'brokers.processes=1'],
     [{ ...monitored, networkPolicy: { enabled: true } }, 'would block Prometheus'],
     [{ objectStore: { secretName: 'keys' } }, 'objectStore.url'],
+    [{ config: { 'iceberg.warehouse.url': 'file:///data' } }, 'cannot share a directory'],
     [{ podLabels: { app: 'shop' } }, 'podLabels'],
     [{ commonLabels: { app: 'shop' } }, 'commonLabels'],
     [{ listeners: [{ name: 'client', port: 7100 }] }, 'name client is taken'],
@@ -101,6 +102,15 @@ describe.runIf(canRun('helm'))('the Helm chart (INTEROP=all, with helm or microm
     [{ config: { 'backup.topics': ['a', 'b'] }, objectStore }, 'must be a regular expression'],
   ])('rejects %j', async (values, message) => {
     await expect(render(values, '')).rejects.toThrow(message)
+  })
+
+  test('a warehouse gets the credentials of objectStore without tiered storage', async () => {
+    const config = { 'iceberg.warehouse.url': 's3://tables' }
+    const rendered = await render(
+      { config, objectStore: { region: 'north', secretName: 'keys' } },
+      '',
+    )
+    expect(JSON.stringify(rendered)).toMatch(/SLUICE_REMOTE_LOG_STORAGE_REGION.*AWS_ACCESS_KEY_ID/)
   })
 
   test('config accepts and rejects the same values as a node', async () => {

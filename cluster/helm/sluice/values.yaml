@@ -122,7 +122,7 @@ external:
   # Allows the listener without SASL, which gives every client that reaches it full access.
   allowAnonymous: false
 
-# For tiered storage and backups.
+# For tiered storage, backups and Iceberg tables.
 objectStore:
   # s3://BUCKET/PREFIX
   url: ''

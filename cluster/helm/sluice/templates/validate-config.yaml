@@ -32,7 +32,7 @@
   "sasl.oauthbearer.jwks.endpoint.url" $usesTokens
   "ssl.enabled.protocols" .Values.tls.enabled
   "ssl.principal.mapping.rules" .Values.tls.enabled
-  "remote.log.storage.endpoint" (get $config "remote.log.storage.url" | toString | hasPrefix "s3:") }}
+  "remote.log.storage.endpoint" (or (get $config "remote.log.storage.url") (get $config "iceberg.warehouse.url") | toString | hasPrefix "s3:") }}
 {{- $problems := list }}
 {{- range $key, $value := $config }}
   {{- $name := regexReplaceAll `^listener\.name\.[^.]+\.((scram[-_]sha[-_](256|512)|plain|gssapi|oauthbearer)\.)?` $key "" }}

@@ -66,7 +66,11 @@
 {{- if and .prometheusRule.enabled (not .podMonitor.enabled) }}
   {{- fail "prometheusRule.enabled needs podMonitor.enabled, because the rules select the metrics by its job label." }}
 {{- end }}
-{{- if and (not .objectStore.url) (or .objectStore.endpoint .objectStore.region .objectStore.secretName) }}
+{{- $warehouse := get .config "iceberg.warehouse.url" | toString }}
+{{- if hasPrefix "file:" $warehouse }}
+  {{- fail "Pods cannot share a directory as their warehouse. Set iceberg.warehouse.url in config to s3://BUCKET/PREFIX." }}
+{{- end }}
+{{- if and (not (or .objectStore.url $warehouse)) (or .objectStore.endpoint .objectStore.region .objectStore.secretName) }}
   {{- fail "The values in objectStore have no effect without objectStore.url. Set it to s3://BUCKET/PREFIX." }}
 {{- end }}
 {{- range list "podLabels" "commonLabels" }}
