@@ -68,7 +68,7 @@ test('the dashboard queries only metrics that exist', async () => {
   const running = await startTemporaryCluster({ nodeCount: 1 })
   try {
     await using client = new Client({ bootstrap: running.bootstrap })
-    await client.admin.createTopic('any')
+    await client.admin.createTopic('any', { config: { 'sluice.iceberg.mode': 'bytes' } })
     await using producer = client.producer()
     for (const value of ['a', 'b', 'c']) await producer.send('any', { value: Buffer.from(value) })
     await client.admin.groups.resetOffsets('billing', { offset: 1 }, { topic: 'any' })
