@@ -182,6 +182,18 @@ test('malformed records are rejected when the topic recompresses batches', async
   expect(await cli('consume', 'records')).toBe('one\ntwo\n')
 })
 
+test('every record that the tests above stored has a row in its table, and one of 120 MB is invalid', async () => {
+  await using client = new Client({ bootstrap: running.bootstrap, requestTimeoutMs: 90_000 })
+  const counts: Record<string, unknown> = {}
+  for (const { name } of await client.admin.listTopics()) {
+    await client.admin.alterConfig({ type: 'topic', name }, { 'sluice.iceberg.mode': 'string' })
+    await client.admin.tables.flush(name, { timeoutMs: 90_000 })
+    const { contents } = await client.admin.tables.describe(name)
+    counts[name] = [contents?.rowCount, contents?.invalidRowCount]
+  }
+  expect(counts).toEqual({ headers: [2, 0], bombs: [1, 0], kept: [2, 1], records: [2, 0] })
+}, 120_000)
+
 test('a record with a timestamp that is too old is detected anywhere in its batch', async () => {
   const nowMs = Date.now()
   const batch = (...timesMs: readonly number[]): Uint8Array => {

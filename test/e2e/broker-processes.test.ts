@@ -93,6 +93,27 @@ test('the node’s metrics include both brokers', async () => {
   expect(text.match(/^process_cpu_seconds_total/gm)).toHaveLength(2)
 })
 
+test('each broker writes its tables to the node’s warehouse, and the node’s catalog and metrics have them all', async () => {
+  const config = { 'sluice.iceberg.mode': 'string' }
+  for (const writer of [1, 1001]) {
+    const name = `table-${writer}`
+    await client.admin.createTopic(name, { assignments: [[writer], [1002 - writer]], config })
+    await using producer = client.producer()
+    for (const partition of [0, 1]) await producer.send(name, { partition, value: 'x' })
+    await client.admin.tables.flush(name, { timeoutMs: 60_000 })
+    const { contents } = await client.admin.tables.describe(name)
+    expect(contents).toMatchObject({
+      rowCount: 2,
+      location: expect.stringContaining(join(running.dir, 'warehouse')) as unknown,
+    })
+    expect(await get(`/iceberg/v1/namespaces/topics/tables/${name}`)).toContain(contents?.location)
+    await expect
+      .poll(async () => get('/metrics'), polling)
+      .toMatch(new RegExp(`^sluice_table_rows\\{topic="${name}".*\\} 2$`, 'm'))
+    await client.admin.deleteTopic(name)
+  }
+})
+
 test('a killed additional broker makes its node unready, and restarts with its records', async () => {
   process.kill(await childPid(), 'SIGKILL')
   await expect.poll(async () => get('/readyz'), polling).toContain('Broker 1001 of this node')

@@ -31,6 +31,8 @@ const lines: readonly (readonly string[])[] = [
     `config set cluster ssl.key.password=${secret}`,
     `config set cluster ssl.key.pasword=${secret}`,
     `config set broker 1 listener.name.client.sasl.jaas.config=${secret}`,
+    `config show --set iceberg.warehouse.url=s3://ann:${secret}@bucket`,
+    `table describe orders --catalog http://ann:${secret}@127.0.0.1/iceberg`,
     `config show --set sasl.jaas.confg=${secret}`,
     `format --standalone --add-scram SCRAM-SHA-256=[name=ann,pasword=${secret}]`,
     `format --standalone --add-scram SCRAM-SHA-1=[name=ann,password=${secret}]`,

@@ -302,7 +302,7 @@ describe.each([false, true])('on a cluster, with registry: %s', (registry) => {
   let topicCount = 0
 
   beforeAll(async () => {
-    cluster = await startCluster(1)
+    cluster = await startCluster(1, { settings: { 'iceberg.warehouse.url': 's3://test' } })
     client = cluster.client()
     await client.admin.schemas.takeOver()
   })
@@ -408,6 +408,24 @@ describe.each([false, true])('on a cluster, with registry: %s', (registry) => {
       )
     },
   )
+
+  test('every value that is written becomes a valid row of a table', async () => {
+    const name = await newTopic()
+    const config = { 'sluice.iceberg.mode': registry ? 'schema' : 'string' }
+    await client.admin.alterConfig({ type: 'topic', name }, config)
+    const valid = fields.filter(
+      (one) => 'read' in one && jsonSerdeOf(one.type, registry) !== undefined,
+    )
+    const shape = Object.fromEntries(valid.map((one) => [one.name, one.type]))
+    const value = Object.fromEntries(valid.map((one) => [one.name, one.sent]))
+    expect(valid.length).toBeGreaterThan(15)
+    await client
+      .producer()
+      .send(topic(name, { value: jsonSerdeOf(z.object(shape), registry) }), { value })
+    await client.admin.tables.flush(name)
+    const { contents } = await client.admin.tables.describe(name)
+    expect(contents).toMatchObject({ rowCount: 1, invalidRowCount: 0 })
+  })
 
   test('the test driver rejects the same values', () => {
     const builder = new StreamsBuilder()

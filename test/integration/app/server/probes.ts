@@ -4,12 +4,14 @@
  */
 import { once } from 'node:events'
 import { api as jsonApi } from '../../../../src/app/web/api/api.ts'
+import { catalog } from '../../../../src/app/web/iceberg/routes.ts'
 import { registry } from '../../../../src/app/web/registry/routes.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { type ApiName, apis } from '../../../../src/core/api/apis.ts'
 import { errorCodes, isRetriable } from '../../../../src/core/api/error-code.ts'
 import { apisOfBrokers } from '../../../../src/core/api/operations.ts'
 import { type Kind } from '../../../../src/core/api/shape.ts'
+import { catalogNamespace } from '../../../../src/core/iceberg/catalog.ts'
 import { type EndpointName, endpoints } from '../../../../src/core/web/endpoints.ts'
 import { type Schema } from '../../../../src/core/web/json-schema.ts'
 import { kafkaApis } from '../../../../src/core/wire/apis/table.ts'
@@ -81,7 +83,7 @@ const kafkaProbes = kafkaApis.map(({ schema, versions = schema.versions, needs }
 }))
 
 /** The routes of unsupported registry features, which have a constant response, are sampled without their subpaths. */
-const routes = [...jsonApi.routes, ...registry.routes].filter(
+const routes = [...jsonApi.routes, ...registry.routes, ...catalog.routes].filter(
   ({ path }) => !path.includes('{part}'),
 )
 
@@ -93,17 +95,19 @@ const httpProbes = routes.map(({ method, path }): Probe => ({
     const input = path.startsWith('/api/')
       ? (sampleOfSchema(endpoints[endpoint].takes, name) as Record<string, string>)
       : { schema: '"string"', compatibility: 'FULL', mode: 'READWRITE' }
-    const filled = path.replaceAll(/\{(\w+)\}/g, (_, parameter: string) =>
-      /^(broker|version)$/.test(parameter) || path.includes('/ids/') ? '1' : name,
-    )
-    const isGet = method === 'GET'
+    const filled = path
+      .replace('{namespace}', catalogNamespace)
+      .replaceAll(/\{(\w+)\}/g, (_, parameter: string) =>
+        /^(broker|version)$/.test(parameter) || path.includes('/ids/') ? '1' : name,
+      )
+    const isGet = method === 'GET' || method === 'HEAD'
     const query = isGet && path.startsWith('/api/') ? new URLSearchParams(input).toString() : ''
     const body = isGet ? {} : { body: JSON.stringify(input) }
     const headers = { 'content-type': 'application/json' }
     try {
       const url = `http://${httpAddress}${filled}?${query}`
       const response = await fetch(url, { method, headers, signal, ...body })
-      const json: unknown = await response.json()
+      const json: unknown = method === 'HEAD' ? null : await response.json()
       const errors = response.ok ? [] : [String(response.status)]
       return { isRetriable: [503, 504].includes(response.status), errors, lists: listsIn(json) }
     } catch (cause) {

@@ -22,6 +22,7 @@ const servedWhileStarting: readonly RegExp[] = [
   /^Kafka (ApiVersions|SaslHandshake|SaslAuthenticate)$/,
   /^HTTP \w+ \/api\/v1\/(openapi\.json|node|session)$/,
   /^HTTP GET \/schemas\/types$/,
+  /^HTTP \w+ \/iceberg\/v1\/(config|oauth\/tokens|namespaces|namespaces\/\{namespace\})$/,
   // Unsupported features of the registry.
   /^HTTP \w+ .*\/(contexts|exporters|dek-registry|guids|tags|\{subject\}\/metadata)$/,
   // These come from the quorum's leader.
@@ -31,7 +32,7 @@ const gated = probes.filter(
   ({ title }) => !servedWhileStarting.some((served) => served.test(title)),
 )
 
-/** The name of the topic, group, transactional ID, subject and schedule that exist. */
+/** The name of the topic, table, group, transactional ID, subject and schedule that exist. */
 const name = 'orders'
 let cluster: StagedCluster
 
@@ -41,7 +42,11 @@ beforeAll(async () => {
   await cluster.startBroker()
   await cluster.broker.ready()
   await using client = newClient()
-  await client.admin.createTopic(name, { partitions: 1 })
+  await client.admin.createTopic(name, {
+    partitions: 1,
+    config: { 'sluice.iceberg.mode': 'bytes' },
+  })
+  await client.admin.tables.flush(name, { timeoutMs: waitTimeoutMs })
   await client.admin.schemas.takeOver()
   const body = JSON.stringify({ schema: '"string"' })
   const headers = { 'content-type': 'application/json' }

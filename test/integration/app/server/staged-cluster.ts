@@ -5,6 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { HttpPort } from '../../../../src/app/server/http-port.ts'
 import { storagePorts } from '../../../../src/app/server/storage-ports.ts'
 import { type OpenedListener, systemPorts } from '../../../../src/app/server/system-ports.ts'
@@ -48,6 +49,7 @@ export class StagedCluster implements AsyncDisposable {
         'http.listener': `${host}:0`,
         'log.dirs': join(directory, role, 'records'),
         'metadata.log.dir': join(directory, role, 'metadata'),
+        'iceberg.warehouse.url': pathToFileURL(join(directory, 'warehouse')).href,
         'broker.session.timeout.ms': '3000',
         'offsets.topic.num.partitions': '1',
         'transaction.state.log.num.partitions': '1',

@@ -82,6 +82,22 @@ describe('with the host’s clock ten years ahead', () => {
     expect(tooLong).toMatch(/scheduled\.delay\.max\.ms.*raise the limit$/)
   })
 
+  test('a table commits and expires its rows by the cluster’s clock', async () => {
+    shiftHostDateInTest(tenYearsMs)
+    await using fixture = await start({ settings: { 'iceberg.warehouse.url': 's3://test' } })
+    const { admin } = fixture.client
+    const config = { 'sluice.iceberg.mode': 'string', 'sluice.iceberg.retention.ms': '120000' }
+    await admin.alterConfig({ type: 'topic', name: 'jobs' }, config)
+    await fixture.producer.send('jobs', { value: 'x' })
+    for (const [ms, rowCount] of [
+      [65_000, 1],
+      [125_000, 0],
+    ]) {
+      await fixture.cluster.advance(ms)
+      expect((await admin.tables.describe('jobs')).contents).toMatchObject({ rowCount })
+    }
+  })
+
   test('the warning about event times that Streams drops names startAt', async () => {
     shiftHostDateInTest(tenYearsMs)
     await using fixture = await start()

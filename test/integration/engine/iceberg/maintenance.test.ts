@@ -1,17 +1,24 @@
 /** Tests that a table stays small under many commits. `TABLE_COMMITS=10000` runs a day's worth. */
 import { expect, test } from 'vitest'
-import { concatBytes } from '../../../../src/base/bytes.ts'
+import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset, topicId } from '../../../../src/base/id.ts'
 import { findGarbage } from '../../../../src/core/iceberg/table/maintenance.ts'
 import { filePath, pointerPath } from '../../../../src/core/iceberg/table/layout.ts'
 import { formatMetadata, parseMetadata } from '../../../../src/core/iceberg/table/metadata-json.ts'
 import { currentSchema } from '../../../../src/core/iceberg/table/table-metadata.ts'
+import { type MergeRequest } from '../../../../src/core/iceberg/rows/requests.ts'
 import { type TablePolicy } from '../../../../src/core/iceberg/table/table-policy.ts'
 import { tableNodeSettings } from '../../../../src/core/config/settings/table-settings.ts'
 import { OwnedTable } from '../../../../src/engine/iceberg/owned-table.ts'
 import { TableMaintenance } from '../../../../src/engine/iceberg/table-maintenance.ts'
 import { TableStore } from '../../../../src/engine/iceberg/table-store.ts'
 import { StoredTableView } from '../../../../src/sim/tables/stored-table.ts'
+import {
+  batchOf,
+  encodeAll,
+  parquetEncoder,
+  requestOf,
+} from '../../../property/tables/encoded-table.ts'
 
 const commitCount = Number(process.env['TABLE_COMMITS'] ?? 300)
 const policy: TablePolicy = {
@@ -24,7 +31,7 @@ const policy: TablePolicy = {
   snapshotCount: 100,
 }
 
-/** A table on a store without faults. A row is one byte, so a merge costs nothing. */
+/** A table of Parquet files, on a store without faults. */
 async function openTable() {
   const objects = new Map<string, Uint8Array>()
   const state = { nowMs: 1_800_000_000_000, mergedRowCount: 0, seed: 1 }
@@ -36,7 +43,7 @@ async function openTable() {
     retried: (work: () => unknown) => work(),
     get: () => undefined,
     read: (key: string, decode: (bytes?: Uint8Array) => unknown) => decode(objects.get(key)),
-    put: (key: string, [bytes]: Uint8Array[]) => objects.set(key, bytes),
+    put: (key: string, [bytes]: Uint8Array[]) => objects.set(key, bytes.slice()),
     swap: (key: string, bytes: Uint8Array) => String(objects.set(key, bytes).size),
     remove: (key: string) => objects.delete(key),
     list: (prefix: string) =>
@@ -44,10 +51,10 @@ async function openTable() {
         .filter((key) => key.startsWith(prefix))
         .map((key) => key.slice(prefix.length)),
   }
-  const merge = ({ files, partitionValue }: { files: Uint8Array[]; partitionValue: number }) => {
-    const bytes = concatBytes(files)
-    state.mergedRowCount += bytes.length
-    return { bytes, rowCount: bytes.length, partitionValue, columns: [] }
+  const merge = async (request: MergeRequest) => {
+    const merged = await parquetEncoder.merge(request)
+    state.mergedRowCount += merged.rowCount
+    return merged
   }
   const settings = Object.fromEntries(
     Object.entries(tableNodeSettings).map(([key, one]) => [key, one.default]),
@@ -73,15 +80,15 @@ async function openTable() {
   const table = new OwnedTable(deps, { topicId: id, topic: 'orders', epoch: epoch(0) }, store)
   const maintenance = new TableMaintenance(deps, table)
   await table.own(policy)
-  const append = async (partitionValues: readonly (number | null)[]): Promise<void> => {
+  /** Commits one row for each day. */
+  const append = async (days: readonly (number | null)[]): Promise<void> => {
     const { metadata } = table.current()
     const [from, schema] = [metadata.positions.get(0), currentSchema(metadata)]
-    const files = partitionValues.map((partitionValue) => ({
-      bytes: Uint8Array.of(1),
-      rowCount: 1,
-      partitionValue,
-      columns: [],
+    const records = days.map((day) => ({
+      value: utf8('a small value'),
+      timestampMs: day === null ? -1 : day * 86_400_000,
     }))
+    const { files } = await encodeAll(requestOf(batchOf(records, from?.next), [], { schema }))
     const added = await Promise.all(
       files.map(async (file) => table.files.writeData(metadata, 'day', file)),
     )
@@ -114,8 +121,9 @@ test(`after ${commitCount} small commits a table has few files and manifests, sm
   expect(table.files().length).toBeLessThanOrEqual(50)
   expect(table.manifests().length).toBeLessThanOrEqual(30)
   expect(table.bytesOf(table.path).length).toBeLessThanOrEqual(200_000)
-  expect(table.files().reduce((sum, { path }) => sum + table.bytesOf(path).length, 0)).toBe(
-    commitCount,
+  const offsets = (await table.rows(parquetEncoder)).map(([, at]) => Number(at))
+  expect(offsets.toSorted((a, b) => a - b)).toEqual(
+    Array.from({ length: commitCount }, (_, at) => at),
   )
   expect(state.mergedRowCount / commitCount).toBeLessThan(2 * Math.log2(commitCount))
   expect(table.metadata.positions.get(0)?.next).toBe(commitCount)

@@ -72,6 +72,59 @@ test.each([
   },
 )
 
+test.each([
+  ['retention', { 'retention.ms': '1' }],
+  [
+    'compaction',
+    { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0', 'delete.retention.ms': '0' },
+  ],
+])(
+  'a table continues after %s removed records that arrived while it was disabled',
+  async (_, config) => {
+    await withTables(
+      1,
+      async (fixture) => {
+        await fixture.createTable([[1]], { ...smallSegments, ...config })
+        await using producer = fixture.client.producer({ transactionalId: 'tx' })
+        const send = async (key: string, value: string): Promise<unknown> =>
+          producer.transaction(async (tx) => tx.send('t', { key, value: value.padEnd(16_000) }))
+        await send('first', 'first')
+        await fixture.act('flush')
+        await fixture.alter({ 'sluice.iceberg.mode': 'disabled' })
+        for (const value of ['removed', 'newer', 'newest']) {
+          await send('same', value)
+          await fixture.on.sleep(500)
+        }
+        const replica = fixture.replica(1)
+        await fixture.on.until(
+          () => Math.max(replica?.firstOffset() ?? 0, replica?.log.cleanedTo() ?? 0) > 4,
+        )
+        await fixture.alter({ 'sluice.iceberg.mode': 'string' })
+        await fixture.act('flush')
+        await send('last', 'last')
+        const values = await fixture.flushed()
+        expect([values[0], values.at(-1)]).toEqual(['first', 'last'])
+        expect(values).not.toContain('removed')
+      },
+      { 'log.cleaner.backoff.ms': '200' },
+    )
+  },
+)
+
+test('topics whose names differ only in case or punctuation have separate tables', async () => {
+  await withTables(1, async (fixture) => {
+    const names = ['Shop.orders', 'shop-orders', 'shop.orders']
+    for (const [at, name] of names.entries()) {
+      await fixture.createTable([[1]], {}, name)
+      await fixture.send(at, at + 1, name)
+      expect(await fixture.flushed(name)).toEqual([String(at)])
+    }
+    expect((await fixture.request('list-tables', {})).tables).toMatchObject(
+      names.map((name) => ({ name })),
+    )
+  })
+})
+
 test('a backfill reads the records that only tiered storage has', async () => {
   await withTables(3, async (fixture) => {
     await fixture.create([1, 2])
@@ -274,6 +327,10 @@ test('an invalid record’s contents reach only a caller with the read ACL', asy
     expect(fixture.table().metadata.positions.get(0)?.pause).toMatchObject({
       error: expect.stringContaining('secret') as unknown,
     })
+    await tables.resume('t')
+    const logged = JSON.stringify(fixture.on.cluster.telemetry.lines())
+    expect(logged).toContain('table-records-invalid')
+    expect(logged).not.toContain('secret')
   })
 })
 

@@ -1,8 +1,7 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import { describe, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type SchemaType } from '../../../../src/core/api/schemas.ts'
-import { builtInColumns, formatType, initialSchema } from '../../../../src/core/iceberg/schema.ts'
 import {
   batchOf,
   encodeAll,
@@ -12,52 +11,74 @@ import {
   valueColumns,
 } from '../../../property/tables/encoded-table.ts'
 import { avroLong as long } from '../../../property/tables/scalars.ts'
+import { array, type Body, closed, object, record, tableOf, wide } from './schema-tables.ts'
 
-type Body = Uint8Array | readonly number[] | string
-
-/** Encodes one record of each version in order, and returns the table's columns and rows. */
-async function tableOf(type: SchemaType, ...versions: readonly (readonly [unknown, Body])[]) {
-  const records = versions.map(([, body], at) => ({
-    value: framed(
-      at + 1,
-      type === 'PROTOBUF' ? [0] : [],
-      typeof body === 'string' ? utf8(body) : body,
-    ),
-  }))
-  const schemas = versions.map(([schema]) => ({
-    type,
-    text: type === 'PROTOBUF' ? `syntax = "proto3"; ${String(schema)}` : JSON.stringify(schema),
-  }))
-  const table = await encodeAll(requestOf(batchOf(records), schemas))
-  const rows = await rowsOf(table)
-  for (const [at, row] of rows.entries())
-    if ('_kafka_error' in row)
-      expect(row['_kafka_raw_value']).toBe(Buffer.from(records[at]?.value ?? []).toString('hex'))
-  const fields = table.schema.fields.slice(builtInColumns.length)
-  const columns = fields.map(({ name, type: one }) => `${name} ${formatType(one)}`).join('; ')
-  return { columns, rows: rows.map(valueColumns) }
-}
-
-const record = (fields: Record<string, unknown>, name = 'R') => ({
-  type: 'record',
-  name,
-  fields: Object.entries(fields).map(([field, type]) => ({ name: field, type })),
-})
-const object = (properties: object, rest = {}) => ({ type: 'object', properties, ...rest })
-const closed = (properties: object) => object(properties, { additionalProperties: false })
 const decimal = (precision: number) => ({
   type: 'bytes',
   logicalType: 'decimal',
   precision,
   scale: 1,
 })
-const array = (items: unknown) => ({ type: 'array', items })
 const wire = (): BinaryWriter => new BinaryWriter()
 const imported = (name: string): string => `import "google/protobuf/${name}.proto";`
 const timestamp = (seconds: bigint, nanos: number): Uint8Array =>
   wire().tag(1, 2).fork().tag(1, 0).int64(seconds).tag(2, 0).int32(nanos).join().finish()
 
 const mappings: readonly (readonly [string, SchemaType, unknown, Body, string, object])[] = [
+  [
+    'an explicit null in a field with a default',
+    'AVRO',
+    {
+      ...record({}),
+      fields: [
+        { name: 's', type: ['string', 'null'], default: 'x' },
+        { name: 'n', type: 'int' },
+      ],
+    },
+    [2, 2],
+    's string; n int',
+    { n: '1' },
+  ],
+  [
+    'a map of lists of records',
+    'AVRO',
+    record({ m: { type: 'map', values: array(record({ a: 'int' }, 'Item')) } }),
+    [2, 2, 107, 2, 6, 0, 0],
+    'm map<string, list<struct<a: int>>>',
+    { m: [['k', [{ a: '3' }]]] },
+  ],
+  [
+    'a pair of fields that differ in case',
+    'AVRO',
+    record({ id: 'int', ID: 'int' }),
+    [2, 4],
+    'id int; ID_2 int',
+    { id: '1', ID_2: '2' },
+  ],
+  [
+    'a Debezium timestamp before 1970',
+    'AVRO',
+    record({ at: { type: 'long', 'connect.name': 'io.debezium.time.MicroTimestamp' } }),
+    [1],
+    'at timestamp',
+    { at: '-1' },
+  ],
+  [
+    'a logical type beside the type of its field, which Avro ignores,',
+    'AVRO',
+    { ...record({}), fields: [{ name: 'at', type: 'long', logicalType: 'timestamp-millis' }] },
+    [2],
+    'at long',
+    { at: '1' },
+  ],
+  [
+    'a duration',
+    'AVRO',
+    record({ d: { type: 'fixed', name: 'D', size: 12, logicalType: 'duration' } }),
+    Array<number>(12).fill(1),
+    'd binary',
+    { d: '01'.repeat(12) },
+  ],
   ['a top-level scalar', 'AVRO', 'int', [2], 'value int', { value: '1' }],
   [
     'a union',
@@ -224,8 +245,6 @@ test.each(mappings)(
   },
 )
 
-const wide = (count: number, from = 0) =>
-  Object.fromEntries(Array.from({ length: count }, (_, at) => [`f${from + at}`, 'null']))
 /** Each level refers to the previous one twice, so that the columns double. */
 const doubling = (depth: number): unknown =>
   depth === 0
@@ -346,104 +365,4 @@ test('a part below 16 levels is JSON text', async () => {
   const schema = Array.from({ length: 20 }).reduce<unknown>((items) => array(items), 'int')
   const { columns } = await tableOf('AVRO', [schema, [0]])
   expect(columns).toBe(`value ${'list<'.repeat(17)}string${'>'.repeat(17)}`)
-})
-
-describe('schema evolution', () => {
-  const renamed = {
-    type: 'record',
-    name: 'R',
-    fields: [{ name: 'b', aliases: ['a'], type: 'int' }],
-  }
-
-  test('an alias joins two names in one column, whichever version comes first', async () => {
-    const original = [record({ a: 'int' }), [2]] as const
-    expect(await tableOf('AVRO', original, [renamed, [4]])).toEqual({
-      columns: 'a int',
-      rows: [{ a: '1' }, { a: '2' }],
-    })
-    expect(await tableOf('AVRO', [renamed, [4]], original)).toEqual({
-      columns: 'b int',
-      rows: [{ b: '2' }, { b: '1' }],
-    })
-  })
-
-  test('a field keeps its column when an alias for it becomes a field', async () => {
-    const { columns, rows } = await tableOf(
-      'AVRO',
-      [record({ a: 'int' }), [2]],
-      [renamed, [4]],
-      [record({ b: 'int', a: 'int' }), [6, 8]],
-    )
-    expect([columns, rows[2]]).toEqual(['a int; b int', { a: '4', b: '3' }])
-  })
-
-  test('a type that changes back returns to its first column', async () => {
-    const types = ['int', 'boolean', 'long', array('int')]
-    const { columns } = await tableOf(
-      'AVRO',
-      ...types.map((type) => [record({ a: type }), [0]] as const),
-    )
-    expect(columns).toBe('a long; a_2 boolean; a_3 list<int>')
-  })
-
-  test('a field cannot take the name of the partition field', async () => {
-    const { columns } = await tableOf('AVRO', [record({ _kafka_timestamp_day: 'int' }), [2]])
-    expect(columns).toBe('_kafka_timestamp_day_2 int')
-  })
-
-  test('JSON text does not share a column with plain strings', async () => {
-    const types = ['string', ['string', 'integer']]
-    const { rows } = await tableOf(
-      'JSON',
-      ...types.map((type) => [closed({ a: { type } }), '{"a":"x"}'] as const),
-    )
-    expect(rows).toEqual([{ a: 'x' }, { a_2: '"x"' }])
-  })
-
-  test('an empty message can gain fields', async () => {
-    const version = (fields: string) => `message M { E e = 1; } message E { ${fields} }`
-    expect(
-      await tableOf('PROTOBUF', [version(''), [10, 0]], [version('int32 n = 1;'), [10, 2, 8, 7]]),
-    ).toEqual({
-      columns: 'e string; e_2 struct<n: int>',
-      rows: [{ e: '{}' }, { e_2: { n: '7' } }],
-    })
-  })
-
-  test('two messages of one Protobuf schema do not share the column of a field number', async () => {
-    const text = 'syntax = "proto3"; message A { int32 a = 1; } message B { int32 b = 1; }'
-    const records = [{ value: framed(1, [0, 8, 1]) }, { value: framed(1, [2, 2, 8, 2]) }]
-    const rows = await rowsOf(
-      await encodeAll(requestOf(batchOf(records), [{ type: 'PROTOBUF', text }])),
-    )
-    expect(rows.map(valueColumns)).toEqual([{ a: '1' }, { b: '2' }])
-  })
-
-  test('a version that would exceed 1,000 fields makes only its own records invalid', async () => {
-    const first = [record({ n: 'int', ...wide(600) }), [2]] as const
-    const { rows } = await tableOf('AVRO', first, [record(wide(600, 600)), []], first)
-    expect(rows).toEqual([
-      { n: '1' },
-      { _kafka_error: expect.stringContaining('more than 1000 fields') as string },
-      { n: '1' },
-    ])
-  })
-
-  test('the nulls for the fields of other versions count as values', async () => {
-    const items = [...long(1000), ...Array<number>(1001).fill(0)]
-    const { rows } = await tableOf(
-      'AVRO',
-      [array(record(wide(900))), [0]],
-      [array(record({ n: 'int' })), items],
-    )
-    expect(rows[1]).toEqual({ _kafka_error: 'the record has more than 250000 values' })
-  })
-
-  test('a change of the mode adds a column', async () => {
-    const schema = initialSchema({ mode: 'bytes', key: 'bytes' })
-    const table = await encodeAll(
-      requestOf(batchOf([{ value: utf8('x') }]), [], { schema, mode: 'string' }),
-    )
-    expect((await rowsOf(table)).map(valueColumns)).toEqual([{ value_2: 'x' }])
-  })
 })
