@@ -21,6 +21,7 @@ const computing = [
   'test/{golden,property,sim}/**/*.test.ts',
   'test/unit/{base,core,engine,sim}/**/*.test.ts',
   'test/integration/engine/**/*.test.ts',
+  'test/soak/checkers.test.ts',
 ]
 
 /**
@@ -42,6 +43,8 @@ const alone = 'test/e2e/failover-demo.test.ts'
 const workCounts = 'test/e2e/work-counts.test.ts'
 
 const upgrade = 'test/e2e/upgrade.test.ts'
+
+const soak = 'test/soak/soak.test.ts'
 
 const computingOptions = {
   maxWorkers: 2,
@@ -97,6 +100,8 @@ export default defineConfig({
       project('computing', 1, { include: computing, exclude: checks, ...computingOptions }),
       project('chaos', 2, { include: ['test/chaos/**/*.test.ts'], maxWorkers: 1 }),
       project('upgrade', 2, { globalSetup: bundled, include: [upgrade], maxWorkers: 1 }),
+      // Projects of a group start in alphabetical order, so the soak run waits while the other worker runs these tests.
+      project('long', 3, { globalSetup: bundled, include: [soak], maxWorkers: 2 }),
       project('processes', 3, {
         globalSetup: bundled,
         include: ['test/{e2e,interop}/**/*.test.ts'],

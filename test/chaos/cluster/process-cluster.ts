@@ -1,6 +1,6 @@
-/** The `ChaosCluster` whose nodes are plain processes on this host, connected through the harness's proxies. */
+/** The `ChaosCluster` whose nodes are plain processes on this host. With `hasProxies`, they connect through the harness. */
 import { execFile } from 'node:child_process'
-import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -19,6 +19,7 @@ import {
   stateOf,
 } from '../../../src/app/local-cluster/process-identity.ts'
 import { type LocalClusterState, writeState } from '../../../src/app/local-cluster/state-file.ts'
+import { present } from '../../../src/base/assert.ts'
 import { readProperties, writeProperties } from '../../../src/core/config/properties.ts'
 import { type FaultKind, faultKinds } from '../plan.ts'
 import {
@@ -57,27 +58,40 @@ export function processFaults(): readonly FaultKind[] {
   })
 }
 
+export interface ProcessClusterOptions extends ClusterOptions {
+  /** Settings of every node, which override `nodeSettings`. */
+  readonly settings?: Readonly<Record<string, string>>
+  /** Enables TLS, SASL and ACLs although no fault needs them. */
+  readonly isSecured?: boolean
+  /** The entry point of the nodes. Default: the sources. */
+  readonly program?: string
+  /** Additional options of Node.js for every node. */
+  readonly nodeOptions?: readonly string[]
+}
+
 /** Formats and starts a cluster of processes. */
 export async function openProcessCluster(
-  options: ClusterOptions,
+  options: ProcessClusterOptions,
   janitor: Janitor,
-): Promise<ChaosCluster> {
+): Promise<ProcessCluster> {
   const parent = await mkdtemp(join(tmpdir(), `sluice-chaos-${options.name}-`))
   await janitor.watch({ type: 'folder', path: parent })
   const dir = join(parent, 'cluster')
   await janitor.watch({ type: 'cluster', path: dir })
   const shape = { nodeCount: options.brokerCount, isSplit: options.isSplit, ports: 'auto' } as const
   const advertised = await planNodes(shape)
-  const security = needsSecurity(options.kinds) ? await ClusterSecurity.open(parent, []) : undefined
+  const isSecured = options.isSecured ?? needsSecurity(options.kinds)
+  const security = isSecured ? await ClusterSecurity.open(parent, []) : undefined
   const set = Object.entries({
     ...nodeSettings,
     ...(await options.store?.openAt(host)),
     ...security?.settings(security.directory),
+    ...options.settings,
   }).map(([key, value]) => `${key}=${value}`)
   const state = await formatCluster({ dir, nodes: advertised, set, withoutWarehouse: true })
   await writeState(dir, state)
   const cluster = new ProcessCluster(parent, dir, { state, options, lock: security })
-  const listening = await planNodes(shape)
+  const listening = options.hasProxies ? await planNodes(shape) : advertised
   for (const [index, node] of advertised.entries()) {
     const listenPorts = listening[index]?.ports
     if (listenPorts !== undefined) await cluster.prepare(node, listenPorts, { options, janitor })
@@ -86,8 +100,8 @@ export async function openProcessCluster(
   return cluster
 }
 
-class ProcessCluster implements ChaosCluster {
-  readonly nodes: readonly ClusterNode[]
+export class ProcessCluster implements ChaosCluster {
+  nodes: readonly ClusterNode[]
   readonly bootstrap: string
   readonly security: ClusterSecurity | undefined
   readonly network = new Proxies(({ remoteAddress }) => {
@@ -100,7 +114,7 @@ class ProcessCluster implements ChaosCluster {
   readonly #processes = new Map<number, ProcessIdentity>()
   readonly #http = new Map<number, string>()
   readonly #disks = new Map<number, string>()
-  readonly #released: ClusterOptions['released']
+  readonly #options: ProcessClusterOptions
   /** The spawn function of each node that runs the last release instead of this checkout. */
   readonly #spawners = new Map<number, typeof spawnNode>()
   readonly #hasClocks = new Set<number>()
@@ -112,7 +126,7 @@ class ProcessCluster implements ChaosCluster {
     dir: string,
     options: {
       readonly state: LocalClusterState
-      readonly options: ClusterOptions
+      readonly options: ProcessClusterOptions
       readonly lock: ClusterSecurity | undefined
     },
   ) {
@@ -121,7 +135,7 @@ class ProcessCluster implements ChaosCluster {
     this.#state = options.state
     this.nodes = nodesOf(options.options)
     this.security = options.lock
-    this.#released = options.options.released
+    this.#options = options.options
     this.bootstrap = options.state.nodes
       .flatMap(({ ports }) => (ports.grpc === undefined ? [] : `${host}:${ports.grpc}`))
       .join(',')
@@ -133,7 +147,7 @@ class ProcessCluster implements ChaosCluster {
     listenPorts: NodePorts,
     { options, janitor }: { readonly options: ClusterOptions; readonly janitor: Janitor },
   ): Promise<void> {
-    const file = configFileOf(this.#nodeDir(id))
+    const file = configFileOf(this.nodeDir(id))
     const config = { ...readProperties(await readFile(file, 'utf8')) }
     config['advertised.listeners'] = config['listeners'] ?? ''
     const listeners: string[] = []
@@ -143,7 +157,8 @@ class ProcessCluster implements ChaosCluster {
     ] as const) {
       if (at === undefined || port === undefined) continue
       listeners.push(`${name}://${host}:${port}`)
-      this.network.add({ node: id, host, port: at, target: () => ({ host, port }) })
+      if (at !== port)
+        this.network.add({ node: id, host, port: at, target: () => ({ host, port }) })
     }
     config['listeners'] = listeners.join(',')
     this.#http.set(id, `${host}:${ports.http}`)
@@ -181,20 +196,60 @@ class ProcessCluster implements ChaosCluster {
 
   async start(id: number): Promise<void> {
     const library = this.#hasClocks.has(id) ? clockLibrary : undefined
-    const { identity } = (this.#spawners.get(id) ?? spawnNode)(this.#nodeDir(id), {
+    const { hasProxies, nodeOptions = [], program } = this.#options
+    const variables = {
       ...(library !== undefined && clockVariables(library, this.#clockFile(id))),
-      NODE_OPTIONS: `--import ${preload}`,
+      NODE_OPTIONS: [...(hasProxies ? [`--import ${preload}`] : []), ...nodeOptions].join(' '),
       CHAOS_SOURCE_ADDRESS: sourceAddressOf(id),
-    })
+    }
+    const { identity } = (this.#spawners.get(id) ?? spawnNode)(this.nodeDir(id), variables, program)
     this.#processes.set(id, identity)
     await this.#saveState()
     await this.network.open(id)
   }
 
+  /** Formats and starts a broker with a new ID, to which no proxy leads. Returns the ID. */
+  async addBroker(): Promise<number> {
+    const id = this.#state.nodes.length + 1
+    const [planned] = await planNodes({ nodeCount: 1, isSplit: false, ports: 'auto' })
+    const { grpc = 0, http } = present(planned, 'a planned node').ports
+    const dir = this.nodeDir(id)
+    const listeners = `CLIENT://${host}:${grpc}`
+    const config = {
+      ...readProperties(await readFile(configFileOf(this.nodeDir(1)), 'utf8')),
+      'node.id': String(id),
+      'process.roles': 'broker',
+      listeners,
+      'advertised.listeners': listeners,
+      'http.listener': `${host}:${http}`,
+      'log.dirs': join(dir, 'data'),
+      'metadata.log.dir': join(dir, 'metadata'),
+    }
+    await mkdir(dir)
+    await writeFile(configFileOf(dir), writeProperties(config))
+    const { clusterId, nodes } = this.#state
+    const format = ['format', '--config', configFileOf(dir), `--cluster-id=${clusterId}`]
+    await run(process.execPath, [sluice, ...format])
+    const added = { id, roles: ['broker'], ports: { grpc, http }, dir } as const
+    this.#state = { clusterId, nodes: [...nodes, added] }
+    this.#http.set(id, `${host}:${http}`)
+    await this.start(id)
+    this.nodes = [...this.nodes, { id, isBroker: true, isController: false }]
+    return id
+  }
+
+  /** Stops a broker permanently, and deletes its data. Its log stays. */
+  async removeBroker(id: number): Promise<void> {
+    this.nodes = this.nodes.filter((node) => node.id !== id)
+    await this.stop(id)
+    for (const name of ['data', 'metadata'])
+      await rm(join(this.nodeDir(id), name), { recursive: true })
+  }
+
   async setVersion(id: number, version: 'released' | 'this'): Promise<void> {
     this.#spawners.delete(id)
     if (version === 'this') return
-    const file = join(this.#released?.root ?? '', 'src/app/local-cluster/node-process.ts')
+    const file = join(this.#options.released?.root ?? '', 'src/app/local-cluster/node-process.ts')
     const old = (await import(pathToFileURL(file).href)) as { readonly spawnNode: typeof spawnNode }
     this.#spawners.set(id, old.spawnNode)
   }
@@ -210,7 +265,7 @@ class ProcessCluster implements ChaosCluster {
   }
 
   async wipe(id: number): Promise<void> {
-    const file = configFileOf(this.#nodeDir(id))
+    const file = configFileOf(this.nodeDir(id))
     const { 'log.dirs': data = '' } = readProperties(await readFile(file, 'utf8'))
     await rm(data, { recursive: true })
     await run(process.execPath, [sluice, 'format', '--config', file, '--ignore-formatted'])
@@ -228,13 +283,18 @@ class ProcessCluster implements ChaosCluster {
     return this.#http.get(id) ?? ''
   }
 
+  /** The directory with a node's configuration, log and data. */
+  nodeDir(id: number): string {
+    return join(this.#dir, `node-${id}`)
+  }
+
   async starvedMs(): Promise<number> {
     return this.#starvation.totalMs([...this.#processes.values()].map(({ pid }) => pid))
   }
 
   async saveLogs(directory: string): Promise<void> {
-    for (const { id } of this.nodes)
-      await cp(logFileOf(this.#nodeDir(id)), join(directory, `node-${id}.log`))
+    for (const { id } of this.#state.nodes)
+      await cp(logFileOf(this.nodeDir(id)), join(directory, `node-${id}.log`))
   }
 
   /** The janitor removes the processes and files. */
@@ -268,10 +328,6 @@ class ProcessCluster implements ChaosCluster {
     const state = this.#state
     this.#written = this.#written.then(async () => writeState(this.#dir, state))
     await this.#written
-  }
-
-  #nodeDir(id: number): string {
-    return join(this.#dir, `node-${id}`)
   }
 
   #clockFile(id: number): string {
