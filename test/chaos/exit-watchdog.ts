@@ -17,8 +17,8 @@ interface WatchdogOptions {
 }
 
 /**
- * Call this once everything is closed. If the process is still running after the timeout, the watchdog writes a CPU
- * profile of the main thread to the directory and kills the process.
+ * If the process is still running after the timeout, which by default suits a call once everything is closed, the
+ * watchdog writes a CPU profile of the main thread to the directory and kills the process.
  */
 export function startExitWatchdog(directory: string, timeoutMs = 10_000): void {
   const options: WatchdogOptions = { directory, timeoutMs }

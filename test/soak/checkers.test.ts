@@ -57,7 +57,12 @@ describe('the record ledger', () => {
     { title: 'an absent unknown send', outcome: 'unknown', reads: '0@0 2@1', rules: [] },
     { title: 'a late unknown send', outcome: 'unknown', reads: '0@0 2@1 1@2', rules: [] },
     { title: 'a retry', reads: '0@0 1@1 1@2 2@3', ledger: { mayDuplicate }, rules: [] },
-    { title: 'a loss among retries', reads: '0@0 0@1 2@2', ledger: { mayDuplicate }, rules: ['L1'] },
+    {
+      title: 'a loss among retries',
+      reads: '0@0 0@1 2@2',
+      ledger: { mayDuplicate },
+      rules: ['L1'],
+    },
     { title: 'a deletion before the retention', reads: '1@1 2@2', afterMs: 999, rules: ['L1'] },
     { title: 'a deletion after the retention', reads: '1@1 2@2', afterMs: 1000, rules: [] },
   ]
@@ -92,7 +97,12 @@ describe('the record ledger', () => {
       const ledger = new Ledger(topic, violate)
       const { value, entry } = ledger.add(0, new Write(violate))
       ledger.locate(entry, 7, 'the acknowledgement')
-      for (const change of [{}, { value: `${value.slice(0, -1)}!` }, { partition: 1 }, { offset: 8 }])
+      for (const change of [
+        {},
+        { value: `${value.slice(0, -1)}!` },
+        { partition: 1 },
+        { offset: 8 },
+      ])
         new Cursor('the reader', ledger).see({ partition: 0, offset: 7, value, ...change })
     })
     expect(rules).toEqual(['L4', 'L4', 'L6'])

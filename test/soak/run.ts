@@ -10,6 +10,7 @@ import {
   type ProcessClusterOptions,
 } from '../chaos/cluster/process-cluster.ts'
 import { password } from '../chaos/cluster/security.ts'
+import { startExitWatchdog } from '../chaos/exit-watchdog.ts'
 import { server } from '../processes/bundled.ts'
 import { waitForMetadata } from '../processes/wait-for-metadata.ts'
 import { judgedMinutesMin } from './checkers/growth.ts'
@@ -68,6 +69,8 @@ export async function runSoak(options: SoakOptions, log: (line: string) => void)
   await mkdir(options.output, { recursive: true })
   if ((await readdir(options.output)).length > 0)
     throw new Error(`${options.output} is not empty: choose another --output`)
+  // The clients share this thread, so a busy loop in one of them would also stop the run's own time limit.
+  startExitWatchdog(options.output, options.minutes * 60_000 + overtimeMsMax + stallMsMax)
   const janitor = startJanitor()
   try {
     const scratch = await mkdtemp(join(tmpdir(), 'sluice-soak-'))
@@ -138,7 +141,10 @@ class SoakRun {
       })
     const limit = pause(soak.durationMs + overtimeMsMax, 'exceeded its time limit', { signal })
     const failure = await Promise.race([
-      this.#runPhases().then(() => undefined, (cause: unknown) => `failed: ${cause instanceof Error ? cause.stack : String(cause)}`),
+      this.#runPhases().then(
+        () => undefined,
+        (cause: unknown) => `failed: ${cause instanceof Error ? cause.stack : String(cause)}`,
+      ),
       limit.catch(() => 'was interrupted'),
     ])
     if (failure !== undefined) findings.violate('run', `the run ${failure}`)
@@ -202,7 +208,8 @@ class SoakRun {
       findings.elapsedMs() < durationMs + (findings.missing().length > 0 ? 2 * stallMsMax : 0)
     let [sampleAtMs, minute] = [0, 1]
     let incarnationAtHalf = ''
-    for (; isRunning(); await pause(tickMs)) {
+    while (isRunning()) {
+      await pause(tickMs)
       findings.checkProgress()
       if (findings.elapsedMs() < durationMs / 2)
         incarnationAtHalf = (await cluster.status(longLivedNode)).incarnation

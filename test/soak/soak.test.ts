@@ -11,7 +11,7 @@ import { expect, test } from 'vitest'
 const program = fileURLToPath(new URL('../../scripts/soak.ts', import.meta.url))
 
 /** Longer than the limit that the run enforces itself. */
-const timeoutMs = 20 * 60_000
+const timeoutMs = 22 * 60_000
 
 test(
   'every feature makes progress under node faults, and the restored cluster equals its source',
@@ -26,7 +26,9 @@ test(
     ])
     expect(child.exitCode, printed + errors).toBe(0)
     expect(printed).toMatch(/compared after the restore: [1-9]/)
-    expect(await readFile(join(output, 'report.html'), 'utf8')).toContain('too short to judge growth')
+    expect(await readFile(join(output, 'report.html'), 'utf8')).toContain(
+      'too short to judge growth',
+    )
     await rm(output, { recursive: true })
   },
   timeoutMs,

@@ -152,7 +152,11 @@ export class Soak {
   /** Counts an error that a fault can explain. Any other error is a violation. */
   noteError(name: string, cause: unknown): void {
     const { findings } = this
-    if (cause instanceof DeadlineError) findings.violate('liveness', `${name}: ${cause.message}`)
+    // Both the body of an `await using` block and its disposal have failed.
+    if (cause instanceof SuppressedError)
+      for (const one of [cause.suppressed, cause.error]) this.noteError(name, one)
+    else if (cause instanceof DeadlineError)
+      findings.violate('liveness', `${name}: ${cause.message}`)
     else if (!(cause instanceof SluiceError))
       findings.violate('run', `${name}: ${cause instanceof Error ? cause.stack : String(cause)}`)
     else if (cause.code === 'CANCELLED') return

@@ -7,7 +7,7 @@ import { logFileOf } from '../../../src/app/local-cluster/node-process.ts'
 import { type Soak } from '../soak.ts'
 import { longLivedNode } from '../workloads/node-faults.ts'
 import { fileSizes, liveRowBytes } from './disk-use.ts'
-import {  type MeasureName, measures, type Series } from './measures.ts'
+import { type MeasureName, measures, type Series } from './measures.ts'
 import type { ProbeLine } from './probe.ts'
 
 const permanentNodeCount = 3
@@ -105,14 +105,14 @@ export class Monitor {
     const line = parseLine(text)
     const event = line?.event ?? line?.msg ?? ''
     const level = line?.level ?? 0
- if (event === 'soak-probe') {
+    if (event === 'soak-probe') {
       const probe = line as ProbeLine
       const atMs = findings.elapsedMs() - (Date.now() - probe.time)
       for (const measure of probed) this.#add(measure, id, probe[measure], atMs)
       this.#cpuMsByPid.set(probe.pid, probe.cpuMs)
-    } else if (level >= levels.error && !toleratedErrors.has(event)) findings.violate('node', `node ${id}: ${text.slice(0, 1000)}`)
-    else if (level >= levels.warn)
-      findings.noteError(`node log: ${event}`, `node ${id}: ${text}`)
+    } else if (level >= levels.error && !toleratedErrors.has(event))
+      findings.violate('node', `node ${id}: ${text.slice(0, 1000)}`)
+    else if (level >= levels.warn) findings.noteError(`node log: ${event}`, `node ${id}: ${text}`)
   }
 
   #add(

@@ -13,7 +13,10 @@ import { readerOptions } from './ledger-topic.ts'
 
 const dayMs = 86_400_000
 /** A restore notes where its records came from, and fits the replication to its one node. */
-const adaptedConfigs: ReadonlySet<string> = new Set(['sluice.record.origins', 'min.insync.replicas'])
+const adaptedConfigs: ReadonlySet<string> = new Set([
+  'sluice.record.origins',
+  'min.insync.replicas',
+])
 
 export const backups: Workload = async (soak) => {
   const taken = soak.findings.activity('complete restore points taken')
@@ -82,6 +85,10 @@ async function freezeSource(soak: Soak): Promise<void> {
       await admin.alterConfig({ type: 'topic', name }, { 'retention.ms': '-1' })
     await waitForMetadata(soak.operator)
   })
+  await soak.until('no job is scheduled', async () => {
+    const counts = await admin.scheduled.counts()
+    return counts.every(({ waitingCount }) => waitingCount === 0) || undefined
+  })
   await using producer = soak.worker.producer()
   await soak.retry('every topic has an unprocessed record', async () => {
     const names = (await admin.listTopics()).map(({ name }) => name)
@@ -104,7 +111,7 @@ async function contentsOf(soak: Soak, cluster: ProcessCluster): Promise<ClusterC
       facts.set(`topic ${name}`, `${partitions.length} partitions, ${policy}`)
       for (const [key, value] of Object.entries(config))
         if (!adaptedConfigs.has(key)) facts.set(`${key} of ${name}`, value)
- await addRecords(worker, { name, isCompacted: policy.includes('compact') }, facts)
+      await addRecords(worker, { name, isCompacted: policy.includes('compact') }, facts)
     }
     for (const group of soak.groups)
       for (const { topic, partition, committed, lag } of (await admin.groups.describe(group))

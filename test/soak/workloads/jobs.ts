@@ -116,7 +116,7 @@ export const schedules: Workload = async (soak) => {
   follow(soak, ticks, (record) => {
     const progression = present(progressions.get(record.value), 'the name of a schedule')
     const time = record.headers.find(({ name }) => name === 'sluice-schedule-time')?.value
- progression.see(Number(textOf(present(time, 'the time of an occurrence'))))
+    progression.see(Number(textOf(present(time, 'the time of an occurrence'))))
     counters.get(record.value)?.()
   })
 }

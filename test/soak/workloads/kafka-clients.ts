@@ -1,18 +1,20 @@
 /** A kafkajs producer, and a classic consumer group of kafkajs, over the Kafka protocol with TLS and SCRAM. */
-import { createRequire } from 'node:module'
+import { setTimeout as pause } from 'node:timers/promises'
 import kafkajs from 'kafkajs'
 import { password } from '../../chaos/cluster/security.ts'
 import { Write } from '../checkers/ledger.ts'
 import { sleep, type Soak, type Workload } from '../soak.ts'
+import { patchKafkajs } from './kafkajs-patches.ts'
 import { LedgerTopic } from './ledger-topic.ts'
 
 const topic = 'clicks'
 const partitionCount = 2
 const groupId = 'kafka-readers'
 const memberLifeMs = 120_000
+const disconnectMsMax = 60_000
 
 export const kafkaClients: Workload = async (soak) => {
- stopIdlePolling()
+  patchKafkajs()
   const { findings } = soak
   const clicks = await LedgerTopic.create(soak, { topic, partitionCount, mayDuplicate: true })
   const kafka = new kafkajs.Kafka({
@@ -67,25 +69,9 @@ export const kafkaClients: Workload = async (soak) => {
     } catch (cause) {
       noteError(soak, cause)
     }
-    await consumer.disconnect().catch(() => undefined)
+    await Promise.race([consumer.disconnect().catch(() => undefined), pause(disconnectMsMax)])
   }
   soak.reader('kafkajs consumer', member, Math.max(30_000, soak.scaled(memberLifeMs)))
-}
-
-interface RequestQueue {
-  readonly pending: readonly unknown[]
-  scheduleCheckPendingRequests: (this: RequestQueue) => void
-}
-
-/** kafkajs 2.2.4 checks the request queue of each connection every millisecond, even while it is empty. */
-function stopIdlePolling(): void {
-  const { prototype } = createRequire(import.meta.url)('kafkajs/src/network/requestQueue') as {
-    readonly prototype: RequestQueue
-  }
-  const schedule = prototype.scheduleCheckPendingRequests
-  prototype.scheduleCheckPendingRequests = function () {
-    if (this.pending.length > 0) schedule.call(this)
-  }
 }
 
 /** The errors of kafkajs do not say reliably whether a fault explains them, so only its progress is checked. */

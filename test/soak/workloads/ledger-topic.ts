@@ -1,6 +1,7 @@
 /** A topic whose records a ledger accounts for, with the ways in which workloads write and read it. */
 import {
-  type Client, type ConsumedRecord,
+  type Client,
+  type ConsumedRecord,
   type Producer,
   serde,
   SluiceError,
@@ -13,7 +14,6 @@ import {
   Ledger,
   type LedgerOptions,
   type Outcome,
-  
   Write,
 } from '../checkers/ledger.ts'
 import { stallMsMax } from '../findings.ts'

@@ -40,8 +40,8 @@ export const transactions: Workload = async (soak) => {
     abort: findings.activity('transactions aborted'),
   }
   let count = 0
- soak.writer('transactions', 2000, async () => {
- const end = (count += 1) % abortEvery === 0 ? 'abort' : 'commit'
+  soak.writer('transactions', 2000, async () => {
+    const end = (count += 1) % abortEvery === 0 ? 'abort' : 'commit'
     await payments.transact(producer, end)
     ended[end]()
   })
