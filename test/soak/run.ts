@@ -1,7 +1,7 @@
 /** Executes a soak run: starts the cluster and the workloads, watches them, restores the cluster and writes the report. */
 import { mkdir, mkdtemp, readdir, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Janitor, startJanitor } from '../chaos/cluster/janitor.ts'
 import {
@@ -12,7 +12,6 @@ import {
 import { password } from '../chaos/cluster/security.ts'
 import { startExitWatchdog } from '../chaos/exit-watchdog.ts'
 import { server } from '../processes/bundled.ts'
-import { waitForMetadata } from '../processes/wait-for-metadata.ts'
 import { judgedMinutesMin } from './checkers/growth.ts'
 import { Findings, stallMsMax } from './findings.ts'
 import { openDirectoryStore, openS3Store } from './object-store.ts'
@@ -79,12 +78,17 @@ export async function runSoak(options: SoakOptions, log: (line: string) => void)
       ? openS3Store()
       : openDirectoryStore(join(scratch, 'store')))
     const durationMs = options.minutes * 60_000
-    const sampleMs = Math.min(60_000, Math.max(10_000, Math.round(durationMs / 270)))
+    const sampleMs = Math.min(60_000, Math.max(15_000, Math.round(durationMs / 270)))
     const probe = new URL(`resources/probe.ts?intervalMs=${sampleMs}`, import.meta.url)
     const cluster = await openCluster(janitor, {
       brokerCount: 3,
       settings: { ...soakSettings, ...store.settings },
-      nodeOptions: ['--expose-gc', `--import ${probe.href}`],
+      nodeOptions: [
+        '--expose-gc',
+        `--import ${probe.href}`,
+        '--heapsnapshot-signal=SIGUSR2',
+        `--diagnostic-dir=${JSON.stringify(resolve(options.output))}`,
+      ],
     })
     const findings = new Findings(log)
     const soak = new Soak({ cluster, store, findings, seed: options.seed, durationMs })
@@ -193,7 +197,7 @@ class SoakRun {
       const resourceTypes = ['topic', 'group', 'transactional-id'] as const
       await admin.users.set('worker', password)
       await admin.acls.add(resourceTypes.map((resourceType) => ({ ...acl, resourceType })))
-      await waitForMetadata(soak.operator)
+      await soak.untilPropagated()
     })
     const selected = Object.entries(workloads).filter(([name]) => this.#options.only.includes(name))
     const clients = selected.filter(([name]) => name !== 'faults')

@@ -7,12 +7,13 @@ import { join } from 'node:path'
 import { type Client, type ClientOptions, SluiceError } from '../../src/app/sdk/index.ts'
 import { present } from '../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../src/base/random.ts'
+import { deadlineOf } from '../../src/engine/client/cluster/deadline.ts'
+import { requestAnyBroker } from '../../src/engine/client/cluster/request-any-broker.ts'
 import { quietClient } from '../chaos/clients/quiet-client.ts'
 import { type ProcessCluster } from '../chaos/cluster/process-cluster.ts'
 import { password } from '../chaos/cluster/security.ts'
 import { DeadlineError, until } from '../chaos/until.ts'
 import { sluice } from '../processes/command.ts'
-import { waitForTopic } from '../processes/wait-for-metadata.ts'
 import { type Findings, stallMsMax } from './findings.ts'
 import { type SoakStore } from './object-store.ts'
 
@@ -118,6 +119,27 @@ export class Soak {
     })
   }
 
+  /** Waits until every node has applied the metadata changes so far. Brokers may come and go meanwhile. */
+  async untilPropagated(): Promise<void> {
+    let offset: number | undefined
+    await this.until('every broker has the current metadata', async () => {
+      offset ??= (await this.operator.admin.describeQuorum()).highWatermark
+      return (await this.hasPropagated(offset)) || undefined
+    })
+  }
+
+  /** Rejects if a broker does not respond. */
+  async hasPropagated(offset: number): Promise<boolean> {
+    const view = this.operator.connection()
+    await this.operator.admin.describeCluster() // Discovers new brokers.
+    for (const { id: to } of this.cluster.nodes) {
+      const options = { to, deadline: deadlineOf(view.ports.clock, {}, 5000) }
+      const response = await requestAnyBroker(view, 'metadata', { topics: 'none' }, options)
+      if (response.metadataOffset < offset) return false
+    }
+    return true
+  }
+
   async createTopic(
     name: string,
     partitions: number,
@@ -126,7 +148,8 @@ export class Soak {
     const options = { partitions, replicationFactor: 3, config, ifNotExists: true }
     await this.retry(`${name} is created`, async () => {
       await this.operator.admin.createTopic(name, options)
-      await waitForTopic(this.operator, name)
+      await this.untilPropagated()
+      await this.operator.admin.listOffsets(name, { type: 'latest' })
     })
   }
 

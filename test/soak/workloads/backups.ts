@@ -5,7 +5,6 @@ import { join } from 'node:path'
 import { type Client } from '../../../src/app/sdk/index.ts'
 import { type RestorePointView } from '../../../src/core/web/operator-views.ts'
 import { type ProcessCluster } from '../../chaos/cluster/process-cluster.ts'
-import { waitForMetadata } from '../../processes/wait-for-metadata.ts'
 import { type ClusterContents, compareContents } from '../checkers/cluster-contents.ts'
 import { backupKey } from '../settings.ts'
 import { newClient, type Soak, type Workload } from '../soak.ts'
@@ -83,7 +82,7 @@ async function freezeSource(soak: Soak): Promise<void> {
       await admin.schedules.pause(topic, name)
     for (const { name } of await admin.listTopics())
       await admin.alterConfig({ type: 'topic', name }, { 'retention.ms': '-1' })
-    await waitForMetadata(soak.operator)
+    await soak.untilPropagated()
   })
   await soak.until('no job is scheduled', async () => {
     const counts = await admin.scheduled.counts()

@@ -6,7 +6,6 @@ import { present } from '../../../src/base/assert.ts'
 import { type Random } from '../../../src/base/random.ts'
 import { assertEffect, type Fault } from '../../chaos/faults/fault.ts'
 import { freeze, kill, rollingRestart } from '../../chaos/faults/process-faults.ts'
-import { waitForMetadata } from '../../processes/wait-for-metadata.ts'
 import { sleep, type Soak, type Workload } from '../soak.ts'
 
 export const longLivedNode = 1
@@ -37,7 +36,9 @@ export const nodeFaults: Workload = async (soak) => {
     'nodes paused': async (random) => inject(freeze, oneOf(allNodes, random), lengthMs(random)),
   }).map(([name, run]) => ({ name, run, count: findings.activity(name, Infinity) }))
   soak.writer('faults', 0, async (random) => {
-    await sleep(soak.scaled(pauseMs) * (0.5 + random.next()), soak.stopping)
+    // The first round is faster in a short run, so that it fits.
+    const meanMs = stepCount < steps.length ? soak.scaled(pauseMs) : pauseMs
+    await sleep(meanMs * (0.5 + random.next()), soak.stopping)
     if (soak.stopping.aborted) return
     await untilHealthy(soak)
     const { name, run, count } = present(steps[stepCount++ % steps.length], 'a fault')
@@ -78,6 +79,7 @@ async function addAndDrain(soak: Soak): Promise<string> {
 /** Waits until every broker is unfenced and every replica is in sync. Reports and restarts a node that has exited. */
 export async function untilHealthy(soak: Soak): Promise<void> {
   const { cluster, findings, operator } = soak
+  let offset: number | undefined
   await soak.until('every broker is unfenced and every replica is in sync', async () => {
     for (const { id } of cluster.nodes) {
       if ((await cluster.status(id)).state !== 'gone') continue
@@ -85,7 +87,8 @@ export async function untilHealthy(soak: Soak): Promise<void> {
       await cluster.start(id)
     }
     // A broker that has just started or resumed may have stale metadata, so each one must agree with the quorum.
-    await waitForMetadata(operator)
+    offset ??= (await operator.admin.describeQuorum()).highWatermark
+    if (!(await soak.hasPropagated(offset))) return undefined
     const { brokers, topics } = await operator.admin.describeCluster({ topics: 'all' })
     const isInSync = topics.every(({ partitions }) =>
       partitions.every(

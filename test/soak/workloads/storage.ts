@@ -7,7 +7,7 @@ import { CompactedTable, type KeyedRecord } from '../checkers/compacted-table.ts
 import { type Workload } from '../soak.ts'
 import { LedgerTopic, readerOptions, writerOptions } from './ledger-topic.ts'
 
-const scanPauseMs = 60_000
+const scanPauseMs = 40_000
 /** A log is checkpointed once the journal holds this much of it. */
 const journalBytesMax = 64 * 1024
 
@@ -66,7 +66,11 @@ export const tiering: Workload = async (soak) => {
 export const compaction: Workload = async (soak) => {
   const { findings, worker } = soak
   const profiles = topic('profiles', { key: serde.string, value: serde.nullable(serde.string) })
-  await soak.createTopic(profiles.name, 1, { 'cleanup.policy': 'compact', 'segment.ms': '5000' })
+  await soak.createTopic(profiles.name, 1, {
+    'cleanup.policy': 'compact',
+    'segment.ms': '5000',
+    'min.cleanable.dirty.ratio': '0.1',
+  })
   const table = new CompactedTable(findings.violate)
   const producer = worker.producer(writerOptions)
   const put = async (key: string, value: string | undefined): Promise<void> =>

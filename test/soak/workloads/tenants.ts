@@ -5,7 +5,6 @@
  */
 import { type Client, SluiceError } from '../../../src/app/sdk/index.ts'
 import { password } from '../../chaos/cluster/security.ts'
-import { waitForMetadata } from '../../processes/wait-for-metadata.ts'
 import { Cursor } from '../checkers/ledger.ts'
 import { stallMsMax } from '../findings.ts'
 import { newClient, type Soak, type Workload } from '../soak.ts'
@@ -65,7 +64,7 @@ async function authorize(soak: Soak, name: string): Promise<void> {
     await admin.users.set(name, password)
     await admin.acls.add(resourceTypes.map((resourceType) => ({ ...acl, resourceType })))
     await admin.quotas.set({ user: name }, { producer_byte_rate: 1_000_000 })
-    await waitForMetadata(soak.operator)
+    await soak.untilPropagated()
   })
 }
 
@@ -133,7 +132,7 @@ async function remove(
   })
   if (!('sluice.iceberg.mode' in config)) return
   await soak.until(`the table of ${name} is deleted`, async () => {
-    await waitForMetadata(soak.operator)
+    await soak.untilPropagated()
     if ((await admin.tables.list()).every(({ topicId }) => topicId !== id)) return true
     await admin.tables.delete(`${handle.name}@${id}`)
     return undefined

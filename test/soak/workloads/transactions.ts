@@ -52,7 +52,7 @@ export const transactions: Workload = async (soak) => {
     const { clusterId } = await operator.admin.describeCluster()
     return tablePrefix(clusterId, (await operator.admin.describeTopic(topic)).id)
   })
-  soak.writer('table check', soak.scaled(60_000), async () => {
+  soak.writer('table check', soak.scaled(40_000), async () => {
     const positions = follower.positions()
     await operator.admin.tables.flush(topic)
     const rows = await soak.until('the table has all its files', async () =>
