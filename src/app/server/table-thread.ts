@@ -2,7 +2,7 @@
  * The entry point of the worker thread that encodes the rows of Iceberg tables. `edge/parquet/thread-encoder.ts` starts
  * it and sends it one call at a time.
  */
-import { getPriority, setPriority } from 'node:os'
+import { constants, getPriority, setPriority } from 'node:os'
 import { parentPort } from 'node:worker_threads'
 import { freeBuffer } from '../../base/buffer-refcount.ts'
 import { type EncodedFile } from '../../core/iceberg/rows/requests.ts'
@@ -13,12 +13,11 @@ import { StorageFault } from '../../engine/ports/fault.ts'
 
 /** Gives the thread about a tenth of a core that the broker's other threads also want. */
 const nicenessAdded = 10
-const nicenessMax = 19
 
 // Only Linux has a priority for each thread. Elsewhere this would slow the whole broker.
 if (process.platform === 'linux')
   try {
-    setPriority(Math.min(nicenessMax, getPriority() + nicenessAdded))
+    setPriority(Math.min(constants.priority.PRIORITY_LOW, getPriority() + nicenessAdded))
   } catch {
     // A sandbox may forbid it, which only costs latency.
   }
