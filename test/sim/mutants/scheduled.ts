@@ -171,7 +171,7 @@ export const scheduledMutants: readonly Mutant[] = [
     name: 'a send learns its outcome before its record is deduplicated',
     file: 'src/engine/schedule/schedule-replica.ts',
     find: 'found.value.index.resolvedEnd() >= end',
-    replacement: 'found.value.index.resolvedEnd() >= -end',
+    replacement: 'found.value.index.position().end >= end',
   },
   {
     ...defaults,
