@@ -1,11 +1,16 @@
 /** Tests both sides of an incremental fetch session. */
 import { expect, test } from 'vitest'
-import { brokerEpoch, nodeId, partitionIndex, topicId } from '../../../../src/base/id.ts'
+import {
+  partitionKey,
+  brokerEpoch,
+  nodeId,
+  partitionIndex,
+  topicId,
+} from '../../../../src/base/id.ts'
 import { type ReplicaFetchRequest } from '../../../../src/core/api/replica-fetch.ts'
 import {
   FollowerSession,
   LeaderSession,
-  partitionKey,
   type PartitionId,
   type PlannedFetch,
 } from '../../../../src/core/replica/fetch-session.ts'
