@@ -213,7 +213,7 @@ class Loops {
   }
 }
 
-export function clientOptionsOf(cluster: ProcessCluster, user: string): ClientOptions {
+function clientOptionsOf(cluster: ProcessCluster, user: string): ClientOptions {
   return present(cluster.security, 'a secured cluster').clientOptions(cluster.bootstrap, user)
 }
 
