@@ -1,10 +1,18 @@
 import { describe, expect, test } from 'vitest'
 import { schemaFromJson, schemaToJson } from '../../src/core/iceberg/schema-json.ts'
+import { concatBytes, utf8 } from '../../src/base/bytes.ts'
 import { partitionValueOf } from '../../src/core/iceberg/rows/partitioning.ts'
-import { childrenOf, type Field } from '../../src/core/iceberg/schema.ts'
+import { childrenOf, type Field, initialSchema } from '../../src/core/iceberg/schema.ts'
 import { simCompressor } from '../../src/sim/runtime/sim-compressor.ts'
 import { simTableEncoder } from '../../src/sim/sim-table-encoder.ts'
-import { encodeAll, parquetEncoder, rowsOf, valueColumns } from './tables/encoded-table.ts'
+import {
+  batchOf,
+  encodeAll,
+  parquetEncoder,
+  requestOf,
+  rowsOf,
+  valueColumns,
+} from './tables/encoded-table.ts'
 import { randomTopic } from './tables/random-topic.ts'
 
 const seeds = Array.from({ length: 25 }, (_, seed) => seed)
@@ -68,4 +76,18 @@ test('the month transform follows the calendar from the year 1 to 9999', () => {
   }
   expect(wrong).toEqual([])
   expect([partitionValueOf('day', -2), partitionValueOf('hour', 3_599_999)]).toEqual([-1, 0])
+})
+
+test('records that alternate between days keep their own key, value and offset', async () => {
+  const records = Array.from({ length: 9000 }, (_, at) => ({
+    key: utf8(`k${at}`),
+    value: utf8(`v${at}`),
+    timestampMs: (at % 3) * 86_400_000,
+  }))
+  const batches = concatBytes([batchOf(records.slice(0, 5000)), batchOf(records.slice(5000), 5000)])
+  const schema = initialSchema({ mode: 'string', key: 'string' })
+  const rows = await rowsOf(await encodeAll(requestOf(batches, [], { mode: 'string', schema })))
+  expect(rows.map((row) => [row['_kafka_offset'], row['_kafka_key'], row['value']].join())).toEqual(
+    records.map((_, at) => `${at},k${at},v${at}`),
+  )
 })
