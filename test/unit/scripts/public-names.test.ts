@@ -8,6 +8,7 @@ import { expect, test } from 'vitest'
 import { root } from '../../../scripts/docs/page.ts'
 import { standardSettingNames } from '../../../src/core/config/kafka-keys.ts'
 import { environmentLayer, parseSettings } from '../../../src/core/config/parse.ts'
+import { settingOf } from '../../../src/core/controller/config/check.ts'
 import { endpoints } from '../../../src/core/web/endpoints.ts'
 import { type Schema } from '../../../src/core/web/json-schema.ts'
 
@@ -109,3 +110,13 @@ test.each([...standardSettingNames])('the setting %s can also be given as %s', (
   for (const layer of layers)
     expect(parseSettings([layer])).toMatchObject({ ok: true, settings: { [key]: value } })
 })
+
+test.each([...standardSettingNames].flat())(
+  'a dynamic change of %s is rejected as static',
+  (key) => {
+    expect(settingOf({ type: 'broker', name: '1' }, key)).toMatchObject({
+      code: 'INVALID_CONFIG',
+      message: expect.stringContaining(`${key} is a static setting`) as unknown,
+    })
+  },
+)

@@ -11,7 +11,11 @@ import { type Setting } from '../../config/define.ts'
 import { backupSettings } from '../../config/settings/backup-settings.ts'
 import { groupSettings } from '../../config/settings/group-settings.ts'
 import { parseListenerKey } from '../../config/settings/listener-settings.ts'
-import { classifyKafkaKey, isIgnoredDynamicKey } from '../../config/kafka-keys.ts'
+import {
+  classifyKafkaKey,
+  isIgnoredDynamicKey,
+  standardSettingNames,
+} from '../../config/kafka-keys.ts'
 import { nearestWord } from '../../config/nearest.ts'
 import { originsKey, originsSetting } from '../../config/record-origins.ts'
 import { settings } from '../../config/settings.ts'
@@ -71,13 +75,14 @@ export function settingOf(
   const prefixed = parseListenerKey(key)
   if (prefixed !== undefined && settings[prefixed.key].scope === 'dynamic')
     return { ok: true, setting: settings[prefixed.key] }
-  if (!isSettingKey(key)) return rejectUnknown(`a ${resource.type}`, key, dynamicKeys)
-  if (settings[key].scope === 'static') {
+  const released = [...standardSettingNames].find(([, name]) => name === key)?.[0] ?? key
+  if (isSettingKey(released) && settings[released].scope === 'static') {
     return reject(
       'INVALID_CONFIG',
       `${key} is a static setting. Set it in the node's configuration file and restart the node.`,
     )
   }
+  if (!isSettingKey(key)) return rejectUnknown(`a ${resource.type}`, key, dynamicKeys)
   if (resource.type === 'broker' && clusterWideKeys.includes(key)) {
     return reject(
       'INVALID_CONFIG',
