@@ -28,6 +28,8 @@ test('a process that stalls within a conditional write is fenced once its lock h
   const object = path.join(root, 'key')
   await fs.rm(object)
   execFileSync('mkfifo', [object])
+  const directory = path.dirname(lock)
+  await fs.writeFile(path.join(directory, 'swap-earlier'), '')
   const program = `import { DirectoryStore } from '${source.href}'
     const next = { bytes: Buffer.from('stalled'), version: '${version}' }
     const swapping = new DirectoryStore('store', process.argv[1]).swap('key', next, new AbortController().signal)
@@ -40,6 +42,9 @@ test('a process that stalls within a conditional write is fenced once its lock h
   ])
   onTestFinished(() => void stalled.child.kill())
   await using pipe = await fs.open(object, 'w')
+  // Before it compares, it has created its own file and deleted the earlier one. In any other order, two could succeed.
+  const swaps = (await fs.readdir(directory)).filter((name) => name.startsWith('swap-'))
+  expect(swaps).toEqual([expect.not.stringContaining('earlier')])
   await store.put('key', [utf8('first')], signal)
 
   await fs.utimes(lock, 0, 0)
