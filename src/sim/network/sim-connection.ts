@@ -82,7 +82,7 @@ export class SimConnection {
   readonly #serving = new Map<number, AbortController>()
   /** Aborted when the server end breaks. */
   readonly #serverEnd = new AbortController()
-  readonly #lanes = new Map<string, OrderedStream>()
+  readonly #streams = new Map<string, OrderedStream>()
   #server: BoundListener | undefined
   #state: 'connecting' | 'open' | 'broken' = 'connecting'
   #isServerBroken = false
@@ -126,18 +126,18 @@ export class SimConnection {
   }
 
   /** Returns the ordered stream for one message type in one direction. */
-  lane(kind: string, direction: 'out' | 'back'): OrderedStream {
+  stream(kind: string, direction: 'out' | 'back'): OrderedStream {
     const key = `${kind}/${direction}`
-    let lane = this.#lanes.get(key)
-    if (lane === undefined) {
+    let stream = this.#streams.get(key)
+    if (stream === undefined) {
       const [from, target] =
         direction === 'out'
           ? [this.#clientHost, this.#target.host]
           : [this.#target.host, this.#clientHost]
-      lane = { from, to: target, lastAtMs: 0 }
-      this.#lanes.set(key, lane)
+      stream = { from, to: target, lastAtMs: 0 }
+      this.#streams.set(key, stream)
     }
-    return lane
+    return stream
   }
 
   /** Accepts the connection on the server, and sends the Hello response. */
@@ -150,7 +150,7 @@ export class SimConnection {
       protocol: 1,
       features: [],
     }
-    this.#deps.links.transmit(this.lane('hello', 'back'), () => {
+    this.#deps.links.transmit(this.stream('hello', 'back'), () => {
       if (this.#state !== 'connecting') return
       this.#client.enter(() => {
         // The connection may have broken while the client was paused.
@@ -183,7 +183,7 @@ export class SimConnection {
       }
       const cancel = (): void => {
         fail(new TransportFault('cancelled', `${api} to ${this.#target.host} was cancelled`))
-        this.#deps.links.transmit(this.lane(api, 'out'), () => {
+        this.#deps.links.transmit(this.stream(api, 'out'), () => {
           this.#serving.get(id)?.abort()
         })
       }
@@ -255,7 +255,7 @@ export class SimConnection {
   }
 
   #deliver(message: Message): void {
-    this.#deps.links.transmit(this.lane(message.api, 'out'), () => {
+    this.#deps.links.transmit(this.stream(message.api, 'out'), () => {
       const server = this.#server
       if (server === undefined || this.#isServerBroken) return
       this.#deps.trace(`${this.#clientHost}>${this.#target.host} ${message.api}`)
@@ -315,7 +315,7 @@ export class SimConnection {
       this.reset()
       return
     }
-    this.#deps.links.transmit(this.lane(message.api, 'back'), () => {
+    this.#deps.links.transmit(this.stream(message.api, 'back'), () => {
       if (this.#state === 'broken') return
       this.#deps.trace(`${this.#target.host}>${this.#clientHost} ${message.api}`)
       this.#client.enter(() => {

@@ -1,5 +1,5 @@
 /**
- * The links between simulated hosts. Each message takes a random time, and the messages of one lane arrive in order, as
+ * The links between simulated hosts. Each message takes a random time, and the messages of one stream arrive in order, as
  * on a TCP stream. A direction that is cut holds messages back until it is healed, which models TCP retransmission.
  */
 import { type Random } from '../../base/random.ts'
@@ -29,7 +29,7 @@ export class SimLinks {
   readonly #random: Random
   readonly #held = new Map<
     string,
-    { readonly lane: OrderedStream; readonly arrive: () => void }[]
+    { readonly stream: OrderedStream; readonly arrive: () => void }[]
   >()
 
   constructor(scheduler: Timeline) {
@@ -54,7 +54,7 @@ export class SimLinks {
     const held = this.#held.get(key)
     if (held === undefined) return
     this.#held.delete(key)
-    for (const { lane, arrive } of held) this.transmit(lane, arrive)
+    for (const { stream, arrive } of held) this.transmit(stream, arrive)
   }
 
   healAll(): void {
@@ -64,21 +64,21 @@ export class SimLinks {
     }
   }
 
-  /** Sends a message. `arrive` is called on delivery, after all earlier messages of the lane. */
-  transmit(lane: OrderedStream, arrive: () => void): void {
+  /** Sends a message. `arrive` is called on delivery, after all earlier messages of the stream. */
+  transmit(stream: OrderedStream, arrive: () => void): void {
     const nowMs = this.#scheduler.nowMs()
-    const delayMs = Math.ceil(this.#delayMs(lane) / tickMs) * tickMs
-    lane.lastAtMs = Math.max(lane.lastAtMs + tickMs, nowMs + delayMs)
-    this.#scheduler.after(lane.lastAtMs - nowMs, () => {
-      const held = this.#held.get(`${lane.from}>${lane.to}`)
+    const delayMs = Math.ceil(this.#delayMs(stream) / tickMs) * tickMs
+    stream.lastAtMs = Math.max(stream.lastAtMs + tickMs, nowMs + delayMs)
+    this.#scheduler.after(stream.lastAtMs - nowMs, () => {
+      const held = this.#held.get(`${stream.from}>${stream.to}`)
       if (held === undefined) arrive()
-      else held.push({ lane, arrive })
+      else held.push({ stream, arrive })
     })
   }
 
-  #delayMs(lane: OrderedStream): number {
+  #delayMs(stream: OrderedStream): number {
     const { usualMs, slowChance, slowMsMax } = this.delays
-    const isSlow = lane.from !== lane.to && this.#random.chance(slowChance)
+    const isSlow = stream.from !== stream.to && this.#random.chance(slowChance)
     return isSlow ? this.#random.next() * slowMsMax : usualMs * (0.5 + this.#random.next())
   }
 }

@@ -126,8 +126,8 @@ export class SimNetwork {
         connection.breakServer()
         this.#connections.delete(connection)
       }
-      const lane = { from: host, to: client === host ? server : client, lastAtMs: 0 }
-      if (this.#hosts.get(host)?.isOn === true) this.links.transmit(lane, end)
+      const stream = { from: host, to: client === host ? server : client, lastAtMs: 0 }
+      if (this.#hosts.get(host)?.isOn === true) this.links.transmit(stream, end)
       else this.#scheduler.after(this.#random.next() * 10_000, end)
     }
   }
@@ -161,7 +161,7 @@ export class SimNetwork {
         const closing = connection
         closing?.breakClient('closed', 'the channel was closed')
         if (closing !== undefined)
-          this.links.transmit(closing.lane('end', 'out'), () => {
+          this.links.transmit(closing.stream('end', 'out'), () => {
             closing.breakServer()
             this.#connections.delete(closing)
           })
@@ -179,7 +179,7 @@ export class SimNetwork {
     const connection = new SimConnection(this.#connectionDeps, from, options)
     this.#connections.add(connection)
     const sendSyn = (): void => {
-      this.links.transmit(connection.lane('connect', 'out'), () => {
+      this.links.transmit(connection.stream('connect', 'out'), () => {
         this.#onSyn(from.process, connection, options, sendSyn)
       })
     }
@@ -200,7 +200,7 @@ export class SimNetwork {
   ): void {
     if (!connection.isConnecting) return
     const host = this.#hosts.get(options.host)
-    const back = connection.lane('connect', 'back')
+    const back = connection.stream('connect', 'back')
     const fail = (code: 'refused' | 'rejected' | 'unresolved', reason: string): void => {
       this.links.transmit(back, () => {
         connection.breakClient(code, reason)

@@ -17,7 +17,7 @@ import { type Handles } from '../topic-handle.ts'
 import { combineSignals } from '../cluster/deadline.ts'
 import { type GroupPartition, type PartitionTracker } from './group-partition.ts'
 import { type GroupSession } from './group-session.ts'
-import { Lanes } from './lanes.ts'
+import { KeyedExecutor } from './keyed-executor.ts'
 import {
   type RecordProcessor,
   type ProcessingHost,
@@ -122,7 +122,7 @@ export class HandlerRun<K, V> {
   async #readAll(partition: GroupPartition): Promise<void> {
     const { reader } = partition
     const { fetcher, turns } = this.#session.reading
-    const lanes = new Lanes(this.#byKey ? this.#handlerCountMax : 1, (cause) => {
+    const executor = new KeyedExecutor(this.#byKey ? this.#handlerCountMax : 1, (cause) => {
       this.#fail(sluiceErrorOf(cause, 'processing a record'))
     })
     const ending = combineSignals(partition.revoking, this.#ending.signal)
@@ -132,9 +132,9 @@ export class HandlerRun<K, V> {
       if (reader.isPaused || reader.peek() === undefined) {
         await fetcher.arrived.wait({ signal: ending.signal })
         turns.restart()
-      } else await this.#readBatch(partition, lanes, signals)
+      } else await this.#readBatch(partition, executor, signals)
     }
-    await lanes.idle()
+    await executor.idle()
     partition.rewind()
     ending.release()
     stopping.release()
@@ -142,7 +142,7 @@ export class HandlerRun<K, V> {
 
   async #readBatch(
     partition: GroupPartition,
-    lanes: Lanes,
+    executor: KeyedExecutor,
     signals: ProcessingSignals,
   ): Promise<void> {
     const { reader } = partition
@@ -174,13 +174,13 @@ export class HandlerRun<K, V> {
     const bytesMax = (): number =>
       Math.max(waitingBytesMin, this.#deps.waitingBytesMax / this.#loops.size)
     for (;;) {
-      await lanes.waitForCapacity(bytesMax)
+      await executor.waitForCapacity(bytesMax)
       if (!isCurrent()) return
       const record = records.nextRecord()
       if (record === undefined) break
       reader.advance(offset(record.offset + 1))
       owner.delivered(record.offset)
-      lanes.add(this.#byKey ? keyOf(record) : '', {
+      executor.add(this.#byKey ? keyOf(record) : '', {
         run: async () => this.#process(record, host),
         memory: opened.decompressed ?? stored.bytes,
       })
@@ -229,7 +229,7 @@ function advanceTo(reader: PartitionReader, next: number): void {
   if ((reader.position ?? next) < next) reader.advance(offset(next))
 }
 
-/** Returns the record's lane. Keyless records have none, and are not ordered relative to each other. */
+/** Returns the key that orders the record. Keyless records have none, and are not ordered relative to each other. */
 function keyOf<K, V>(record: ConsumedRecord<K, V>): string | undefined {
   const { key } = record.raw()
   return key === undefined ? undefined : String.fromCharCode(...key.subarray(0, 1000))

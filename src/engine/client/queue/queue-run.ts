@@ -42,7 +42,7 @@ interface FetchedLevel<K, V> extends QueueLevel<K, V> {
 }
 
 /** Processes jobs one after another. `job` is the one in progress. */
-interface Lane<K, V> {
+interface Runner<K, V> {
   job: Job<K, V> | undefined
 }
 
@@ -88,8 +88,8 @@ export class QueueRun<K, V> {
   readonly #slicers: Readonly<Record<'unordered' | 'ordered', TimeSlicer>>
   #turns: TimeSlicer
   readonly #background: Lifecycle
-  readonly #lanes = new Set<Lane<K, V>>()
-  /** Notified when a lane runs out of records. */
+  readonly #runners = new Set<Runner<K, V>>()
+  /** Notified when a runner runs out of records. */
   readonly #idle = new Notifier()
   readonly #waiting: WaitingJobs<K, V>
   #runningCount = 0
@@ -154,7 +154,7 @@ export class QueueRun<K, V> {
     this.#pollSoon()
     await new Notifier().wait({ signal: ending.signal })
     this.#returnWaitingUntil(Infinity)
-    const isIdle = (): boolean => this.#lanes.size === 0
+    const isIdle = (): boolean => this.#runners.size === 0
     await this.#idle.until(isIdle, { timeout: { clock, ms: options.stopTimeoutMs } })
     for (const job of this.#running()) job.abort()
     if (!(await this.#idle.until(isIdle, { timeout: { clock, ms: abortedMsMax } }))) {
@@ -184,7 +184,7 @@ export class QueueRun<K, V> {
   }
 
   #running(): readonly Job<K, V>[] {
-    return [...this.#lanes].flatMap(({ job }) => job ?? [])
+    return [...this.#runners].flatMap(({ job }) => job ?? [])
   }
 
   #pollSoon(ms = 0): void {
@@ -267,12 +267,12 @@ export class QueueRun<K, V> {
       : 0
   }
 
-  /** Decays `#recent` up to the current time. Call this before the number of lanes changes. */
+  /** Decays `#recent` up to the current time. Call this before the number of runners changes. */
   #decayRecent(): void {
     const nowMs = this.#clock.nowMs()
     const recent = this.#recent
     // Idle time does not count, or a worker on a slow network would never prefetch.
-    const workedMs = this.#lanes.size === 0 ? 0 : nowMs - recent.atMs
+    const workedMs = this.#runners.size === 0 ? 0 : nowMs - recent.atMs
     recent.count = Math.min(prefetchCountMax, recent.count * Math.exp(-workedMs / prefetchMs))
     recent.atMs = nowMs
   }
@@ -284,67 +284,67 @@ export class QueueRun<K, V> {
     if (isolated !== this.#isolated && isolated !== undefined && !ending.signal.aborted) {
       this.#isolated = isolated
       this.#waiting.add(jobs.filter((job) => job !== isolated))
-      this.#startLane(async (lane) => this.#processIsolated(isolated, lane))
+      this.#startRunner(async (runner) => this.#processIsolated(isolated, runner))
     } else this.#waiting.add(jobs)
     if (isolated !== undefined || ending.signal.aborted || admission.available() === 0)
       this.#returnWaitingUntil(Infinity)
     if (jobs[0]) this.#turns = this.#slicers[jobs[0].isOrdered ? 'ordered' : 'unordered']
-    if (this.#lanes.size === 0) this.#turns.restart()
-    while (this.#lanes.size < Math.min(concurrency, this.#usefulLaneCount()))
-      this.#startLane(async (lane) => this.#drain(lane))
+    if (this.#runners.size === 0) this.#turns.restart()
+    while (this.#runners.size < Math.min(concurrency, this.#usefulRunnerCount()))
+      this.#startRunner(async (runner) => this.#drain(runner))
   }
 
-  /** A lane starts its first handler synchronously, and that handler may end the run. */
-  #usefulLaneCount(): number {
+  /** A runner starts its first handler synchronously, and that handler may end the run. */
+  #usefulRunnerCount(): number {
     const waitingCount = this.#waiting.count
     return waitingCount === 0 || this.#deps.ending.signal.aborted
       ? 0
       : waitingCount + this.#runningCount
   }
 
-  #startLane(work: (lane: Lane<K, V>) => Promise<void>): void {
-    const lane: Lane<K, V> = { job: undefined }
+  #startRunner(work: (runner: Runner<K, V>) => Promise<void>): void {
+    const runner: Runner<K, V> = { job: undefined }
     this.#decayRecent()
-    this.#lanes.add(lane)
-    this.#background.spawn('lane', async () => {
+    this.#runners.add(runner)
+    this.#background.spawn('runner', async () => {
       try {
-        await work(lane)
+        await work(runner)
       } catch (cause) {
-        this.#end(lane, returnUncounted)
+        this.#end(runner, returnUncounted)
         this.#fail(cause)
       }
       this.#decayRecent()
-      this.#lanes.delete(lane)
+      this.#runners.delete(runner)
       this.#idle.notify()
       this.#pollSoon()
-      // Records that arrived while this lane was finishing did not get a new lane.
-      if (this.#usefulLaneCount() > 0) this.#enqueue([])
+      // Records that arrived while this runner was finishing did not get a new runner.
+      if (this.#usefulRunnerCount() > 0) this.#enqueue([])
     })
   }
 
-  /** Runs one lane, which processes waiting records sequentially until none is left. */
-  async #drain(lane: Lane<K, V>): Promise<void> {
+  /** Runs one runner, which processes waiting records sequentially until none is left. */
+  async #drain(runner: Runner<K, V>): Promise<void> {
     for (;;) {
-      // Lanes that yielded together resume one by one, so each checks again whether the previous one ran for long.
+      // Runners that yielded together resume one by one, so each checks again whether the previous one ran for long.
       while (this.#yielding !== undefined || this.#turns.isPauseDue())
         await (this.#yielding ??= this.#yieldToEventLoop())
       const job = this.#deps.ending.signal.aborted ? undefined : this.#waiting.take()
       if (job === undefined) return
       if (job.isLost) continue
-      const { processor, fetcher } = this.#begin(job, lane)
-      this.#end(lane, await processor.process(job, fetcher))
+      const { processor, fetcher } = this.#begin(job, runner)
+      this.#end(runner, await processor.process(job, fetcher))
     }
   }
 
-  async #processIsolated(job: Job<K, V>, lane: Lane<K, V>): Promise<void> {
+  async #processIsolated(job: Job<K, V>, runner: Runner<K, V>): Promise<void> {
     const { signal } = this.#deps.ending
-    await this.#idle.until(() => this.#lanes.size === 1, { signal })
+    await this.#idle.until(() => this.#runners.size === 1, { signal })
     await sleep(this.#clock, 0) // the response that carried the record may carry others too
     await this.#untilFetchersIdle({ signal })
     if (signal.aborted) this.#acknowledge(job, returnUncounted)
     else if (!job.isLost) {
-      const { processor, fetcher } = this.#begin(job, lane)
-      this.#end(lane, await processor.process(job, fetcher))
+      const { processor, fetcher } = this.#begin(job, runner)
+      this.#end(runner, await processor.process(job, fetcher))
     }
     this.#isolated = undefined
   }
@@ -358,7 +358,7 @@ export class QueueRun<K, V> {
   }
 
   /** Marks a job as running, until `#end`. They are not one async method, which would cost every job a suspension. */
-  #begin(job: Job<K, V>, lane: Lane<K, V>): FetchedLevel<K, V> {
+  #begin(job: Job<K, V>, runner: Runner<K, V>): FetchedLevel<K, V> {
     assert(
       !job.isLost && !this.#deps.ending.signal.aborted,
       'a handler started without its lock or after the end',
@@ -368,16 +368,16 @@ export class QueueRun<K, V> {
       this.#isolated === undefined || (job === this.#isolated && this.#runningCount === 0),
       'another record is in progress beside the one that must be tried alone',
     )
-    lane.job = job
+    runner.job = job
     this.#runningCount += 1
     return this.#levelOf(job)
   }
 
-  /** Acknowledges the job of a lane, if it has one. */
-  #end(lane: Lane<K, V>, decision: AckDecision): void {
-    const { job } = lane
+  /** Acknowledges the job of a runner, if it has one. */
+  #end(runner: Runner<K, V>, decision: AckDecision): void {
+    const { job } = runner
     if (job === undefined) return
-    lane.job = undefined
+    runner.job = undefined
     this.#runningCount -= 1
     this.#recent.count += 1
     // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.

@@ -33,11 +33,11 @@ async function slowDownLeader(
   const { host } = fixture.node(leader)
   const transmit = links.transmit.bind(links)
   const startMs = fixture.nowMs()
-  links.transmit = (lane, arrive) => {
+  links.transmit = (stream, arrive) => {
     const delayMs = Math.min(latencyMs, Math.floor((fixture.nowMs() - startMs) / 2))
-    if (lane.from === host && lane.to !== host)
-      lane.lastAtMs = Math.max(lane.lastAtMs, fixture.nowMs() + delayMs)
-    transmit(lane, arrive)
+    if (stream.from === host && stream.to !== host)
+      stream.lastAtMs = Math.max(stream.lastAtMs, fixture.nowMs() + delayMs)
+    transmit(stream, arrive)
   }
   await fixture.sleep(2 * latencyMs)
   const state = () => fixture.replica(others[0] ?? 0, 't')?.state.registration()

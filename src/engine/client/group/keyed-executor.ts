@@ -1,19 +1,19 @@
 /**
- * Orders the processing of one partition's records in `run`. Tasks in the same lane run sequentially, and lanes run
- * concurrently. A task that waits in its lane does not block other lanes.
+ * Orders the processing of one partition's records in `run`. Tasks with the same key run sequentially, and those
+ * with different keys concurrently. A task that waits for its key does not block other keys.
  */
 import { Notifier } from '../../runtime/notifier.ts'
 
-interface LaneTask {
+interface KeyedTask {
   readonly run: () => Promise<void>
   /** The fetch buffer that contains the record. All of it is retained while the record waits. */
   readonly memory: Uint8Array
 }
 
-export class Lanes {
+export class KeyedExecutor {
   readonly #busyCountMax: number
   readonly #onError: (cause: unknown) => void
-  readonly #queues = new Map<string, LaneTask[]>()
+  readonly #queues = new Map<string, KeyedTask[]>()
   /** Number of waiting tasks that retain each buffer. */
   readonly #memoryRefCounts = new Map<Uint8Array, number>()
   readonly #ended = new Notifier()
@@ -40,11 +40,11 @@ export class Lanes {
     await this.#ended.until(() => this.#busyCount === 0)
   }
 
-  /** Starts a task, or queues it in its lane if that is busy. A task without a lane starts immediately. */
-  add(lane: string | undefined, task: LaneTask): void {
-    const queue = lane === undefined ? undefined : this.#queues.get(lane)
+  /** Starts a task, or queues it if its key is busy. A task without a key starts immediately. */
+  add(key: string | undefined, task: KeyedTask): void {
+    const queue = key === undefined ? undefined : this.#queues.get(key)
     if (queue === undefined) {
-      this.#drain(lane, task.run).catch(this.#onError)
+      this.#drain(key, task.run).catch(this.#onError)
       return
     }
     queue.push(task)
@@ -53,10 +53,10 @@ export class Lanes {
     this.#memoryRefCounts.set(task.memory, count + 1)
   }
 
-  /** Runs tasks until the lane is empty. */
-  async #drain(lane: string | undefined, first: () => Promise<void>): Promise<void> {
-    const queue: LaneTask[] = []
-    if (lane !== undefined) this.#queues.set(lane, queue)
+  /** Runs the tasks of a key until none is left. */
+  async #drain(key: string | undefined, first: () => Promise<void>): Promise<void> {
+    const queue: KeyedTask[] = []
+    if (key !== undefined) this.#queues.set(key, queue)
     this.#busyCount += 1
     await first()
     for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
@@ -64,7 +64,7 @@ export class Lanes {
       await next.run()
     }
     this.#busyCount -= 1
-    if (lane !== undefined) this.#queues.delete(lane)
+    if (key !== undefined) this.#queues.delete(key)
     this.#ended.notify()
   }
 
