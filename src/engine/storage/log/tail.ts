@@ -246,11 +246,14 @@ export class TailCache {
   }
 
   /**
-   * Makes a written entry eligible for eviction. An `uncached` one is evicted now, unless older entries of its log are
-   * cached. Its buffer then dies young, instead of waiting for a full garbage collection.
+   * Makes a written entry eligible for eviction. An `uncached` one is evicted now, with the older entries of its log,
+   * because a tail has no gaps. Its buffer then dies young, instead of waiting for a full garbage collection.
    */
   add(entry: TailEntry, cacheMode: CacheMode): void {
-    if (cacheMode === 'uncached') entry.tail.dropFront(entry)
+    if (cacheMode === 'uncached') {
+      entry.tail.dropBefore(entry.run.first)
+      entry.tail.dropFront(entry)
+    }
     if (entry.isGone) return
     const { buffer } = entry.bytes
     const count = this.#buffers.get(buffer) ?? 0

@@ -151,14 +151,17 @@ export class Checkpointer {
   }
 
   /**
-   * A round is one write, so it takes the logs of the cache mode that has more data. A little uncached data is not
-   * worth a separate fsync, and is written with the cached data.
+   * A round is one write, so it takes the logs of the cache mode that has more data. Urgent rounds follow the order of
+   * the queue instead, or a busy mode would starve the other. A little uncached data is not worth a separate fsync, and
+   * is written with the cached data.
    */
   #planRound(): { readonly logs: readonly LogState[]; readonly cacheMode: CacheMode } {
     const { cached, uncached } = this.#queuedBytes()
     if (uncached <= this.#deps.settings.directSyncBytesMin)
       return { logs: roundOf(this.#queue), cacheMode: 'cached' }
-    const cacheMode = uncached > cached ? 'uncached' : 'cached'
+    const [first] = this.#queue
+    const largerMode = uncached > cached ? 'uncached' : 'cached'
+    const cacheMode = this.#isUrgent ? present(first, 'a queued log').cacheMode() : largerMode
     const logs = roundOf([...this.#queue].filter((log) => log.cacheMode() === cacheMode))
     return { logs, cacheMode }
   }

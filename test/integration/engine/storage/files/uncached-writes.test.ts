@@ -36,8 +36,12 @@ interface SegmentWrite {
   readonly tags: readonly string[]
 }
 
-/** Opens the directory, and records its writes of batches to segment files. */
-async function openRecording(world: StorageFixture, writes: SegmentWrite[]): Promise<LogDirectory> {
+/** Opens the directory, and records its writes of batches to segment files. Each takes `delayMs` longer. */
+async function openRecording(
+  world: StorageFixture,
+  writes: SegmentWrite[],
+  delayMs = 0,
+): Promise<LogDirectory> {
   return world.open(world.settings, ({ files, stores }) => ({
     stores,
     files: Object.assign(Object.create(files) as typeof files, {
@@ -50,6 +54,7 @@ async function openRecording(world: StorageFixture, writes: SegmentWrite[]): Pro
           const isAligned = position % pageBytes === 0 && bytes.length % pageBytes === 0
           const tags = ['follower', 'leader'].filter((tag) => bytes.includes(tag))
           if (tags.length > 0) writes.push({ isAligned, cacheMode, tags })
+          if (delayMs > 0) await sleepOutside(world, delayMs)
           await write(position, slices, cacheMode)
         }
         return Object.assign(file, { write: recording })
@@ -138,4 +143,32 @@ describe.each(Object.entries(destinations))('with writes to %s', (name, settings
       { settings: { ...settings, usesDirectIo } },
     )
   })
+})
+
+test('a steady load on rarely read logs does not postpone the urgent checkpoint of another log', async () => {
+  await withFixture(
+    'urgent',
+    async (world) => {
+      const writes: SegmentWrite[] = []
+      const logs = await createLogs(await openRecording(world, writes, 20), 'ack')
+      const [leader] = logs
+      const followers = logs.filter((_, index) => index % 2 === 1)
+      let writeCountBefore = 0
+      const load = followers.map(async (log) => {
+        for (let base = 0; base < 60; base++) {
+          if (log === followers[0] && base === 10) {
+            await leader.append(batchOf(0, 0))
+            writeCountBefore = writes.length
+            leader.checkpointSoon()
+          }
+          await log.append(createBatch({ base, tag: 'follower', bytes: 20 * kib, epoch: 1 }))
+          await sleepOutside(world, 4)
+        }
+      })
+      await Promise.all(load)
+      const wait = writes.slice(writeCountBefore).findIndex(({ tags }) => tags.includes('leader'))
+      expect([0, 1, 2]).toContain(wait)
+    },
+    { settings: destinations['checkpoints'] },
+  )
 })

@@ -28,3 +28,13 @@ test('batches evicted from the cache retain no memory', () => {
   expect(held).toEqual(entries.slice(-2))
   expect([7, 8].map((at) => tail.find(offset(at)) !== undefined)).toEqual([false, true])
 })
+
+test('an uncached batch leaves the cache at once, and takes the older batches of its log with it', () => {
+  const tail = new LogTail(new ChunkPool())
+  const cache = new TailCache(10 * batchBytes)
+  const entries = [0, 1, 2, 3].map(batchAt).map((bytes) => tail.push(runOf([bytes]), bytes))
+  cache.add(entries[0], 'cached')
+  cache.add(entries[1], 'cached')
+  cache.add(entries[2], 'uncached')
+  expect(entries.map(({ isGone }) => isGone)).toEqual([true, true, true, false])
+})
