@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { compareContents } from './checkers/cluster-contents.ts'
 import { CompactedTable, type KeyedRecord } from './checkers/compacted-table.ts'
-import { judgeGrowth } from './checkers/growth.ts'
+import { evaluateGrowth } from './checkers/growth.ts'
 import { JobLedger, redeliveryMsMax } from './checkers/job-ledger.ts'
 import {
   Cursor,
@@ -17,7 +17,7 @@ import {
 import { Progression } from './checkers/progression.ts'
 import { Findings, stallMsMax } from './findings.ts'
 import { renderReport } from './report.ts'
-import { judgeAll, measures, type Series } from './resources/measures.ts'
+import { evaluateAll, measures, type Series } from './resources/measures.ts'
 
 /** Runs a history against a manual clock, and returns the rules that it violated. */
 function rulesOf(history: (violate: Violate, clock: { nowMs: number }) => void): readonly string[] {
@@ -209,7 +209,7 @@ test.each<[string, (jobs: JobLedger, clock: { nowMs: number }) => void, readonly
     },
     ['L4'],
   ],
-])('the job ledger judges a job that %s', (_, history, expected) => {
+])('the job ledger evaluates a job that %s', (_, history, expected) => {
   const rules = rulesOf((violate, clock) => {
     history(new JobLedger(violate, () => clock.nowMs), clock)
   })
@@ -248,7 +248,7 @@ test.each([
   ['a key', [2, 3], ['compaction']],
   ['a tombstone before its value', [1, 2], ['compaction']],
   ['the order', [2, 3, 1], ['L8']],
-])('the compacted table judges a compaction that removes %s', (_, kept, expected) => {
+])('the compacted table evaluates a compaction that removes %s', (_, kept, expected) => {
   const records: readonly KeyedRecord[] = [
     { offset: 0, key: 'ann', value: 'old' },
     { offset: 1, key: 'ann', value: 'new' },
@@ -299,19 +299,21 @@ describe('the growth test', () => {
     ['a steady leak', true, (minute) => 100 + minute / 3],
     ['a leak under a sawtooth', true, (minute) => sawtooth(minute) + minute],
   ])('%s is growth: %s', (_, isGrowing, valueAt) => {
-    expect(judgeGrowth(pointsOf(valueAt), { durationMs, noise: 2 })?.isGrowing).toBe(isGrowing)
+    expect(evaluateGrowth(pointsOf(valueAt), { durationMs, noise: 2 })?.isGrowing).toBe(isGrowing)
   })
 
   test('there is no verdict without samples of the last quarter', () => {
-    expect(judgeGrowth(pointsOf(sawtooth).slice(0, 210), { durationMs, noise: 2 })).toBeUndefined()
+    expect(
+      evaluateGrowth(pointsOf(sawtooth).slice(0, 210), { durationMs, noise: 2 }),
+    ).toBeUndefined()
   })
 
   test('the report charts every resource, names growth, and shows evidence as text', () => {
     const findings = new Findings(() => undefined)
     findings.violate('L4', '<script>')
     const points = pointsOf((minute) => minute)
-    const series = [{ measure: 'timers', source: 'node 1', points, isJudged: true }] as const
-    const growth = judgeAll(series, durationMs)
+    const series = [{ measure: 'timers', source: 'node 1', points, isEvaluated: true }] as const
+    const growth = evaluateAll(series, durationMs)
     const page = renderReport({ result: '', description: '', durationMs, findings, series, growth })
     expect(page.match(/<svg/g)).toHaveLength(Object.keys(measures).length)
     expect(page).toContain('GROWS')

@@ -90,7 +90,7 @@ function growthSection({ growth: verdicts }: Report): string {
     return [...names, ...ranges, tolerance, growth.isGrowing ? 'GROWS' : 'stable']
   })
   const heads = ['Resource', 'Of', 'Third quarter', 'Last quarter', 'Tolerance', 'Verdict']
-  return `<p>${growthMethod} Resources that a restart resets are judged on node 1, which is only paused.</p>${table(heads, rows.sort())}`
+  return `<p>${growthMethod} Resources that a restart resets are evaluated on node 1, which is only paused.</p>${table(heads, rows.sort())}`
 }
 
 function chart({ durationMs, findings }: Report, measure: Measure, all: readonly Series[]): string {

@@ -12,11 +12,11 @@ import {
 import { password } from '../chaos/cluster/security.ts'
 import { startExitWatchdog } from '../chaos/exit-watchdog.ts'
 import { server } from '../processes/bundled.ts'
-import { judgedMinutesMin } from './checkers/growth.ts'
+import { evaluatedMinutesMin } from './checkers/growth.ts'
 import { Findings, stallMsMax } from './findings.ts'
 import { openDirectoryStore, openS3Store } from './object-store.ts'
 import { renderReport, type Report } from './report.ts'
-import { formatValue, judgeAll, measures } from './resources/measures.ts'
+import { formatValue, evaluateAll, measures } from './resources/measures.ts'
 import { Monitor } from './resources/monitor.ts'
 import { soakSettings } from './settings.ts'
 import { Soak } from './soak.ts'
@@ -129,9 +129,9 @@ class SoakRun {
     this.#deps = deps
     this.#monitor = new Monitor(soak, { output: options.output, scratch: deps.scratch })
     this.#growth =
-      options.minutes < judgedMinutesMin
-        ? `The run is too short to judge growth, which needs ${judgedMinutesMin} minutes.`
-        : 'Growth is judged at the end of the run.'
+      options.minutes < evaluatedMinutesMin
+        ? `The run is too short to evaluate growth, which needs ${evaluatedMinutesMin} minutes.`
+        : 'Growth is evaluated at the end of the run.'
   }
 
   async execute(): Promise<boolean> {
@@ -228,15 +228,15 @@ class SoakRun {
       findings.log(this.#progressLine())
       await this.#writeReport('Running')
     }
-    if (this.#options.minutes < judgedMinutesMin) return
+    if (this.#options.minutes < evaluatedMinutesMin) return
     if ((await cluster.status(longLivedNode)).incarnation !== incarnationAtHalf)
       findings.violate('growth', `node ${longLivedNode} restarted, which may hide a leak`)
-    this.#judgeGrowth()
+    this.#evaluateGrowth()
   }
 
-  #judgeGrowth(): void {
+  #evaluateGrowth(): void {
     const { findings, durationMs } = this.#soak
-    const verdicts = judgeAll(this.#monitor.series, durationMs)
+    const verdicts = evaluateAll(this.#monitor.series, durationMs)
     this.#growth = verdicts
     for (const [name, { title }] of Object.entries(measures))
       if (verdicts.every(({ series }) => series.measure !== name))

@@ -27,7 +27,7 @@ test(
     expect(child.exitCode, printed + errors).toBe(0)
     expect(printed).toMatch(/compared after the restore: [1-9]/)
     expect(await readFile(join(output, 'report.html'), 'utf8')).toContain(
-      'too short to judge growth',
+      'too short to evaluate growth',
     )
     await rm(output, { recursive: true })
   },

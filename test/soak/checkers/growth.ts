@@ -17,7 +17,7 @@ export interface Growth {
 }
 
 /** Retention, expirations and caches need half of this time to reach their plateau. */
-export const judgedMinutesMin = 40
+export const evaluatedMinutesMin = 40
 
 const toleratedShare = 0.05
 const pointCountMin = 20
@@ -26,7 +26,7 @@ export const growthMethod =
   'A resource grows if both its 10th and its 90th percentile are higher in the last quarter of the run than in the third, by more than 5% and by more than the noise floor of that resource.'
 
 /** Returns undefined if a quarter has too few samples. */
-export function judgeGrowth(
+export function evaluateGrowth(
   points: readonly Point[],
   { durationMs, noise }: { readonly durationMs: number; readonly noise: number },
 ): Growth | undefined {

@@ -1,7 +1,7 @@
 /** Accounts for every job of a queue: each one ends as its kind demands, not early, and not again long afterwards. */
 import { memoryMs, type Outcome, type Violate } from './ledger.ts'
 
-/** `flaky` fails once and `slow` asks for a long backoff. `poison` always fails. */
+/** `flaky` fails once and `slow` requests a long backoff. `poison` always fails. */
 export type JobKind = 'plain' | 'flaky' | 'slow' | 'poison' | 'delayed' | 'cancelled'
 
 interface Job {

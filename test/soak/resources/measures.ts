@@ -1,5 +1,5 @@
 /** The resources that a soak run samples, and the verdict on their growth. */
-import { type Growth, judgeGrowth, type Point } from '../checkers/growth.ts'
+import { type Growth, evaluateGrowth, type Point } from '../checkers/growth.ts'
 
 const kib = 1024
 const mib = 1024 * kib
@@ -9,7 +9,7 @@ export interface Measure {
   readonly unit: 'bytes' | 'count'
   /** A difference that a correct cluster can show between two quarters of a run. */
   readonly noise: number
-  /** A restart resets it, so it is judged only on the node that is never restarted. */
+  /** A restart resets it, so it is evaluated only on the node that is never restarted. */
   readonly isOfProcess?: true
 }
 
@@ -34,7 +34,7 @@ export interface Series {
   /** `node 2` or `store`. */
   readonly source: string
   readonly points: Point[]
-  readonly isJudged: boolean
+  readonly isEvaluated: boolean
 }
 
 export interface Verdict {
@@ -43,12 +43,12 @@ export interface Verdict {
   readonly growth: Growth | undefined
 }
 
-export function judgeAll(all: readonly Series[], durationMs: number): readonly Verdict[] {
+export function evaluateAll(all: readonly Series[], durationMs: number): readonly Verdict[] {
   return all
-    .filter(({ isJudged }) => isJudged)
+    .filter(({ isEvaluated }) => isEvaluated)
     .map((series) => ({
       series,
-      growth: judgeGrowth(series.points, { durationMs, noise: measures[series.measure].noise }),
+      growth: evaluateGrowth(series.points, { durationMs, noise: measures[series.measure].noise }),
     }))
 }
 

@@ -53,7 +53,7 @@ export class Monitor {
   }
 
   latest(measure: MeasureName): number {
-    const series = this.series.find((one) => one.measure === measure && one.isJudged)
+    const series = this.series.find((one) => one.measure === measure && one.isEvaluated)
     return series?.points.at(-1)?.value ?? 0
   }
 
@@ -125,9 +125,9 @@ export class Monitor {
     const node = isAdded ? 'added brokers' : `node ${id}`
     const source = id === undefined ? 'store' : node
     const isOfProcess = 'isOfProcess' in measures[measure]
-    const isJudged = isOfProcess ? id === longLivedNode : !isAdded
+    const isEvaluated = isOfProcess ? id === longLivedNode : !isAdded
     const key = `${measure} ${source}`
-    const series = this.#series.get(key) ?? { measure, source, points: [], isJudged }
+    const series = this.#series.get(key) ?? { measure, source, points: [], isEvaluated }
     this.#series.set(key, series)
     series.points.push({ atMs, value })
   }
