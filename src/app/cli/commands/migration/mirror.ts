@@ -100,7 +100,8 @@ async function start(options: StartOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { topics, except, groups, acls: copiesAcls, throttle = 'none' } = options
   const rate = throttleRate(throttle)
-  const { login: credentials, ...connection } = sourceAccessOf(options, shell)
+  const access = sourceAccessOf(options, shell)
+  const { login: credentials, ...connection } = access
   const mirror = {
     ...connection,
     ...(credentials !== undefined && { credentials }),
@@ -114,7 +115,7 @@ async function start(options: StartOptions, command: Command): Promise<void> {
   const started = await withClient(shell, async ({ admin }) => admin.mirrors.start(mirror))
   shell.printResult(started, `Mirroring from ${mirror.from}: ${started.topics.join(', ')}.`)
   for (const problem of started.problems) shell.note(problem)
-  const literals = literalSecretsOf(mirror)
+  const literals = literalSecretsOf(access)
   if (literals.length > 0)
     shell.note(
       `Warning: the metadata log now holds the source's ${literals.join(' and ')} in clear text, on every node. To avoid that, use a reference that the brokers resolve, such as \${env:MIRROR_SECRET_KAFKA} or \${file:/etc/sluice/secrets/kafka}.`,
