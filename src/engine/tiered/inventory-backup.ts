@@ -1,7 +1,7 @@
 /**
  * Uploads the cluster's inventory (`core/tiered/inventory.ts`) and the names of its share groups, once any topic uses
  * tiered storage. The serving broker with the lowest ID writes the inventory, and each broker writes the share groups
- * that it coordinates.
+ * that it coordinates. The former also deletes the documents of brokers that have been unregistered.
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { shareStateTopic } from '../../core/api/internal-topics.ts'
@@ -36,6 +36,8 @@ export class InventoryBackup {
   readonly #shareGroups: ShareGroupIds
   readonly #readRevisions: GroupRevisions
   readonly #written = new Map<string, WrittenDocument>()
+  /** The registered brokers at the last search for the documents of other brokers. */
+  #sweptBrokers = ''
 
   constructor(deps: TierDeps, shareGroups: ShareGroupIds, revisions: GroupRevisions) {
     this.#deps = deps
@@ -53,11 +55,31 @@ export class InventoryBackup {
     else if (this.#fresh(inventory)?.source !== image)
       await this.#write(inventory, image, encodeInventory(inventoryOf(image, nodeConfig)))
     if (!image.topicIds.has(shareStateTopic)) return
+    await this.#writeShareGroups()
+    if (isLowestBroker(image, nodeConfig.nodeId)) await this.#removeUnregistered()
+  }
+
+  async #writeShareGroups(): Promise<void> {
+    const { nodeConfig, clusterId } = this.#deps
     const key = `${shareGroupsPrefix(clusterId)}${nodeConfig.nodeId}.json`
     const revision = JSON.stringify([...(await this.#readRevisions('shareGroups'))])
     if (this.#fresh(key)?.source === revision) return
     const groups = await this.#shareGroups()
     if (groups !== undefined) await this.#write(key, revision, encodeShareGroups(groups.toSorted()))
+  }
+
+  /** Such a document would stay indefinitely, and a restore would report its groups after they were deleted. */
+  async #removeUnregistered(): Promise<void> {
+    const { bucket, clusterId, image } = this.#deps
+    const registered = (): readonly string[] =>
+      [...image().brokers.keys()].map((id) => `${id}.json`)
+    const brokers = registered().join()
+    if (brokers === this.#sweptBrokers) return
+    const prefix = shareGroupsPrefix(clusterId)
+    for (const name of await bucket.list(prefix))
+      if (/^\d+\.json$/.test(name) && !registered().includes(name))
+        await bucket.remove(prefix + name)
+    this.#sweptBrokers = brokers
   }
 
   /** Returns the document last written, unless it is due for a refresh. */

@@ -254,3 +254,35 @@ test('a cluster or broker default cannot make a tiered topic compacted', async (
     await fixture.admin.alterConfig(cluster, compact)
   })
 })
+
+test('the list of share groups of a broker is deleted when it is unregistered, not when it is down', async () => {
+  const settings = { 'share.coordinator.state.topic.num.partitions': '1' }
+  await withTieredCluster(
+    5,
+    async (fixture) => {
+      const { admin, on } = fixture
+      const lists = (): string =>
+        fixture
+          .keys('.json')
+          .flatMap((key) => key.split('/share-groups/').slice(1))
+          .sort()
+          .join()
+      for (const name of ['4', '5'])
+        await admin.alterConfig({ type: 'broker', name }, { 'cordoned.log.dirs': '*' })
+      await fixture.create([1])
+      await fixture.send(0, 1)
+      const stop = new AbortController()
+      const finish = (): void => {
+        stop.abort()
+      }
+      await fixture.client.queue('t', { group: 'workers' }).run(finish, { signal: stop.signal })
+      await on.until(() => lists() === '1.json,2.json,3.json,4.json,5.json')
+      for (const id of [4, 5]) on.cluster.stop(fixture.node(id), 'kill')
+      await on.sleep(15_000)
+      await admin.unregisterBroker(5)
+      await on.sleep(1000)
+      expect(lists()).toBe('1.json,2.json,3.json,4.json')
+    },
+    settings,
+  )
+})
