@@ -149,7 +149,7 @@ export class JobProcessor<K, V> {
       const span = startSpan(queued, attempt, rules)
       const handler = this.#reporter.recording(this.#deps.handler, job, report)
       const outcome = runAttempt(handler, { record: queued, context, span }, rules)
-      const failure = outcome instanceof Promise ? await outcome : outcome
+      const failure = outcome === undefined ? undefined : await outcome
       if (failure === undefined) {
         span?.end()
         const completion = this.#reporter.completion(report)
