@@ -13,6 +13,7 @@ import { type Channel } from '../../../../src/engine/ports/transport.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
 import { numbers, storeSettings, TieredFixture } from '../tiered/tiered-fixture.ts'
 import { BrokerFixture, offsetsOf } from './broker-fixture.ts'
+import { corruptSegments } from './corrupt-segments.ts'
 
 async function withRacks(
   work: (fixture: RackFixture) => Promise<void>,
@@ -391,10 +392,7 @@ test('a consumer that meets corruption on a follower loses nothing, and the foll
       const { brokers, on } = fixture
       await fixture.produce(60, 'x'.repeat(24_000))
       await on.sleep(1500)
-      const { disk } = brokers.node(2).machine
-      const segments = disk.filePaths().filter((path) => /\/data\/.*\.segment$/.test(path))
-      expect(segments).not.toEqual([])
-      for (const path of segments) disk.flipBit(path, 64 + 500)
+      corruptSegments(brokers.node(2).machine.disk, 'body')
       await using reading = fixture.consume()
       await fixture.sourceOfNext(reading)
       expect(on.cluster.telemetry.lines()).toContainEqual(

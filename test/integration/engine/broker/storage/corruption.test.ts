@@ -4,6 +4,7 @@ import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { type ListedOffset } from '../../../../../src/core/api/list-offsets.ts'
 import { type HostedPartition } from '../../../../../src/engine/partitions/hosted-partition.ts'
 import { withBrokers, type BrokerFixture } from '../broker-fixture.ts'
+import { type CorruptedPart, corruptSegments } from '../corrupt-segments.ts'
 
 const batchCount = 60
 /** The cache is small enough that most reads go to disk. */
@@ -16,13 +17,8 @@ async function fill(fixture: BrokerFixture, topicId: Parameters<BrokerFixture['p
   await fixture.sleep(1500)
 }
 
-/** Corrupts the header or only the body of the first batch in every segment file. */
-function corrupt(fixture: BrokerFixture, id: number, where: 'header' | 'body' = 'header'): void {
-  const { disk } = fixture.node(id).machine
-  for (const path of disk.filePaths()) {
-    if (path.includes('/data/') && path.endsWith('.segment'))
-      disk.flipBit(path, 64 + (where === 'header' ? 20 : 500))
-  }
+function corrupt(fixture: BrokerFixture, id: number, where: CorruptedPart = 'header'): void {
+  corruptSegments(fixture.node(id).machine.disk, where)
 }
 
 /** Waits until broker `id` has detected its corruption, refetched the records and rejoined the ISR. */
@@ -251,12 +247,7 @@ test('replicas that are corrupt in different ranges keep the only intact copy of
       const id = await fixture.topic('t', [1, 2])
       await fill(fixture, id)
       corrupt(fixture, 1, 'body')
-      const { disk } = fixture.node(2).machine
-      for (const path of disk.filePaths()) {
-        const entry = disk.find(path)
-        if (path.includes('/data/') && path.endsWith('.segment') && entry?.type === 'file')
-          disk.flipBit(path, entry.inode.size - 500)
-      }
+      corrupt(fixture, 2, 'last body')
       const { network } = fixture.cluster
       const [first = '', second = ''] = fixture.cluster.nodes.map(({ host }) => host)
       network.links.cut(first, second)
@@ -283,9 +274,7 @@ test('a corrupt follower is repaired even if the ISR drops below min.insync.repl
       const id = await fixture.topic('t', [1, 2], { 'min.insync.replicas': '2' })
       for (let n = 0; n < 60; n++) await fixture.produce(1, id, { values: [`v${n}`.repeat(8000)] })
       await fixture.sleep(1500)
-      const { disk } = fixture.node(2).machine
-      for (const path of disk.filePaths())
-        if (path.includes('/data/') && path.endsWith('.segment')) disk.flipBit(path, 64 + 500)
+      corrupt(fixture, 2, 'body')
       const corruptFrom = () => fixture.replica(2, 't')?.log.corruptFrom()
       let wasEligible = false
       fixture.cluster.scheduler.afterEachEvent(() => {
