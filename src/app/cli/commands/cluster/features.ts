@@ -25,10 +25,14 @@ Examples:
   sluice features upgrade transaction.version=2
   sluice features downgrade transaction.version=1`
 
-/** The errors of a controller that does not know a feature or a level. The second is the wording of release 0.1.0. */
+/**
+ * The errors of a controller that does not know a feature or a level. The second is the wording of release 0.1.0, and
+ * the third comes from a controller that predates feature levels.
+ */
 const unsupportedLevelErrors = [
   /^Unknown feature |^Unsupported level \d+ of /,
   /^There is no feature| at levels \d+ to \d+, not at /,
+  / does not serve sluice\.v1\.Cluster\.UpdateFeatures\b/,
 ]
 
 export function addCommand(program: Command): void {
