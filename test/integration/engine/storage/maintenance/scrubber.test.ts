@@ -95,9 +95,10 @@ test('without corruption, a pass reads everything once, spread over the period',
 
 test('a pass takes one period even if the clock was an hour ahead at its start, with or without a restart', async () => {
   await withLogs(async (world, directory) => {
-    world.machine.wallSkewMs = 3_600_000
-    await world.sleep(intervalMs)
     for (const restarts of [false, true]) {
+      world.machine.wallSkewMs = 3_600_000
+      const previous = directory.scrubCursor()?.startedAtMs
+      while (directory.scrubCursor()?.startedAtMs === previous) await world.sleep(intervalMs / 100)
       if (restarts) {
         await directory.close()
         world.kill()
@@ -107,8 +108,6 @@ test('a pass takes one period even if the clock was an hour ahead at its start, 
       world.machine.wallSkewMs = 0
       await world.sleep(intervalMs * 1.1)
       expect(present.scrubCursor()?.lastEndedAtMs).not.toBe(before)
-      world.machine.wallSkewMs = 3_600_000
-      await world.sleep(intervalMs)
     }
   })
 })
