@@ -16,7 +16,7 @@ import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { setThrottle, throttleOption, throttleRate } from './reassign-throttle.ts'
 import { planDrain } from './reassign-plan.ts'
-import { startReassignments, waitForNextPoll } from './reassign.ts'
+import { startPlannedReassignments, waitForNextPoll } from './reassign.ts'
 import { Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
@@ -132,7 +132,7 @@ export function howToStop(brokers: readonly HostedBroker[], id: number): string 
  * Cordons a broker, reassigns its partitions, and returns the number of partitions left on it. It plans again on every
  * poll, because a topic may have been created just before the cordon took effect.
  */
-async function drainBroker(
+export async function drainBroker(
   shell: Shell,
   client: Client,
   options: {
@@ -162,7 +162,7 @@ async function drainBroker(
   const totalCount = countPartitionsOn(before, brokerIds)
   for (;;) {
     const cluster = await admin.describeCluster({ topics: 'all' })
-    const [rejected] = await startReassignments(client, planDrain(cluster, brokerIds))
+    const [rejected] = await startPlannedReassignments(client, planDrain(cluster, brokerIds))
     if (rejected !== undefined) throw new CommandError('FAILED', rejected.message)
     const leftCount = countPartitionsOn(cluster, brokerIds)
     // Metadata that does not show the cordon yet may also lack the newest topic.

@@ -144,7 +144,8 @@ async function apply(
     const moves = given ?? (await planBalance(client, options)).partitions
     if (rate !== undefined) await setThrottle(shell, client, rate)
     const before = await client.admin.describeCluster({ topics: 'all' })
-    const failures = await startReassignments(client, moves)
+    const start = given === undefined ? startPlannedReassignments : startReassignments
+    const failures = await start(client, moves)
     noteBlockingBrokers(shell, before, moves)
     const begunCount = moves.length - failures.length
     if (options.wait === true) await waitForReassignments(shell, client, moves)
@@ -170,8 +171,17 @@ interface FailedReassignment {
   readonly message: string
 }
 
+/** Like `startReassignments`, for a plan that the command has just made. A topic that was deleted since needs no move. */
+export async function startPlannedReassignments(
+  client: Client,
+  moves: readonly NewReassignment[],
+): Promise<readonly FailedReassignment[]> {
+  const failures = await startReassignments(client, moves)
+  return failures.filter(({ code }) => code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+}
+
 /** Starts the reassignments and returns those that were rejected. */
-export async function startReassignments(
+async function startReassignments(
   { admin }: Client,
   moves: readonly NewReassignment[],
 ): Promise<readonly FailedReassignment[]> {
