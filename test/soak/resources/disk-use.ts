@@ -2,6 +2,8 @@
 import { cp, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Level } from 'level'
+import { batchHeaderBytes } from '../../../src/core/record/batch-header.ts'
+import { decodeExtent } from '../../../src/engine/storage/table/extent.ts'
 
 /** The segment table keeps a row for each of its last 16,384 batches, which a soak run takes hours to write. */
 const batchRowPrefix = 'b'.charCodeAt(0)
@@ -27,8 +29,18 @@ export async function liveRowBytes(table: string, copy: string): Promise<number>
   const level = new Level<Uint8Array, Uint8Array>(copy, options)
   try {
     const rows = await level.iterator({ gte: Uint8Array.of(batchRowPrefix + 1) }).all()
-    return rows.reduce((sum, [key, value]) => sum + key.length + value.length, 0)
+    return rows
+      .filter(([key, value]) => !isEpochMarker(key, value))
+      .reduce((sum, [key, value]) => sum + key.length + value.length, 0)
   } finally {
     await level.close()
   }
+}
+
+/**
+ * A compacted log permanently keeps one empty batch for each leader epoch in which it was written, as an extent with its
+ * own row. These rows follow the number of failovers, and would hide any other growth.
+ */
+function isEpochMarker(key: Uint8Array, value: Uint8Array): boolean {
+  return decodeExtent({ key, value })?.length === batchHeaderBytes
 }
