@@ -23,8 +23,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a timestamp in the future is not treated as the current time',
-    firstSeed: 1108,
-    seedCountMax: 3,
+    stagedIn: 'test/unit/base/ages.test.ts',
     file: 'src/base/ages.ts',
     find: 'return Math.max(nowMs - entry.sinceMs, byWallMs)',
     replacement: 'return Math.min(this.#initialAgeMsMax * 1000, wallMs - storedAtMs)',
@@ -32,8 +31,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'retention is delayed by a clock that was ahead when the records arrived',
-    firstSeed: 12,
-    seedCountMax: 3,
+    stagedIn: 'test/integration/engine/broker/storage/retention.test.ts',
     file: 'src/engine/partitions/log-retention.ts',
     find: 'const ageOf = ages.at(deps.time.now())',
     replacement: 'const ageOf: AgeOf = (_, storedAtMs) => deps.ports.clock.wallMs() - storedAtMs',

@@ -81,6 +81,25 @@ test('a segment rolls on time even if the clock is set back', async () => {
   })
 })
 
+test('records expire on time even if the clock was an hour ahead when they arrived', async () => {
+  await withBrokers(
+    1,
+    async (fixture) => {
+      const { machine } = fixture.node(1)
+      const id = await fixture.topic('t', [1], { 'retention.ms': '5000', 'segment.ms': '1000' })
+      machine.wallSkewMs = 3_600_000
+      const atMs = fixture.cluster.clientPorts().clock.wallMs() + machine.wallSkewMs
+      await fixture.produce(1, id, { bytes: batchOf(['x'.repeat(70_000)], atMs) })
+      machine.wallSkewMs = 0
+      await fixture.sleep(3000)
+      expect(fixture.replica(1, 't')?.log.startOffset()).toBe(0)
+      await fixture.sleep(12_000)
+      expect(fixture.replica(1, 't')?.log.startOffset()).toBe(1)
+    },
+    { 'log.retention.check.interval.ms': '1000' },
+  )
+})
+
 test('deleting a topic frees its disk space on every replica', async () => {
   await withBrokers(3, async (fixture) => {
     const disks = [1, 2, 3].map((on) => fixture.node(on).machine.disk)
