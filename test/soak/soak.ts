@@ -30,6 +30,13 @@ export interface SoakDeps {
 
 const retryPauseMs = 500
 
+/**
+ * The errors that no fault explains. Others can be permanent too: a member whose session has timed out cannot commit its
+ * transaction, for example. If those repeat, the workload stalls.
+ */
+const bugCodes =
+  /AUTH|CORRUPT|SERIALIZATION|UNSUPPORTED|OUT_OF_ORDER|UNKNOWN_SERVER|INVALID_(ARGUMENT|RECORD|REQUEST)/
+
 export class Soak {
   readonly cluster: ProcessCluster
   readonly store: SoakStore
@@ -183,7 +190,7 @@ export class Soak {
     else if (!(cause instanceof SluiceError))
       findings.violate('run', `${name}: ${cause instanceof Error ? cause.stack : String(cause)}`)
     else if (cause.code === 'CANCELLED') return
-    else if (cause.isRetriable || cause.outcome === 'unknown')
+    else if (cause.isRetriable || cause.outcome === 'unknown' || !bugCodes.test(cause.code))
       findings.noteError(`${name}: ${cause.code}`, cause.message)
     else findings.violate('client', `${name} failed with ${cause.code}: ${cause.message}`)
   }
