@@ -5,6 +5,9 @@ import { type Violate } from './checkers/ledger.ts'
 /** No fault may stop an activity or delay a record for this long, even on a saturated host. */
 export const stallMsMax = 4 * 60_000
 
+/** The limit for an activity that any fault interrupts, so that it may not complete during a whole round of faults. */
+export const longStallMsMax = 3 * stallMsMax
+
 /** Later violations of a rule usually repeat the first ones, so they are only counted. */
 const keptPerRuleMax = 20
 

@@ -43,5 +43,6 @@ export const soakSettings: Readonly<Record<string, string>> = {
   'backup.topics': '.*',
   'backup.interval.ms': '30000',
   'backup.retention.ms': '45000',
+  'backup.pause.max.ms': '10000', // The default is too short for a saturated host.
   'backup.encryption.key': backupKey,
 }

@@ -6,6 +6,7 @@ import { type Client } from '../../../src/app/sdk/index.ts'
 import { type RestorePointView } from '../../../src/core/web/operator-views.ts'
 import { type ProcessCluster } from '../../chaos/cluster/process-cluster.ts'
 import { type ClusterContents, compareContents } from '../checkers/cluster-contents.ts'
+import { longStallMsMax } from '../findings.ts'
 import { backupKey } from '../settings.ts'
 import { newClient, type Soak, type Workload } from '../soak.ts'
 import { readerOptions } from './ledger-topic.ts'
@@ -18,8 +19,8 @@ const adaptedConfigs: ReadonlySet<string> = new Set([
 ])
 
 export const backups: Workload = async (soak) => {
-  const taken = soak.findings.activity('complete restore points taken')
-  const expired = soak.findings.activity('restore points expired')
+  const taken = soak.findings.activity('complete restore points taken', longStallMsMax)
+  const expired = soak.findings.activity('restore points expired', longStallMsMax)
   let known: ReadonlySet<string> = new Set()
   // `sluice backup status` fails while the store has no restore point.
   const hasPoint = async (): Promise<boolean> =>

@@ -39,7 +39,9 @@ export const nodeFaults: Workload = async (soak) => {
     // The first round is faster in a short run, so that it fits.
     const meanMs = stepCount < steps.length ? soak.scaled(pauseMs) : pauseMs
     await sleep(meanMs * (0.5 + random.next()), soak.stopping)
-    if (soak.stopping.aborted) return
+    // Overtime is for activities that have not happened yet, and more faults would only delay them.
+    const isOver = stepCount >= steps.length && findings.elapsedMs() > soak.durationMs
+    if (isOver || soak.stopping.aborted) return
     await untilHealthy(soak)
     const { name, run, count } = present(steps[stepCount++ % steps.length], 'a fault')
     const atMs = findings.elapsedMs()

@@ -6,7 +6,7 @@
 import { type Client, SluiceError } from '../../../src/app/sdk/index.ts'
 import { password } from '../../chaos/cluster/security.ts'
 import { Cursor } from '../checkers/ledger.ts'
-import { stallMsMax } from '../findings.ts'
+import { longStallMsMax, stallMsMax } from '../findings.ts'
 import { newClient, type Soak, type Workload } from '../soak.ts'
 import { LedgerTopic, readerOptions } from './ledger-topic.ts'
 
@@ -20,7 +20,7 @@ const resourceTypes = ['topic', 'group', 'transactional-id'] as const
 const dayMs = 86_400_000
 
 export const tenants: Workload = async (soak) => {
-  const removed = soak.findings.activity('tenants created and deleted')
+  const removed = soak.findings.activity('tenants created and deleted', longStallMsMax)
   let count = 0
   soak.writer('tenants', 8000, async (random) => {
     const config = configs[count % configs.length] ?? {}
