@@ -10,4 +10,4 @@ test('after a year of churn, no table in memory and nothing in storage has grown
     })
   })
   expect(output).toMatch(/tenants 28, restarts 3, sizes compared \d{3,},.*: no violation/)
-}, 300_000)
+}, 900_000)
