@@ -61,7 +61,7 @@ const introduction = `A node reads its settings from four sources. The first tha
 An invalid value stops the node, and so does an unknown key, with the nearest known key as a hint. A malformed value for a feature that is off, such as \`super.users\` without an authorizer, causes only a warning. A key that is set twice takes its last value, with a warning.
 In a properties file, write each backslash twice: \`backup.topics=orders\\\\.v\\\\d+\`. A single one causes a warning, or an error before a letter in a topic or variable pattern.
 \`sluice config show --source\` prints every value with its source.
-A setting with a deprecated name accepts both names. Commands and APIs that list settings show the deprecated one.
+A setting with a deprecated name accepts both names. If one source gives both, the deprecated one is ignored. Commands and APIs that list settings show the deprecated one.
 Kafka settings that are renamed or ignored are listed under [Kafka compatibility](kafka-compatibility.md#settings).
 
 The scope says where else a setting can be changed:

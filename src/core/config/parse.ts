@@ -5,7 +5,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
-import { classifyKafkaKey, kafkaKeys, settingAliases } from './kafka-keys.ts'
+import { classifyKafkaKey, kafkaKeys, settingAliases, standardSettingNames } from './kafka-keys.ts'
 import { missingProtection } from './kafka-security-keys.ts'
 import {
   listenerKeyName,
@@ -291,7 +291,7 @@ function isKnown(key: string): boolean {
 
 /**
  * The raw values of a layer by setting. A setting's own key takes precedence over its aliases, and among those
- * the first in the table wins.
+ * the first in the table wins. A deprecated key yields to its standard name.
  */
 function rawValuesIn({ values, nameOf = identity }: SettingLayer): ReadonlyMap<AnyKey, RawValue> {
   const given = new Map<AnyKey, RawValue>()
@@ -299,7 +299,7 @@ function rawValuesIn({ values, nameOf = identity }: SettingLayer): ReadonlyMap<A
     if (isSettingKey(name)) given.set(name, { raw: unquoted(value), name: nameOf(name) })
   for (const [name, { key, convert }] of Object.entries(settingAliases)) {
     const value = values[name]
-    if (value === undefined || given.has(key)) continue
+    if (value === undefined || (given.has(key) && standardSettingNames.get(key) !== name)) continue
     given.set(key, { raw: convert(unquoted(value)), name: nameOf(name) })
   }
   return given
@@ -346,7 +346,9 @@ function shadowedAliasWarnings(given: {
   readonly values: ReadonlyMap<AnyKey, RawValue>
 }): readonly string[] {
   const { values, where, nameOf = identity } = given.layer
-  return Object.entries(settingAliases).flatMap(([name, { key, convert }]) => {
+  return Object.entries(settingAliases).flatMap(([alias, { key, convert }]) => {
+    // A standard name is never ignored, but the deprecated key beside it is.
+    const name = standardSettingNames.get(key) === alias ? key : alias
     const [value, used] = [values[name], given.values.get(key)]
     if (value === undefined || used === undefined || independentAliases.includes(name)) return []
     if (convert(unquoted(value)) === used.raw) return []

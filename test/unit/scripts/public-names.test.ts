@@ -111,6 +111,15 @@ test.each([...standardSettingNames])('the setting %s can also be given as %s', (
     expect(parseSettings([layer])).toMatchObject({ ok: true, settings: { [key]: value } })
 })
 
+test.each([...standardSettingNames])('%s is ignored beside %s, with a warning', (key, standard) => {
+  const [ignored, used] = key.endsWith('.enable') ? [true, false] : [7, 8]
+  const values = { [standard]: String(used), [key]: String(ignored) }
+  expect(parseSettings([{ source: 'file', where: 'a file', values }])).toMatchObject({
+    settings: { [key]: used },
+    warnings: [`Setting ${key} in a file is ignored, because ${standard} takes precedence.`],
+  })
+})
+
 test.each([...standardSettingNames].flat())(
   'a dynamic change of %s is rejected as static',
   (key) => {
