@@ -68,6 +68,17 @@ export function findUncovered(
   return undefined
 }
 
+/** Whether a partition that is in both images has begun a new leader epoch. */
+export function haveLeadersChanged(before: MetadataImage, after: MetadataImage): boolean {
+  return [...after.topics.values()].some((topic) => {
+    const known = before.topics.get(topic.id)
+    if (known === undefined || known === topic) return false
+    return known.partitions.some(
+      ({ leaderEpoch }, index) => leaderEpoch !== topic.partitions[index]?.leaderEpoch,
+    )
+  })
+}
+
 /** What brokers ignore during a cut: the gaps, and unselected topics in which a commit could not be completed. */
 export function skippedBy(
   image: MetadataImage,

@@ -5,6 +5,7 @@
  */
 import { isUuid } from '../../base/id.ts'
 import { type DutyHealth, type RestorePointSummary } from '../../core/api/health.ts'
+import { haveLeadersChanged } from '../../core/backup/cut.ts'
 import { leaderlessPartitions } from '../../core/backup/partial-point.ts'
 import { pointDocument } from '../../core/backup/restore-point.ts'
 import { nextSequence, type PointEntry } from '../../core/backup/series.ts'
@@ -20,6 +21,7 @@ import {
   pointContentsOf,
 } from '../../core/health/backup-health.ts'
 import { requireLevel } from '../../core/metadata/features.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
 import { Backoff } from '../runtime/backoff.ts'
@@ -42,10 +44,21 @@ const pollMsMax = 1000
 /** The longest interval between reads of the head, and between failed attempts. */
 const checkMsMax = 60_000
 const retryMsMin = 500
+/** After a leader change, the backoff is at most this many times as long as the failed attempt may have paused commits. */
+const pausesPerRetry = 4
+const leaderChangeRetryMsMin = 2000
 /** Once every partition has a leader again, a partial restore point of this age is followed by another at once. */
 const completionDelayMs = 30_000
 /** A sweep lists every partition's directory, and list requests cost money. */
 const sweepIntervalMsMax = 3_600_000
+
+/** When a failed check is repeated. */
+interface Retry {
+  readonly backoffMs: number
+  /** Replaces a longer backoff if a leader has changed since `image`, with which the check began. */
+  readonly afterLeaderChangeMs: number
+  readonly image: MetadataImage
+}
 
 export class BackupManager {
   readonly participant: BackupParticipant
@@ -61,8 +74,8 @@ export class BackupManager {
   /** The reason of the last failed attempt, and when the first of the consecutive ones began. */
   #failure: { readonly reason: string; readonly sinceMs: number } | undefined
   #checkedAtMs = -Infinity
-  /** The delay before the next check. Undefined unless the last one failed. */
-  #retryMs: number | undefined
+  /** Undefined unless the last check failed. */
+  #retry: Retry | undefined
   #sweptAtMs = -Infinity
   #isSweeping = false
 
@@ -110,7 +123,7 @@ export class BackupManager {
   async run(signal: AbortSignal): Promise<void> {
     const { metadata, ports, isServing } = this.#deps
     while (!signal.aborted) {
-      if (!this.#isEnabled()) this.#failure = undefined
+      if (!this.#isEnabled()) [this.#failure, this.#retry] = [undefined, undefined]
       if (!(await metadata.published.until(() => this.#isEnabled(), { signal }))) break
       if (isServing() && this.#isCheckDue()) await this.#tryCheck()
       await sleep(ports.clock, Math.min(pollMsMax, this.#intervalMs() / 4), signal)
@@ -121,22 +134,30 @@ export class BackupManager {
   #isCheckDue(): boolean {
     const idleMs = this.#deps.ports.clock.nowMs() - this.#checkedAtMs
     const idleMsMax = Math.min(checkMsMax, this.#intervalMs())
-    if (this.#retryMs !== undefined) return idleMs >= Math.min(this.#retryMs, 4 * idleMsMax)
-    return idleMs >= idleMsMax || (this.#isCoordinator() && this.#isPointDue())
+    if (this.#retry === undefined)
+      return idleMs >= idleMsMax || (this.#isCoordinator() && this.#isPointDue())
+    const { backoffMs, afterLeaderChangeMs, image } = this.#retry
+    if (idleMs >= Math.min(backoffMs, 4 * idleMsMax)) return true
+    // Each of a series of failovers fails an attempt, and a long backoff would miss the calm periods between them.
+    return idleMs >= afterLeaderChangeMs && haveLeadersChanged(image, this.#deps.metadata.current())
   }
 
   async #tryCheck(): Promise<void> {
     const { clock, telemetry } = this.#deps.ports
-    const sinceMs = this.#failure?.sinceMs ?? clock.nowMs()
+    const [image, startedAtMs] = [this.#deps.metadata.current(), clock.nowMs()]
+    const sinceMs = this.#failure?.sinceMs ?? startedAtMs
     try {
       await this.#check()
       this.#failure = undefined
       this.#backoff.reset()
-      this.#retryMs = undefined
+      this.#retry = undefined
     } catch (cause) {
       const reason = reasonOf(cause)
       this.#failure = { reason, sinceMs }
-      this.#retryMs = this.#backoff.nextMs()
+      const pauseMsMax = dynamicSetting(image, this.#deps.nodeConfig, 'backup.pause.max.ms')
+      const pausedMs = Math.min(pauseMsMax, clock.nowMs() - startedAtMs)
+      const afterLeaderChangeMs = Math.max(leaderChangeRetryMsMin, pausesPerRetry * pausedMs)
+      this.#retry = { backoffMs: this.#backoff.nextMs(), afterLeaderChangeMs, image }
       const attemptCount = this.#backoff.failureCount
       // Any leader change fails an attempt, so only a repeated failure deserves attention.
       const level = attemptCount > 1 ? 'warn' : 'info'

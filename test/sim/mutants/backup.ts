@@ -35,6 +35,13 @@ export const backupMutants: readonly Mutant[] = [
     replacement: 'void 0',
   },
   {
+    ...staged,
+    name: 'restore point: a leader change does not end the backoff',
+    file: 'src/engine/backup/backup-manager.ts',
+    find: 'idleMs >= afterLeaderChangeMs',
+    replacement: 'false',
+  },
+  {
     ...defaults,
     name: 'partial restore point: expiry drops the last restore point of a missing topic',
     file: 'src/core/backup/series.ts',

@@ -157,6 +157,32 @@ test('when the coordinating broker dies during the pause, commits resume and ano
   })
 })
 
+test('failed attempts back off, but a leader change ends the backoff', async () => {
+  await withTieredCluster(3, async (fixture) => {
+    const { admin, on } = fixture
+    const failures = (): readonly number[] =>
+      on.cluster.telemetry
+        .lines()
+        .flatMap(({ event, atMs }) => (event === 'restore-point-failed' ? atMs : []))
+    await admin.createTopic('t', { assignments: [[3]] })
+    await put(fixture, 'a', 'x')
+    await fixture.node(3).node?.shutdown()
+    on.cluster.stop(fixture.node(3), 'kill')
+    await admin.alterConfig(cluster, { 'backup.topics': 't' })
+    await on.until(() => failures().length >= 6)
+    await on.until(() => failures().length >= 8)
+    const [previousAtMs = 0, lastAtMs = 0] = failures().slice(-2)
+    expect(lastAtMs - previousAtMs).toBeGreaterThan(15_000)
+
+    // The backoff is now at least 30 s.
+    const startedAtMs = on.nowMs()
+    on.cluster.start(fixture.node(3))
+    await on.until(() => newestSequence(fixture) === 1)
+    expect(on.nowMs() - startedAtMs).toBeLessThan(10_000)
+    expect(await stateOf(await newestPoint(fixture))).toEqual({ a: 'x' })
+  })
+})
+
 test('the internal topics of a Streams application are backed up together', async () => {
   await withTieredCluster(1, async (fixture) => {
     const own = ['app-a-changelog', 'app-a-repartition', 'app-tasks']
