@@ -341,7 +341,7 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
 function createReplicationDeps(
   { settings, storeCheck }: BrokerOptions,
   base: BaseDeps,
-  { isr, storage, producerMaintenance }: LeaderDeps,
+  { isr, storage, producerMaintenance, sessions }: LeaderDeps,
 ): ReplicationDeps {
   const {
     ports,
@@ -378,6 +378,11 @@ function createReplicationDeps(
     fetchers,
     producerMaintenance,
     tiers: remote,
+    onBrokerRemoved: (id) => {
+      fetchers.forgetLeader(id)
+      sessions.forgetFollower(id)
+      base.background.spawn('close-peer', async () => base.peerConnections.forget(id))
+    },
   })
   const moves = new LogMoveManager({
     clock: ports.clock,

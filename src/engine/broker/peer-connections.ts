@@ -59,6 +59,13 @@ export class PeerConnections {
     }
   }
 
+  /** Closes the connection to a broker that has been unregistered. */
+  async forget(id: NodeId): Promise<void> {
+    const connection = this.#connections.get(id)
+    this.#connections.delete(id)
+    await connection?.close()
+  }
+
   async close(): Promise<void> {
     for (const end of this.#localCalls) end()
     await Promise.all(
@@ -101,7 +108,8 @@ export class PeerConnections {
     if (connection === undefined) {
       const { transport, peers, hello } = this.#deps
       connection = new NodeConnection({ transport, hello, target: () => peers.endpoint(id) })
-      this.#connections.set(id, connection)
+      // A late request to an unregistered broker opens no channel, and must not leave an entry behind.
+      if (peers.endpoint(id) !== undefined) this.#connections.set(id, connection)
     }
     return connection
   }

@@ -40,7 +40,7 @@ import {
 import { mayHaveLeft, originalReplicas } from '../../core/metadata/image/reassignment.ts'
 import { hasFollowerReads } from '../../core/config/settings/replication-settings.ts'
 import { isCompacted } from '../../core/config/settings/topic-settings.ts'
-import { type MetadataDelta } from '../../core/metadata/delta/delta.ts'
+import { changedBrokers, type MetadataDelta } from '../../core/metadata/delta/delta.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -76,6 +76,8 @@ export interface ReplicaManagerDeps {
   readonly fetchers: ReplicaFetcherManager
   readonly producerMaintenance: ProducerMaintenance
   readonly tiers: HostedPartitionOptions['tiers']
+  /** Called once no partition follows the broker any more. */
+  readonly onBrokerRemoved: (id: NodeId) => void
 }
 
 const movedCountMax = 1000
@@ -223,10 +225,7 @@ export class ReplicaManager {
     }
     for (const topicId of delta === 'reload' ? before.topics.keys() : delta.topicIdsRemoved)
       if (!image.topics.has(topicId)) yield* this.#dropTopic(before.topics.get(topicId))
-    // A broker's list of unclean logs shrinks with each ISR that it joins, which does not affect other partitions.
-    const brokerIds = [
-      ...(delta === 'reload' ? image.brokers.keys() : delta.brokersChanged),
-    ].filter((id) => image.brokers.get(id)?.changeOffset !== before.brokers.get(id)?.changeOffset)
+    const brokerIds = changedBrokers(before, image, delta)
     if (brokerIds.length > 0) yield* this.#replayBrokers(image, brokerIds)
   }
 
@@ -339,7 +338,9 @@ export class ReplicaManager {
       this.#deps.isr.maybeUpdateIsr(hosted)
       yield
     }
-    for (const id of brokerIds) this.#deps.fetchers.brokerChanged(id)
+    for (const id of brokerIds)
+      if (image.brokers.has(id)) this.#deps.fetchers.brokerChanged(id)
+      else this.#deps.onBrokerRemoved(id)
   }
 
   #open(topicName: string, id: PartitionId): void {

@@ -24,7 +24,8 @@ import {
   metadataStorageSettings,
 } from '../../engine/storage/storage-settings.ts'
 import { type LocalPorts } from '../runtime/sim-machine.ts'
-import { type ClusterNode, type SimCluster } from '../sim-cluster.ts'
+import { type ClusterNode } from '../sim-cluster.ts'
+import { type YearCluster } from './year-cluster.ts'
 
 /** The name of the aged topic, group and transactional ID. */
 export const agedName = 'aged'
@@ -43,10 +44,10 @@ export interface Aging {
   readonly wallMs: number
 }
 
-export async function ageCounters(cluster: SimCluster, aging: Aging): Promise<void> {
+export async function ageCounters(cluster: YearCluster, aging: Aging): Promise<void> {
   for (const node of cluster.nodes) {
     const { ports } = node.machine.start()
-    const identity = { ports, clusterId: cluster.clusterId, nodeId: nodeId(node.planned.id) }
+    const identity = { ports, clusterId: cluster.sim.clusterId, nodeId: nodeId(node.planned.id) }
     const data = await LogDirectory.open({
       ...identity,
       path: '/data',

@@ -29,6 +29,8 @@ export const boundedTables: ReadonlySet<string> = new Set([
   'LogTable.segments',
   // Swept at the next rejection.
   'RejectionMonitor.#streaks',
+  // Observers of the quorum that have stopped fetching are swept when the next one joins.
+  'Leader.#replicas',
   // The newest few snapshots of each log.
   'ProducersSnapshots',
   // One entry per API.

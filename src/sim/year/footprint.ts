@@ -1,12 +1,13 @@
 /** Measures what a cluster stores, and reports what has grown between two measurements. */
 import { type Violation } from '../checker/history.ts'
 import { type SimDisk } from '../disk/sim-disk.ts'
-import { type SimCluster } from '../sim-cluster.ts'
+import { type SimObjectStore } from '../network/sim-object-store.ts'
+import { type ClusterNode } from '../sim-cluster.ts'
 import { allowanceOf } from './allowances.ts'
 import { type Sizes } from './heap-census.ts'
 
 /** Returns the files, bytes and database rows of each node, and the objects and bytes in the bucket. */
-export function storedSizes({ nodes, objectStore }: SimCluster): Sizes {
+export function storedSizes(nodes: readonly ClusterNode[], objectStore: SimObjectStore): Sizes {
   const sizes = new Map<string, number>()
   const add = (
     place: string,

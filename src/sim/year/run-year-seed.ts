@@ -18,6 +18,7 @@ import { boundedTables } from './allowances.ts'
 import { crossLimits } from './counter-check.ts'
 import { findGrowth, storedSizes } from './footprint.ts'
 import { type Sizes, takeCensus } from './heap-census.ts'
+import { useTemporaryBrokers } from './temporary-brokers.ts'
 import { Tenant } from './tenant.ts'
 import { WeeklySchedule } from './weekly-schedule.ts'
 import { dayMs, stopModes, YearCluster } from './year-cluster.ts'
@@ -75,12 +76,13 @@ class YearRun {
     const schedule = new WeeklySchedule(this.#operator.client, this.#random)
     await schedule.start()
     // A restart frees leaked memory, so one node runs all year, and the others for at least the second half.
-    const { nodes } = this.#cluster.sim
+    const { nodes } = this.#cluster
     const restarted = nodes.toSpliced(this.#random.below(nodes.length), 1)
     for (let round = 0; round < roundCount; round++) {
       await this.#runRound((dayCount * dayMs) / roundCount, round < roundCount / 2 ? restarted : [])
     }
     const ofSchedule = await schedule.finish(Math.floor(dayCount / 7))
+    await useTemporaryBrokers(this.#cluster, this.#operator.client)
     const after = await this.#emptyAndMeasure()
     this.counts['sizes compared'] = after.size
     return [...ofSchedule, ...findGrowth(before, after)]
@@ -103,8 +105,8 @@ class YearRun {
     await client.close()
     const boundary = 2 ** (31 + this.#random.below(2))
     const aging = { image: cluster.image(), boundary, wallMs: cluster.wallMs() }
-    for (const node of cluster.sim.nodes) await cluster.stop(node, 'kill')
-    await ageCounters(cluster.sim, aging)
+    for (const node of cluster.nodes) await cluster.stop(node, 'kill')
+    await ageCounters(cluster, aging)
     await cluster.startAll()
     return crossLimits(cluster, this.#operator.client, boundary)
   }
@@ -139,17 +141,15 @@ class YearRun {
     await cluster.idle(expiryMs)
     await sleep(cluster.sim.clock, settleMs)
     const roots = [
-      ...cluster.sim.nodes.map(({ host, machine, node }) =>
-        cluster.censusRoot(host, machine, node),
-      ),
+      ...cluster.nodes.map(({ host, machine, node }) => cluster.censusRoot(host, machine, node)),
       cluster.censusRoot('client', this.#operator.machine, this.#operator.client),
     ]
     const tables = takeCensus(roots, { snapshot: this.#snapshot, excluded: boundedTables })
     // This little data never fills a journal file, so only a shutdown moves it to segment files.
-    for (const node of cluster.sim.nodes) {
+    for (const node of cluster.nodes) {
       await cluster.stop(node, 'shutdown')
       await cluster.startAll()
     }
-    return new Map([...tables, ...storedSizes(cluster.sim)])
+    return new Map([...tables, ...storedSizes(cluster.nodes, cluster.sim.objectStore)])
   }
 }

@@ -22,8 +22,14 @@ export const dayMs = 86_400_000
 export const stopModes = ['shutdown', 'kill', 'power-loss'] as const
 
 const waitMsMax = 60_000
+const nodeCount = 3
+/** More than a table may grow without counting as a leak. */
+const temporaryBrokerCount = 10
 const shape: NodesShape = {
-  nodes: [1, 2, 3].map((id) => ({ id, roles: ['broker', 'controller'] })),
+  nodes: Array.from({ length: nodeCount + temporaryBrokerCount }, (_, index) => ({
+    id: index + 1,
+    roles: index < nodeCount ? ['broker', 'controller'] : ['broker'],
+  })),
   directories: ['/data'],
   delays: { usualMs: 0.2, slowChance: 0, slowMsMax: 0 },
   settings: {
@@ -54,6 +60,9 @@ const shape: NodesShape = {
 
 export class YearCluster {
   readonly sim: SimCluster
+  /** The permanent nodes. */
+  readonly nodes: readonly ClusterNode[]
+  readonly temporaryBrokers: readonly ClusterNode[]
   readonly #skipper: TimeSkipper
   readonly #violate: (violation: Violation) => void
   readonly #timers = new WeakMap<SimProcess, Set<() => void>>()
@@ -66,6 +75,8 @@ export class YearCluster {
       onResponse: () => undefined,
       portsOf: (_, process, ports) => this.#withSkips(process, ports),
     })
+    this.nodes = this.sim.nodes.slice(0, nodeCount)
+    this.temporaryBrokers = this.sim.nodes.slice(nodeCount)
   }
 
   wallMs(): number {
@@ -75,7 +86,10 @@ export class YearCluster {
   /** Starts a client process on a new machine. */
   newClient(clientId: string): { readonly client: ClusterClient; readonly machine: SimMachine } {
     const { machine, ports } = this.sim.clientMachine()
-    const bootstrap = this.sim.bootstrap().map(({ host, port }) => `${host}:${port}`)
+    const bootstrap = this.sim
+      .bootstrap()
+      .slice(0, nodeCount)
+      .map(({ host, port }) => `${host}:${port}`)
     const own = this.#withSkips(present(machine.process(), 'a client process'), ports)
     return { client: new ClusterClient(own, { bootstrap, clientId }), machine }
   }
@@ -87,9 +101,9 @@ export class YearCluster {
     })
   }
 
-  /** Starts the stopped nodes, and waits until all replicas are in sync. */
+  /** Starts the stopped permanent nodes, and waits until all replicas are in sync. */
   async startAll(): Promise<void> {
-    const { nodes } = this.sim
+    const { nodes } = this
     for (const node of nodes) this.sim.start(node)
     await this.until('all replicas to be in sync', () => {
       if (nodes.some(({ node }) => node?.status().broker?.state !== 'running')) return false

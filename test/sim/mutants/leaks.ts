@@ -18,4 +18,12 @@ export const leakMutants: readonly Mutant[] = [
     scenario: 'year',
     seedCountMax: 2,
   },
+  {
+    name: 'leak: a broker keeps the fetchers, sessions and connection of every removed broker',
+    file: 'src/engine/broker/replica-manager.ts',
+    find: 'this.#deps.onBrokerRemoved(id)',
+    replacement: 'continue',
+    scenario: 'year',
+    seedCountMax: 2,
+  },
 ]

@@ -1,5 +1,6 @@
 /** Lists what a sequence of metadata records changed, so that readers of the next image can skip the rest. */
 import { type NodeId, type TopicId } from '../../../base/id.ts'
+import { type MetadataImage } from '../image/image.ts'
 
 /**
  * The keys of what changed between two images. The new values are in the later image. Within a changed topic, an
@@ -34,6 +35,22 @@ export function mergeDeltas(earlier: MetadataDelta, later: MetadataDelta): Metad
     configsChanged: union(earlier.configsChanged, later.configsChanged),
     featuresChanged: union(earlier.featuresChanged, later.featuresChanged),
   }
+}
+
+/**
+ * The brokers that were registered, changed or removed between two images. A shorter list of unclean logs is no change:
+ * it shrinks with each ISR that the broker joins, which does not affect other partitions.
+ */
+export function changedBrokers(
+  { brokers: before }: MetadataImage,
+  { brokers: after }: MetadataImage,
+  delta: MetadataDelta | 'reload',
+): readonly NodeId[] {
+  const ids =
+    delta === 'reload' ? new Set([...after.keys(), ...before.keys()]) : delta.brokersChanged
+  return [...ids].filter(
+    (id) => !after.has(id) || after.get(id)?.changeOffset !== before.get(id)?.changeOffset,
+  )
 }
 
 function union<T>(left: ReadonlySet<T>, right: ReadonlySet<T>): ReadonlySet<T> {

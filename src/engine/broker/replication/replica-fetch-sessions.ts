@@ -187,6 +187,15 @@ export class ReplicaFetchSessions {
     return contact
   }
 
+  /** Drops the sessions of a broker that has been unregistered. */
+  forgetFollower(replicaId: NodeId): void {
+    for (const [key, state] of this.#sessions) {
+      if (state.session.replicaId !== replicaId) continue
+      respondEmpty(state)
+      this.#sessions.delete(key)
+    }
+  }
+
   /** Completes all delayed fetches with an empty response. */
   close(): void {
     for (const state of this.#sessions.values()) respondEmpty(state)

@@ -6,6 +6,7 @@
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { offAbort, onAbort } from '../../runtime/on-abort.ts'
 import { ReplicaFetcher, type FetcherId, type ReplicaFetcherDeps } from './replica-fetcher.ts'
 
 /** The fetchers for one leader. */
@@ -14,6 +15,8 @@ type LeaderFetchers = { readonly [K in FetcherId['kind']]: ReplicaFetcher }
 export class ReplicaFetcherManager {
   readonly #deps: ReplicaFetcherDeps
   readonly #fetchers = new Map<NodeId, LeaderFetchers>()
+  /** Ends the fetchers of each leader. */
+  readonly #stops = new Map<NodeId, () => void>()
 
   constructor(deps: ReplicaFetcherDeps) {
     this.#deps = deps
@@ -50,6 +53,13 @@ export class ReplicaFetcherManager {
     for (const fetcher of Object.values(this.#fetchers.get(id) ?? {})) fetcher.brokerChanged()
   }
 
+  /** Ends the fetchers of a broker that has been unregistered. No partition may follow it any more. */
+  forgetLeader(id: NodeId): void {
+    this.#stops.get(id)?.()
+    this.#stops.delete(id)
+    this.#fetchers.delete(id)
+  }
+
   #fetchersFor(leaderId: NodeId): LeaderFetchers {
     const known = this.#fetchers.get(leaderId)
     if (known !== undefined) return known
@@ -66,9 +76,22 @@ export class ReplicaFetcherManager {
       }),
     }
     this.#fetchers.set(leaderId, fetchers)
-    for (const fetcher of Object.values(fetchers))
-      this.#deps.background.spawn('replica-stream', async (signal) => fetcher.run(signal))
+    this.#stops.set(leaderId, this.#start(fetchers))
     return fetchers
+  }
+
+  /** Runs the fetchers until the broker closes or the returned function is called. */
+  #start(fetchers: LeaderFetchers): () => void {
+    const { background } = this.#deps
+    const running = new AbortController()
+    const stop = (): void => {
+      offAbort(background.signal, stop)
+      running.abort()
+    }
+    onAbort(background.signal, stop)
+    for (const fetcher of Object.values(fetchers))
+      background.spawn('replica-stream', async () => fetcher.run(running.signal))
+    return stop
   }
 }
 

@@ -10,7 +10,7 @@ import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { isRetriable, type Outcome, outcomeOf, reject } from '../../../core/api/error-code.ts'
 import { protocolVersions } from '../../../core/api/hello.ts'
 import { type BrokerDescription } from '../../../core/api/metadata.ts'
-import { type Address } from '../../../core/client/address.ts'
+import { type Address, addressText } from '../../../core/client/address.ts'
 import { MetadataCache } from '../../../core/client/metadata-cache.ts'
 import { retryBackoff } from '../../../core/client/retry-policy.ts'
 import { type CallOrigins } from '../../ports/call-origins.ts'
@@ -24,6 +24,7 @@ import { sleep } from '../../runtime/sleep.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { Backoff } from '../../runtime/backoff.ts'
 import { errorOfRejection, SluiceError, sluiceErrorOf } from '../errors.ts'
+import { type BrokerChannel, BrokerChannels } from './broker-channels.ts'
 import { LongWaits } from './long-waits.ts'
 import { IgnoredArguments } from '../ignored-arguments.ts'
 import { withDeadline, checkDeadline, type Deadline } from './deadline.ts'
@@ -82,7 +83,7 @@ export class ClusterView {
   readonly #bootstrap: readonly Address[]
   readonly #connectTimeoutMs: number
   readonly #refusedTimeoutMs: number
-  readonly #channels = new Map<string, Channel>()
+  readonly #channels = new BrokerChannels((address) => this.#connect(address, this.cache.clusterId))
   /** Reference counts of the topics in use. */
   readonly #topicUseCounts = new Map<string, number>()
   #refreshing: { readonly topics: ReadonlySet<string>; readonly done: Promise<void> } | undefined
@@ -231,21 +232,25 @@ export class ClusterView {
       throw new TransportFault('unresolved', `broker ${to} is not registered with an address`)
     }
     if (this.#lost !== undefined) return reject('INCONSISTENT_CLUSTER_ID', this.#lost.message)
-    const channel = this.#channel(address)
+    const open = this.#channel(address)
+    const { channel } = open
+    open.requestCount += 1
     try {
       return await channel.request(api, request, options)
     } catch (cause) {
       if (cause instanceof TransportFault && cause.code !== 'cancelled')
         this.#suspect = {
-          key: keyOf(address),
+          key: addressText(address),
           untilMs: this.ports.clock.nowMs() + metadataAgeMsMax,
         }
       // If the advertised address has never been reachable, the error points to `advertised.listeners`.
       if (!(cause instanceof TransportFault) || channel.peer() !== undefined) throw cause
       if (cause.code === 'cancelled' || cause.code === 'closed') throw cause
-      const problem = `broker ${to} is advertised at ${keyOf(address)} and cannot be reached there`
+      const problem = `broker ${to} is advertised at ${addressText(address)} and cannot be reached there`
       const message = `${problem} (advertised.listeners): ${cause.message}`
       throw new TransportFault(cause.code, message, { cause })
+    } finally {
+      open.requestCount -= 1
     }
   }
 
@@ -256,10 +261,10 @@ export class ClusterView {
     const start = Math.floor(this.ports.entropy.random() * addresses.length)
     const { key, untilMs = 0 } = this.#suspect ?? {}
     const rank = (address: Address): number =>
-      Number(keyOf(address) === key && this.ports.clock.nowMs() < untilMs)
+      Number(addressText(address) === key && this.ports.clock.nowMs() < untilMs)
     const brokers = [...addresses.slice(start), ...addresses.slice(0, start)]
     const all = [...brokers.toSorted((one, other) => rank(one) - rank(other)), ...this.#bootstrap]
-    const byKey = new Map(all.map((address) => [keyOf(address), address]))
+    const byKey = new Map(all.map((address) => [addressText(address), address]))
     return [...byKey.values()]
   }
 
@@ -282,15 +287,19 @@ export class ClusterView {
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
     if (this.#lost !== undefined) return reject('INCONSISTENT_CLUSTER_ID', this.#lost.message)
-    return this.#channel(address).request(api, request, options)
+    const open = this.#channel(address)
+    open.requestCount += 1
+    try {
+      return await open.channel.request(api, request, options)
+    } finally {
+      open.requestCount -= 1
+    }
   }
 
   /** Aborts all requests and closes all channels. A second call also waits. */
   async close(): Promise<void> {
     const work = this.#lifecycle.close()
-    const channels = [...this.#channels.values()]
-    this.#channels.clear()
-    await Promise.all(channels.map(async (channel) => channel.close()))
+    await this.#channels.close()
     await work
     this.learned.notify()
   }
@@ -363,7 +372,7 @@ export class ClusterView {
    * first response.
    */
   #noResponseError(): SluiceError {
-    const addressList = this.candidates().map(keyOf).join(', ')
+    const addressList = this.candidates().map(addressText).join(', ')
     return new SluiceError('BROKER_UNREACHABLE', `no response from ${addressList} yet`)
   }
 
@@ -393,6 +402,9 @@ export class ClusterView {
   /** Applies a metadata response. Returns false if it is from another cluster. */
   #applyMetadata(response: Apis['metadata']['response']): boolean {
     if (!this.cache.update(response)) return false
+    const listed = this.cache.brokers.flatMap((broker) => addressOf(broker) ?? [])
+    for (const channel of this.#channels.removeUnlisted([...listed, ...this.#bootstrap]))
+      this.#lifecycle.spawn('close-channel', async () => channel.close())
     this.#unreachableSinceMs = undefined
     this.#foreignSinceMs = undefined
     this.learned.notify()
@@ -400,7 +412,7 @@ export class ClusterView {
   }
 
   #foreignClusterError(address: Address, clusterId: string): SluiceError {
-    const message = `${keyOf(address)} belongs to cluster ${clusterId}, but this client first connected to ${this.cache.clusterId ?? 'none'}: the cluster was recreated or the address points to another cluster; create a new client`
+    const message = `${addressText(address)} belongs to cluster ${clusterId}, but this client first connected to ${this.cache.clusterId ?? 'none'}: the cluster was recreated or the address points to another cluster; create a new client`
     return new SluiceError('INCONSISTENT_CLUSTER_ID', message)
   }
 
@@ -428,14 +440,9 @@ export class ClusterView {
     })
   }
 
-  #channel(address: Address): Channel {
+  #channel(address: Address): BrokerChannel {
     if (this.isClosed) throw new TransportFault('closed', 'the client is closed')
-    const key = keyOf(address)
-    const open = this.#channels.get(key)
-    if (open !== undefined) return open
-    const channel = this.#connect(address, this.cache.clusterId)
-    this.#channels.set(key, channel)
-    return channel
+    return this.#channels.to(address)
   }
 
   #connect(address: Address, clusterId: ClusterId | undefined): Channel {
@@ -459,12 +466,6 @@ function addressOf(broker: BrokerDescription): Address | undefined {
   return endpoint === undefined ? undefined : { host: endpoint.host, port: endpoint.port }
 }
 
-function keyOf(address: Address): string {
-  return address.host.includes(':')
-    ? `[${address.host}]:${address.port}`
-    : `${address.host}:${address.port}`
-}
-
 /** A broker that responded but is not ready says more than the addresses that are down. */
 function unreachableError(
   addresses: readonly Address[],
@@ -475,7 +476,7 @@ function unreachableError(
   },
 ): SluiceError {
   const { notReady, lastFailure = 'no address', cause } = failures
-  const where = `${addresses.map(keyOf).join(', ')} (${(notReady ?? lastFailure).replace(/\.$/, '')})`
+  const where = `${addresses.map(addressText).join(', ')} (${(notReady ?? lastFailure).replace(/\.$/, '')})`
   if (notReady !== undefined) {
     const message = `no broker is ready at ${where}: try again shortly, or read /readyz on the HTTP port of its node`
     return new SluiceError('BROKER_UNREACHABLE', message)
