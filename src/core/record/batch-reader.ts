@@ -89,20 +89,19 @@ export class RecordCursor {
       return false
     }
     this.#remainingCount -= 1
-    const { bytes } = this
     const intBytesMax = this.#intBytesMax
-    // Local positions and stateless decoders are twice as fast as a stateful reader.
-    const attributesAt = afterVarint(bytes, this.#at, intBytesMax)
-    const recordEnd = attributesAt + varintAt(bytes, this.#at)
-    const timestampAt = attributesAt + 1 // The attributes byte is unused.
-    const offsetAt = afterVarint(bytes, timestampAt)
-    const offsetDelta = varintAt(bytes, offsetAt)
-    const keyBytesAt = afterVarint(bytes, offsetAt, intBytesMax)
-    const keyBytes = varintAt(bytes, keyBytesAt)
-    const keyAt = afterVarint(bytes, keyBytesAt, intBytesMax)
-    const valueBytesAt = keyBytes > 0 ? keyAt + keyBytes : keyAt
-    const valueBytes = varintAt(bytes, valueBytesAt)
-    const valueAt = afterVarint(bytes, valueBytesAt, intBytesMax)
+    const length = this.#varint(intBytesMax)
+    const recordEnd = this.#at + length
+    this.#at += 1 // The attributes byte is unused.
+    let timestampMs = this.#appendTimeMs
+    if (timestampMs < 0) timestampMs = this.#baseTimestampMs + this.#varint(varintBytesMax)
+    else this.#at = afterVarint(this.bytes, this.#at)
+    const offsetDelta = this.#varint(intBytesMax)
+    const keyBytes = this.#varint(intBytesMax)
+    const keyAt = this.#at
+    if (keyBytes > 0) this.#at += keyBytes
+    const valueBytes = this.#varint(intBytesMax)
+    const valueAt = this.#at
     const headersAt = valueBytes > 0 ? valueAt + valueBytes : valueAt
     if (recordEnd > this.#end)
       throw new MalformedBytesError('a record extends past the end of its batch')
@@ -111,10 +110,7 @@ export class RecordCursor {
     if (offsetDelta < 0 || keyBytes < -1 || valueBytes < -1)
       throw new MalformedBytesError('a negative offset delta or length')
     this.offset = this.#baseOffset + offsetDelta
-    this.timestampMs =
-      this.#appendTimeMs >= 0
-        ? this.#appendTimeMs
-        : this.#baseTimestampMs + varintAt(bytes, timestampAt)
+    this.timestampMs = timestampMs
     this.keyAt = keyAt
     this.keyBytes = keyBytes
     this.valueAt = valueAt
@@ -123,6 +119,25 @@ export class RecordCursor {
     this.recordEnd = recordEnd
     this.#at = recordEnd
     return true
+  }
+
+  /** Like `varintAt` and `afterVarint` at the cursor, but reads the bytes of a short varint only once. */
+  #varint(bytesMax: number): number {
+    const { bytes } = this
+    const at = this.#at
+    const first = bytes[at] ?? 0
+    if (first < 128) {
+      this.#at = at + 1
+      return (first >>> 1) ^ -(first & 1)
+    }
+    const second = bytes[at + 1] ?? 0
+    if (second > 127) {
+      this.#at = afterLongVarint(bytes, at, bytesMax)
+      return longVarintAt(bytes, at)
+    }
+    this.#at = at + 2
+    const value = (first & 127) | (second << 7)
+    return (value >>> 1) ^ -(value & 1)
   }
 
   /** A view of the current record that outlives the cursor. It is valid until the batch's buffer is reused. */
