@@ -20,6 +20,16 @@ export interface OpenFileOptions {
   readonly durable?: boolean
 }
 
+/** Called once, in a later turn than the write. It must not throw. */
+export type WriteListener = (failure?: unknown) => void
+
+/** The arguments of `File.write`. */
+export interface FileWrite {
+  readonly position: number
+  readonly slices: readonly Uint8Array[]
+  readonly cacheMode?: CacheMode | undefined
+}
+
 /** An open file. Callers must ensure that concurrent writes do not overlap. */
 export interface File {
   /** Reads into a newly allocated buffer. Returns fewer than `length` bytes only at the end of the file. */
@@ -34,6 +44,8 @@ export interface File {
     slices: readonly Uint8Array[],
     cacheMode?: CacheMode,
   ) => Promise<void>
+  /** Like `write`, but calls `listener` in the turn in which the write completes. Use it through `submitWrite`. */
+  readonly submit?: (write: FileWrite, listener: WriteListener) => void
   /** Calls fdatasync. When it resolves, all earlier writes and the file size are durable. */
   readonly sync: () => Promise<void>
   /** Size in bytes. */
@@ -42,6 +54,12 @@ export interface File {
   readonly allocate: (length: number) => Promise<void>
   /** Closes the file. A second call does nothing. */
   readonly close: () => Promise<void>
+}
+
+/** Writes without a promise, if the file can. */
+export function submitWrite(file: File, write: FileWrite, listener: WriteListener): void {
+  if (file.submit !== undefined) file.submit(write, listener)
+  else file.write(write.position, write.slices, write.cacheMode).then(listener, listener)
 }
 
 /** An exclusive lock on a directory, held until `release` is called or the process exits. */

@@ -2,13 +2,18 @@
  * An open file on the host. Reads and writes use explicit positions, and writes are vectored (`writev`). A durable file
  * is opened with O_DSYNC, which saves the thread pool round trip of a separate sync.
  *
- * Reads and writes use the descriptor, because each call of a `FileHandle` allocates two native buffers.
+ * Reads, writes and syncs use the descriptor, because each call of a `FileHandle` allocates two native buffers.
  */
-import { read, writev } from 'node:fs'
+import { fdatasync, read, writev } from 'node:fs'
 import { type FileHandle } from 'node:fs/promises'
 import { performance } from 'node:perf_hooks'
 import { StorageFault } from '../../../engine/ports/fault.ts'
-import { type CacheMode, type File } from '../../../engine/ports/file-store.ts'
+import {
+  type CacheMode,
+  type File,
+  type FileWrite,
+  type WriteListener,
+} from '../../../engine/ports/file-store.ts'
 import { type Histogram } from '../../../engine/runtime/histogram.ts'
 import { Notifier } from '../../../engine/runtime/notifier.ts'
 import { type DirectIo } from './direct-io.ts'
@@ -73,33 +78,49 @@ export class SystemFile implements File {
     })
   }
 
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every acknowledgement
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every write
   write(position: number, slices: readonly Uint8Array[], cacheMode?: CacheMode): Promise<void> {
-    const { isDurable, syncsWrites, syncLatency } = this.#options
-    const latency = isDurable ? syncLatency : undefined
-    const startMs = latency === undefined ? 0 : performance.now()
     return new Promise((resolve, reject) => {
-      const onDone = (cause?: unknown): void => {
-        if (cause !== undefined) {
-          reject(toStorageFault(cause, `write ${this.#path}`))
-          return
-        }
-        latency?.record(performance.now() - startMs)
-        resolve()
-      }
-      const thenSync = (cause?: Error): void => {
-        if (cause === undefined) this.#handle.datasync().then(onDone, onDone)
-        else onDone(cause)
-      }
-      this.#writeAll(position, slices, cacheMode, syncsWrites ? thenSync : onDone)
+      this.submit({ position, slices, cacheMode }, (failure) => {
+        if (failure === undefined) resolve()
+        else reject(toStorageFault(failure, `write ${this.#path}`))
+      })
     })
   }
 
-  async sync(): Promise<void> {
-    return this.#run('sync', async () => {
-      const startMs = performance.now()
-      await this.#handle.datasync()
-      this.#options.syncLatency?.record(performance.now() - startMs)
+  submit({ position, slices, cacheMode }: FileWrite, listener: WriteListener): void {
+    const { isDurable, syncsWrites, syncLatency } = this.#options
+    const latency = isDurable ? syncLatency : undefined
+    const startMs = latency === undefined ? 0 : performance.now()
+    const onDone = (cause?: unknown): void => {
+      if (cause === undefined) latency?.record(performance.now() - startMs)
+      listener(cause === undefined ? undefined : toStorageFault(cause, `write ${this.#path}`))
+    }
+    this.#writeAll(position, slices, cacheMode, syncsWrites ? this.#thenSync(onDone) : onDone)
+  }
+
+  #thenSync(onDone: WriteListener): (cause?: Error) => void {
+    return (cause) => {
+      if (cause === undefined) this.#handle.datasync().then(onDone, onDone)
+      else onDone(cause)
+    }
+  }
+
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every sync
+  sync(): Promise<void> {
+    if (this.#isClosed) return Promise.reject(this.#closedFault('sync'))
+    const startMs = performance.now()
+    return new Promise((resolve, reject) => {
+      fdatasync(this.#handle.fd, (cause) => {
+        this.#endCall()
+        if (cause !== null) {
+          reject(toStorageFault(cause, `sync ${this.#path}`))
+          return
+        }
+        this.#options.syncLatency?.record(performance.now() - startMs)
+        resolve()
+      })
+      this.#callCount += 1
     })
   }
 
@@ -147,7 +168,7 @@ export class SystemFile implements File {
     let totalBytes = 0
     for (const { length } of slices) totalBytes += length
     if (this.#isClosed || !canWrite || totalBytes === 0) {
-      onDone(this.#isClosed ? this.#closedFault('write') : this.#readOnlyFault())
+      process.nextTick(onDone, this.#isClosed ? this.#closedFault('write') : this.#readOnlyFault())
       return
     }
     const direct =

@@ -13,9 +13,7 @@ import { epoch, offset } from '../../../base/id.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type FileStore } from '../../ports/file-store.ts'
-import { Notifier } from '../../runtime/notifier.ts'
-import { Coalescer } from '../../runtime/coalescer.ts'
-import { sleep } from '../../runtime/sleep.ts'
+import { MarkWriter } from './mark-writer.ts'
 import { type WriteGuard } from './write-guard.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { type MarkedEnd } from '../log-query.ts'
@@ -24,7 +22,6 @@ import { TwoSlotFile } from './two-slot-file.ts'
 /** The name of the commit mark's file in the log directory. */
 export const markName = 'mark'
 
-const delayMs = 100
 const idBlockSize = 1024
 const formatNumber = 1
 
@@ -94,25 +91,19 @@ async function openMark(
 /** The commit mark of an open directory. Updates are collected in memory and written together. */
 export class CommitMark {
   readonly #file: TwoSlotFile
-  readonly #clock: Clock
-  readonly #changed = new Notifier()
-  readonly #writes: Coalescer
+  readonly #writer: MarkWriter<MarkState>
   readonly #next: { file: number; log: number; generation: number }
   #state: MarkState
-  #written: MarkState
   /** The last acknowledged group of each ring. Every group changes it, so `state` applies it only when it is called. */
   readonly #acknowledged: Record<FlushMode, number>
-  #needsBothSlots = false
 
   private constructor(file: TwoSlotFile, deps: CommitMarkDeps) {
     this.#file = file
-    this.#clock = deps.clock
     this.#state = loadState(file)
-    this.#written = this.#state
     this.#next = { ...this.#state.ids }
     const { ack, interval } = this.#state.rings
     this.#acknowledged = { ack: ack.acknowledged, interval: interval.acknowledged }
-    this.#writes = new Coalescer(async () => deps.guard.run(this.#write.bind(this)))
+    this.#writer = new MarkWriter(this.#state, { ...deps, file, state: () => this.state(), encode })
   }
 
   /** Creates the commit mark of a new directory. */
@@ -153,19 +144,19 @@ export class CommitMark {
   recordRing(mode: FlushMode, reached: RingMark): void {
     this.#acknowledged[mode] = reached.acknowledged
     this.#state = { ...this.#state, rings: { ...this.#state.rings, [mode]: reached } }
-    this.#changed.notify()
+    this.#writer.writeSoon()
   }
 
   /** Like `recordRing`, for the last acknowledged group alone. */
   recordAcknowledged(mode: FlushMode, acknowledged: number): void {
     this.#acknowledged[mode] = acknowledged
-    this.#changed.notify()
+    this.#writer.writeSoon()
   }
 
   /** Records that a table batch is synced. */
   recordTable(tableNumber: number): void {
     this.#state = { ...this.#state, tableNumber }
-    this.#changed.notify()
+    this.#writer.writeSoon()
   }
 
   /** Records the end of the metadata log. The caller makes it durable with `write`. */
@@ -179,45 +170,28 @@ export class CommitMark {
     this.#next[kind] += 1
     if (id >= this.#state.ids[kind])
       this.#state = { ...this.#state, ids: { ...this.#state.ids, [kind]: id + idBlockSize } }
-    if (id >= this.#written.ids[kind]) await this.writeBoth()
+    if (id >= this.#writer.written.ids[kind]) await this.writeBoth()
     return id
   }
 
   /** Writes pending updates within 100 ms, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    for (let isDue = false; !signal.aborted;)
-      if (this.state() === this.#written) await this.#changed.wait({ signal })
-      else if (isDue) {
-        isDue = false
-        await this.#writes.run()
-      } else {
-        await sleep(this.#clock, delayMs, signal)
-        isDue = true
-      }
+    await this.#writer.run(signal)
   }
 
   /** Makes all pending updates durable in one slot. */
   async write(): Promise<void> {
-    await this.#writes.run()
+    await this.#writer.write('one')
   }
 
   /** Makes all pending updates durable in both slots. */
   async writeBoth(): Promise<void> {
-    this.#needsBothSlots = true
-    await this.#writes.run()
+    await this.#writer.write('both')
   }
 
   /** Closes the file. Unwritten updates are lost. */
   async close(): Promise<void> {
     await this.#file.close()
-  }
-
-  async #write(): Promise<void> {
-    const state = this.state()
-    const isBoth = this.#needsBothSlots
-    this.#needsBothSlots = false
-    await (isBoth ? this.#file.writeBoth(encode(state)) : this.#file.write(encode(state)))
-    this.#written = state
   }
 }
 

@@ -12,7 +12,12 @@
 import { crc32c } from '../../../base/crc32c.ts'
 import { int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { type File, type FileStore } from '../../ports/file-store.ts'
+import {
+  type File,
+  type FileStore,
+  submitWrite,
+  type WriteListener,
+} from '../../ports/file-store.ts'
 
 const magic = 0x534c3253
 const slotBytes = 4096
@@ -71,6 +76,14 @@ export class TwoSlotFile {
 
   /** Overwrites the older slot. The write is durable when this resolves. */
   async write(bytes: Uint8Array): Promise<void> {
+    const failure = await new Promise<unknown>((resolve) => {
+      this.submit(bytes, resolve)
+    })
+    if (failure !== undefined) throw failure as Error
+  }
+
+  /** Like `write`, with a callback. */
+  submit(bytes: Uint8Array, listener: WriteListener): void {
     const slot = new Uint8Array(headerBytes + bytes.length + crcBytes)
     this.#sequence += 1
     this.#slotIndex = 1 - this.#slotIndex
@@ -79,8 +92,14 @@ export class TwoSlotFile {
     setInt32(slot, 12, bytes.length)
     slot.set(bytes, headerBytes)
     setInt32(slot, slot.length - crcBytes, crc32c(slot.subarray(0, slot.length - crcBytes)))
-    await this.#file.write(this.#slotIndex * slotBytes, [slot])
-    this.#bytes = bytes
+    submitWrite(
+      this.#file,
+      { position: this.#slotIndex * slotBytes, slices: [slot] },
+      (failure) => {
+        if (failure === undefined) this.#bytes = bytes
+        listener(failure)
+      },
+    )
   }
 
   /** Writes both slots in turn, so that neither holds an older payload. */

@@ -98,18 +98,21 @@ export class SegmentWriter {
    */
   async segmentFor(request: SpaceRequest): Promise<number> {
     for (;;) {
-      const segmentId = this.readySegment(request)
-      if (segmentId === undefined) await this.#beginSegment()
-      else {
-        this.fill(request)
-        return segmentId
-      }
+      const segmentId = this.trySegmentFor(request)
+      if (segmentId !== undefined) return segmentId
+      await this.#beginSegment()
     }
   }
 
+  /** Like `segmentFor`, but returns undefined if a new segment must be started first. */
+  trySegmentFor(request: SpaceRequest): number | undefined {
+    const segmentId = this.readySegment(request)
+    if (segmentId !== undefined) this.fill(request)
+    return segmentId
+  }
+
   /**
-   * Like `segmentFor`, but synchronous, and the caller counts the bytes with `fill`. Returns undefined if a new segment
-   * must be started first.
+   * Like `trySegmentFor`, but the caller counts the bytes with `fill`.
    */
   readySegment(request: SpaceRequest): number | undefined {
     if (this.#current === undefined || !this.#fits(this.#current, request)) {

@@ -3,11 +3,12 @@
  * fsync serves many appends. One group is in flight at a time, and it is acknowledged when all of its writes are
  * durable. `group-planner.ts` decides what each group contains.
  *
- * Every acknowledgement passes through here, so the loop runs on callbacks: `#writeNext`, `#onWritten`, `#writeNext`.
+ * Every acknowledgement passes through here, so the loop runs on callbacks: `#writeNext`, `#onPartWritten`,
+ * `#onWritten`, `#writeNext`.
  */
 import { present } from '../../../base/assert.ts'
 import { type Offset } from '../../../base/id.ts'
-import { type CacheMode } from '../../ports/file-store.ts'
+import { type CacheMode, submitWrite } from '../../ports/file-store.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { padded } from '../files/page-alignment.ts'
 import { type SegmentHandle } from '../files/segment-files.ts'
@@ -30,7 +31,7 @@ export interface GroupCommitDeps extends GroupPlannerDeps {
 }
 
 /** One system call to a segment file. */
-interface FileWrite {
+interface SegmentWrite {
   readonly first: Extent
   readonly cacheMode: CacheMode
   readonly slices: Uint8Array[]
@@ -44,6 +45,9 @@ export class GroupCommit {
   /** `blocked` means that writes are waiting and none of them fits. */
   #phase: 'idle' | 'running' | 'blocked' = 'idle'
   #inFlight: WriteGroup | undefined
+  /** The writes of the current group that have not completed: one to the journal, and one for each segment file. */
+  #pendingCount = 0
+  #firstFailure: unknown
 
   constructor(ring: JournalRing, deps: GroupCommitDeps) {
     this.ring = ring
@@ -101,11 +105,23 @@ export class GroupCommit {
     try {
       const group = this.#planner.next()
       this.#phase = group === undefined ? 'blocked' : 'running'
-      if (group !== undefined) this.#write(group).then(this.#onWritten, this.#onFailed)
+      if (group !== undefined) this.#write(group)
       else capacityFreed.wait({ signal: lifecycle.signal }).then(this.#writeNext, this.#onFailed)
     } catch (cause) {
       this.#onFailed(cause)
     }
+  }
+
+  /** A failure is reported only after all writes of the group have completed, so that none outlives the directory. */
+  readonly #onPartWritten = (failure?: unknown): void => {
+    this.#firstFailure ??= failure
+    this.#pendingCount -= 1
+    if (this.#pendingCount > 0) return
+    const group = this.#inFlight
+    const isMarked = this.#deps.markEachGroup && this.ring.mode === 'ack'
+    if (this.#firstFailure !== undefined) this.#onFailed(this.#firstFailure)
+    else if (group === undefined || !isMarked) this.#onWritten()
+    else this.#writeMark(group).then(this.#onWritten, this.#onFailed)
   }
 
   readonly #onWritten = (): void => {
@@ -132,27 +148,27 @@ export class GroupCommit {
     this.#deps.lifecycle.end()
   }
 
-  /** Resolves when the group may be acknowledged. */
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every group
-  #write(group: WriteGroup): Promise<void> {
+  #write(group: WriteGroup): void {
     this.#inFlight = group
-    const { location, direct, journaled } = group
-    const directWrites = direct.length === 0 ? undefined : this.#writeDirect(direct)
+    const { location, direct, journaled, slices } = group
+    this.#firstFailure = undefined
+    this.#pendingCount = 1
+    if (direct.length > 0)
+      for (const written of this.#writeDirect(direct)) {
+        this.#pendingCount += 1
+        written.then(this.#onPartWritten, this.#onPartWritten)
+      }
     // Only recovery reads the journal, but `flush=interval` must not wait for the disk.
     const cacheMode = this.ring.mode === 'ack' ? 'uncached' : 'cached'
     const { file } = location.generation.file
-    const journalWrite = file.write(location.position, group.slices, cacheMode)
+    submitWrite(file, { position: location.position, slices, cacheMode }, this.#onPartWritten)
     // While the disk is busy, copy small appends out of the large network frames that they arrived in.
     for (const { entry } of journaled) if (entry !== undefined) entry.tail.detach(entry)
-    const written =
-      directWrites === undefined ? journalWrite : allSettled([...directWrites, journalWrite])
-    const isMarked = this.#deps.markEachGroup && this.ring.mode === 'ack'
-    return isMarked ? written.then(async () => this.#writeMark(group)) : written
   }
 
   /** Issues one write per file and cache mode, because those appends are contiguous, and at most one sync per file. */
   #writeDirect(direct: readonly DirectWrite[]): Promise<void>[] {
-    const byFile = new Map<SegmentHandle, FileWrite[]>()
+    const byFile = new Map<SegmentHandle, SegmentWrite[]>()
     for (const { handle, extents, entries, cacheMode } of direct) {
       const writes = byFile.get(handle) ?? []
       byFile.set(handle, writes)
@@ -205,7 +221,7 @@ export class GroupCommit {
       heldBytes += bytes
       advanceDurable(item)
     }
-    for (const each of direct) heldBytes -= this.#completeDirect(each, done)
+    for (const each of direct) heldBytes -= this.#completeDirect(each, done, atMs)
     checkpointer.addHeldBytes(heldBytes)
     if (this.ring.mode === 'interval') interval.recordGroup(done)
     let writtenBytes = 0
@@ -232,11 +248,15 @@ export class GroupCommit {
   }
 
   /** Records the extents of a direct write. Returns the number of bytes that the journal no longer needs to hold. */
-  #completeDirect(direct: DirectWrite, { number, generation }: CommittedGroup): number {
+  #completeDirect(
+    direct: DirectWrite,
+    { number, generation }: CommittedGroup,
+    atMs: number,
+  ): number {
     const { cache, interval, disk } = this.#deps
     const { log, items, absorbed, entries, extents, handle, cacheMode } = direct
     log.place(extents)
-    for (const entry of entries) cache.add(entry, cacheMode)
+    for (const entry of entries) cache.add(entry, cacheMode, atMs)
     for (const item of items) advanceDurable(item)
     this.ring.hold(generation)
     const holds = [generation]
@@ -250,12 +270,6 @@ export class GroupCommit {
     interval.addExtents(handle, [placed], this.ring.mode === 'ack')
     return absorbedBytes
   }
-}
-
-/** Waits for all writes, and then throws the first failure. */
-async function allSettled(writes: readonly Promise<void>[]): Promise<void> {
-  const failed = (await Promise.allSettled(writes)).find(({ status }) => status === 'rejected')
-  if (failed?.status === 'rejected') throw failed.reason
 }
 
 function writesOf({ journaled, direct }: WriteGroup): readonly WaitingWrite[] {

@@ -89,7 +89,10 @@ interface Selection {
 export class GroupPlanner {
   readonly #ring: JournalRing
   readonly #deps: GroupPlannerDeps
-  #queues = new Map<LogState, LogQueue>()
+  /** The queues that have writes, in the order of their first write. */
+  #waiting: LogQueue[] = []
+  /** The same queues by log. An entry is cleared instead of deleted, so that the table is not rebuilt for each group. */
+  readonly #queues = new WeakMap<LogState, LogQueue | undefined>()
 
   constructor(ring: JournalRing, deps: GroupPlannerDeps) {
     this.#ring = ring
@@ -97,7 +100,7 @@ export class GroupPlanner {
   }
 
   get isEmpty(): boolean {
-    return this.#queues.size === 0
+    return this.#waiting.length === 0
   }
 
   add(write: WaitingWrite): void {
@@ -106,6 +109,7 @@ export class GroupPlanner {
     if (queue === undefined) {
       queue = { log, writes: [], appendCount: 0, appendBytes: 0 }
       this.#queues.set(log, queue)
+      this.#waiting.push(queue)
     }
     if (entry !== undefined && queue.appendCount === queue.writes.length) {
       queue.appendCount += 1
@@ -116,9 +120,14 @@ export class GroupPlanner {
 
   /** Removes and returns all waiting writes. */
   takeAll(): readonly WaitingWrite[] {
-    const all = [...this.#queues.values()].flatMap(({ writes }) => writes)
-    this.#queues = new Map()
-    return all
+    return this.#takeQueues().flatMap(({ writes }) => writes)
+  }
+
+  #takeQueues(): readonly LogQueue[] {
+    const queues = this.#waiting
+    this.#waiting = []
+    for (const { log } of queues) this.#queues.set(log, undefined)
+    return queues
   }
 
   /** Forms the next group from the waiting writes that fit. Returns undefined if none can start now. */
@@ -169,8 +178,7 @@ export class GroupPlanner {
    * not delay truncations, or the appends that a truncation is waiting for.
    */
   #select(isThrottled: boolean): Selection {
-    const queues = this.#queues
-    this.#queues = new Map()
+    const queues = this.#takeQueues()
     const bodiesBytesMax = this.#ring.bodiesBytesMax()
     const group: Selection = {
       journaled: [],
@@ -182,7 +190,7 @@ export class GroupPlanner {
     }
     const directBytesMin = this.#directBytesMin(queues, bodiesBytesMax)
     const isDirect = this.#ring.mode === 'ack' && directBytesMin !== Infinity
-    for (const queue of isDirect ? uncachedFirst(queues.values()) : queues.values()) {
+    for (const queue of isDirect ? uncachedFirst(queues) : queues) {
       const { log, writes, appendCount } = queue
       log.setWritesDirectly(queue.appendBytes >= directBytesMin)
       const count = countWithinSegment(queue)
@@ -195,11 +203,11 @@ export class GroupPlanner {
   }
 
   /** The size from which a log's appends bypass the journal in this group. */
-  #directBytesMin(queues: ReadonlyMap<LogState, LogQueue>, bodiesBytesMax: number): number {
+  #directBytesMin(queues: readonly LogQueue[], bodiesBytesMax: number): number {
     const { directBytesMin, directSyncBytesMin } = this.#deps.settings
     if (this.#ring.mode !== 'ack') return directBytesMin
     let directBytes = 0
-    for (const { appendBytes } of queues.values())
+    for (const { appendBytes } of queues)
       if (appendBytes >= directBytesMin) directBytes += appendBytes
     // With `ack`, direct writes cost an extra fsync. For a small amount that is slower than writing it twice, to the
     // journal now and to a segment file later. Data that is too large for the journal must still be written directly.
@@ -306,7 +314,7 @@ export class GroupPlanner {
 }
 
 /** Orders the logs so that a shared file needs at most two writes, one for each cache mode. */
-function uncachedFirst(queues: Iterable<LogQueue>): readonly LogQueue[] {
+function uncachedFirst(queues: readonly LogQueue[]): readonly LogQueue[] {
   const uncached: LogQueue[] = []
   const cached: LogQueue[] = []
   for (const queue of queues) (queue.log.cacheMode() === 'uncached' ? uncached : cached).push(queue)

@@ -27,6 +27,13 @@ const freeChunksMax = 64
 /** A view that covers at least this fraction of its buffer is kept. A smaller one is copied. */
 export const viewFractionMin = 1 / 8
 
+/**
+ * Beyond this fraction of its limit, the cache keeps only entries younger than `cachedMsMax`. Readers at the tail are
+ * done by then. A buffer that lives longer is promoted to the old generation, where only a full garbage collection frees it.
+ */
+const agelessFraction = 1 / 8
+const cachedMsMax = 250
+
 const emptyBytes = new Uint8Array(0)
 
 interface Chunk {
@@ -46,6 +53,7 @@ export interface TailEntry {
   isGone: boolean
   /** The buffer that the cache accounts for this entry. Neighbouring entries may share it. */
   cached: ArrayBufferLike | undefined
+  cachedAtMs: number
 }
 
 /** Allocates and recycles the chunks of one directory. */
@@ -105,6 +113,7 @@ export class LogTail {
       chunk: undefined,
       isGone: false,
       cached: undefined,
+      cachedAtMs: 0,
     }
     this.#entries.push(entry)
     return entry
@@ -249,7 +258,7 @@ export class TailCache {
    * Makes a written entry eligible for eviction. An `uncached` one is evicted now, with the older entries of its log,
    * because a tail has no gaps. Its buffer then dies young, instead of waiting for a full garbage collection.
    */
-  add(entry: TailEntry, cacheMode: CacheMode): void {
+  add(entry: TailEntry, cacheMode: CacheMode, nowMs: number): void {
     if (cacheMode === 'uncached') {
       entry.tail.dropBefore(entry.run.first)
       entry.tail.dropFront(entry)
@@ -260,8 +269,15 @@ export class TailCache {
     if (count === 0) this.#bytes += buffer.byteLength
     this.#buffers.set(buffer, count + 1)
     entry.cached = buffer
+    entry.cachedAtMs = Math.floor(nowMs)
     this.#entries.push(entry)
-    while (this.#bytes > this.#bytesMax && this.#headIndex < this.#entries.length) this.#evict()
+    while (this.#mustEvict(nowMs)) this.#evict()
+  }
+
+  #mustEvict(nowMs: number): boolean {
+    const oldest = this.#entries[this.#headIndex]
+    if (oldest === undefined || this.#bytes <= this.#bytesMax * agelessFraction) return false
+    return this.#bytes > this.#bytesMax || nowMs - oldest.cachedAtMs > cachedMsMax
   }
 
   #evict(): void {

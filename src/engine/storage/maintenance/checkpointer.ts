@@ -220,7 +220,9 @@ export class Checkpointer {
       const slices: Uint8Array[] = []
       for (const input of inputs) {
         if (input.entries.length === 0) continue
-        segmentIds.set(input, await segmentFor(input))
+        const request = { bytes: input.bytes, newestMs: maxTimestampOf(input.entries) }
+        const { writer } = input.log
+        segmentIds.set(input, writer.trySegmentFor(request) ?? (await writer.segmentFor(request)))
         for (const { bytes } of input.entries) slices.push(bytes)
       }
       const reservation =
@@ -246,7 +248,8 @@ export class Checkpointer {
     cacheMode: CacheMode,
   ): PlacedExtents {
     log.place(extents)
-    for (const entry of entries) this.#deps.cache.add(entry, cacheMode)
+    const nowMs = longTermOf(this.#deps.clock).nowMs()
+    for (const entry of entries) this.#deps.cache.add(entry, cacheMode, nowMs)
     const group = present(held.at(-1), 'what was settled').group
     return { log, extents, group, holds: held.map(({ generation }) => generation) }
   }
@@ -292,11 +295,4 @@ function takeRoundInput(log: LogState): LogInRound {
     bytes += entry.bytes.length
   }
   return { log, held, heldBytes, entries, bytes }
-}
-
-async function segmentFor({ log, entries, bytes }: LogInRound): Promise<number> {
-  return log.writer.segmentFor({
-    bytes,
-    newestMs: maxTimestampOf(entries),
-  })
 }

@@ -21,7 +21,7 @@ test('batches evicted from the cache retain no memory', () => {
   const entries = Array.from({ length: 10 }, (_, index) => {
     const bytes = batchAt(index)
     const entry = tail.push(runOf([bytes]), bytes)
-    cache.add(entry, 'cached')
+    cache.add(entry, 'cached', 0)
     return entry
   })
   const held = entries.filter(({ bytes, cached }) => bytes.length > 0 || cached !== undefined)
@@ -33,8 +33,26 @@ test('an uncached batch leaves the cache at once, and takes the older batches of
   const tail = new LogTail(new ChunkPool())
   const cache = new TailCache(10 * batchBytes)
   const entries = [0, 1, 2, 3].map(batchAt).map((bytes) => tail.push(runOf([bytes]), bytes))
-  cache.add(entries[0], 'cached')
-  cache.add(entries[1], 'cached')
-  cache.add(entries[2], 'uncached')
+  cache.add(entries[0], 'cached', 0)
+  cache.add(entries[1], 'cached', 0)
+  cache.add(entries[2], 'uncached', 0)
   expect(entries.map(({ isGone }) => isGone)).toEqual([true, true, true, false])
+})
+
+test('beyond an eighth of its limit, the cache keeps only recent batches', () => {
+  const tail = new LogTail(new ChunkPool())
+  const cache = new TailCache(20 * batchBytes)
+  const append = (at: number, nowMs: number) => {
+    const bytes = batchAt(at)
+    const entry = tail.push(runOf([bytes]), bytes)
+    cache.add(entry, 'cached', nowMs)
+    return entry
+  }
+  const entries = [0, 100, 200, 240, 250].map((nowMs, at) => append(at, nowMs))
+  const keptCount = () => entries.filter(({ isGone }) => !isGone).length
+  expect(keptCount()).toBe(5)
+  entries.push(append(5, 400))
+  expect(keptCount()).toBe(4)
+  entries.push(append(6, 60_000))
+  expect(keptCount()).toBe(2)
 })
