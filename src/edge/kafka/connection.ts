@@ -69,10 +69,8 @@ export class KafkaConnection {
   readonly #responses: ResponseQueue
   readonly #sessions = new FetchSessions()
   readonly #shareSessions = new ShareSessions()
-  readonly #contexts = new Set<ServerRequestContext>()
   /** Absent if the listener does not use SASL. */
   readonly #authenticator: KafkaAuthenticator | undefined
-  readonly #stopWatching: () => void
   /** When bytes were last received or sent. */
   #activeAtMs: number
   /** When the throttle time ends, or 0 once it has. */
@@ -82,7 +80,8 @@ export class KafkaConnection {
   /** Releases the memory reserved for the partially received frame, or cancels the wait for that memory. */
   #releaseReservation: (() => void) | undefined
   #isOutOfMemory = false
-  #isPaused = false
+  /** Set while the socket is paused, and waits for the connection to release memory. */
+  #stopWatching: (() => void) | undefined
   #isEnding = false
 
   constructor(socket: Socket, options: KafkaConnectionOptions) {
@@ -121,9 +120,6 @@ export class KafkaConnection {
       this.#send(parts)
     })
     this.#activeAtMs = service.clock.nowMs()
-    this.#stopWatching = memory.watch(() => {
-      this.#maybeResume()
-    })
     socket.on('data', (chunk) => {
       this.#receive(chunk)
     })
@@ -139,7 +135,7 @@ export class KafkaConnection {
   closeIfIdle(nowMs: number): void {
     const isSending = this.#socket.writableLength > 0
     // The client is not at fault while the node is handling a request or has paused the socket.
-    if (!isSending && (this.#isPaused || this.#responses.count > 0)) return
+    if (!isSending && (this.#stopWatching !== undefined || this.#responses.count > 0)) return
     const isMidMessage = isSending || this.#frames.pendingBytes > 0
     if (nowMs - this.#activeAtMs > (isMidMessage ? stallMsMax : idleMsMax)) this.#socket.destroy()
   }
@@ -252,10 +248,8 @@ export class KafkaConnection {
     const context = new ServerRequestContext(caller, service.clock.nowMs() + defaultTimeoutMs)
     const releaseBytes = memory.holdForHandler(frameBytes)
     const releaseItems = service.itemBudget.take(memory, itemCount)
-    const enqueue = this.#responses.reserve()
-    this.#contexts.add(context)
+    const enqueue = this.#responses.reserve(context)
     const send = (parts: readonly Uint8Array[]): void => {
-      this.#contexts.delete(context)
       releaseBytes()
       enqueue(parts)
       releaseItems()
@@ -462,7 +456,7 @@ export class KafkaConnection {
   }
 
   #pause(): void {
-    this.#isPaused = true
+    this.#stopWatching ??= this.#options.memory.watch(this.#maybeResume.bind(this))
     this.#socket.pause()
     this.#resumeAfterMute()
   }
@@ -482,18 +476,19 @@ export class KafkaConnection {
   }
 
   #maybeResume(): void {
-    if (this.#isEnding || !this.#isPaused || this.#mustWait()) return
-    this.#isPaused = false
+    if (this.#isEnding || this.#stopWatching === undefined || this.#mustWait()) return
+    this.#stopWatching()
+    this.#stopWatching = undefined
     this.#markActive()
     this.#socket.resume()
   }
 
   #close(): void {
     this.#isEnding = true
-    this.#stopWatching()
+    this.#stopWatching?.()
     this.#admission.close()
     this.#releaseReservation?.()
-    for (const context of this.#contexts) context.abort()
+    this.#responses.abortPending()
     this.#options.memory.close()
   }
 }

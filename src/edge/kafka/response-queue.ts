@@ -9,6 +9,11 @@ type ResponseBytes = readonly Uint8Array[]
 /** Holds the response to one request until all earlier responses are sent. */
 interface ResponseSlot {
   response: ResponseBytes | undefined
+  readonly handling: Abortable | undefined
+}
+
+interface Abortable {
+  readonly abort: () => void
 }
 
 export class ResponseQueue {
@@ -24,9 +29,14 @@ export class ResponseQueue {
     return this.#slots.length
   }
 
+  /** Aborts the handling of the requests that have no response yet. */
+  abortPending(): void {
+    for (const slot of [...this.#slots]) if (slot.response === undefined) slot.handling?.abort()
+  }
+
   /** Reserves a slot for the next request. Call the returned function exactly once, with the response. */
-  reserve(): (response: ResponseBytes) => void {
-    const slot: ResponseSlot = { response: undefined }
+  reserve(handling?: Abortable): (response: ResponseBytes) => void {
+    const slot: ResponseSlot = { response: undefined, handling }
     this.#slots.push(slot)
     return (response) => {
       slot.response = response

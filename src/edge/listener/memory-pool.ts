@@ -280,6 +280,6 @@ export class ConnectionMemory {
   }
 
   #notify(): void {
-    for (const watcher of this.#watchers) watcher()
+    if (this.#watchers.size > 0) for (const watcher of this.#watchers) watcher()
   }
 }

@@ -52,6 +52,12 @@ export interface ConnectOptions {
   readonly role: 'broker' | 'client'
 }
 
+/** Receives the result of one request: exactly one of the two functions is called, once. Neither may throw. */
+export interface ResponseListener<R> {
+  readonly onOutcome: (outcome: Outcome<R>) => void
+  readonly onFault: (cause: unknown) => void
+}
+
 /**
  * A dedicated connection to one endpoint. Each stream opens with a Hello when its first request is sent. If the
  * connection breaks, every request in flight rejects with `TransportFault`. Later requests reconnect immediately, so
@@ -63,9 +69,30 @@ export interface Channel {
     request: Apis[A]['request'],
     options: RequestOptions,
   ) => Promise<Outcome<Apis[A]['response']>>
+  /**
+   * Like `request`, but calls `listener` in the turn in which the response arrives, or at once if the request cannot be
+   * sent. Use it through `submitRequest`.
+   */
+  readonly submit?: <A extends ApiName>(
+    api: A,
+    request: Apis[A]['request'],
+    options: RequestOptions,
+    listener: ResponseListener<Apis[A]['response']>,
+  ) => void
   /** Returns the peer's response to the latest Hello, or undefined before the first. */
   readonly peer: () => HelloAnswer | undefined
   readonly close: () => Promise<void>
+}
+
+/** Sends a request without a promise, if the channel can. */
+export function submitRequest<A extends ApiName>(
+  channel: Channel,
+  call: { readonly api: A; readonly request: Apis[A]['request'] } & RequestOptions,
+  listener: ResponseListener<Apis[A]['response']>,
+): void {
+  const { api, request } = call
+  if (channel.submit !== undefined) channel.submit(api, request, call, listener)
+  else channel.request(api, request, call).then(listener.onOutcome, listener.onFault)
 }
 
 /** The result of a probe. Only `refused` is evidence of a crash. */

@@ -5,6 +5,7 @@
  */
 import type { Outcome, Rejection } from '../../../core/api/error-code.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
+import type { ResponseListener } from '../../../engine/ports/transport.ts'
 import type { ClientSession } from './client-authenticator.ts'
 
 /** Sends a queued request, or fails it with the authentication error. */
@@ -44,31 +45,28 @@ export class AuthenticationGate {
     return this.#session
   }
 
-  /** Sends a request once the client has authenticated. Resolves with the rejection if authentication fails. */
-  async enqueue<T>(send: () => Promise<Outcome<T>>, timeoutMs: number): Promise<Outcome<T>> {
-    return new Promise((resolve, reject) => {
-      this.#queue.push((failure) => {
-        if (failure === undefined) send().then(resolve, reject)
-        else if ('fault' in failure) reject(failure.fault)
-        else resolve(failure)
-      })
-      if (this.#queue.length > 1) return
-      const startedAtMs = this.#clock.nowMs()
-      this.#authenticate(timeoutMs, this.#session).then(
-        (outcome) => {
-          if (outcome.ok) {
-            const { session, lifetimeMs } = outcome.value
-            this.#session = session
-            this.#renewAtMs =
-              lifetimeMs === 0 ? Infinity : startedAtMs + lifetimeMs * renewalFraction
-          }
-          this.#release(outcome.ok ? undefined : outcome)
-        },
-        (cause: unknown) => {
-          this.#release({ fault: cause instanceof Error ? cause : new Error(String(cause)) })
-        },
-      )
+  /** Calls `send` once the client has authenticated. If authentication fails, `listener` gets the error instead. */
+  enqueue(timeoutMs: number, listener: ResponseListener<never>, send: () => void): void {
+    this.#queue.push((failure) => {
+      if (failure === undefined) send()
+      else if ('fault' in failure) listener.onFault(failure.fault)
+      else listener.onOutcome(failure)
     })
+    if (this.#queue.length > 1) return
+    const startedAtMs = this.#clock.nowMs()
+    this.#authenticate(timeoutMs, this.#session).then(
+      (outcome) => {
+        if (outcome.ok) {
+          const { session, lifetimeMs } = outcome.value
+          this.#session = session
+          this.#renewAtMs = lifetimeMs === 0 ? Infinity : startedAtMs + lifetimeMs * renewalFraction
+        }
+        this.#release(outcome.ok ? undefined : outcome)
+      },
+      (cause: unknown) => {
+        this.#release({ fault: cause instanceof Error ? cause : new Error(String(cause)) })
+      },
+    )
   }
 
   #release(failure: Parameters<QueuedRequest>[0]): void {

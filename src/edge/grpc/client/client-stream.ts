@@ -8,11 +8,11 @@
  */
 import { type ClientDuplexStream, status, type StatusObject } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
-import { type Outcome, reject } from '../../../core/api/error-code.ts'
+import { reject } from '../../../core/api/error-code.ts'
 import { type HelloAnswer } from '../../../core/api/hello.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import { TransportFault } from '../../../engine/ports/fault.ts'
-import type { RequestOptions } from '../../../engine/ports/transport.ts'
+import type { RequestOptions, ResponseListener } from '../../../engine/ports/transport.ts'
 import { type ResponseFrame, cancelFrame, requestFrame } from '../codec/frame.ts'
 import { type WireMessage } from '../codec/protobuf.ts'
 import { Deadlines } from '../deadlines.ts'
@@ -33,7 +33,7 @@ export interface StreamOwner {
 interface SentRequest<R> {
   readonly deadlineAtMs: number
   readonly frameBytes: number
-  readonly settle: (outcome: Outcome<R> | TransportFault) => void
+  readonly listener: ResponseListener<R>
 }
 
 export interface ClientStreamOptions<A extends ApiName> {
@@ -69,38 +69,53 @@ export class ClientStream<A extends ApiName> {
     this.#write(options.hello)
   }
 
-  /** Sends a request and waits for its response. */
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
-  request(
+  /** Sends a request. If it cannot be sent, `listener` is called at once. */
+  submit(
     request: Apis[A]['request'],
-    options: RequestOptions,
-  ): Promise<Outcome<Apis[A]['response']>> {
-    return new Promise((resolve, fail) => {
-      if (this.#fault !== undefined) throw this.#fault
-      const { mapping, clock } = this.#options
-      const correlationId = this.#lastId + 1
-      const { timeoutMs, signal } = options
-      const frame = requestFrame(mapping, { correlationId, timeoutMs, request })
-      if (frame.length > frameBytesMax) {
-        const message = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
-        resolve(reject('MESSAGE_TOO_LARGE', message))
-        return
-      }
-      if (!this.#hasCapacity(frame.length)) throw this.#overloaded()
+    { timeoutMs, signal }: RequestOptions,
+    listener: ResponseListener<Apis[A]['response']>,
+  ): void {
+    if (this.#fault !== undefined) {
+      listener.onFault(this.#fault)
+      return
+    }
+    const { mapping, clock } = this.#options
+    const correlationId = this.#lastId + 1
+    const frame = requestFrame(mapping, { correlationId, timeoutMs, request })
+    if (frame.length > frameBytesMax) {
+      const message = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
+      listener.onOutcome(reject('MESSAGE_TOO_LARGE', message))
+    } else if (!this.#hasCapacity(frame.length)) listener.onFault(this.#overloaded())
+    else {
       this.#lastId = correlationId
-      const abort = (): void => {
-        this.#abort(correlationId)
-      }
-      const settle = (outcome: Outcome<Apis[A]['response']> | TransportFault): void => {
-        signal?.removeEventListener('abort', abort)
-        if (outcome instanceof TransportFault) fail(outcome)
-        else resolve(outcome)
-      }
-      const deadlineAtMs = clock.nowMs() + timeoutMs
-      this.#inFlight.add(correlationId, { deadlineAtMs, frameBytes: frame.length, settle })
-      signal?.addEventListener('abort', abort, { once: true })
+      this.#inFlight.add(correlationId, {
+        deadlineAtMs: clock.nowMs() + timeoutMs,
+        frameBytes: frame.length,
+        listener:
+          signal === undefined ? listener : this.#abortable(correlationId, signal, listener),
+      })
       this.#write(frame)
-    })
+    }
+  }
+
+  /** Cancels the request when `signal` aborts, until the returned listener is called. */
+  #abortable<R>(
+    id: number,
+    signal: AbortSignal,
+    listener: ResponseListener<R>,
+  ): ResponseListener<R> {
+    const abort = this.#abort.bind(this, id)
+    signal.addEventListener('abort', abort, { once: true })
+    return {
+      onOutcome: (outcome) => {
+        signal.removeEventListener('abort', abort)
+        listener.onOutcome(outcome)
+      },
+      onFault: (cause) => {
+        signal.removeEventListener('abort', abort)
+        listener.onFault(cause)
+      },
+    }
   }
 
   /** Cancels the stream. All in-flight requests reject with `fault`. */
@@ -143,12 +158,14 @@ export class ClientStream<A extends ApiName> {
       owner.onEnded(fault, undefined)
       return
     }
-    this.#inFlight.take(correlationId)?.settle(body.outcome)
+    this.#inFlight.take(correlationId)?.listener.onOutcome(body.outcome)
   }
 
   #expire(id: number, pending: SentRequest<Apis[A]['response']>): void {
     const { host, port } = this.#options.target
-    pending.settle(new TransportFault('timeout', `${host}:${port} did not respond in time.`))
+    pending.listener.onFault(
+      new TransportFault('timeout', `${host}:${port} did not respond in time.`),
+    )
     this.#write(cancelFrame(id))
     this.#options.owner.onTimeout()
   }
@@ -156,7 +173,7 @@ export class ClientStream<A extends ApiName> {
   #abort(id: number): void {
     const pending = this.#inFlight.take(id)
     if (pending === undefined) return
-    pending.settle(new TransportFault('cancelled', 'The request was cancelled.'))
+    pending.listener.onFault(new TransportFault('cancelled', 'The request was cancelled.'))
     this.#write(cancelFrame(id))
   }
 
@@ -169,16 +186,16 @@ export class ClientStream<A extends ApiName> {
     for (const pending of this.#inFlight.takeAll()) {
       if (endStatus.code === status.UNIMPLEMENTED) {
         const message = `${target.host}:${target.port} does not serve ${mapping.service}.${mapping.method}.`
-        pending.settle(reject('UNSUPPORTED_VERSION', message))
+        pending.listener.onOutcome(reject('UNSUPPORTED_VERSION', message))
       } else if (pending.frameBytes === oversizedBytes) {
         const message = `The request has ${oversizedBytes} bytes, more than ${target.host}:${target.port} accepts.`
-        pending.settle(reject('MESSAGE_TOO_LARGE', message))
-      } else pending.settle(fault)
+        pending.listener.onOutcome(reject('MESSAGE_TOO_LARGE', message))
+      } else pending.listener.onFault(fault)
     }
     owner.onEnded(fault, endStatus)
   }
 
   #rejectAll(fault: TransportFault): void {
-    for (const pending of this.#inFlight.takeAll()) pending.settle(fault)
+    for (const pending of this.#inFlight.takeAll()) pending.listener.onFault(fault)
   }
 }

@@ -20,7 +20,11 @@ import { type Outcome, type Rejection, reject } from '../../../core/api/error-co
 import { type HelloAnswer } from '../../../core/api/hello.ts'
 import { type Clock } from '../../../engine/ports/clock.ts'
 import { TransportFault } from '../../../engine/ports/fault.ts'
-import type { ConnectOptions, RequestOptions } from '../../../engine/ports/transport.ts'
+import type {
+  ConnectOptions,
+  RequestOptions,
+  ResponseListener,
+} from '../../../engine/ports/transport.ts'
 import { backgroundOf, keepAlive } from '../../../engine/runtime/background.ts'
 import { type ClientTls } from '../../tls/client-handshake.ts'
 import { ClientStream, type StreamOwner } from './client-stream.ts'
@@ -163,15 +167,18 @@ export class Connection {
   }
 
   /** Sends a request on the API's stream or as a unary call, and authenticates first if necessary. */
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
-  request<A extends ApiName>(
+  submit<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
-  ): Promise<Outcome<Apis[A]['response']>> {
+    listener: ResponseListener<Apis[A]['response']>,
+  ): void {
     const gate = this.#gate
-    if (gate === undefined || gate.isOpen) return this.#send(api, request, options)
-    return gate.enqueue(async () => this.#send(api, request, options), options.timeoutMs)
+    if (gate === undefined || gate.isOpen) this.#send(api, request, options, listener)
+    else
+      gate.enqueue(options.timeoutMs, listener, () => {
+        this.#send(api, request, options, listener)
+      })
   }
 
   async #authenticate(message: Parameters<Exchange>[0], timeoutMs: number): ReturnType<Exchange> {
@@ -201,19 +208,24 @@ export class Connection {
     })
   }
 
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
   #send<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
-  ): Promise<Outcome<Apis[A]['response']>> {
-    if (options.signal?.aborted === true)
-      return Promise.reject(new TransportFault('cancelled', 'The request was cancelled.'))
+    listener: ResponseListener<Apis[A]['response']>,
+  ): void {
     const mapping: Mapping<A> = mappings[api]
-    if (mapping.kind === 'stream') return this.#streamOf(api).request(request, options)
-    if (mapping.streamMethod === undefined || this.#unsupportedStreams.has(api))
-      return this.#unary(mapping, request, options)
-    return this.#sendOnOptionalStream(api, request, options)
+    const { onOutcome, onFault } = listener
+    try {
+      if (options.signal?.aborted === true)
+        onFault(new TransportFault('cancelled', 'The request was cancelled.'))
+      else if (mapping.kind === 'stream') this.#streamOf(api).submit(request, options, listener)
+      else if (mapping.streamMethod === undefined || this.#unsupportedStreams.has(api))
+        this.#unary(mapping, request, options).then(onOutcome, onFault)
+      else this.#sendOnOptionalStream(api, request, options).then(onOutcome, onFault)
+    } catch (cause) {
+      onFault(cause) // The request could not be encoded, or the stream could not be opened.
+    }
   }
 
   /** Falls back to a unary call if the peer's release has no streaming method for the API. */
@@ -224,13 +236,17 @@ export class Connection {
   ): Promise<Outcome<Apis[A]['response']>> {
     const keepAliveTimer = keepAlive(this.#options.clock) // Keeps the process alive, as a unary call does.
     try {
-      const outcome = await this.#streamOf(api).request(request, options)
+      const outcome = await new Promise<Outcome<Apis[A]['response']>>((onOutcome, onFault) => {
+        this.#streamOf(api).submit(request, options, { onOutcome, onFault })
+      })
       if (!this.#unsupportedStreams.has(api)) return outcome
     } finally {
       keepAliveTimer?.cancel()
     }
     if (this.#fault !== undefined) throw this.#fault
-    return this.#send(api, request, options)
+    return new Promise((onOutcome, onFault) => {
+      this.#send(api, request, options, { onOutcome, onFault })
+    })
   }
 
   #streamOf<A extends ApiName>(api: A): ClientStream<A> {

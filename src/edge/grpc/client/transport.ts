@@ -17,6 +17,7 @@ import {
   type ProbeResult,
   reconnectTimeoutMs,
   type RequestOptions,
+  type ResponseListener,
   type Transport,
 } from '../../../engine/ports/transport.ts'
 import { type ClientTls } from '../../tls/client-handshake.ts'
@@ -122,31 +123,49 @@ class GrpcChannel implements Channel {
     request: Apis[A]['request'],
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
-    try {
-      if (this.#isClosed) throw closedFault()
-      if (this.#connection?.isClosedByServer === true)
-        this.#connection.close(new TransportFault('disconnected', 'The connection was idle.'))
-      this.#connection ??= this.#connect()
-      const connection = this.#connection
-      const responded = connection.request(api, request, options)
-      return api === 'metadata' ? this.#moveOnIfNotReady(connection, responded) : responded
-    } catch (cause) {
-      const failure = cause as Error
-      return Promise.reject(failure)
-    }
+    return new Promise((onOutcome, onFault) => {
+      this.submit(api, request, options, { onOutcome, onFault })
+    })
   }
 
-  async #moveOnIfNotReady<T>(
-    connection: Connection,
-    responded: Promise<Outcome<T>>,
-  ): Promise<Outcome<T>> {
-    const outcome = await responded
-    if (!outcome.ok && outcome.code === 'NOT_READY' && connection.isUnused) {
-      // A new connection also gets past a load balancer that chose this broker.
-      connection.close(new TransportFault('disconnected', 'The broker is not ready.'))
-      this.#rotation?.advance()
+  submit<A extends ApiName>(
+    api: A,
+    request: Apis[A]['request'],
+    options: RequestOptions,
+    listener: ResponseListener<Apis[A]['response']>,
+  ): void {
+    let connection: Connection
+    try {
+      connection = this.#usableConnection()
+    } catch (cause) {
+      listener.onFault(cause)
+      return
     }
-    return outcome
+    const watching = api === 'metadata' ? this.#movingOnIfNotReady(connection, listener) : listener
+    connection.submit(api, request, options, watching)
+  }
+
+  #usableConnection(): Connection {
+    if (this.#isClosed) throw closedFault()
+    if (this.#connection?.isClosedByServer === true)
+      this.#connection.close(new TransportFault('disconnected', 'The connection was idle.'))
+    this.#connection ??= this.#connect()
+    return this.#connection
+  }
+
+  #movingOnIfNotReady<R>(
+    connection: Connection,
+    listener: ResponseListener<R>,
+  ): ResponseListener<R> {
+    const onOutcome = (outcome: Outcome<R>): void => {
+      if (!outcome.ok && outcome.code === 'NOT_READY' && connection.isUnused) {
+        // A new connection also gets past a load balancer that chose this broker.
+        connection.close(new TransportFault('disconnected', 'The broker is not ready.'))
+        this.#rotation?.advance()
+      }
+      listener.onOutcome(outcome)
+    }
+    return { onOutcome, onFault: listener.onFault }
   }
 
   peer(): HelloAnswer | undefined {

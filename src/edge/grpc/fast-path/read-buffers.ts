@@ -7,7 +7,8 @@
  * when both of these hold, and is otherwise left to the garbage collector:
  * - This stream's chunks cover it from start to end, with gaps of only one frame header. No other stream then has a
  *   byte in it.
- * - The event loop turn in which Node's parser used it is over.
+ * - A later read has arrived, so Node's parser is done with it. The allocator then reuses memory that is still in the
+ *   CPU's cache.
  */
 
 /** Length of an HTTP/2 frame header. */
@@ -15,9 +16,11 @@ const frameHeaderBytes = 9
 /** Smaller reads are cheap to collect. */
 const readBytesMin = 16 * 1024
 
+/** The last read that can be freed, of any stream, so that idle streams retain nothing. */
+let freeable: ArrayBuffer | undefined
+
 /** The read buffers of one stream. */
 export class ReadBuffers {
-  readonly #freeable: ArrayBuffer[] = []
   #read: ArrayBufferLike | undefined
   /**
    * Where the next chunk of this read must start if no other stream has data in between; -1 once another stream had.
@@ -35,10 +38,7 @@ export class ReadBuffers {
     if (!isNext || end < read.byteLength) return
     this.#read = undefined
     if (end < readBytesMin || !(read instanceof ArrayBuffer)) return
-    if (this.#freeable.push(read) === 1) setImmediate(this.#free)
-  }
-
-  readonly #free = (): void => {
-    for (const read of this.#freeable.splice(0)) if (!read.detached) read.transfer(0)
+    if (freeable !== read && freeable?.detached === false) freeable.transfer(0)
+    freeable = read
   }
 }

@@ -59,7 +59,8 @@ export class ServerStream<A extends ApiName> {
   readonly #running: Deadlines<RunningRequest>
   readonly #peer: string
   readonly #memory: ConnectionMemory
-  readonly #unwatch: () => void
+  /** Set while the stream is paused, and waits for its connection to release memory. */
+  #unwatch: (() => void) | undefined
   /** Releases the stream's large flow control window. */
   #releaseWindow: (() => void) | undefined
   #hello: Hello | undefined
@@ -68,7 +69,6 @@ export class ServerStream<A extends ApiName> {
   /** When the socket last took a response, or when a response was queued with none pending. */
   #writtenAtMs = 0
   #stallTimer: Timer | undefined
-  #isPaused = false
   #isDraining = false
   #isFinished = false
 
@@ -80,9 +80,6 @@ export class ServerStream<A extends ApiName> {
     const { call, service } = options
     this.#peer = call.getPeer()
     this.#memory = service.memoryOf(this.#peer)
-    this.#unwatch = this.#memory.watch(() => {
-      if (this.#isPaused) this.#updateBackpressure()
-    })
     limitReadAhead(call)
     call.on('data', (frame: CallFrame) => {
       this.#receive(frame)
@@ -262,8 +259,9 @@ export class ServerStream<A extends ApiName> {
       this.#requestBytes >= streamRequestBytesMax ||
       this.#unsentBytes >= streamUnsentBytesMax ||
       this.#memory.isFull()
-    if (isFull === this.#isPaused || this.#isFinished) return
-    this.#isPaused = isFull
+    if (isFull === (this.#unwatch !== undefined) || this.#isFinished) return
+    this.#unwatch?.()
+    this.#unwatch = isFull ? this.#memory.watch(this.#updateBackpressure.bind(this)) : undefined
     if (isFull) this.#options.call.pause()
     else this.#options.call.resume()
   }
@@ -287,7 +285,7 @@ export class ServerStream<A extends ApiName> {
   #finish(): void {
     if (this.#isFinished) return
     this.#isFinished = true
-    this.#unwatch()
+    this.#unwatch?.()
     this.#releaseWindow?.()
     this.#stallTimer?.cancel()
     for (const running of this.#running.takeAll()) {

@@ -19,7 +19,7 @@ import { PartitionMap } from '../../../core/replica/partition-map.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
-import { type Channel } from '../../ports/transport.ts'
+import { type Channel, submitRequest } from '../../ports/transport.ts'
 import { Backoff } from '../../runtime/backoff.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { onAbort } from '../../runtime/on-abort.ts'
@@ -198,9 +198,14 @@ export class ReplicaFetcher {
     }
     this.#inFlight = request
     this.#isLeaderWoken = false
-    open.channel
-      .request('replica-fetch', request, { timeoutMs: waitMsMax + responseGraceMs })
-      .then(this.#onResponse.bind(this, request), this.#onFault.bind(this, request))
+    submitRequest(
+      open.channel,
+      { api: 'replica-fetch', request, timeoutMs: waitMsMax + responseGraceMs },
+      {
+        onOutcome: this.#onResponse.bind(this, request),
+        onFault: this.#onFault.bind(this, request),
+      },
+    )
   }
 
   readonly #positionOf = (id: PartitionId): ReplicaPosition | undefined => {

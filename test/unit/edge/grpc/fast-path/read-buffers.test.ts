@@ -1,5 +1,4 @@
 /** Socket read buffers are freed once they are no longer needed, and never earlier. */
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { ReadBuffers } from '../../../../../src/edge/grpc/fast-path/read-buffers.ts'
 
@@ -14,22 +13,22 @@ function released(chunks: readonly (readonly number[])[]) {
   return read
 }
 
-test('a read buffer with the chunks of one stream is freed after its event loop turn', async () => {
+test('a read buffer with the chunks of one stream is freed when a later read has arrived', () => {
   const read = released([
     [headerBytes, 16_393],
     [16_402, readBytes],
   ])
   expect(read.detached).toBe(false)
-  await nextTurn()
+  released([[headerBytes, readBytes]])
   expect(read.detached).toBe(true)
 })
 
-test("a read buffer with other data before, between or after the stream's chunks is not freed", async () => {
+test("a read buffer with other data before, between or after the stream's chunks is not freed", () => {
   const reads = [
     [[headerBytes, 30_000], [30_010, readBytes]], // prettier-ignore
     [[headerBytes + 1, readBytes]],
     [[headerBytes, readBytes - 1]],
   ].map(released)
-  await nextTurn()
+  released([[headerBytes, readBytes]])
   expect(reads.map(({ detached }) => detached)).toEqual([false, false, false])
 })
