@@ -10,6 +10,7 @@
  * - A partition that has only newer offsets is deferred: it becomes a candidate when a response is sent anyway.
  */
 import { type BrokerEpoch, type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
+import { LinkedQueue, QueueLink } from '../../base/linked-queue.ts'
 import { type ReplicaFetchRequest, type ReplicaPosition } from '../api/replica-fetch.ts'
 import { PartitionMap } from './partition-map.ts'
 
@@ -35,9 +36,8 @@ const partitionCountMax = 4000
 
 /** The follower's side of a session. Tracks which positions have to be sent. */
 export class FollowerSession {
-  readonly #partitions = new PartitionMap<PartitionId>()
-  /** Contains values of `#partitions`, which are compared by identity. */
-  readonly #dirty = new Set<PartitionId>()
+  readonly #partitions = new PartitionMap<QueueLink<PartitionId>>()
+  readonly #dirty = new LinkedQueue<PartitionId>()
   readonly #forgotten = new PartitionMap<PartitionId>()
   #sessionEpoch = 0
   #sequence = 0
@@ -45,25 +45,26 @@ export class FollowerSession {
   /** Adds a partition to the session. If it is already there, its position is resent. */
   add(added: PartitionId): void {
     // Callers pass larger objects, so copy only the two fields that are sent.
-    const id = this.#partitions.get(added) ?? { topicId: added.topicId, partition: added.partition }
-    this.#partitions.set(id, id)
-    this.#forgotten.delete(id)
-    this.#dirty.add(id)
+    const { topicId, partition } = added
+    const link = this.#partitions.get(added) ?? new QueueLink({ topicId, partition })
+    this.#partitions.set(added, link)
+    this.#forgotten.delete(added)
+    this.#dirty.add(link)
   }
 
   /** Removes a partition from the session. Returns true if it was there. */
   remove(removed: PartitionId): boolean {
-    const id = this.#partitions.delete(removed)
-    if (id === undefined) return false
-    this.#dirty.delete(id)
-    this.#forgotten.set(id, id)
+    const link = this.#partitions.delete(removed)
+    if (link === undefined) return false
+    this.#dirty.delete(link)
+    this.#forgotten.set(removed, link.item)
     return true
   }
 
   /** Marks a position to be sent, because it may have changed or the leader is waiting for it. */
   touch(touched: PartitionId): void {
-    const id = this.#partitions.get(touched)
-    if (id !== undefined) this.#dirty.add(id)
+    const link = this.#partitions.get(touched)
+    if (link !== undefined) this.#dirty.add(link)
   }
 
   /** Starts a new session epoch. The next request is a full fetch. */
@@ -71,15 +72,15 @@ export class FollowerSession {
     this.#sessionEpoch += 1
     this.#sequence = 0
     this.#forgotten.clear()
-    for (const id of this.#partitions.values()) this.#dirty.add(id)
+    for (const link of this.#partitions.values()) this.#dirty.add(link)
   }
 
   /** Builds the next request. A partition that has no position now is omitted until `touch` is called for it. */
   plan(positionOf: (id: PartitionId) => ReplicaPosition | undefined): PlannedFetch {
     const positions = []
-    for (const id of this.#dirty) {
-      if (positions.length === partitionCountMax) break
-      this.#dirty.delete(id)
+    while (positions.length < partitionCountMax) {
+      const id = this.#dirty.shift()
+      if (id === undefined) break
       const position = positionOf(id)
       if (position !== undefined) positions.push(position)
     }
@@ -105,13 +106,19 @@ export class FollowerSession {
 
   /** True if the last request could not hold all pending changes. */
   hasMore(): boolean {
-    return this.#dirty.size > 0 || this.#forgotten.size > 0
+    return this.#dirty.first !== undefined || this.#forgotten.size > 0
   }
 }
 
 /** A partition in the leader's side of a session. */
-interface SessionEntry {
+class SessionEntry {
   position: ReplicaPosition
+  readonly asCandidate: QueueLink<SessionEntry> = new QueueLink(this)
+  readonly asDeferred: QueueLink<SessionEntry> = new QueueLink(this)
+
+  constructor(position: ReplicaPosition) {
+    this.position = position
+  }
 }
 
 /** The leader's side of a session. Tracks the follower's positions and which partitions may have updates. */
@@ -122,8 +129,8 @@ export class LeaderSession {
   #sessionEpoch = 0
   #sequence = -1
   readonly #entries = new PartitionMap<SessionEntry>()
-  readonly #candidates = new Set<SessionEntry>()
-  readonly #deferred = new Set<SessionEntry>()
+  readonly #candidates = new LinkedQueue<SessionEntry>()
+  readonly #deferred = new LinkedQueue<SessionEntry>()
 
   constructor(request: ReplicaFetchRequest) {
     this.replicaId = request.replicaId
@@ -169,10 +176,10 @@ export class LeaderSession {
     for (const position of request.positions) {
       let entry = this.#entries.get(position)
       if (entry === undefined) {
-        entry = { position }
+        entry = new SessionEntry(position)
         this.#entries.set(position, entry)
       } else entry.position = position
-      this.#candidates.add(entry)
+      this.#candidates.add(entry.asCandidate)
     }
     return true
   }
@@ -181,38 +188,33 @@ export class LeaderSession {
   mark(id: PartitionId): boolean {
     const entry = this.#entries.get(id)
     if (entry === undefined) return false
-    this.#candidates.add(entry)
+    this.#candidates.add(entry.asCandidate)
     return true
   }
 
   /** Notes that the follower lacks a partition's newest offsets. Returns its position, if it is in this session. */
   defer(id: PartitionId): ReplicaPosition | undefined {
     const entry = this.#entries.get(id)
-    if (entry !== undefined) this.#deferred.add(entry)
+    if (entry !== undefined) this.#deferred.add(entry.asDeferred)
     return entry?.position
   }
 
-  /** Makes the deferred partitions candidates. An iteration of `candidates` in progress reaches them. */
+  /** Makes the deferred partitions candidates. */
   markDeferred(): void {
-    if (this.#deferred.size === 0) return
-    for (const entry of this.#deferred) this.#candidates.add(entry)
-    this.#deferred.clear()
+    for (let entry = this.#deferred.shift(); entry !== undefined; entry = this.#deferred.shift())
+      this.#candidates.add(entry.asCandidate)
   }
 
-  hasCandidates(): boolean {
-    return this.#candidates.size > 0
-  }
-
-  /** The partitions that may have updates, longest waiting first. */
-  candidates(): Iterable<Readonly<SessionEntry>> {
-    return this.#candidates
+  /** The position of the partition that may have updates and has waited the longest. It stays until `unmark`. */
+  firstCandidate(): ReplicaPosition | undefined {
+    return this.#candidates.first?.position
   }
 
   /** Removes a partition that was served or had no updates, until it is marked or deferred again. */
   unmark(id: PartitionId): void {
     const entry = this.#entries.get(id)
     if (entry === undefined) return
-    this.#candidates.delete(entry)
-    this.#deferred.delete(entry)
+    this.#candidates.delete(entry.asCandidate)
+    this.#deferred.delete(entry.asDeferred)
   }
 }

@@ -78,15 +78,15 @@ export class AlterPartitionManager {
   }
 
   /** Proposes an ISR change if a follower may join or must leave. Resigns if no follower can fetch from this leader. */
-  maybeUpdateIsr(hosted: HostedPartition): void {
+  maybeUpdateIsr(hosted: HostedPartition, nowMs = this.#deps.clock.nowMs()): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
     if (this.#pending.size >= countMaxPerRequest && isUnderReplicated(leader)) {
       this.#undecided.add(hosted)
       return
     }
-    const { brokers, lagMsMax, clock } = this.#deps
-    const inputs = { brokers, lagMsMax, nowMs: clock.nowMs() }
+    const { brokers, lagMsMax } = this.#deps
+    const inputs = { brokers, lagMsMax, nowMs }
     const proposal = leader.decideIsr(inputs)
     // The leader of a corrupt log resigns through `storage-failure-handler.ts` instead, and never with `hasAll`.
     const isIntact = hosted.log.corruptFrom() === undefined

@@ -91,6 +91,8 @@ interface SessionState {
   readonly throttled: Set<HostedPartition>
   throttleTimer: WheelEntry | undefined
   seenAtMs: number
+  /** Whether `flush` must check the session for updates. */
+  isReady: boolean
 }
 
 /**
@@ -110,8 +112,9 @@ export interface FollowerContact {
 
 export class ReplicaFetchSessions {
   readonly #deps: ReplicaFetchSessionsDeps
-  readonly #sessions = new Map<string, SessionState>()
-  readonly #ready = new Set<SessionState>()
+  /** At most three for each follower. */
+  #sessions: SessionState[] = []
+  #hasReady = false
   #isFlushing = false
 
   constructor(deps: ReplicaFetchSessionsDeps) {
@@ -146,27 +149,23 @@ export class ReplicaFetchSessions {
       state.session.unmark(position)
       if (lacksOffsets(hosted, position)) this.#defer(state, hosted, nowMs)
     }
-    if (state.session.hasCandidates()) this.#ready.add(state)
+    if (state.session.firstCandidate() !== undefined) this.#markReady(state)
     this.flush()
     return response
   }
 
   /** Marks a partition as changed. `flush` completes the fetches that wait for it. */
   mark(hosted: HostedPartition): void {
-    for (const state of this.#sessions.values()) {
-      if (state.session.mark(hosted) && state.delayed !== undefined) this.#ready.add(state)
-    }
+    for (const state of this.#sessions)
+      if (state.session.mark(hosted) && state.delayed !== undefined) this.#markReady(state)
   }
 
   /** Completes the delayed fetches of the marked partitions. */
   flush(): void {
-    if (this.#isFlushing || this.#ready.size === 0) return
+    if (this.#isFlushing) return
     this.#isFlushing = true
     try {
-      for (const state of this.#ready) {
-        this.#ready.delete(state)
-        this.#tryComplete(state)
-      }
+      while (this.#hasReady) this.#completeReady()
     } finally {
       this.#isFlushing = false
     }
@@ -175,7 +174,7 @@ export class ReplicaFetchSessions {
   /** Combines all sessions of the follower. Undefined if it has none. */
   contact(replicaId: NodeId): FollowerContact | undefined {
     let contact: FollowerContact | undefined
-    for (const { session, delayed, seenAtMs } of this.#sessions.values()) {
+    for (const { session, delayed, seenAtMs } of this.#sessions) {
       if (session.replicaId !== replicaId) continue
       contact = {
         isWaiting:
@@ -189,31 +188,47 @@ export class ReplicaFetchSessions {
 
   /** Drops the sessions of a broker that has been unregistered. */
   forgetFollower(replicaId: NodeId): void {
-    for (const [key, state] of this.#sessions) {
-      if (state.session.replicaId !== replicaId) continue
-      respondEmpty(state)
-      this.#sessions.delete(key)
-    }
+    this.#endSessions((session) => session.replicaId === replicaId)
   }
 
   /** Completes all delayed fetches with an empty response. */
   close(): void {
-    for (const state of this.#sessions.values()) respondEmpty(state)
-    this.#sessions.clear()
-    this.#ready.clear()
+    this.#endSessions(() => true)
+  }
+
+  #endSessions(isEnded: (session: LeaderSession) => boolean): void {
+    for (const state of this.#sessions) if (isEnded(state.session)) respondEmpty(state)
+    this.#sessions = this.#sessions.filter(({ session }) => !isEnded(session))
+  }
+
+  #completeReady(): void {
+    this.#hasReady = false
+    for (const state of this.#sessions) {
+      if (!state.isReady) continue
+      state.isReady = false
+      this.#tryComplete(state)
+    }
+  }
+
+  #markReady(state: SessionState): void {
+    state.isReady = true
+    this.#hasReady = true
   }
 
   #sessionOf(request: ReplicaFetchRequest): SessionState | undefined {
-    const key = `${request.replicaId}/${request.sessionId}`
-    const known = this.#sessions.get(key)
-    if (known !== undefined || request.sequence !== 0) return known
-    for (const [otherKey, other] of this.#sessions) {
-      const { replicaId, brokerEpoch: epoch } = other.session
-      if (replicaId === request.replicaId && epoch < request.brokerEpoch) {
-        respondEmpty(other)
-        this.#sessions.delete(otherKey)
-      }
-    }
+    const { replicaId, sessionId } = request
+    for (const known of this.#sessions)
+      if (known.session.replicaId === replicaId && known.session.sessionId === sessionId)
+        return known
+    return request.sequence === 0 ? this.#openSession(request) : undefined
+  }
+
+  /** Also ends the sessions of the follower's earlier registrations. */
+  #openSession(request: ReplicaFetchRequest): SessionState {
+    this.#endSessions(
+      ({ replicaId, brokerEpoch }) =>
+        replicaId === request.replicaId && brokerEpoch < request.brokerEpoch,
+    )
     const session = new LeaderSession(request)
     const { wheel } = this.#deps
     const state: SessionState = {
@@ -229,10 +244,11 @@ export class ReplicaFetchSessions {
         this.#tryComplete(state, true)
       }),
       seenAtMs: 0,
+      isReady: false,
       throttled: new Set<HostedPartition>(),
       throttleTimer: undefined,
     }
-    this.#sessions.set(key, state)
+    this.#sessions.push(state)
     return state
   }
 
@@ -260,10 +276,10 @@ export class ReplicaFetchSessions {
     const hasMoved = verdict.type === 'serve' && leader.followerFetched(fetch)
     if (isCorruptBeforeDivergence(verdict, position)) leader.followerReportedCorruption(fetch)
     else if (verdict.type !== 'serve') return undefined
-    this.#deps.isr.maybeUpdateIsr(hosted)
+    this.#deps.isr.maybeUpdateIsr(hosted, nowMs)
     if (hasMoved) {
       this.#deps.purgatory.checkAndComplete(hosted)
-      for (const each of this.#sessions.values()) this.#defer(each, hosted, nowMs)
+      for (const each of this.#sessions) this.#defer(each, hosted, nowMs)
     }
     return verdict.type === 'serve' ? hosted : undefined
   }
@@ -325,8 +341,9 @@ export class ReplicaFetchSessions {
     let bytesLeft = bytesMax
     let isDue = false
     const mayThrottle = acceptsAtMs !== 0 || this.#deps.throttle.limitsLeader()
-    for (const { position } of state.session.candidates()) {
-      if (bytesLeft <= 0) break
+    while (bytesLeft > 0) {
+      const position = state.session.firstCandidate()
+      if (position === undefined) break
       const hosted = this.#deps.partitions.find(position)
       // A partition that is not hosted yet is marked again once it is.
       const isThrottled =
@@ -367,7 +384,7 @@ export class ReplicaFetchSessions {
       state.throttleTimer = undefined
       for (const each of state.throttled) state.session.mark(each)
       state.throttled.clear()
-      this.#ready.add(state)
+      this.#markReady(state)
       this.flush()
     })
     return true

@@ -40,7 +40,13 @@ function request(
 }
 
 function keysOf(session: LeaderSession): readonly string[] {
-  return [...session.candidates()].map(({ position }) => partitionKey(position))
+  const positions = []
+  for (let next = session.firstCandidate(); next !== undefined; next = session.firstCandidate()) {
+    positions.push(next)
+    session.unmark(next)
+  }
+  for (const position of positions) session.mark(position)
+  return positions.map(partitionKey)
 }
 
 test('a follower sends every position once, then only the touched ones', () => {
@@ -112,7 +118,7 @@ test('a deferred partition becomes a candidate only with the others, unless it w
   for (const index of [0, 1, 2]) session.unmark(idOf(index))
   for (const index of [0, 1]) expect(session.defer(idOf(index))?.partition).toBe(index)
   expect(session.defer(idOf(9))).toBeUndefined()
-  expect(session.hasCandidates()).toBe(false)
+  expect(session.firstCandidate()).toBeUndefined()
   session.mark(idOf(2))
   session.unmark(idOf(1))
   session.markDeferred()
