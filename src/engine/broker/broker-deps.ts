@@ -39,6 +39,7 @@ import { type StoreCheck } from '../tiered/store-check.ts'
 import { MissingStore } from '../tiered/missing-store.ts'
 import { type RemoteLogManager } from '../tiered/remote-log-manager.ts'
 import { brokerHello, type BrokerIdentity } from './broker-identity.ts'
+import { currentSetting } from './current-setting.ts'
 import { type PurgatoryReserve } from './handlers/purgatory-reserve.ts'
 import { NewLeaders } from './new-leaders.ts'
 import { NodeConnection } from './node-connection.ts'
@@ -103,6 +104,7 @@ interface BaseDeps {
   readonly time: SteadyTime
   readonly identity: BrokerIdentity
   readonly nodeConfig: NodeConfigContext
+  readonly fetchBytesMax: () => number
   readonly directories: LogDirectories
   readonly metadata: MetadataPublisher
   readonly background: Lifecycle
@@ -247,6 +249,7 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     purgatory,
     peers,
     nodeConfig,
+    fetchBytesMax: currentSetting(metadata, nodeConfig, 'fetch.max.bytes'),
     time: new SteadyTime(clock),
     throttle: new ReplicationQuotaManager({
       clock,

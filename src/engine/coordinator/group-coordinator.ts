@@ -142,11 +142,9 @@ export class GroupCoordinator {
         this.#committing.delete(request)
       })
       const { groupId, member, transaction } = request
-      if (outcome.ok && member === undefined && transaction === undefined)
-        this.#history.recordEvent(
-          groupId,
-          `offsets were set by ${context.clientId}, which is not a member`,
-        )
+      if (!outcome.ok || member !== undefined || transaction !== undefined) return outcome
+      const event = `offsets were set by ${context.clientId}, which is not a member`
+      this.#history.recordEvent(groupId, event)
       return outcome
     },
     'fetch-offsets': async (request, context) =>
@@ -293,14 +291,15 @@ export class GroupCoordinator {
     request: CommitOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<CommitOffsetsResponse>> {
+    let coordinatorEpoch: number | undefined
     if (request.transaction !== undefined) {
       // A request to the wrong broker must not open a transaction.
       const service = await this.#serviceForPartition(this.#partitionOf(request.groupId))
       if (!service.ok && request.groupId !== '') return service
+      const added = await this.#addToTransaction(request, context)
+      if (!added.ok) return added
+      coordinatorEpoch = added.value.coordinatorEpoch
     }
-    const added = await this.#addToTransaction(request, context)
-    if (!added.ok) return added
-    const { coordinatorEpoch } = added.value
     return this.#withService(request, async (service) =>
       service.commitOffsets(request, context, coordinatorEpoch),
     )

@@ -13,7 +13,7 @@ import { reject, type Outcome, type Rejection } from '../../core/api/error-code.
 import { forEachBatch, isControl, leaderEpoch, nextOffset } from '../../core/record/batch-header.ts'
 import { RecordCursor, type RecordView } from '../../core/record/batch-reader.ts'
 import { type KeyedRecord, type StateMachine } from '../../core/state-machine/state-machine.ts'
-import { type Clock } from '../ports/clock.ts'
+import { type Clock, type Timer } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type LeaderLog } from './leader-log.ts'
 import { type ReplicaLog } from './replica-log.ts'
@@ -24,6 +24,8 @@ import { LeaderTerm } from './leader-term.ts'
 /** While an append is being replicated, the next decisions are batched for at most this long. */
 const lingerMs = 5
 const readRetryMs = 200
+/** No request waits for a follower's state, so it replays in batches instead of competing with each append. */
+const followerReplayDelayMs = 100
 
 export interface StateMachineReplicaOptions<M extends StateMachine<R>, R> {
   readonly plan: StateMachineSpec<M, R>
@@ -50,6 +52,7 @@ export class StateMachineReplica<M extends StateMachine<R>, R> {
   readonly #logChanged = new Notifier()
   /** Whether the log has changed since the replay loop last checked it. */
   #hasLogChanged = false
+  #followerTimer: Timer | undefined
 
   constructor(options: StateMachineReplicaOptions<M, R>) {
     this.#options = options
@@ -74,7 +77,10 @@ export class StateMachineReplica<M extends StateMachine<R>, R> {
     log.retainTombstonesFrom(() => this.#end)
     log.watch(() => {
       // An active term has already replayed whatever it appends.
-      if (this.#active?.term.isActive() !== true || log.isDropped()) this.#wake()
+      if (this.#active?.term.isActive() === true && !log.isDropped()) return
+      const isFollower = this.#active === undefined && log.leadership() === undefined
+      if (!isFollower || log.isDropped() || signal.aborted) this.#wake()
+      else this.#followerTimer ??= clock.after(followerReplayDelayMs, this.#wake.bind(this))
     })
     while (!signal.aborted && !log.isDropped()) {
       this.#hasLogChanged = false
@@ -83,10 +89,13 @@ export class StateMachineReplica<M extends StateMachine<R>, R> {
       const timeout = isCaughtUp ? {} : { timeout: { clock, ms: readRetryMs } }
       await this.#logChanged.until(() => this.#hasLogChanged, { signal, ...timeout })
     }
+    this.#followerTimer?.cancel()
     this.#deactivate()
   }
 
   #wake(): void {
+    this.#followerTimer?.cancel()
+    this.#followerTimer = undefined
     this.#hasLogChanged = true
     this.#logChanged.notify()
   }

@@ -10,7 +10,6 @@ import {
   type PartitionFetched,
 } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { hideAborted, withMarkers } from '../../../core/replica/hide-aborted.ts'
 import { type AbortedRange } from '../../../core/replica/transactions.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -62,8 +61,7 @@ export function readAll(
   request: FetchRequest,
   context: RequestContext,
 ): readonly PartitionFetched[] | Promise<readonly PartitionFetched[]> {
-  const fetchBytesMax = dynamicSetting(deps.metadata.current(), deps.nodeConfig, 'fetch.max.bytes')
-  const bytesMax = Math.min(request.bytesMax, fetchBytesMax)
+  const bytesMax = Math.min(request.bytesMax, deps.fetchBytesMax())
   const budget = { bytesMax, bytesLeft: bytesMax }
   return readRest(deps, { request, context, budget, fetched: [], index: 0 })
 }
