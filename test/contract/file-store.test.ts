@@ -1,5 +1,6 @@
 /** The contract of the `FileStore` port, which both the host's file system and the simulated disk must satisfy. */
 import { describe, expect, test } from 'vitest'
+import { submitWrite } from '../../src/engine/ports/file-store.ts'
 import { bytes, storageImplementations, text } from './storage-implementations.ts'
 
 describe.each(storageImplementations)('file store on $name', ({ use }) => {
@@ -11,6 +12,24 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
       expect(Array.from(await file.read(0, 2))).toEqual([0, 0])
       expect(text(await file.read(2, 6))).toBe('onetwo')
       await file.close()
+    })
+  })
+
+  test('a submitted write reports its result in a later turn, also if the file is closed', async () => {
+    await use(async ({ files, root }) => {
+      const file = await files.open(`${root}/a`, { mode: 'create', durable: true })
+      const submit = async (): Promise<unknown> =>
+        new Promise((resolve) => {
+          let hasReturned = false
+          submitWrite(file, { position: 0, slices: [bytes('one')] }, (failure) => {
+            resolve({ hasReturned, failure })
+          })
+          hasReturned = true
+        })
+      expect(await submit()).toEqual({ hasReturned: true, failure: undefined })
+      expect(text(await file.read(0, 10))).toBe('one')
+      await file.close()
+      expect(await submit()).toMatchObject({ hasReturned: true, failure: { code: 'closed' } })
     })
   })
 

@@ -1,16 +1,17 @@
 /**
  * Guards the cost of the most frequent operations by counts of work, which hardly depend on the host. After a change
- * that lowers a count, or raises it for a good reason, update the table from `npm run bench -- work`.
+ * that lowers a count, or raises it for a good reason, update the table from `npm run bench -- work`. The promise counts
+ * have a margin, because checkpoints and other periodic work add more of them to each request on a slower host.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { operations } from '../bench/counts/operations.ts'
 import { WorkCounter } from '../bench/counts/work-counter.ts'
 
 const expected: Record<keyof typeof operations, Readonly<Record<string, number>>> = {
-  produce: { callCount: 4260, functionCount: 787, promiseCount: 40, heapKiB: 108 },
-  'produce and tail fetch': { callCount: 5000, functionCount: 894, promiseCount: 43, heapKiB: 136 },
-  'offset commit': { callCount: 4090, functionCount: 844, promiseCount: 90, heapKiB: 128 },
-  'queue job': { callCount: 14_750, functionCount: 1192, promiseCount: 300, heapKiB: 412 },
+  produce: { callCount: 3880, functionCount: 775, promiseCount: 18, heapKiB: 100 },
+  'produce and tail fetch': { callCount: 4640, functionCount: 884, promiseCount: 22, heapKiB: 125 },
+  'offset commit': { callCount: 3880, functionCount: 828, promiseCount: 52, heapKiB: 116 },
+  'queue job': { callCount: 13_900, functionCount: 1160, promiseCount: 225, heapKiB: 380 },
 }
 const growthMax = 1.2
 

@@ -75,7 +75,8 @@ function seedsOf({ scenario, seedCountMax, firstSeed = 1 }: Seeds): readonly str
 }
 
 function testsOf(file: string): readonly string[] {
-  return ['node_modules/vitest/vitest.mjs', 'run', '--config', 'test/vitest.config.ts', file]
+  const options = ['--config', 'test/vitest.config.ts', '--bail', '1']
+  return ['node_modules/vitest/vitest.mjs', 'run', ...options, file]
 }
 
 async function run(args: readonly string[], mutant?: Mutant): Promise<Run> {

@@ -19,6 +19,7 @@ import { SimScheduler } from '../../../../src/sim/runtime/sim-scheduler.ts'
 class ScriptedReplica implements ReplicaLog {
   readonly partition = partitionIndex(0)
   readonly counts: number[] = []
+  readonly reads: (readonly number[])[] = []
   committed = 0
   leaderLog: LeaderLog | undefined
   #lowestTruncation = Infinity
@@ -42,8 +43,9 @@ class ScriptedReplica implements ReplicaLog {
     return end <= lowest && end <= this.counts.length
   }
 
-  readonly read = async (from: Offset, upTo: Offset): Promise<readonly Uint8Array[]> =>
-    Promise.resolve(
+  readonly read = async (from: Offset, upTo: Offset): Promise<readonly Uint8Array[]> => {
+    this.reads.push([from, upTo])
+    return Promise.resolve(
       this.counts.slice(from, upTo).map((count, index) =>
         encodeBatch({
           records: [
@@ -54,6 +56,7 @@ class ScriptedReplica implements ReplicaLog {
         }),
       ),
     )
+  }
 
   truncateTo(end: number): void {
     this.counts.length = end
@@ -117,6 +120,39 @@ test('a new leader is loading until its whole log is committed, then serves the 
     expect(await countNow()).toBe('NOT_COORDINATOR')
     log.lead()
     expect(await countNow()).toBe(8)
+    stop.abort()
+    await running
+  })
+})
+
+test('a follower replays many commits with one read, and a new leader does not wait for that', async () => {
+  const sim = new SimScheduler({ seed: 1, host: openSimHost() })
+  const { clock, telemetry } = new SimMachine(sim, 'node').start().ports
+  const log = new ScriptedReplica()
+  const replica = new StateMachineReplica<Counters, CounterRecord>({
+    log,
+    clock,
+    telemetry,
+    plan: { topic: 'counters', createStateMachine: () => new Counters(), codec: counterCodec },
+    changed: () => undefined,
+  })
+  const commit = async (): Promise<void> => {
+    log.committed = log.counts.push(log.counts.length + 1)
+    log.notifyChange()
+    await sleep(clock, 1)
+  }
+  await sim.run(async () => {
+    const stop = new AbortController()
+    const running = replica.run(stop.signal)
+    await sleep(clock, 1)
+    for (let index = 0; index < 20; index++) await commit()
+    await sleep(clock, 200)
+    expect(log.reads).toEqual([[0, 20]])
+    await commit()
+    log.lead()
+    log.notifyChange()
+    await sleep(clock, 1)
+    expect(replica.shard().ok).toBe(true)
     stop.abort()
     await running
   })

@@ -17,6 +17,7 @@ import {
   topicId,
 } from '../../../../../src/base/id.ts'
 import { apiNames } from '../../../../../src/core/api/operations.ts'
+import { submitRequest } from '../../../../../src/engine/ports/transport.ts'
 import { arbitraries } from '../arbitraries.ts'
 import {
   hangingHandlers,
@@ -50,6 +51,28 @@ test('a rejection arrives as a value, on streams and on unary calls', async () =
   expect(await both.channel.request('metadata', { topics: 'all' }, soon)).toEqual(
     reject('NOT_READY', 'starting'),
   )
+})
+
+test('a submitted request calls its listener once, with the response or with the fault', async () => {
+  await using both = await pair({
+    produce: async () => Promise.resolve(reject('NOT_READY', 'starting')),
+  })
+  const results: unknown[] = []
+  const submit = async (): Promise<void> =>
+    new Promise((resolve) => {
+      const onResult = (result: unknown): void => {
+        results.push(result)
+        resolve()
+      }
+      const call = { api: 'produce', request: produceOf(1), ...soon } as const
+      submitRequest(both.channel, call, { onOutcome: onResult, onFault: onResult })
+    })
+  await submit()
+  const inFlight = submit()
+  await both.channel.close()
+  await inFlight
+  await submit()
+  expect(results).toMatchObject([{ code: 'NOT_READY' }, { code: 'closed' }, { code: 'closed' }])
 })
 
 test('a handler exception becomes UNKNOWN_SERVER_ERROR, and the stream continues', async () => {
