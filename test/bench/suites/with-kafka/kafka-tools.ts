@@ -22,11 +22,11 @@ export interface KafkaToolsOptions {
   readonly roundCount: number
 }
 
-/** A round is steady if it costs at least this share of the CPU time of the cheapest earlier round. */
-const steadyShare = 0.95
-/** The clusters are warm once each has had this many steady rounds in a row. One could be noise. */
-const steadyRoundCount = 2
-const warmUpRoundsMax = 12
+/**
+ * Kafka's CPU time falls for about ten rounds, and varies so much between them that two rounds without a gain do not
+ * show that it is warm.
+ */
+const warmUpRoundCount = 12
 
 export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): Suite {
   return async ({ isQuick }) => {
@@ -68,10 +68,7 @@ function scaled(workload: Workload, share: number): Workload {
   return { ...workload, recordCount: workload.recordCount * share }
 }
 
-/**
- * Repeats shorter runs of the Java workloads until the CPU time of both clusters has stopped falling. Both get the same
- * number of rounds, because noise can make a cluster look steady while its JIT compiler is still at work.
- */
+/** Repeats shorter runs of the Java workloads on both clusters in turns, and prints how their CPU time falls. */
 async function warmUp(
   pair: ClusterPair,
   selected: readonly Workload[],
@@ -79,21 +76,15 @@ async function warmUp(
 ): Promise<void> {
   const marked = selected.filter(({ warmsUp }) => warmsUp === true)
   const warming = marked.length > 0 ? marked : selected
-  const clusters = sides.map((side) => ({ side, cheapest: Infinity, steadyCount: 0 }))
-  for (let round = 1; round <= warmUpRoundsMax; round++) {
-    for (const cluster of clusters) {
+  for (let round = 1; round <= warmUpRoundCount; round++)
+    for (const side of sides) {
       // The geometric mean gives each workload the same weight.
       let cost = 1
       for (const workload of warming)
-        cost *= (await measure(pair[cluster.side], scaled(workload, 0.4), tools)).cpuSecondsPerGB
+        cost *= (await measure(pair[side], scaled(workload, 0.4), tools)).cpuSecondsPerGB
       cost **= 1 / warming.length
-      process.stderr.write(`  warm-up ${round}, ${cluster.side}: ${cost.toFixed(1)} CPU s/GB\n`)
-      cluster.steadyCount = cost >= cluster.cheapest * steadyShare ? cluster.steadyCount + 1 : 0
-      cluster.cheapest = Math.min(cluster.cheapest, cost)
+      process.stderr.write(`  warm-up ${round}, ${side}: ${cost.toFixed(1)} CPU s/GB\n`)
     }
-    if (clusters.every(({ steadyCount }) => steadyCount >= steadyRoundCount)) return
-  }
-  process.stderr.write(`  a cluster was still getting faster after ${warmUpRoundsMax} rounds\n`)
 }
 
 /** The target for the baseline's CPU time divided by Sluice's. */
