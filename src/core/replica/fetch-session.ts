@@ -39,8 +39,17 @@ export class FollowerSession {
   readonly #partitions = new PartitionMap<QueueLink<PartitionId>>()
   readonly #dirty = new LinkedQueue<PartitionId>()
   readonly #forgotten = new PartitionMap<PartitionId>()
-  #sessionEpoch = 0
+  #sessionEpoch: number
   #sequence = 0
+
+  /** The leader accepts a session only if its epoch exceeds that of every session that it has had with this follower. */
+  constructor(sessionEpoch = 0) {
+    this.#sessionEpoch = sessionEpoch
+  }
+
+  get sessionEpoch(): number {
+    return this.#sessionEpoch
+  }
 
   /** Adds a partition to the session. If it is already there, its position is resent. */
   add(added: PartitionId): void {

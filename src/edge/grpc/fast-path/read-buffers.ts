@@ -7,8 +7,8 @@
  * when both of these hold, and is otherwise left to the garbage collector:
  * - This stream's chunks cover it from start to end, with gaps of only one frame header. No other stream then has a
  *   byte in it.
- * - A later read has arrived, so Node's parser is done with it. The allocator then reuses memory that is still in the
- *   CPU's cache.
+ * - Another read has been consumed since. Node's parser needs nothing after the last chunk, and the delay keeps the
+ *   chunk valid for the other listeners of its event.
  */
 
 /** Length of an HTTP/2 frame header. */

@@ -17,6 +17,8 @@ export class ReplicaFetcherManager {
   readonly #fetchers = new Map<NodeId, LeaderFetchers>()
   /** Ends the fetchers of each leader. */
   readonly #stops = new Map<NodeId, () => void>()
+  /** Above the session epochs of all ended fetchers, because their leader may register again and still have its sessions. */
+  #firstSessionEpoch = 0
 
   constructor(deps: ReplicaFetcherDeps) {
     this.#deps = deps
@@ -55,6 +57,8 @@ export class ReplicaFetcherManager {
 
   /** Ends the fetchers of a broker that has been unregistered. No partition may follow it any more. */
   forgetLeader(id: NodeId): void {
+    for (const { sessionEpoch } of Object.values(this.#fetchers.get(id) ?? {}))
+      this.#firstSessionEpoch = Math.max(this.#firstSessionEpoch, sessionEpoch + 1)
     this.#stops.get(id)?.()
     this.#stops.delete(id)
     this.#fetchers.delete(id)
@@ -67,13 +71,16 @@ export class ReplicaFetcherManager {
       removeFromAll(fetchers, hosted)
       fetchers['catching-up'].add(hosted)
     }
+    const catchUp = (hosted: HostedPartition): void => {
+      fetchers['catching-up'].remove(hosted)
+      assignByFlushMode(fetchers, hosted)
+    }
+    const fetcherOf = (kind: FetcherId['kind'], switchFetcher: typeof catchUp): ReplicaFetcher =>
+      new ReplicaFetcher(this.#deps, { leaderId, kind }, switchFetcher, this.#firstSessionEpoch)
     const fetchers: LeaderFetchers = {
-      synced: new ReplicaFetcher(this.#deps, { leaderId, kind: 'synced' }, fallBehind),
-      written: new ReplicaFetcher(this.#deps, { leaderId, kind: 'written' }, fallBehind),
-      'catching-up': new ReplicaFetcher(this.#deps, { leaderId, kind: 'catching-up' }, (hosted) => {
-        fetchers['catching-up'].remove(hosted)
-        assignByFlushMode(fetchers, hosted)
-      }),
+      synced: fetcherOf('synced', fallBehind),
+      written: fetcherOf('written', fallBehind),
+      'catching-up': fetcherOf('catching-up', catchUp),
     }
     this.#fetchers.set(leaderId, fetchers)
     this.#stops.set(leaderId, this.#start(fetchers))

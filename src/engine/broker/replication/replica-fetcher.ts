@@ -68,7 +68,7 @@ const retryMs = 200
 export class ReplicaFetcher {
   readonly #deps: ReplicaFetcherDeps
   readonly #id: FetcherId
-  readonly #session = new FollowerSession()
+  readonly #session: FollowerSession
   readonly #partitions = new PartitionMap<HostedPartition>()
   readonly #sent = new PartitionMap<ReplicaPosition>()
   readonly #changed = new Notifier()
@@ -92,7 +92,9 @@ export class ReplicaFetcher {
     deps: ReplicaFetcherDeps,
     id: FetcherId,
     switchFetcher: (hosted: HostedPartition) => void,
+    firstSessionEpoch: number,
   ) {
+    this.#session = new FollowerSession(firstSessionEpoch)
     this.#deps = deps
     this.#id = id
     this.#rejections = new RejectionMonitor(deps.ports, 'replica-fetch')
@@ -107,6 +109,10 @@ export class ReplicaFetcher {
       onApplied: this.#onApplied.bind(this),
       log: this.#log.bind(this),
     })
+  }
+
+  get sessionEpoch(): number {
+    return this.#session.sessionEpoch
   }
 
   /**

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type Endpoint } from '../../../../../src/core/api/endpoint.ts'
 import { concatBytes } from '../../../../../src/base/bytes.ts'
-import { type Offset } from '../../../../../src/base/id.ts'
+import { nodeId, type Offset } from '../../../../../src/base/id.ts'
 import { type HostedPartition } from '../../../../../src/engine/partitions/hosted-partition.ts'
 import { type Interceptor, interceptedTransport } from '../../client/start-cluster.ts'
 import { alter, offsetsOf, withBrokers, type BrokerFixture } from '../broker-fixture.ts'
@@ -112,6 +112,31 @@ test('a broker that becomes leader with writes in flight commits them without a 
     },
     settings,
   )
+})
+
+test('a broker that was unregistered and returns without a restart is fetched from at once', async () => {
+  await withBrokers(3, async (fixture) => {
+    // Each topic wakes the idle fetcher of broker 1, which starts a new fetch session.
+    for (let index = 0; index < 20; index++) {
+      const name = `earlier-${index}`
+      await fixture.produce(3, await fixture.topic(name, [3, 1]))
+      await fixture.request(1, 'delete-topics', { names: [name] })
+      await fixture.sleep(3000)
+    }
+    const { links } = fixture.cluster.network
+    for (const id of [1, 2]) {
+      links.cut(fixture.node(3).host, fixture.node(id).host)
+      links.cut(fixture.node(id).host, fixture.node(3).host)
+    }
+    const unregister = async () => fixture.request(1, 'unregister-broker', { brokerId: nodeId(3) })
+    while (!(await unregister()).ok) await fixture.sleep(500)
+    links.healAll()
+    await fixture.sleep(20_000)
+    const id = await fixture.topic('t', [3, 1])
+    const before = fixture.nowMs()
+    expect(await fixture.produce(3, id)).toMatchObject({ baseOffset: 0 })
+    expect(fixture.nowMs() - before).toBeLessThan(500)
+  })
 })
 
 test('a controlled shutdown moves leadership before the broker stops', async () => {
