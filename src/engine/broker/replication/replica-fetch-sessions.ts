@@ -225,11 +225,11 @@ export class ReplicaFetchSessions {
 
   /** Also ends the sessions of the follower's earlier registrations. */
   #openSession(request: ReplicaFetchRequest): SessionState {
+    const session = new LeaderSession(request)
     this.#endSessions(
       ({ replicaId, brokerEpoch }) =>
-        replicaId === request.replicaId && brokerEpoch < request.brokerEpoch,
+        replicaId === session.replicaId && brokerEpoch < session.brokerEpoch,
     )
-    const session = new LeaderSession(request)
     const { wheel } = this.#deps
     const state: SessionState = {
       session,
