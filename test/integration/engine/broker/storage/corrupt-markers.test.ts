@@ -10,7 +10,8 @@ import { manifestAt, prefixOf } from '../../../../../src/sim/tiered/stored-batch
 import { storeSettings } from '../../tiered/tiered-fixture.ts'
 import { alter, batchOf, withBrokers, type BrokerFixture } from '../broker-fixture.ts'
 
-const settings = { 'log.tail.cache.bytes': '1000000' }
+/** An eighth of this cache keeps aged batches. That is enough for the small batches, but not for a large one. */
+const settings = { 'log.tail.cache.bytes': '4000000' }
 
 function record(value: string, producerEpoch: number): Uint8Array {
   return encodeBatch({

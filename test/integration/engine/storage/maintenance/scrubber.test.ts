@@ -57,6 +57,15 @@ function loseFirstRow(world: StorageFixture): void {
   table.database.flipBit(key ?? new Uint8Array(0), 77)
 }
 
+function syncJournals({ machine: { disk } }: StorageFixture): void {
+  for (const path of disk.filePaths()) {
+    const entry = disk.find(path)
+    if (entry?.type !== 'file' || !path.endsWith('.journal')) continue
+    const { writes, size } = entry.inode.snapshot()
+    entry.inode.markDurable(writes, size)
+  }
+}
+
 test('the scrubber finds a flipped bit in a body within its period, and the batch is no longer served', async () => {
   await withLogs(async (world, directory, [log]) => {
     flipBody(world, 7)
@@ -159,6 +168,7 @@ test('a log that recovery finds unclean stays unclean, even if replay truncates 
     await world.sleep(intervalMs)
     expect(log.corruptFrom()).toBe(7)
     await log.truncateTo(offset(7))
+    syncJournals(world) // With `flush=interval`, a power loss may otherwise undo the truncation.
     world.powerOff()
     expect((await world.open()).report.uncleanLogs).toMatchObject([
       { topicId: topicOf(0), reason: 'interval', endOffset: 7 },
