@@ -38,6 +38,7 @@ export interface RetryPlan {
 
 const { topic, group, deadLetter } = queueNames
 const retryTopic = defaultRetryTopic(topic, group)
+const lateRequestMsMax = 5000
 
 export class RetryWorkload implements ScenarioWorkload {
   readonly topics = []
@@ -157,13 +158,23 @@ export class RetryWorkload implements ScenarioWorkload {
       )
       this.#checker.reset()
     } else {
-      await this.#until('the deletion', async (admin) => {
-        await orUndefined(admin.deleteTopic(topic))
-        return this.#topicIds(topic).every((id) => id === undefined)
-      })
+      await this.#deleteTopic()
       await this.#createTopic(topic)
       this.#checker.topicDeleted(inBackoff.map(({ key }) => textOf(key ?? new Uint8Array())))
     }
+  }
+
+  /** A deletion with an unknown outcome may still arrive when the network heals, and would delete the next topic too. */
+  async #deleteTopic(): Promise<void> {
+    const errors: SluiceError[] = []
+    await this.#until('the deletion', async (admin) => {
+      await orUndefined(admin.deleteTopic(topic), (error) => errors.push(error))
+      return this.#topicIds(topic).every((id) => id === undefined)
+    })
+    if (errors.every(({ outcome }) => outcome !== 'unknown')) return
+    this.#clients.count('deletions with an unknown outcome')
+    await this.#until('the network to heal', () => this.#isFinishing)
+    await sleep(this.#context.cluster.clock, lateRequestMsMax)
   }
 
   /** A job is briefly in no figure while it moves between the scheduler and the retry topic, so both are read twice. */
