@@ -88,8 +88,8 @@ export const controllerMutants: readonly Mutant[] = [
     if (this.#isUpToDate(this.#image)) this.#drop(hosted)
 `,
     scenario: 'cluster',
-    firstSeed: 26,
     seedCountMax: 5,
+    stagedIn: 'test/integration/engine/broker/replication/reassignments.test.ts',
   },
   {
     name: 'a leader that resigns because of a full disk is treated as unclean',

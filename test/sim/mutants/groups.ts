@@ -67,8 +67,8 @@ export const groupMutants: readonly Mutant[] = [
     find: `if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })
   const { groups, settings, topics } = view`,
     replacement: 'const { groups, settings, topics } = view\n  if (false)',
-    firstSeed: 1212,
     seedCountMax: 10,
+    stagedIn: 'test/unit/core/coordinator/offset-expiry.test.ts',
   },
   {
     ...defaults,

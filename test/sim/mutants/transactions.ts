@@ -97,8 +97,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: 'src/engine/broker/handlers/write-transaction-markers.ts',
     find: `until: 'committed'`,
     replacement: `until: 'durable'`,
-    firstSeed: 107,
-    seedCountMax: 60,
+    stagedIn: 'test/integration/engine/broker/transaction-markers.test.ts',
   },
   {
     ...defaults,
