@@ -23,8 +23,8 @@ export interface KafkaToolsOptions {
 }
 
 /**
- * Kafka's CPU time falls for about ten rounds, and varies so much between them that two rounds without a gain do not
- * show that it is warm.
+ * Kafka's CPU time falls for about ten rounds. The count is fixed, because noise can hide that gain for several rounds
+ * in a row.
  */
 const warmUpRoundCount = 12
 
