@@ -85,7 +85,7 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       const rule = report.violations[0]?.split(':')[0] ?? ''
       replays.push(`${rule}, replay: npm run sim -- --scenario ${scenario} --seed ${seed}`)
     }
-    worker?.disconnect()
+    if (worker?.connected === true) worker.disconnect()
   }
   await Promise.all(Array.from({ length: availableParallelism() }, runWorker))
   for (const replay of replays) print(replay)
@@ -121,6 +121,7 @@ async function runInWorker(worker: ChildProcess, task: SeedTask): Promise<SeedRe
       })
     }
     worker.once('message', done).once('exit', ended)
-    worker.send(task)
+    // Sending fails if the worker has just died, for example from Ctrl-C. Its `exit` event reports that.
+    worker.send(task, () => undefined)
   })
 }

@@ -71,3 +71,20 @@ test('Ctrl-C ends --fresh with the seed count, and interrupted seeds do not coun
   expect(stdout).not.toContain('SIGINT')
   expect(stdout.trimEnd().split('\n').at(-1)).toMatch(/^sim: \d+ fresh seeds in \d+ s: /u)
 })
+
+test('a worker that dies before it receives its seed is reported, and the run continues', () => {
+  const killsWorkers: Mutant = {
+    ...failingSeeds,
+    file: 'scripts/sim/fresh-seeds.ts',
+    find: 'const beganAtMs = performance.now()',
+    replacement: `worker.kill('SIGKILL')
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200)
+      const beganAtMs = performance.now()`,
+  }
+  const { stdout } = spawnSync(process.execPath, [...sim, '--seeds', '3'], {
+    cwd: root,
+    encoding: 'utf8',
+    env: { ...env, SLUICE_SIM_MUTANT: JSON.stringify(killsWorkers) },
+  })
+  expect(stdout).toMatch(/\nsim: 3 fresh seeds in \d+ s: 3 broke a rule\n$/u)
+})
