@@ -23,11 +23,6 @@ test('a mirror is checked only after its bit rot has been found and repaired', a
   expect(violations).toEqual([])
 })
 
-test('the logs of a mirror are read only when no node is about to close them', async () => {
-  const { violations } = await runMirrorSeed({ seed: 179832960792905, host: openSimHost() })
-  expect(violations).toEqual([])
-})
-
 test.each([
   ['a diverged log of the right length', 179852722530123],
   ['an empty log after a reassignment', 179852722530390],

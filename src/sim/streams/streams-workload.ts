@@ -98,6 +98,8 @@ export class StreamsWorkload implements ScenarioWorkload {
     const slots = Array.from({ length: this.#plan.processCount }, async (_, index) =>
       this.#runSlot(random.fork(`process/${index}`)),
     )
+    // `#drain` awaits the slots only after the input has ended, and a slot can fail before that.
+    for (const slot of slots) this.#spawn(slot)
     this.#spawn(this.#drain(writing, slots))
   }
 

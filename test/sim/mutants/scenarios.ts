@@ -94,6 +94,6 @@ export const scenarioMutants: readonly Mutant[] = [
     replacement: '',
     scenario: 'mirror',
     seedCountMax: 1,
-    stagedIn: 'test/sim/mirror.test.ts',
+    stagedIn: 'test/unit/sim/mirror/mirror-workload.test.ts',
   },
 ]
