@@ -20,7 +20,6 @@ import {
   type ShareFetchRequest,
   type ShareFetchResponse,
 } from '../../../core/api/share-groups.ts'
-import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { type GroupConfig } from '../../../core/config/settings/group-settings.ts'
 import { type OrderedShare } from '../../../core/health/queue-health.ts'
 import { supportsJobStatus } from '../../../core/metadata/features.ts'
@@ -184,15 +183,14 @@ export class SharePartitionManager {
     partitionCalls: readonly PartitionCall[],
     { request, context, holder, isolation }: ShareCall,
   ): Promise<void> {
-    const { ports, metadata, nodeConfig } = this.#deps
+    const { ports, fetchBytesMax } = this.#deps
     const { clock } = ports
     const untilMs = Math.min(context.deadlineAtMs - saveMarginMs, clock.nowMs() + request.waitMsMax)
-    const bytesMax = dynamicSetting(metadata.current(), nodeConfig, 'fetch.max.bytes')
     const budget: FetchBudget = {
       holder,
       takesWholeBatches: request.takesWholeBatches === true,
       remainingCount: request.recordCountMax,
-      remainingBytes: Math.max(1, Math.min(request.bytesMax, bytesMax)),
+      remainingBytes: Math.max(1, Math.min(request.bytesMax, fetchBytesMax())),
     }
     // Serve the least recently served partition first, so that a busy one cannot starve the others.
     const fetching = partitionCalls
