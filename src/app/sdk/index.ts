@@ -18,6 +18,7 @@ export { type Admin } from '../../engine/client/admin/admin.ts'
 export {
   type CreatedTopic,
   type DeletedPartition,
+  type DeleteTopicOptions,
   type ElectedPartition,
   type ElectLeadersOptions,
   type ListOffsetsOptions,

@@ -63,7 +63,7 @@ export function withoutThrottled(
   const { allowed, merge } = split
   const part =
     'names' in request
-      ? { names: allowed }
+      ? { ...request, names: allowed }
       : { ...request, topics: request.topics.filter(({ name }) => !rejections.has(name)) }
   return {
     ...(allowed.length > 0 && { request: part as Apis[MutationName]['request'] }),

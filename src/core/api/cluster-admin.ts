@@ -65,7 +65,12 @@ export type CreateTopicsResponse = Value<typeof createTopics.response>
 
 export const deleteTopics = {
   /** Deletes topics by name. */
-  request: shape({ names: list(text), pausesAfterwards }),
+  request: shape({
+    names: list(text),
+    /** A topic that is listed here is deleted only if it has this ID, so that a recreated topic is spared. */
+    expectedIds: nonEmptyList(shape({ name: text, topicId })),
+    pausesAfterwards,
+  }),
   /** In request order. */
   response: shape({ topics: list(shape({ name: text, error: optional(error) })) }),
 }

@@ -111,17 +111,17 @@ export const createPartitions: Guard<'create-partitions'> = (access, request) =>
   }
 }
 
-export const deleteTopics: Guard<'delete-topics'> = (access, { names }) => {
+export const deleteTopics: Guard<'delete-topics'> = (access, request) => {
   const authorize = topicsNeed(access, 'delete')
   const split = splitAllowed(
-    names,
+    request.names,
     (name) => authorize({ name }),
     (name, error) => deniedByName({ name }, error),
   )
   if (split === undefined) return undefined
   const { allowed, merge } = split
   return {
-    ...(allowed.length > 0 && { request: { names: allowed } }),
+    ...(allowed.length > 0 && { request: { ...request, names: allowed } }),
     complete: (response) => ({ topics: merge(response?.topics ?? []) }),
   }
 }

@@ -1,4 +1,5 @@
 /** Handles DeleteTopics and CreatePartitions. */
+import { type TopicId } from '../../../base/id.ts'
 import {
   type CreatePartitionsRequest,
   type CreatePartitionsResponse,
@@ -33,17 +34,32 @@ export function decideDeleteTopics(
 ): Decision<DeleteTopicsResponse> {
   const draft = new Draft(view)
   const mayDelete = view.nodeConfig.settings['delete.topic.enable']
+  const expectedIds = new Map(request.expectedIds?.map(({ name, topicId }) => [name, topicId]))
   const topics = request.names.map((name) => {
     if (!mayDelete) return { name, error: deletionDisabled }
     const topic = isInternalTopic(name)
       ? rejectInternal(name, 'it cannot be deleted')
-      : (rejectSchemasTopic(view.image, name, 'be deleted') ?? findTopic(draft, name))
+      : (rejectSchemasTopic(view.image, name, 'be deleted') ??
+        rejectOtherId(view, name, expectedIds.get(name)) ??
+        findTopic(draft, name))
     if ('code' in topic) return { name, error: { code: topic.code, message: topic.message } }
     draft.add(deletedTopicRecords(view.image, topic))
     draft.add([{ type: 'remove-topic', topicId: topic.id }])
     return { name }
   })
   return decided(draft.records(), { topics })
+}
+
+function rejectOtherId(
+  { image }: ClusterView,
+  name: string,
+  expectedId: TopicId | undefined,
+): Rejection | undefined {
+  if (expectedId === undefined || image.topicIds.get(name) === expectedId) return undefined
+  return reject(
+    'UNKNOWN_TOPIC_ID',
+    `There is no topic ${name} with the ID ${expectedId}, so nothing was deleted. A recreated topic has a new ID.`,
+  )
 }
 
 /**

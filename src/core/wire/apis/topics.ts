@@ -164,14 +164,19 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
       ({ name, topicId }) => `topic ${name ?? `ID ${topicId}`}`,
       (topic) => {
         const name = topic.name ?? names.nameOf(topic.topicId)
-        return name === undefined ? unknownTopic(names, topic) : { name }
+        return name === undefined ? unknownTopic(names, topic) : { name, topic }
       },
     )
     const ids = new Map(mapping.entries.map(({ name }) => [name, names.idOf(name)]))
+    // This broker's metadata may be stale, so the controller must check that the name still belongs to the ID.
+    const expectedIds = mapping.entries
+      .filter(({ topic }) => topic.name === null)
+      .map(({ name, topic }) => ({ name, topicId: topic.topicId }))
     return {
       operation: 'delete-topics',
       request: {
         names: mapping.entries.map(({ name }) => name),
+        ...(expectedIds.length > 0 && { expectedIds }),
         ...(version < quotaErrorsFrom.deleteTopics && { pausesAfterwards: true }),
       },
       ...adminTimeout(timeoutMs),

@@ -1,12 +1,22 @@
 /** The argument and result types of `client.admin`, and the conversion of arguments to request fields. */
-import { type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
-import { type ElectLeadersRequest } from '../../../core/api/cluster-admin.ts'
+import {
+  isUuid,
+  type Offset,
+  type PartitionIndex,
+  type TopicId,
+  topicId,
+} from '../../../base/id.ts'
+import {
+  type DeleteTopicsRequest,
+  type ElectLeadersRequest,
+} from '../../../core/api/cluster-admin.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type PartitionDescription } from '../../../core/api/metadata.ts'
 import { SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
+import { type NamedTopic, nameOf } from '../topic-handle.ts'
 
 /** Options for creating a topic. Omitted counts use the cluster's defaults. */
 export interface NewTopicOptions extends CallOptions {
@@ -62,6 +72,27 @@ export interface TopicDetail {
   readonly config: Readonly<Record<string, string>>
   /** The partitions, ordered by index. */
   readonly partitions: readonly PartitionDetail[]
+}
+
+/** Options of `deleteTopic`. */
+export interface DeleteTopicOptions extends CallOptions {
+  /** Deletes the topic only if it has this ID, as `describeTopic` returns it. A recreated topic has a new ID. */
+  readonly id?: string
+}
+
+/** Throws `INVALID_ARGUMENT` for a malformed topic ID. */
+export function deletionRequest(
+  topic: NamedTopic,
+  { id }: DeleteTopicOptions,
+): DeleteTopicsRequest {
+  const name = nameOf(topic)
+  if (id === undefined) return { names: [name] }
+  if (typeof (id as unknown) === 'string' && isUuid(id))
+    return { names: [name], expectedIds: [{ name, topicId: topicId(id) }] }
+  throw new SluiceError(
+    'INVALID_ARGUMENT',
+    'deleteTopic: id is not a topic ID. Use the id that describeTopic returns.',
+  )
 }
 
 /** Options that identify a controller in addition to its node ID. */

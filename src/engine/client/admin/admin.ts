@@ -24,6 +24,8 @@ import {
   configStrings,
   type CreatedTopic,
   type DeletedPartition,
+  type DeleteTopicOptions,
+  deletionRequest,
   type ElectedPartition,
   electionRequest,
   type ElectLeadersOptions,
@@ -195,10 +197,10 @@ export class Admin {
     return topicDependents({ cluster: this.#cluster, admin: this }, topic, options)
   }
 
-  /** Deletes a topic and its records, but not what `describeDependents` lists. `UNKNOWN_TOPIC_OR_PARTITION`. */
-  async deleteTopic(topic: NamedTopic, options: CallOptions = {}): Promise<void> {
-    checkSelector('deleteTopic', options)
-    const value = await this.#request('delete-topics', { names: [nameOf(topic)] }, options)
+  /** Deletes a topic and its records, but not what `describeDependents` lists. `UNKNOWN_TOPIC_OR_PARTITION`, `UNKNOWN_TOPIC_ID`. */
+  async deleteTopic(topic: NamedTopic, options: DeleteTopicOptions = {}): Promise<void> {
+    checkSelector('deleteTopic', options, ['id'])
+    const value = await this.#request('delete-topics', deletionRequest(topic, options), options)
     throwItemError(value.topics[0]?.error)
   }
 

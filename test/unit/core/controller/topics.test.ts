@@ -134,6 +134,21 @@ test('deleting a topic removes its configs, and recreating it assigns a new ID',
   })
 })
 
+test('a deletion with an expected ID spares a recreated topic', () => {
+  const harness = cluster()
+  harness.create('t')
+  const expectedIds = [{ name: 't', topicId: harness.image().topicIds.get('t') }]
+  const deleteById = () => harness.request('delete-topics', { names: ['t', 'u'], expectedIds })
+  const unknownId = { name: 't', error: { code: 'UNKNOWN_TOPIC_ID' } }
+  deleteById()
+  expect(harness.image().topics.size).toBe(0)
+  expect(deleteById()).toMatchObject({ value: { topics: [unknownId, { name: 'u' }] } })
+  harness.create('t')
+  harness.create('u')
+  expect(deleteById()).toMatchObject({ value: { topics: [unknownId, { name: 'u' }] } })
+  expect([...harness.image().topicIds.keys()]).toEqual(['t'])
+})
+
 test('the partition count can only increase, and existing partitions are unchanged', () => {
   const harness = cluster()
   harness.create('t', { partitions: 2, replication: 2 })
