@@ -24,10 +24,8 @@ test('the logs of a mirror are not read while a node is stopping', async () => {
       return { ...shape, settings, partitionCounts: [], producerCount: 0, faultsMs: 0 }
     },
     scenarioWorkload: (context) => new MirrorWorkload({ ...context, isStopping: () => true }, plan),
-    checksNodes: false,
   })
   const { violations } = await runSeed({ seed: 1, host: openSimHost() })
-  expect(violations).toEqual([
-    { rule: 'liveness', message: expect.stringContaining('waits for the replicas of switch-0') },
-  ])
+  expect(violations.map(({ rule }) => rule)).toEqual(['liveness'])
+  expect(violations[0]?.message).toContain('waits for the replicas of switch-0')
 })
