@@ -417,17 +417,6 @@ test('a Kafka client is denied a topic that it may not describe, whether or not 
   expect(codes).toEqual([29, 29]) // TOPIC_AUTHORIZATION_FAILED
 })
 
-test('a deletion by ID spares a recreated topic', async () => {
-  const create = async () => (await admin.admin.createTopic('recreated', { partitions: 1 })).id
-  const remove = async (id) => codeOf(admin.admin.deleteTopic('recreated', { id }))
-  const oldId = await create()
-  expect(await remove(oldId)).toBe('done')
-  const newId = await create()
-  expect(await remove(oldId)).toBe('UNKNOWN_TOPIC_ID')
-  expect(await remove('recreated')).toBe('INVALID_ARGUMENT')
-  expect(await remove(newId)).toBe('done')
-})
-
 test('every change and every denial is recorded in the audit topic', async () => {
   await using ann = clientOf('ann')
   expect(await codeOf(ann.admin.deleteTopic('bills'))).toBe('TOPIC_AUTHORIZATION_FAILED')

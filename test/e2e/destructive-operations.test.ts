@@ -95,6 +95,17 @@ test.runIf(process.platform === 'linux' && existsSync('/usr/bin/script'))(
   },
 )
 
+test('a deletion by ID spares a recreated topic', async () => {
+  const create = async () => (await client.admin.createTopic('recreated', { partitions: 1 })).id
+  const remove = async (id?: string) => client.admin.deleteTopic('recreated', { id })
+  const oldId = await create()
+  await remove(oldId)
+  const newId = await create()
+  await expect(remove(oldId)).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC_ID' })
+  await expect(remove('recreated')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  await remove(newId)
+})
+
 test('an invalid reset target is reported by its JSON key, not by a command-line flag', async () => {
   const reset = api.call('POST /groups/{group}/reset', { name: 'any', input: { to: 'yesterday' } })
   await expect(reset).rejects.toThrow(/ to takes earliest, .* not 'yesterday'/)

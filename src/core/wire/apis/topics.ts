@@ -2,7 +2,7 @@
  * CreateTopics, DeleteTopics, CreatePartitions and ElectLeaders. Any broker accepts them and forwards them to the
  * controller.
  */
-import { nodeId, type NodeId } from '../../../base/id.ts'
+import { nodeId, type NodeId, topicId as toTopicId } from '../../../base/id.ts'
 import {
   type CreateTopicsResponse,
   type DescribeConfigsResponse,
@@ -171,7 +171,7 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
     // This broker's metadata may be stale, so the controller must check that the name still belongs to the ID.
     const expectedIds = mapping.entries
       .filter(({ topic }) => topic.name === null)
-      .map(({ name, topic }) => ({ name, topicId: topic.topicId }))
+      .map(({ name, topic }) => ({ name, topicId: toTopicId(topic.topicId) }))
     return {
       operation: 'delete-topics',
       request: {

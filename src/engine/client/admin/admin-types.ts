@@ -1,5 +1,6 @@
 /** The argument and result types of `client.admin`, and the conversion of arguments to request fields. */
 import {
+  directoryId as directoryIdOf,
   isUuid,
   type Offset,
   type PartitionIndex,
@@ -13,10 +14,12 @@ import {
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type PartitionDescription } from '../../../core/api/metadata.ts'
+import { type AddVoterRequest } from '../../../core/api/quorum.ts'
 import { SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-checks.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
+import { checkedNodeId } from './reassignment-admin.ts'
 
 /** Options for creating a topic. Omitted counts use the cluster's defaults. */
 export interface NewTopicOptions extends CallOptions {
@@ -99,6 +102,14 @@ export function deletionRequest(
 export interface VoterOptions extends CallOptions {
   /** Directory ID of its metadata log. Default: the only matching one. */
   readonly directoryId?: string
+}
+
+/** Throws `INVALID_ARGUMENT` for a malformed node ID or directory ID. */
+export function voterRequest(id: number, { directoryId }: VoterOptions): AddVoterRequest {
+  if (directoryId === undefined) return { nodeId: checkedNodeId(id) }
+  if (isUuid(directoryId))
+    return { nodeId: checkedNodeId(id), directoryId: directoryIdOf(directoryId) }
+  throw new SluiceError('INVALID_ARGUMENT', `not a directory ID: ${directoryId}`)
 }
 
 /** Options of `listOffsets`. */

@@ -3,7 +3,7 @@
  * which forwards them to the active controller if necessary. Retriable errors are retried until the call's deadline. A
  * change whose response was lost is retried too, except for deletions (see `SluiceError.outcome`).
  */
-import { directoryId as directoryIdOf, isUuid, type Offset } from '../../../base/id.ts'
+import { type Offset } from '../../../base/id.ts'
 import { type Apis } from '../../../core/api/apis.ts'
 import { type ConfigEntry, type ConfigResource } from '../../../core/api/cluster-admin.ts'
 import { type ExplainRequest, type PastEvent } from '../../../core/api/explain.ts'
@@ -13,11 +13,7 @@ import { type FeatureDescription } from '../../../core/api/features.ts'
 import { type BrokerHealth } from '../../../core/api/health.ts'
 import { type PartitionDescription } from '../../../core/api/metadata.ts'
 import { type AnyBrokerApi } from '../../../core/api/operations.ts'
-import {
-  type AddVoterRequest,
-  type DescribeQuorumResponse,
-  type ReplicaKey,
-} from '../../../core/api/quorum.ts'
+import { type DescribeQuorumResponse, type ReplicaKey } from '../../../core/api/quorum.ts'
 import { type TopicDependents } from '../../../core/ownership/topic-state.ts'
 import {
   configChanges,
@@ -36,6 +32,7 @@ import {
   type TopicDetail,
   type TopicSummary,
   type VoterOptions,
+  voterRequest,
 } from './admin-types.ts'
 import { requestAnyBroker } from '../cluster/request-any-broker.ts'
 import { retryUntilDone } from '../cluster/request-leaders.ts'
@@ -491,12 +488,4 @@ export class Admin {
 function emptyIfDenied(cause: unknown): readonly ConfigEntry[] {
   if (cause instanceof SluiceError && cause.code === 'TOPIC_AUTHORIZATION_FAILED') return []
   throw cause
-}
-
-/** Throws `INVALID_ARGUMENT` for a malformed node ID or directory ID. */
-function voterRequest(id: number, { directoryId }: VoterOptions): AddVoterRequest {
-  if (directoryId === undefined) return { nodeId: checkedNodeId(id) }
-  if (isUuid(directoryId))
-    return { nodeId: checkedNodeId(id), directoryId: directoryIdOf(directoryId) }
-  throw new SluiceError('INVALID_ARGUMENT', `not a directory ID: ${directoryId}`)
 }
