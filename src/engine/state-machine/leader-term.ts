@@ -67,7 +67,6 @@ interface Batch {
   readonly records: KeyedRecord[]
   readonly waiting: WaitingRequest[]
   bytes: number
-  isComplete: boolean
 }
 
 export class LeaderTerm<R> {
@@ -79,7 +78,7 @@ export class LeaderTerm<R> {
   #lingerTimer: Timer | undefined
   #appendedAtMs = -Infinity
   #endOffset: Offset
-  // The last appended batch. Batches commit in order, so once it is committed, all are.
+  // The last appended batch, until it completes. Batches commit in order, so once it is committed, all are.
   #newest: Batch | undefined
   readonly #waiting = new FairShare(waitingCountMax)
   #hasEnded = false
@@ -167,7 +166,7 @@ export class LeaderTerm<R> {
     if (this.#lingerTimer !== undefined || this.#requests.length === 0) return
     const { clock, lingerMs } = this.#options
     const dueInMs = this.#appendedAtMs + lingerMs - clock.nowMs()
-    const canAppendNow = lingerMs === 0 || this.#newest?.isComplete !== false
+    const canAppendNow = lingerMs === 0 || this.#newest === undefined
     if (canAppendNow || dueInMs <= 0) this.#run()
     else
       this.#lingerTimer = clock.after(dueInMs, () => {
@@ -225,19 +224,13 @@ export class LeaderTerm<R> {
     const read = (): void => {
       respond(offset(0))
     }
-    if (this.#newest === undefined || this.#newest.isComplete) read()
+    if (this.#newest === undefined) read()
     else this.#newest.waiting.push(this.#createWaiter(request, read, true))
   }
 
   #newBatch(): Batch {
     this.#endOffset = this.#options.log.endOffset?.() ?? this.#endOffset
-    const batch = {
-      baseOffset: this.#endOffset,
-      records: [],
-      waiting: [],
-      bytes: 0,
-      isComplete: false,
-    }
+    const batch = { baseOffset: this.#endOffset, records: [], waiting: [], bytes: 0 }
     this.#newest = batch
     return batch
   }
@@ -292,14 +285,14 @@ export class LeaderTerm<R> {
   }
 
   #completeBatch(batch: Batch, isCommitted: boolean): void {
-    batch.isComplete = true
+    if (this.#newest === batch) this.#newest = undefined
     for (const { respond, reject: rejectRequest, isRead, timer } of batch.waiting) {
       timer?.cancel()
       if (isCommitted) respond()
       else rejectRequest(isRead ? this.#options.endedError() : unknownOutcome())
     }
     if (!isCommitted) this.end()
-    else if (this.#lingerTimer !== undefined && this.#newest?.isComplete === true) this.#run()
+    else if (this.#lingerTimer !== undefined && this.#newest === undefined) this.#run()
   }
 }
 

@@ -11,7 +11,7 @@ export const termMutants: readonly Mutant[] = [
     inGate: true,
     firstSeed: 17,
     file: 'src/engine/state-machine/leader-term.ts',
-    find: 'if (this.#newest === undefined || this.#newest.isComplete) read()',
+    find: 'if (this.#newest === undefined) read()',
     replacement: 'if (this.#newest === undefined || this.#newest.bytes >= 0) read()',
     scenario: 'counters',
     seedCountMax: 5,

@@ -1,4 +1,5 @@
 /** Tests `LeaderTerm`: batching, read ordering, deadlines and unknown outcomes. */
+import { queryObjects } from 'node:v8'
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { type Outcome, reject } from '../../../../src/core/api/error-code.ts'
@@ -42,6 +43,7 @@ class ScriptedLog implements LeaderLog {
 interface Fixture {
   readonly log: ScriptedLog
   readonly clock: Clock
+  readonly term: LeaderTerm<number>
   readonly add: (number: number, deadlineAtMs?: number) => Promise<Outcome<number>>
   readonly read: () => Promise<Outcome<number>>
 }
@@ -66,6 +68,7 @@ async function withFixture(work: (fixture: Fixture) => Promise<void>): Promise<v
     work({
       log,
       clock,
+      term,
       add: async (number, deadlineAtMs) =>
         term.execute(() => decided([number], sum + number), deadlineAtMs),
       read: async () => term.execute(() => decided([], sum)),
@@ -134,5 +137,22 @@ test('a batch with an unknown outcome fails its requests and ends the term', asy
     expect(await added).toMatchObject({ code: 'UNKNOWN_OUTCOME' })
     expect(await seen).toMatchObject({ code: 'NOT_COORDINATOR' })
     expect(await add(1)).toMatchObject({ code: 'NOT_COORDINATOR' })
+  })
+})
+
+test('a term does not retain the requests of a committed batch', async () => {
+  class Reply {
+    readonly sum = 1
+  }
+  await withFixture(async ({ log, clock, term }) => {
+    const isOk = async () => (await term.execute(() => decided([1], new Reply()))).ok
+    const results = Array.from({ length: 10 }, isOk)
+    await sleep(clock, 1)
+    expect(queryObjects(Reply)).toBe(10)
+    log.settle(true)
+    await sleep(clock, 1)
+    expect(queryObjects(Reply)).toBe(0)
+    expect(await Promise.all(results)).not.toContain(false)
+    expect(term.isActive()).toBe(true)
   })
 })
