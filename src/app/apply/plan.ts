@@ -32,7 +32,8 @@ type Action =
       readonly resource: ConfigResource
       readonly changes: readonly { readonly key: string; readonly value?: string }[]
     }
-  | { readonly type: 'delete-topic' | 'set-user' | 'delete-user'; readonly name: string }
+  | { readonly type: 'delete-topic'; readonly name: string; readonly id: string }
+  | { readonly type: 'set-user' | 'delete-user'; readonly name: string }
   | { readonly type: 'add-acl' | 'delete-acl'; readonly acl: Acl }
 
 /** `text` has one line per difference, which starts with `+`, `~` or `-`. */
@@ -209,7 +210,7 @@ function planDeletions(spec: Spec, state: State, scope: Scope): readonly Change[
   )
   for (const { name, id } of state.topics)
     if (pruned.has(name))
-      add('topics', { type: 'delete-topic', name }, `topic ${name} and its records (ID ${id})`)
+      add('topics', { type: 'delete-topic', name, id }, `topic ${name} and its records (ID ${id})`)
   const users = new Set(spec.users.map(({ name }) => name))
   for (const { name } of state.users)
     if (

@@ -182,10 +182,8 @@ export class Reconciler {
         : admin.acls.remove(change.acl))
     else if (change.type === 'set-user')
       await admin.users.set(change.name, this.#passwordOf(change.name))
-    else
-      await (change.type === 'delete-user'
-        ? admin.users.remove(change.name)
-        : admin.deleteTopic(change.name))
+    else if (change.type === 'delete-topic') await admin.deleteTopic(change.name, { id: change.id })
+    else await admin.users.remove(change.name)
     return undefined
   }
 

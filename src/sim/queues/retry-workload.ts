@@ -3,6 +3,7 @@
  * operator then purges the queue, recreates its topic or resets its group. At the end the queue is drained, with
  * `deliverNow` standing in for the hour.
  */
+import { present } from '../../base/assert.ts'
 import { textOf } from '../../base/bytes.ts'
 import { defaultRetryTopic } from '../../core/ownership/names.ts'
 import { contentChecksum, readDeadLetter } from '../../core/record/dead-letter-headers.ts'
@@ -38,7 +39,6 @@ export interface RetryPlan {
 
 const { topic, group, deadLetter } = queueNames
 const retryTopic = defaultRetryTopic(topic, group)
-const lateRequestMsMax = 5000
 
 export class RetryWorkload implements ScenarioWorkload {
   readonly topics = []
@@ -164,17 +164,13 @@ export class RetryWorkload implements ScenarioWorkload {
     }
   }
 
-  /** A deletion with an unknown outcome may still arrive when the network heals, and would delete the next topic too. */
+  /** A deletion with an unknown outcome may still arrive when the network heals. The ID protects the next topic. */
   async #deleteTopic(): Promise<void> {
-    const errors: SluiceError[] = []
+    const id = present(this.#context.monitor.image()?.topicIds.get(topic), 'the ID of the queue')
     await this.#until('the deletion', async (admin) => {
-      await orUndefined(admin.deleteTopic(topic), (error) => errors.push(error))
-      return this.#topicIds(topic).every((id) => id === undefined)
+      await orUndefined(admin.deleteTopic(topic, { id }))
+      return this.#topicIds(topic).every((each) => each === undefined)
     })
-    if (errors.every(({ outcome }) => outcome !== 'unknown')) return
-    this.#clients.count('deletions with an unknown outcome')
-    await this.#until('the network to heal', () => this.#isFinishing)
-    await sleep(this.#context.cluster.clock, lateRequestMsMax)
   }
 
   /** A job is briefly in no figure while it moves between the scheduler and the retry topic, so both are read twice. */

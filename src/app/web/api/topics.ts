@@ -61,7 +61,7 @@ export const topicHandlers = {
         ...effects,
       ].join(' '),
       command: commandLine('topic delete', [name]),
-      run: withoutResult(async () => access.client().admin.deleteTopic(name)),
+      run: withoutResult(async () => access.client().admin.deleteTopic(name, { id: topic.id })),
     }
   },
 

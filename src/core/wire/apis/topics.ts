@@ -10,6 +10,7 @@ import {
 } from '../../api/cluster-admin.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { validateRequestSize } from '../../api/partition-limits.ts'
+import { type TopicNames } from '../../api/topic-names.ts'
 import { type Read, type Written } from '../schema.ts'
 import {
   createPartitionsApi,
@@ -164,13 +165,14 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
       ({ name, topicId }) => `topic ${name ?? `ID ${topicId}`}`,
       (topic) => {
         const name = topic.name ?? names.nameOf(topic.topicId)
-        return name === undefined ? unknownTopic(names, topic) : { name, topic }
+        if (name === undefined) return unknownTopic(names, topic)
+        return (topic.name === null ? hiddenTopic(names, name) : undefined) ?? { name, topic }
       },
     )
     const ids = new Map(mapping.entries.map(({ name }) => [name, names.idOf(name)]))
     // This broker's metadata may be stale, so the controller must check that the name still belongs to the ID.
     const expectedIds = mapping.entries
-      .filter(({ topic }) => topic.name === null)
+      .filter(({ topic }) => topic.topicId !== noTopicId)
       .map(({ name, topic }) => ({ name, topicId: toTopicId(topic.topicId) }))
     return {
       operation: 'delete-topics',
@@ -196,6 +198,14 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
     }
   },
 })
+
+/** Rejects a deletion by ID without revealing the topic's name, if the caller may not describe the topic. */
+function hiddenTopic(names: TopicNames, name: string): ItemError | undefined {
+  const rejection = names.rejectionTo?.('describe', { type: 'topic', name })
+  if (rejection === undefined) return undefined
+  names.onDenied?.(rejection)
+  return { code: rejection.code, message: 'Not authorized to delete the topic with this ID.' }
+}
 
 export const createPartitions = kafkaApi(createPartitionsApi, {
   needs: ['create-partitions'],

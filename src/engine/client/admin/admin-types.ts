@@ -79,7 +79,7 @@ export interface TopicDetail {
 
 /** Options of `deleteTopic`. */
 export interface DeleteTopicOptions extends CallOptions {
-  /** Deletes the topic only if it has this ID, as `describeTopic` returns it. A recreated topic has a new ID. */
+  /** Deletes the topic only if it has this ID, as `describeTopic` returns it. A recreated topic has a new ID. If `undefined`, any topic with the name is deleted. */
   readonly id?: string
 }
 
