@@ -62,7 +62,7 @@ async function restart(release: Installation): Promise<void> {
   assert(deletionMs <= stallMsMax.deletion, `a deletion stalled a write for ${deletionMs} ms`)
 }
 
-/** Upgrades from the last release, and rolls back. Its nodes stall writes, so there is no limit on that. */
+/** Upgrades from the last release, and rolls back. Write stalls are measured but have no limit, because released nodes can cause them. */
 async function upgrade(release: Installation): Promise<void> {
   await release.upgrade({ image: { tag: 'released' } }, { chart: release.releasedChart })
   const access = { bootstrap: release.address('sluice', 7092) }
