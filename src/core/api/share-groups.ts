@@ -82,6 +82,14 @@ const acknowledgement = shape({
 export type Acknowledgement = Value<typeof acknowledgement>
 
 /**
+ * Whether the job has failed and continues in the retry topic. Unlike an `accept` that completes a job, this is ignored
+ * once the record was delivered again: a cancellation would otherwise overlook that delivery.
+ */
+export function isMove({ type, report }: Acknowledgement): boolean {
+  return type === 'accept' && report?.delayMs !== undefined
+}
+
+/**
  * Maximum redelivery delay of a released record. While it waits, the record counts toward the partition's in-flight
  * limit.
  */

@@ -164,4 +164,13 @@ export const queueMutants: readonly Mutant[] = [
     find: 'retryCount += await this.#skip(retryTopic, ends, { ...plan, dryRun })',
     replacement: '',
   },
+  {
+    name: 'a late move to the retry topic ends a later delivery',
+    file: 'src/core/replica/share/share-partition.ts',
+    find: '(isSameDelivery || !isMove(ack))',
+    replacement: 'true',
+    scenario: 'jobs',
+    seedCountMax: 1,
+    stagedIn: 'test/unit/core/replica/late-acknowledgements.test.ts',
+  },
 ]

@@ -4,7 +4,7 @@
  */
 import { offset } from '../../../base/id.ts'
 import { type JobChange, type JobChanges, type JobReport, reportBytes } from '../../api/jobs.ts'
-import { type Acknowledgement, type OffsetRange } from '../../api/share-groups.ts'
+import { type Acknowledgement, isMove, type OffsetRange } from '../../api/share-groups.ts'
 import { type Holder, type InFlightRange } from './open-ranges.ts'
 import { type ArchivedRange, type SharePartition, type ShareRules } from './share-partition.ts'
 
@@ -105,12 +105,12 @@ export class PendingJobChanges {
     this.#changes = []
   }
 
-  #noteApplied({ type, report }: Acknowledgement, range: Readonly<InFlightRange>): void {
+  #noteApplied(ack: Acknowledgement, range: Readonly<InFlightRange>): void {
+    const { type, report } = ack
     const { first, last, deliveryCount } = range
     if (report === undefined && type === 'accept' && deliveryCount === 1) return
-    const isMove = type === 'accept' && report?.delayMs !== undefined
     const events = { accept: 'completed', reject: 'dead' } as const
-    const event = isMove
+    const event = isMove(ack)
       ? 'moved'
       : type === 'accept' || type === 'reject'
         ? events[type]

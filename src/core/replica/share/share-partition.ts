@@ -15,6 +15,7 @@ import { offset } from '../../../base/id.ts'
 import {
   type Acknowledgement,
   type AcquiredRange,
+  isMove,
   type OffsetRange,
   orderedWaitMsMax,
   releaseWaitMsMax,
@@ -261,7 +262,8 @@ export class SharePartition {
       if (isHeld && ack.type === 'renew' && inFlight.isDiscarded)
         lose(inFlight.first, inFlight.last)
       if (isHeld || ack.type === 'discard') return this.#applyAck(inFlight, { ack, holder, rules })
-      if (isWorkDone) return this.#applyLateAck(inFlight, { ack, holder, rules })
+      if (isWorkDone && (isSameDelivery || !isMove(ack)))
+        return this.#applyLateAck(inFlight, { ack, holder, rules })
       lose(inFlight.first, inFlight.last)
       return true
     })
