@@ -50,8 +50,8 @@ export interface RetentionRules {
   /** Milliseconds since the Unix epoch. */
   readonly nowMs: number
   readonly deleteRetentionMs: number
-  /** Retains expired tombstones, because a replica that still has older values may not have seen them. */
-  readonly keepsTombstones?: boolean
+  /** Retains expired tombstones from this offset on, because a reader that has older values may not have seen them. */
+  readonly keepsTombstonesFrom?: Offset | undefined
   readonly transactions: TransactionCleaning
 }
 
@@ -104,8 +104,8 @@ export function* filterBatch(
   if (isMarker && !rules.transactions.isMarkerObsolete(batch)) return { type: 'whole' }
   if (rules.transactions.isAborted(batch)) return { type: 'empty' }
   const horizonMs = deleteHorizonMs(batch, 0)
-  const isPastHorizon =
-    horizonMs !== undefined && rules.nowMs >= horizonMs && rules.keepsTombstones !== true
+  const mayExpire = nextOffset(batch, 0) <= (rules.keepsTombstonesFrom ?? Infinity)
+  const isPastHorizon = horizonMs !== undefined && rules.nowMs >= horizonMs && mayExpire
   const cursor = new RecordCursor().openInflated(batch, 0, records)
   /** Alternating start and end positions of runs of retained records. */
   const ranges: number[] = []

@@ -4,6 +4,7 @@
  * `core/replica/compaction-plan.ts` decides what is due.
  */
 import { type AgeOf, Ages, storedTimeOf } from '../../base/ages.ts'
+import { offset } from '../../base/id.ts'
 import {
   dynamicSetting,
   type ConfigLayers,
@@ -165,7 +166,7 @@ export class LogCleaner {
         upTo: plan.upTo,
         nowMs: this.#deps.time.now().wallMs,
         deleteRetentionMs: config['delete.retention.ms'],
-        keepsTombstones: this.#mustKeepTombstones(hosted) || isStateMachineBehind(hosted, plan),
+        keepsTombstonesFrom: this.#mustKeepTombstones(hosted) ? offset(0) : hosted.replayedTo?.(),
         segmentBytes: config['segment.bytes'],
         keysBytesMax: Math.floor(
           this.#setting('log.cleaner.dedupe.buffer.size') / this.#directoryCount,
@@ -214,11 +215,6 @@ export class LogCleaner {
   ): number {
     return dynamicSetting(this.#deps.layers(), this.#deps.nodeConfig, key)
   }
-}
-
-/** Whether the partition's state machine may have replayed a value but not yet its tombstone. */
-function isStateMachineBehind({ replayedTo }: HostedPartition, { upTo }: CompactionPlan): boolean {
-  return replayedTo !== undefined && replayedTo() < upTo
 }
 
 /** Whether the new segments fit on the disk beside the old ones. Recovery cannot run on a completely full disk. */

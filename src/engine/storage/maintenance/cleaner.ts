@@ -171,13 +171,12 @@ class Compaction {
     readonly hasChanged: boolean
   }> {
     const { nowMs, deleteRetentionMs, producerEnd, throttle, signal } = this.#task
-    const keepsTombstones = this.#task.keepsTombstones === true
     const rules: RetentionRules = {
       keys: this.#keys,
       upTo: group.upTo,
       nowMs,
       deleteRetentionMs,
-      keepsTombstones,
+      keepsTombstonesFrom: this.#task.keepsTombstonesFrom,
       transactions: this.#transactions,
     }
     const ends: BatchEnds = {

@@ -10,8 +10,8 @@ export interface CompactionTask extends Pick<CompactionPlan, 'from' | 'upTo'> {
   /** The current time, in milliseconds since the Unix epoch. */
   readonly nowMs: number
   readonly deleteRetentionMs: number
-  /** Retains tombstones regardless of their age. */
-  readonly keepsTombstones?: boolean
+  /** Retains the tombstones from this offset on, regardless of their age. */
+  readonly keepsTombstonesFrom?: Offset | undefined
   /** Adjacent segments are merged up to this size. */
   readonly segmentBytes: number
   /** The memory limit of the map from keys to offsets. */

@@ -377,7 +377,8 @@ test('a tombstone is kept until the partition’s state machine has replayed it'
       await put('secret', 'old')
       await put('secret')
       expect(await secretsAfterCompaction()).toBe(1)
-      replayedTo = offset(Number.MAX_SAFE_INTEGER)
+      // A state machine that is always a little behind must not keep the older tombstones.
+      replayedTo = offset(2)
       expect(await secretsAfterCompaction()).toBe(0)
     },
     { 'log.tail.cache.bytes': '0', 'log.cleaner.backoff.ms': '200' },
