@@ -53,6 +53,7 @@ export const releases: readonly Release[] = [
   { name: 'a8d63adc', jobs: allJobs, level: 5, set: small },
   { name: '0b0817f1', jobs: allJobs, level: 5, set: small },
   { name: '32781f14', jobs: allJobs, level: 5, set: small },
+  { name: 'f3afc3e3', jobs: allJobs, level: 6, set: small },
 ]
 
 export const lastRelease = present(releases.at(-1), 'a release')
