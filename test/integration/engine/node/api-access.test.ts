@@ -58,6 +58,8 @@ const exceptions: Readonly<Record<string, string>> = {
   'describe-configs keys': 'configuration keys',
   'create-topics topics.name': 'create on the cluster allows any name, as in Kafka',
   'change-scheduled topic': 'authorized for each record by the leader of __scheduled',
+  'delete-topics expectedIds.name': 'only a condition on an entry of `names`, which is authorized',
+  'delete-topics expectedIds.topicId': 'only compared with the ID of that entry',
   'describe-share-offsets topics': 'the response is filtered',
   'share-fetch partitions.acknowledgements.report.job.topicId': 'only the report is dropped',
 }
