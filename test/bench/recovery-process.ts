@@ -7,7 +7,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { openSync, readFileSync, writeSync } from 'node:fs'
-import { prepareProcess, tuneHeap } from '../../src/app/server/prepare-process.ts'
+import { prepareProcess, tuneV8 } from '../../src/app/server/prepare-process.ts'
 import { clusterId, epoch, nodeId, offset, partitionIndex, topicId } from '../../src/base/id.ts'
 import { type TopicId } from '../../src/base/id.ts'
 import { settings as declarations, type Settings } from '../../src/core/config/settings.ts'
@@ -35,7 +35,7 @@ const defaults = Object.fromEntries(
 
 const [command, path = '', acksPath = '', ...rest] = process.argv.slice(2)
 prepareProcess()
-tuneHeap()
+tuneV8()
 useNativeCrc32c()
 if (command === 'fill') await fill(Number(rest[0]), Number(rest[1]))
 else await reopen(rest[0] ?? '')

@@ -7,7 +7,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { performance } from 'node:perf_hooks'
-import { tuneHeap } from '../../src/app/server/prepare-process.ts'
+import { tuneV8 } from '../../src/app/server/prepare-process.ts'
 import { type ApiName, type Apis } from '../../src/core/api/apis.ts'
 import { type Outcome, reject } from '../../src/core/api/error-code.ts'
 import { type Endpoint } from '../../src/core/api/endpoint.ts'
@@ -66,7 +66,7 @@ class TrivialHandler implements RequestHandler {
 }
 
 async function serve(): Promise<void> {
-  tuneHeap()
+  tuneV8()
   const listeners = new SocketListeners({
     clock: systemClock(),
     telemetry: silent,

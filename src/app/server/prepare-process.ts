@@ -1,4 +1,5 @@
 /** Tunes the Node.js runtime of a node. It is loaded before any other module, so it imports only built-in modules. */
+import { createHook } from 'node:async_hooks'
 import { enableCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -10,10 +11,28 @@ import { runInNewContext } from 'node:vm'
 export function prepareProcess(): void {
   process.env['UV_THREADPOOL_SIZE'] ??= '16'
   enableCompileCache()
+  retainTickObject()
+}
+
+const retained: object[] = []
+
+/**
+ * Keeps one of the objects that `process.nextTick` creates alive. A full collection would otherwise discard their
+ * hidden classes, after which V8 builds each of them on a slow path for the rest of the process's life. Every write to
+ * a socket or an HTTP/2 stream schedules a tick.
+ */
+function retainTickObject(): void {
+  const init = (_id: number, _type: string, _triggerId: number, tick: object): void => {
+    retained.push(tick)
+  }
+  const options = { init, trackPromises: false }
+  const hook = createHook(options).enable()
+  process.nextTick(() => undefined)
+  hook.disable()
 }
 
 /**
- * Sets V8's heap flags. Call it after loading the server's modules: V8 rejects code that was cached under other flags,
+ * Sets V8's heap and compiler flags. Call it after loading the server's modules: V8 rejects code that was cached under other flags,
  * which includes Node's built-in modules and everything that the CLI has cached.
  * - External memory counts towards the heap limit, so that Buffers alone do not trigger full collections. Node 24
  *   collects too eagerly when there are many Buffers.
@@ -23,12 +42,16 @@ export function prepareProcess(): void {
  *   the tail cache is promoted, and only a full collection frees those. Larger steps would cost idle nodes more memory.
  * - The young generation is collected when a quarter full. Under load it grows to 2 × 64 MiB, and the pages that are
  *   never touched do not become resident.
+ * - Functions reach the optimizing compiler sooner. V8 counts executed bytecode against a function's whole length, so
+ *   one that returns early in the steady state would otherwise stay in a slower tier for tens of thousands of requests.
  */
-export function tuneHeap(): void {
+export function tuneV8(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
   setFlagsFromString('--heap-growing-percent=150')
   setFlagsFromString('--semi-space-growth-factor=16')
   setFlagsFromString('--minor-gc-task-trigger=25')
+  setFlagsFromString('--invocation-count-for-turbofan=1000')
+  setFlagsFromString('--minimum-invocations-after-ic-update=100')
 }
 
 /**

@@ -9,7 +9,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
-import { prepareProcess, tuneHeap } from '../../../src/app/server/prepare-process.ts'
+import { prepareProcess, tuneV8 } from '../../../src/app/server/prepare-process.ts'
 import { clusterId, epoch, nodeId, offset, partitionIndex, topicId } from '../../../src/base/id.ts'
 import { settings as declarations, type Settings } from '../../../src/core/config/settings.ts'
 import { encodeBatch } from '../../../src/core/record/batch-writer.ts'
@@ -192,7 +192,7 @@ class ClosedLoop {
 }
 
 prepareProcess()
-tuneHeap()
+tuneV8()
 useNativeCrc32c()
 const [path = '', load = '', durationMs = ''] = process.argv.slice(2)
 const result = await run(path, JSON.parse(load) as AppendLoad, Number(durationMs))

@@ -2,11 +2,11 @@
  * A server process of the floor measurement. It moves the same bytes as a broker and does nothing else. `put` writes a
  * frame to a file, forwards it to the peers and responds when all of them have it. `get` reads a frame from the file.
  */
-import { prepareProcess, tuneHeap } from '../../../src/app/server/prepare-process.ts'
+import { prepareProcess, tuneV8 } from '../../../src/app/server/prepare-process.ts'
 import { type FloorServerConfig } from './server-config.ts'
 
 prepareProcess()
-tuneHeap()
+tuneV8()
 const { connectBytes, FrameCaller, serveBytes } = await import('./bare-grpc.ts')
 const { FrameFile } = await import('./frame-file.ts')
 

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import v8 from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { prepareProcess, tuneHeap } from '../../../src/app/server/prepare-process.ts'
+import { prepareProcess, tuneV8 } from '../../../src/app/server/prepare-process.ts'
 import { clusterId, epoch, nodeId, partitionIndex, topicId } from '../../../src/base/id.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { settings as declarations, type Settings } from '../../../src/core/config/settings.ts'
@@ -42,7 +42,7 @@ const defaults = Object.fromEntries(
 /** Reports the duration, the extra memory and the longest event loop stall. */
 export async function compact({ isQuick }: { readonly isQuick: boolean }): Promise<readonly Row[]> {
   prepareProcess()
-  tuneHeap()
+  tuneV8()
   useNativeCrc32c()
   const parent = await mkdtemp(join(tmpdir(), 'sluice-bench-'))
   const directory = await openDirectory(join(parent, 'data'))

@@ -14,7 +14,7 @@ import { removeCluster, requireClusterOrEmpty } from '../../../local-cluster/clu
 import { openState } from '../../../local-cluster/relocate.ts'
 import { type LocalClusterState, writeState } from '../../../local-cluster/state-file.ts'
 import { type HttpPort } from '../../../server/http-port.ts'
-import { prepareProcess, tuneHeap } from '../../../server/prepare-process.ts'
+import { prepareProcess, tuneV8 } from '../../../server/prepare-process.ts'
 import { CommandError, exitStatus } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
@@ -132,7 +132,7 @@ async function startNode(dir: string, signal: AbortSignal, ports: HttpPort[]): P
   const { readConfig } = await import('../../../config/read-config.ts')
   const { configFileOf } = await import('../../../local-cluster/node-process.ts')
   const { startSystemNode } = await import('../../../server/system-node.ts')
-  tuneHeap()
+  tuneV8()
   const { settings, sourced } = await readConfig({ file: configFileOf(dir) })
   const hasLogLevel = sourced.some(({ key, source }) => key === 'log.level' && source !== 'default')
   // Log only warnings to the terminal, unless the user has set a log level.

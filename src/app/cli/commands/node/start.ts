@@ -1,7 +1,7 @@
 /** `sluice start`: runs one node in this process until it receives SIGTERM or SIGINT. */
 import { type Command } from 'commander'
 import { shellWord } from '../../../../base/command-line.ts'
-import { prepareProcess, tuneHeap } from '../../../server/prepare-process.ts'
+import { prepareProcess, tuneV8 } from '../../../server/prepare-process.ts'
 import { addBootstrapOptions, type BootstrapOptions, formatIfNew } from './format.ts'
 import { configOption } from '../../node-config.ts'
 import { collect, Shell } from '../../shell.ts'
@@ -41,7 +41,7 @@ export function addCommand(program: Command): void {
       prepareProcess()
       const { serve } = await import('../../../server/serve.ts')
       const { readConfig } = await import('../../../config/read-config.ts')
-      tuneHeap()
+      tuneV8()
       const read = await readConfig({ file: config, set: set ?? [] })
       if (options.formatIfNew === true) await formatIfNew(read.settings, options, shell)
       await serve(read, timeoutMs).catch((cause: unknown) => {
