@@ -6,6 +6,7 @@ import type { ApiName, Apis } from '../../core/api/apis.ts'
 import { type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
 import { Defect } from '../../base/assert.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
+import { PendingResponse } from '../../engine/ports/pending-response.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
 import type { ListenOptions } from '../../engine/ports/transport.ts'
 import type { ItemBudget } from './item-budget.ts'
@@ -30,8 +31,8 @@ export function notServed(service: ListenerService, api: ApiName): Outcome<never
 }
 
 /**
- * Calls the handler synchronously, and `respond` with its outcome. An exception is logged and returned as
- * UNKNOWN_SERVER_ERROR. A `Defect` also terminates the process.
+ * Calls the handler synchronously, and `respond` with its outcome, which may be before this function returns. An
+ * exception is logged and returned as UNKNOWN_SERVER_ERROR. A `Defect` also terminates the process.
  */
 export function dispatch<A extends ApiName>(
   service: Pick<ListenerService, 'listen' | 'telemetry'>,
@@ -43,26 +44,36 @@ export function dispatch<A extends ApiName>(
   respond: (outcome: Outcome<Apis[A]['response']>) => void,
 ): void {
   const { api, request, context } = call
-  service.listen.handler.handle(api, request, context).then(respond, (cause: unknown) => {
-    respond(failureOf(service, cause, { api, peer: context.peer }))
-  })
+  const onOutcome = (outcome: Outcome<Apis[A]['response']>): void => {
+    try {
+      respond(outcome)
+    } catch (cause) {
+      terminate(cause) // The exception must not unwind the broker's work on other requests.
+    }
+  }
+  const onFault = (cause: unknown): void => {
+    onOutcome(failureOf(service, cause, { api, peer: context.peer }))
+  }
+  const handled = service.listen.handler.handle(api, request, context)
+  if (handled instanceof PendingResponse) handled.listen({ onOutcome, onFault })
+  else handled.then(onOutcome, onFault)
 }
 
-/**
- * Logs an exception of this node and converts it to a rejection. A `Defect` is also rethrown outside any promise, where
- * nothing can catch it.
- */
+/** Logs an exception of this node and converts it to a rejection. A `Defect` also terminates the process. */
 export function failureOf(
   { listen, telemetry }: Pick<ListenerService, 'listen' | 'telemetry'>,
   cause: unknown,
   fields: { readonly api: string; readonly peer: string },
 ): Rejection {
-  if (cause instanceof Defect) {
-    setImmediate(() => {
-      throw cause
-    })
-  }
+  if (cause instanceof Defect) terminate(cause)
   telemetry.log('error', 'request-failed', { ...fields, cause })
   const detail = cause instanceof Error ? cause.message : String(cause)
   return reject('UNKNOWN_SERVER_ERROR', `Node ${listen.nodeId} failed: ${detail}`)
+}
+
+/** Rethrows an exception outside any promise or callback, where nothing can catch it. */
+function terminate(cause: unknown): void {
+  setImmediate(() => {
+    throw cause
+  })
 }

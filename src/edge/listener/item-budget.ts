@@ -49,7 +49,8 @@ export class ItemBudget {
       this.#count -= count
       this.#smallCount -= smallCount
       connection.itemCount -= count
-      if (this.#waiting.size > 0 && this.#count < this.#countMax) this.#notify()
+      // A waiter starts its request at once, and the broker may be in the middle of completing this one.
+      if (this.#waiting.size > 0 && this.#count < this.#countMax) queueMicrotask(this.#notify)
     }
     if (count <= connectionItemCount) return release
     // Release after a timer, so that the event loop serves heartbeats and health checks between large requests.
@@ -76,7 +77,7 @@ export class ItemBudget {
   }
 
   /** Wakes waiters in arrival order, and only while the budget has capacity. */
-  #notify(): void {
+  readonly #notify = (): void => {
     for (const retry of this.#waiting) {
       if (this.#count >= this.#countMax) return
       this.#waiting.delete(retry)

@@ -172,12 +172,11 @@ export class Broker {
   }
 
   /** Handles a request. Appends to a partition happen in call order. */
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
   handle<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     context: RequestContext,
-  ): Promise<Outcome<Apis[A]['response']>> {
+  ): PromiseLike<Outcome<Apis[A]['response']>> {
     if (this.#deps.background.isClosing)
       return Promise.resolve(reject('NOT_READY', 'this broker is stopping'))
     return dispatch(this.#deps, api, request, context)

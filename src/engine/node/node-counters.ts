@@ -51,7 +51,6 @@ export class NodeCounters {
   /** Returns a handler that forwards each request synchronously, and records its API for `hasReceived`. */
   trackingArrivals(handler: RequestHandler): RequestHandler {
     return {
-      // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
       handle: (api, request, context) => {
         this.#received.add(api)
         return handler.handle(api, request, context)

@@ -283,7 +283,7 @@ export class SimConnection {
       ...(hello.broker && { broker: hello.broker }),
     }
     const isServed = server.options.apis.includes(api)
-    const outcome: Promise<Outcome<unknown>> = isServed
+    const outcome: PromiseLike<Outcome<unknown>> = isServed
       ? server.options.handler.handle(api, message.request, context)
       : Promise.resolve(rejectUnservedApi(api))
     outcome.then(

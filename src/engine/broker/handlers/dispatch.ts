@@ -9,6 +9,7 @@ import { operationOf, type BrokerApi } from '../../../core/api/operations.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type GroupApi } from '../../coordinator/group-coordinator.ts'
 import { type TransactionApi } from '../../coordinator/transaction-coordinator.ts'
+import { PendingResponse } from '../../ports/pending-response.ts'
 import { describeJobs } from '../share/describe-jobs.ts'
 import { awaitNewLeaders } from './addressed-partitions.ts'
 import { alterConfigs } from './admin/alter-configs.ts'
@@ -41,7 +42,7 @@ type Handler<A extends ApiName> = (
   deps: HandlerDeps,
   request: Apis[A]['request'],
   context: RequestContext,
-) => HandlerOutcome<A> | Promise<HandlerOutcome<A>>
+) => HandlerOutcome<A> | PromiseLike<HandlerOutcome<A>>
 
 const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   produce: withReserve('append', produce, ({ partitions }) => partitions.length),
@@ -163,17 +164,17 @@ const handlerOf: { readonly [A in ApiName]?: Handler<A> } = {
 }
 
 /** Handlers run in call order up to their first `await`, unless a request is held for a new leader. */
-// eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
 export function dispatch<A extends ApiName>(
   deps: HandlerDeps,
   api: A,
   request: Apis[A]['request'],
   context: RequestContext,
-): Promise<HandlerOutcome<A>> {
+): PromiseLike<HandlerOutcome<A>> {
   try {
     const held = awaitNewLeaders(deps, api, request, context)
-    if (held === undefined) return Promise.resolve(handle(deps, api, request, context))
-    return held.then(async () => handle(deps, api, request, context))
+    if (held !== undefined) return held.then(async () => handle(deps, api, request, context))
+    const handled = handle(deps, api, request, context)
+    return handled instanceof PendingResponse ? handled : Promise.resolve(handled)
   } catch (cause) {
     const failure = cause as Error
     return Promise.reject(failure)
@@ -185,7 +186,7 @@ function handle<A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
   context: RequestContext,
-): HandlerOutcome<A> | Promise<HandlerOutcome<A>> {
+): HandlerOutcome<A> | PromiseLike<HandlerOutcome<A>> {
   const handler: (typeof handlerOf)[A] = handlerOf[api]
   if (handler !== undefined) return handler(deps, request, context)
   if (operationOf(api).viaBrokers === true) return forward(deps, api, request, context)

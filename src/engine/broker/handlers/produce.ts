@@ -5,7 +5,7 @@
  * entries, so appends keep request order. Features take part only through the partition's write policy.
  */
 import { offset } from '../../../base/id.ts'
-import { type ItemError, type Outcome } from '../../../core/api/error-code.ts'
+import { type ItemError } from '../../../core/api/error-code.ts'
 import {
   type PartitionProduce,
   type PartitionProduced,
@@ -18,19 +18,17 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { validatedBytesPerTurn } from '../../partitions/log-validator.ts'
 import { type AppendOutcome } from '../../partitions/purgatory.ts'
 import { type RecordsRejection } from '../../partitions/write-policy.ts'
+import { PendingResponse } from '../../ports/pending-response.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { notHosted } from './not-hosted.ts'
 import { appendProduced, partitionError, type Appended } from './produce-append.ts'
 
-// eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
 export function produce(
   deps: BrokerDeps,
   request: ProduceRequest,
   context: RequestContext,
-): Promise<Outcome<ProduceResponse>> {
-  return new Promise((resolve, fail) => {
-    new ProduceCall(deps, request, context, { resolve, fail }).start()
-  })
+): PendingResponse<ProduceResponse> {
+  return new ProduceCall(deps, request, context).start()
 }
 
 /** One partition's part of a request. */
@@ -39,36 +37,25 @@ interface Entry extends PartitionProduce {
   readonly index: number
 }
 
-interface Responder {
-  readonly resolve: (outcome: Outcome<ProduceResponse>) => void
-  readonly fail: (cause: unknown) => void
-}
-
 /** One request, from its arrival until every entry has a response. */
 class ProduceCall {
   readonly #deps: BrokerDeps
   readonly #request: ProduceRequest
   readonly #caller: RequestContext
-  readonly #responder: Responder
+  readonly #pending = new PendingResponse<ProduceResponse>()
   readonly #responses: PartitionProduced[] = []
   /** The entries without a response, plus one until all have started. */
   #pendingCount: number
   #validatedBytes = 0
 
-  constructor(
-    deps: BrokerDeps,
-    request: ProduceRequest,
-    caller: RequestContext,
-    responder: Responder,
-  ) {
+  constructor(deps: BrokerDeps, request: ProduceRequest, caller: RequestContext) {
     this.#deps = deps
     this.#request = request
     this.#caller = caller
-    this.#responder = responder
     this.#pendingCount = request.partitions.length + 1
   }
 
-  start(): void {
+  start(): PendingResponse<ProduceResponse> {
     const { newLeaders, announcer } = this.#deps
     let index = 0
     for (const { topicId, partition, records } of this.#request.partitions) {
@@ -78,6 +65,7 @@ class ProduceCall {
     }
     announcer.flush()
     this.#countDown()
+    return this.#pending
   }
 
   #awaitLeadership(entry: Entry): void {
@@ -95,7 +83,7 @@ class ProduceCall {
     const hosted = partitions.find(entry)
     if (hosted === undefined) this.#reject(entry, notHosted(this.#deps, entry))
     else if (!verifier.mustWait(hosted, records, transactionalId))
-      this.#validate(entry, hosted)?.catch(this.#responder.fail)
+      this.#validate(entry, hosted)?.catch(this.#fail.bind(this))
     else if (transactionalId === undefined) {
       const message = 'transactional records were sent without a transactional ID'
       this.#reject(entry, partitionError(hosted, { code: 'INVALID_REQUEST', message }))
@@ -114,7 +102,7 @@ class ProduceCall {
         announcer.flush()
         await queued
       }
-      verifier.run(hosted, write, onVerified).catch(this.#responder.fail)
+      verifier.run(hosted, write, onVerified).catch(this.#fail.bind(this))
     }
   }
 
@@ -204,7 +192,11 @@ class ProduceCall {
   #countDown(): void {
     this.#pendingCount -= 1
     if (this.#pendingCount === 0)
-      this.#responder.resolve({ ok: true, value: { partitions: this.#responses } })
+      this.#pending.respond({ ok: true, value: { partitions: this.#responses } })
+  }
+
+  #fail(cause: unknown): void {
+    this.#pending.fail(cause)
   }
 }
 

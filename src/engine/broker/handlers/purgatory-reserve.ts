@@ -22,7 +22,7 @@ type Handler<D, R, T> = (
   deps: D,
   request: R,
   context: RequestContext,
-) => Outcome<T> | Promise<Outcome<T>>
+) => Outcome<T> | PromiseLike<Outcome<T>>
 
 /** Wraps a handler whose request makes `countOf` entries. Beyond its principal's share, it is rejected. */
 export function withReserve<D extends Deps, R, T>(
@@ -64,7 +64,6 @@ function admitting<D extends Deps, R, T>(
       reserve.release(context.principal, count)
     }
   }
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
   return (deps, request, context) =>
     (deps.purgatory.hasCapacity(kind) ? handler : fromReserve)(deps, request, context)
 }

@@ -8,13 +8,14 @@ import {
   type ReplicaFetchResponse,
 } from '../../../core/api/replica-fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
+import { type PendingResponse } from '../../ports/pending-response.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 
 export function replicaFetch(
   deps: BrokerDeps,
   request: ReplicaFetchRequest,
   context: RequestContext,
-): Outcome<ReplicaFetchResponse> | Promise<Outcome<ReplicaFetchResponse>> {
+): Outcome<ReplicaFetchResponse> | PendingResponse<ReplicaFetchResponse> {
   const { replicaId, brokerEpoch } = request
   if (context.broker?.brokerId !== replicaId) {
     return reject('CLUSTER_AUTHORIZATION_FAILED', `the caller is not broker ${replicaId}`)

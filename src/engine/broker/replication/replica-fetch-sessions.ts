@@ -24,6 +24,7 @@ import { type Confirmations } from '../../../core/replica/confirmations.ts'
 import { checkReplicaFetch } from '../../../core/replica/fetch-check.ts'
 import { LeaderSession } from '../../../core/replica/fetch-session.ts'
 import { type Clock } from '../../ports/clock.ts'
+import { PendingResponse } from '../../ports/pending-response.ts'
 import { DeadlineTimer } from '../../runtime/deadline-timer.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type TimerWheel, type WheelEntry } from '../../runtime/timer-wheel.ts'
@@ -59,7 +60,7 @@ interface DelayedFetch {
   readonly bytesMax: number
   /** When the follower accepts throttled records again, or 0 if it accepts them now. */
   readonly acceptsAtMs: number
-  readonly respond: (outcome: Outcome<ReplicaFetchResponse>) => void
+  readonly response: PendingResponse<ReplicaFetchResponse>
   /** Its signal is read only for `contact`, because creating one for every fetch is expensive. */
   readonly context: RequestContext
 }
@@ -125,7 +126,7 @@ export class ReplicaFetchSessions {
   fetch(
     request: ReplicaFetchRequest,
     context: RequestContext,
-  ): Outcome<ReplicaFetchResponse> | Promise<Outcome<ReplicaFetchResponse>> {
+  ): Outcome<ReplicaFetchResponse> | PendingResponse<ReplicaFetchResponse> {
     const state = this.#sessionOf(request)
     if (state === undefined || !state.session.accept(request)) {
       return reject('INVALID_REQUEST', 'unknown fetch session: start a new one')
@@ -135,9 +136,8 @@ export class ReplicaFetchSessions {
     respondEmpty(state)
     const { bytesMax, copyAfterMs } = request
     const acceptsAtMs = copyAfterMs === 0 ? 0 : nowMs + copyAfterMs
-    const response = new Promise<Outcome<ReplicaFetchResponse>>((respond) => {
-      state.delayed = { bytesMax, acceptsAtMs, respond, context }
-    })
+    const response = new PendingResponse<ReplicaFetchResponse>()
+    state.delayed = { bytesMax, acceptsAtMs, response, context }
     state.expiryTimer.set(Math.min(context.deadlineAtMs, nowMs + request.waitMsMax))
     // The first request of a session does not follow a response, so it may predate the pending rounds.
     if (request.sequence === 0) state.pendingRounds.clear()
@@ -327,10 +327,11 @@ export class ReplicaFetchSessions {
     for (const [key, round] of pending) state.pendingRounds.set(key, round)
     // This response carries the current high watermark. A later advance starts a new delay.
     state.watermarkTimer.set(Infinity)
-    if (reading === undefined) delayed.respond({ ok: true, value: { partitions: updates } })
+    if (reading === undefined)
+      delayed.response.respond({ ok: true, value: { partitions: updates } })
     else
       this.#deps.background.spawn('replica-read', async () => {
-        delayed.respond({ ok: true, value: { partitions: [...updates, await reading] } })
+        delayed.response.respond({ ok: true, value: { partitions: [...updates, await reading] } })
       })
   }
 
@@ -435,7 +436,7 @@ export class ReplicaFetchSessions {
 
 /** Completes the session's delayed fetch, if it has one, without updates. */
 function respondEmpty(state: SessionState): void {
-  state.delayed?.respond({ ok: true, value: { partitions: [] } })
+  state.delayed?.response.respond({ ok: true, value: { partitions: [] } })
   state.delayed = undefined
   state.expiryTimer.set(Infinity)
 }

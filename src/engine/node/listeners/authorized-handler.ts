@@ -34,12 +34,11 @@ export function authorized(
   const { authorizer, isReady } = authorization
   return {
     // There is no `await` between the check and the call, so requests keep their arrival order.
-    // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
     handle: <A extends ApiName>(
       api: A,
       request: Apis[A]['request'],
       context: RequestContext,
-    ): Promise<Outcome<Apis[A]['response']>> => {
+    ): PromiseLike<Outcome<Apis[A]['response']>> => {
       const access = authorizer.accessOf(context.principal, context.peer)
       if (access === undefined) return handler.handle(api, request, context)
       if (!isReady())

@@ -100,12 +100,11 @@ export class ClientQuotas {
   /** Returns a handler that forwards each request synchronously and throttles clients that exceed their quota. */
   wrap(handler: RequestHandler): RequestHandler {
     return {
-      // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
       handle: <A extends ApiName>(
         api: A,
         request: Apis[A]['request'],
         context: RequestContext,
-      ): Promise<Outcome<Apis[A]['response']>> => {
+      ): PromiseLike<Outcome<Apis[A]['response']>> => {
         const { image, isTrusted } = this.#options
         const { quotas } = image()
         if (quotas.size === 0 || (context.broker !== undefined && isTrusted(context)))
@@ -118,12 +117,11 @@ export class ClientQuotas {
     }
   }
 
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
   #handle<A extends ApiName>(
     handler: RequestHandler,
     call: LimitedCall<A>,
     budgets: Budgets,
-  ): Promise<Outcome<Apis[A]['response']>> {
+  ): PromiseLike<Outcome<Apis[A]['response']>> {
     const { clock } = this.#options
     const { api, context } = call
     const startMs = clock.nowMs()
@@ -142,12 +140,11 @@ export class ClientQuotas {
     })
   }
 
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
   #dispatch(
     handler: RequestHandler,
     call: LimitedCall<ApiName>,
     budgets: Budgets,
-  ): Promise<Outcome<unknown>> {
+  ): PromiseLike<Outcome<unknown>> {
     const { api, request, context } = call
     const [changes, bytes] = [budgets.controller_mutation_rate, bytesBudget(api, budgets)]
     if (changes !== undefined && isMutation(api))

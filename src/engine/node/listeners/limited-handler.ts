@@ -16,7 +16,6 @@ import { type RequestHandler } from '../../ports/request-handler.ts'
 
 export function withRequestLimits(handler: RequestHandler): RequestHandler {
   return {
-    // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
     handle: (api, request, context) => {
       const rejection =
         rejectEntries(api, request) ?? rejectStrings(api, request) ?? rejectEmbedded(api, request)

@@ -61,7 +61,6 @@ export function brokerService(targets: RequestTargets, nodeId: NodeId): Listener
     apis: apisOfBrokers(),
     isStarting: () => targets.broker()?.hasStarted() !== true,
     handler: {
-      // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
       handle: (api, request, context) => {
         const broker = targets.broker()
         if (broker === undefined) return Promise.resolve(notReady)

@@ -71,12 +71,11 @@ export class NodeAudit {
   wrap(handler: RequestHandler): RequestHandler {
     if (this.#ports.openAudit === undefined) return handler
     return {
-      // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
       handle: <A extends ApiName>(
         api: A,
         request: Apis[A]['request'],
         context: RequestContext,
-      ): Promise<Outcome<Apis[A]['response']>> => {
+      ): PromiseLike<Outcome<Apis[A]['response']>> => {
         if (this.#isNode(context)) return handler.handle(api, request, context)
         const audited = autoCreatingApis.has(api) ? this.#withCreationAudit(api, context) : context
         return handler.handle(api, request, audited).then((outcome) => {

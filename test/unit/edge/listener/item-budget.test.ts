@@ -22,3 +22,14 @@ test('many connections together cannot exceed the budget by their allowances', (
   releases[0]?.()
   expect(budget.available({ itemCount: 0 })).toBe(connectionItemCount)
 })
+
+test('a waiting request starts only after the call that released the budget has returned', async () => {
+  const budget = new ItemBudget(systemClock(), { requestCountMax: 1, inFlightCountMax: 1 })
+  const release = budget.take({ itemCount: 0 }, 1)
+  const events: string[] = []
+  budget.wait(() => events.push('started'))
+  release()
+  events.push('released')
+  await Promise.resolve()
+  expect(events).toEqual(['released', 'started'])
+})

@@ -42,9 +42,8 @@ test('a log that moves to another directory during DescribeLogDirs is described 
 
     nextPauseMs = 20_000
     let isDescribed = false
-    const describing = broker
-      .handle('describe-log-dirs', {}, context)
-      .finally(() => (isDescribed = true))
+    const handled = Promise.resolve(broker.handle('describe-log-dirs', {}, context))
+    const describing = handled.finally(() => (isDescribed = true))
     await fixture.request(1, 'alter-replica-log-dirs', { moves })
     await fixture.until(() => moves.every(({ partition, path }) => pathOf(partition) === path))
     expect(isDescribed).toBe(false)
