@@ -60,6 +60,9 @@ interface InFlightRequest {
   readonly send: (parts: readonly Uint8Array[]) => void
 }
 
+/** Cheaper than `queueMicrotask`, which creates an async resource for each call. */
+const endOfTurn = Promise.resolve()
+
 export class KafkaConnection {
   readonly peer: string
   readonly #socket: Socket
@@ -425,7 +428,7 @@ export class KafkaConnection {
     // One commit often completes several requests of a connection, whose responses can then share a system call.
     if (this.#responses.count > 0 && socket.writableCorked === 0) {
       socket.cork()
-      queueMicrotask(this.#uncork)
+      endOfTurn.then(this.#uncork, this.#uncork)
     }
     const isCorked = parts.length > 1
     if (isCorked) socket.cork()

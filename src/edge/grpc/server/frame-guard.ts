@@ -10,6 +10,7 @@
 import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type { ConnectionMemory } from '../../listener/memory-pool.ts'
+import { skipReadQueue } from '../../listener/skip-read-queue.ts'
 import { limitReadAhead } from '../http2-internals.ts'
 import { prefixBytes } from '../fast-path/message-reader.ts'
 
@@ -50,11 +51,6 @@ class FrameGuard {
   #unreadBytes = 0
   #progressAtMs = 0
   #isReadRequested = true
-  /**
-   * At first and after a pause, Node might not replenish the window until a chunk has passed through the stream's read
-   * queue.
-   */
-  #needsQueue = true
   #stopWaiting: (() => void) | undefined
   #untrackFrame: (() => void) | undefined
 
@@ -68,18 +64,7 @@ class FrameGuard {
     this.#pause = stream.pause.bind(stream)
     this.#resume = stream.resume.bind(stream)
     limitReadAhead(stream) // Otherwise Node accepts 64 KiB more than the window.
-    const push = stream.push.bind(stream)
-    stream.push = (chunk: unknown, encoding?: BufferEncoding) => {
-      if (this.#canSkipQueue(chunk)) {
-        stream.emit('data', chunk)
-        return true
-      }
-      this.#needsQueue = false
-      const canPushMore = push(chunk, encoding)
-      this.#updateUnread()
-      return canPushMore
-    }
-    stream.on('pause', () => (this.#needsQueue = true))
+    skipReadQueue(stream, this.#updateUnread.bind(this))
     stream.pause = () => {
       this.#isReadRequested = false
       this.#pause()
@@ -119,13 +104,6 @@ class FrameGuard {
     this.#releaseFrame()
     this.#countUnread(-this.#unreadBytes)
     this.#unreadBytes = 0
-  }
-
-  /** A chunk can skip the read queue of a flowing stream. That queue costs two ticks and a native call per chunk. */
-  #canSkipQueue(chunk: unknown): boolean {
-    if (!(chunk instanceof Uint8Array)) return false
-    const { readableFlowing, readableLength } = this.#stream
-    return !this.#needsQueue && readableFlowing === true && readableLength === 0
   }
 
   #updateUnread(): void {

@@ -1,0 +1,24 @@
+/**
+ * Lets the chunks of a flowing stream skip its read queue. Node.js would emit such a chunk at once too, but then
+ * schedules a tick to ask for more data, which a socket is already reading.
+ */
+import type { Readable } from 'node:stream'
+
+/** A paused stream still queues its chunks, and stops reading at its high-water mark. */
+export function skipReadQueue(stream: Readable, onQueued?: () => void): void {
+  const push = stream.push.bind(stream)
+  // At first and after a pause, the stream may not be reading until a chunk has passed through the queue.
+  let needsQueue = true
+  stream.on('pause', () => (needsQueue = true))
+  stream.push = (chunk: unknown, encoding?: BufferEncoding) => {
+    const isFlowing = !needsQueue && stream.readableFlowing === true && stream.readableLength === 0
+    if (isFlowing && chunk instanceof Uint8Array) {
+      stream.emit('data', chunk)
+      return true
+    }
+    needsQueue = false
+    const canPushMore = push(chunk, encoding)
+    onQueued?.()
+    return canPushMore
+  }
+}
