@@ -3,6 +3,7 @@
  * interprets the tables. `codecs.ts` caches the results.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
+import { type FieldLayout, fieldReader, fieldWriter, type Struct } from './field-access.ts'
 import { type WireReader } from './reader.ts'
 import {
   type Codec,
@@ -15,14 +16,9 @@ import {
 import { type Field, type Fields, hasVersion, type ScalarName } from './schema.ts'
 import { WireWriter } from './writer.ts'
 
-type Struct = Record<string, unknown>
-
-interface Member {
+interface TaggedMember {
   readonly name: string
   readonly codec: Codec<unknown>
-}
-
-interface TaggedMember extends Member {
   readonly tag: number
   readonly isStruct: boolean
 }
@@ -39,9 +35,7 @@ const tagCountMax = 64
 /** Compiles the codec of a structure for one version. */
 export function compile(fields: Fields, options: CompileOptions): Codec<Struct> {
   const defaults: Struct = {}
-  const untagged: Member[] = []
-  /** Every field in order. One without a codec is not in this version, or is tagged. */
-  const layout: { name: string; codec: Codec<unknown> | undefined; defaultValue: unknown }[] = []
+  const layout: FieldLayout[] = []
   const tagged: TaggedMember[] = []
   const strings: string[] = []
   for (const [name, field] of Object.entries(fields)) {
@@ -53,22 +47,24 @@ export function compile(fields: Fields, options: CompileOptions): Codec<Struct> 
     layout.push({ name, codec: isInline ? codec : undefined, defaultValue: defaults[name] })
     if (!isInVersion) continue
     if (!('versions' in field) && field[0] === 'string') strings.push(name)
-    const member = { name, codec: { ...codec, defaultValue: defaults[name] } }
-    if (row.tag === undefined) untagged.push(member)
-    else tagged.push({ ...member, tag: row.tag, isStruct: 'fields' in field })
+    if (row.tag === undefined) continue
+    const withDefault = { ...codec, defaultValue: defaults[name] }
+    tagged.push({ name, codec: withDefault, tag: row.tag, isStruct: 'fields' in field })
   }
   tagged.sort((left, right) => left.tag - right.tag)
   let bytesMin = options.isFlexible ? 1 : 0
-  for (const { codec } of untagged) bytesMin += codec.bytesMin
+  for (const { codec } of layout) bytesMin += codec?.bytesMin ?? 0
+  // Most structures are only read or only written.
+  let readFields: ReturnType<typeof fieldReader> | undefined
+  let writeFields: ReturnType<typeof fieldWriter> | undefined
   return {
     defaultValue: defaults,
     bytesMin,
     read(from) {
-      const struct: Struct = {}
       const { items } = from
       const elementCount = items?.elementCount ?? 0
-      for (const { name, codec, defaultValue } of layout)
-        struct[name] = codec === undefined ? defaultValue : codec.read(from)
+      readFields ??= fieldReader(layout)
+      const struct = readFields(from)
       if (options.isFlexible) readTagged(from, tagged, struct)
       if (items !== undefined && items.elementCount > elementCount)
         for (const name of strings)
@@ -76,10 +72,8 @@ export function compile(fields: Fields, options: CompileOptions): Codec<Struct> 
       return struct
     },
     write(to, struct) {
-      for (const { name, codec } of untagged) {
-        const value = struct[name]
-        codec.write(to, value === undefined ? codec.defaultValue : value)
-      }
+      writeFields ??= fieldWriter(layout)
+      writeFields(to, struct)
       if (options.isFlexible) writeTagged(to, tagged, struct)
     },
   }
@@ -156,6 +150,7 @@ export function skipTagged(from: WireReader): void {
 
 function readTagged(from: WireReader, members: readonly TaggedMember[], struct: Struct): void {
   const count = from.uvarint()
+  if (count === 0) return
   if (count > tagCountMax)
     throw new MalformedBytesError(`${count} tagged fields exceed the limit of ${tagCountMax}`)
   from.items?.add(count)
@@ -174,12 +169,11 @@ function readTagged(from: WireReader, members: readonly TaggedMember[], struct: 
 }
 
 function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: Struct): void {
-  if (members.length === 0) {
-    to.uvarint(0)
-    return
-  }
-  const present = members.filter(({ name, codec }) => !isDefault(struct[name], codec.defaultValue))
+  const present: TaggedMember[] = []
+  for (const member of members)
+    if (!isDefault(struct[member.name], member.codec.defaultValue)) present.push(member)
   to.uvarint(present.length)
+  if (present.length === 0) return
   const nullStruct = present.find(({ name, isStruct }) => isStruct && struct[name] === null)
   for (const { tag, name, codec } of present) {
     if (tag === nullStruct?.tag) continue
