@@ -5,6 +5,9 @@
  * pointer to the new one. Once an old table has been promoted to the old space, every minor GC retains all later
  * tables, and everything they ever held, until the next major GC. This map therefore stores each item in a slot, which
  * `take` empties.
+ *
+ * A `Map` also reallocates its table whenever its last item is deleted. An item that is added while there is no other,
+ * such as a follower's only fetch, is therefore kept outside of it.
  */
 
 interface ItemSlot<T> {
@@ -14,10 +17,13 @@ interface ItemSlot<T> {
 /** Items by numeric ID, in insertion order. */
 export class InFlight<T extends object> {
   readonly #slots = new Map<number, ItemSlot<T>>()
+  /** If present, it is older than every item in `#slots`. */
+  #first: T | undefined
+  #firstId = 0
   #lastId = 0
 
   get size(): number {
-    return this.#slots.size
+    return this.#slots.size + (this.#first === undefined ? 0 : 1)
   }
 
   /** Adds an item under a generated ID and returns the ID. Do not mix it with `put` on one instance. */
@@ -29,15 +35,24 @@ export class InFlight<T extends object> {
 
   /** Adds an item under an ID that must not be in use. */
   put(id: number, item: T): void {
-    this.#slots.set(id, { item })
+    if (this.#first !== undefined || this.#slots.size > 0) this.#slots.set(id, { item })
+    else {
+      this.#first = item
+      this.#firstId = id
+    }
   }
 
   has(id: number): boolean {
-    return this.#slots.has(id)
+    return (this.#first !== undefined && this.#firstId === id) || this.#slots.has(id)
   }
 
   /** Removes and returns an item. Returns undefined if it was already removed. */
   take(id: number): T | undefined {
+    const first = this.#first
+    if (first !== undefined && this.#firstId === id) {
+      this.#first = undefined
+      return first
+    }
     const slot = this.#slots.get(id)
     if (slot === undefined) return undefined
     this.#slots.delete(id)
@@ -46,13 +61,15 @@ export class InFlight<T extends object> {
     return item
   }
 
-  /** Iterates over IDs and items. Items that are removed during the iteration are skipped. */
+  /** Iterates over IDs and items. Items that are removed during the iteration are skipped, and new ones may be. */
   *entries(): IterableIterator<readonly [number, T]> {
+    if (this.#first !== undefined) yield [this.#firstId, this.#first]
     for (const [id, { item }] of this.#slots) if (item !== undefined) yield [id, item]
   }
 
-  /** Items that are removed during the iteration are skipped. */
+  /** Like `entries`, without the IDs. */
   *[Symbol.iterator](): IterableIterator<T> {
+    if (this.#first !== undefined) yield this.#first
     for (const { item } of this.#slots.values()) if (item !== undefined) yield item
   }
 }

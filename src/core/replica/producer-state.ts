@@ -415,15 +415,12 @@ function withRange(
     return [...ranges.slice(1 - sequenceRangeCountMax), next]
   const count = last.recordCount + next.recordCount
   const dropped = Math.max(0, count - rangeRecordsMax)
-  return [
-    ...ranges.slice(0, -1),
-    {
-      firstSequence: sequencePlus(last.firstSequence, dropped),
-      recordCount: count - dropped,
-      baseOffset: offset(last.baseOffset + dropped),
-      appendTimeMs: last.appendTimeMs,
-    },
-  ]
+  return ranges.with(-1, {
+    firstSequence: sequencePlus(last.firstSequence, dropped),
+    recordCount: count - dropped,
+    baseOffset: offset(last.baseOffset + dropped),
+    appendTimeMs: last.appendTimeMs,
+  })
 }
 
 function continues(last: SequenceRange, next: SequenceRange): boolean {

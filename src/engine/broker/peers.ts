@@ -2,6 +2,7 @@
 import { type NodeId } from '../../base/id.ts'
 import { findListener } from '../../base/listener-name.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type BrokerInfo } from '../../core/replica/isr-change.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 
@@ -9,8 +10,9 @@ export class Peers {
   readonly #metadata: Pick<MetadataPublisher, 'current'>
   readonly #listener: string
   readonly #localId: NodeId
-  /** The inter-broker endpoint among those of a registration. Every follower fetch looks one up. */
-  readonly #endpoints = new WeakMap<readonly Endpoint[], Endpoint>()
+  /** Every follower fetch needs an endpoint, so each is looked up once for these registrations. */
+  readonly #endpoints = new Map<NodeId, Endpoint>()
+  #brokers: MetadataImage['brokers'] | undefined
 
   constructor(options: {
     readonly metadata: Pick<MetadataPublisher, 'current'>
@@ -32,10 +34,13 @@ export class Peers {
   }
 
   endpoint(id: NodeId): Endpoint | undefined {
-    const endpoints = this.#metadata.current().brokers.get(id)?.endpoints
-    if (endpoints === undefined) return undefined
-    const endpoint = this.#endpoints.get(endpoints) ?? findListener(endpoints, this.#listener)
-    if (endpoint !== undefined) this.#endpoints.set(endpoints, endpoint)
+    const { brokers } = this.#metadata.current()
+    if (brokers !== this.#brokers) this.#endpoints.clear()
+    this.#brokers = brokers
+    const known = this.#endpoints.get(id)
+    if (known !== undefined) return known
+    const endpoint = findListener(brokers.get(id)?.endpoints ?? [], this.#listener)
+    if (endpoint !== undefined) this.#endpoints.set(id, endpoint)
     return endpoint
   }
 

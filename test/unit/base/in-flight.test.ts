@@ -1,4 +1,5 @@
 /** Tests of the `InFlight` map. */
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { InFlight } from '../../../src/base/in-flight.ts'
 
@@ -23,4 +24,27 @@ test('an item that is removed during iteration is skipped', () => {
     requests.take(ids[1] ?? 0)
   }
   expect(seen).toEqual(['a', 'c'])
+})
+
+test('any sequence of additions and removals matches a Map', () => {
+  fc.assert(
+    fc.property(fc.array(fc.integer({ min: 0, max: 3 })), (ids) => {
+      const requests = new InFlight<object>()
+      const model = new Map<number, object>()
+      for (const [step, id] of ids.entries()) {
+        expect(requests.has(id)).toBe(model.has(id))
+        if (model.has(id)) {
+          expect(requests.take(id)).toBe(model.get(id))
+          model.delete(id)
+        } else {
+          const item = { step }
+          requests.put(id, item)
+          model.set(id, item)
+        }
+        expect(requests.size).toBe(model.size)
+        expect([...requests.entries()]).toEqual([...model])
+        expect([...requests]).toEqual([...model.values()])
+      }
+    }),
+  )
 })

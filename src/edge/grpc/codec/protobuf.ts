@@ -6,6 +6,7 @@
  * It supports only what those messages need: integers from 0 to 2^53 − 1, strings, bytes, nested messages, and field
  * numbers up to 15, whose tags fit in one byte.
  */
+import { Buffer } from 'node:buffer' // The global is a getter, which would run for every message.
 import { assert } from '../../../base/assert.ts'
 import { releaseSlice } from '../../../base/buffer-refcount.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'

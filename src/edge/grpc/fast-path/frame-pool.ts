@@ -2,6 +2,7 @@
  * Reusable buffers (slabs) for outgoing frames. With a new buffer for every 1 MiB frame, V8 runs a full collection
  * every 20 MB, which takes a third to a half of a producer's CPU time.
  */
+import { Buffer } from 'node:buffer'
 
 const kib = 1024
 /** Node serves smaller frames from its own pool. */

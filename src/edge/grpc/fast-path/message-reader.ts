@@ -3,6 +3,7 @@
  * common case. From the first message that is compressed, too large or undecodable, it passes all data to grpc-js, so
  * that decompression and error statuses are implemented once.
  */
+import { Buffer } from 'node:buffer'
 import { uint32At } from '../../../base/big-endian.ts'
 
 /** Length of the gRPC message prefix: a compression flag and the message length. */
@@ -50,10 +51,11 @@ export class MessageReader<M> {
       if (this.#body === undefined) at = this.#readPrefix(chunk, at)
       else {
         const copiedBytes = Math.min(chunk.length - at, this.#body.length - this.#filledBytes)
-        this.#body.set(
-          new Uint8Array(chunk.buffer, chunk.byteOffset + at, copiedBytes),
-          this.#filledBytes,
-        )
+        const isWhole = copiedBytes === chunk.length
+        const part = isWhole
+          ? chunk
+          : new Uint8Array(chunk.buffer, chunk.byteOffset + at, copiedBytes)
+        this.#body.set(part, this.#filledBytes)
         this.#filledBytes += copiedBytes
         at += copiedBytes
       }
