@@ -178,7 +178,7 @@ export class KafkaConnection {
     const take = (): boolean => {
       if (!memory.tryReserve(bytes)) return false
       const untrackFrame = memory.trackFrame({
-        progressAtMs: () => this.#activeAtMs,
+        progressAtMs: () => (memory.isPipelineFull() ? Infinity : this.#activeAtMs),
         end: () => {
           this.#socket.destroy()
         },
@@ -454,6 +454,7 @@ export class KafkaConnection {
       this.#responses.count >= requestCountMax ||
       this.#socket.writableLength >= unsentBytesMax ||
       this.#mutedUntilMs > 0 ||
+      this.#options.memory.isPipelineFull() ||
       (!hasReserved && this.#options.memory.isFull())
     )
   }

@@ -6,6 +6,13 @@
  */
 export const connectionBytesMax = 32 * 1024 * 1024
 
+/**
+ * While the node is handling `nodeBytes` of requests, a Kafka connection with `connectionBytes` of them waits for its
+ * own responses before it is read again. A longer backlog adds no throughput: it outlives the tail cache and the young
+ * generation of the heap. Kafka handles one request per connection at all times.
+ */
+export const pipelineLimits = { nodeBytes: 8 * 1024 * 1024, connectionBytes: 64 * 1024 }
+
 /** A stream is closed if its partially received frame stalls for this long while other connections wait for memory. */
 export const frameStallMsMax = 10_000
 

@@ -15,6 +15,7 @@
  * - The full length of a partially received frame is reserved up front, so two frames never deadlock.
  */
 import type { Clock, Timer } from '../../engine/ports/clock.ts'
+import { pipelineLimits } from './limits.ts'
 
 /** A partially received frame, which the pool watches for stalls. */
 export interface PartialFrame {
@@ -50,6 +51,8 @@ export class MemoryPool {
   #bytes = 0
   /** The part of `#bytes` that unauthenticated connections hold. */
   #unauthenticatedBytes = 0
+  /** The part of `#bytes` that request handlers are still using. */
+  #handlerBytes = 0
   #timer: Timer | undefined
 
   constructor(options: MemoryPoolOptions) {
@@ -80,6 +83,10 @@ export class MemoryPool {
         if (isUnauthenticated) this.#unauthenticatedBytes += bytes
         if (bytes < 0 && this.#waiting.size > 0) this.#wake()
       },
+      addHandlerBytes: (bytes) => {
+        this.#handlerBytes += bytes
+      },
+      hasBacklog: () => this.#handlerBytes >= pipelineLimits.nodeBytes,
       hasCapacity: (held, bytes) =>
         (!isUnauthenticated || this.#hasUnauthenticatedCapacity(held + bytes)) &&
         this.#hasCapacity(held, bytes),
@@ -147,6 +154,8 @@ export class MemoryPool {
 /** The operations of `MemoryPool` that one connection's account uses. */
 interface PoolAccess {
   readonly add: (bytes: number) => void
+  readonly addHandlerBytes: (bytes: number) => void
+  readonly hasBacklog: () => boolean
   readonly hasCapacity: (held: number, bytes: number) => boolean
   readonly markAuthenticated: (held: number) => void
   readonly fairBytes: () => number
@@ -200,6 +209,11 @@ export class ConnectionMemory {
     return true
   }
 
+  /** Whether the connection's next request should wait for its earlier ones. See `pipelineLimits`. */
+  isPipelineFull(): boolean {
+    return this.#handlerBytes >= pipelineLimits.connectionBytes && this.#pool.hasBacklog()
+  }
+
   /** Counts bytes that are already in memory, regardless of the limits. A negative value releases bytes. */
   add(bytes: number): void {
     if (this.#isClosed) return
@@ -216,8 +230,10 @@ export class ConnectionMemory {
     if (this.#isClosed) return () => undefined
     this.add(bytes)
     this.#handlerBytes += bytes
+    this.#pool.addHandlerBytes(bytes)
     return () => {
       this.#handlerBytes -= bytes
+      this.#pool.addHandlerBytes(-bytes)
       if (this.#isClosed) this.#pool.add(-bytes)
       else this.add(-bytes)
     }

@@ -6,6 +6,7 @@ import { reject } from '../../../../src/core/api/error-code.ts'
 import { apiVersionsApi, metadataApi } from '../../../../src/core/wire/schemas/cluster.ts'
 import { fetchApi, produceApi } from '../../../../src/core/wire/schemas/log.ts'
 import { FrameDecoder } from '../../../../src/edge/kafka/frame-decoder.ts'
+import { pipelineLimits } from '../../../../src/edge/listener/limits.ts'
 import { RejectionLog } from '../../../../src/edge/listener/rejection-log.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import {
@@ -216,6 +217,39 @@ test('large requests that arrive in chunks wait for memory, and all get a respon
   for (const peer of peers) expect((await peer.next()).correlationId).toBe(1)
   expect(sizes).toEqual(peers.map(() => 900_000))
   for (const peer of peers) await peer[Symbol.asyncDispose]()
+  await listener.close({ graceMs: 0 })
+})
+
+test('with a backlog on the node, a connection waits for its own requests, and delays no other', async () => {
+  const pending: (() => void)[] = []
+  let pendingCountMax = 0
+  const handlers: Handlers = {
+    produce: async ({ partitions }) => {
+      if (partitions[0]?.records.length === 100) return producedAt(0)
+      await new Promise<void>((resolve) => {
+        pendingCountMax = Math.max(pendingCountMax, pending.push(resolve))
+      })
+      return producedAt(0)
+    },
+  }
+  const { listener, peer } = await open(handlers)
+  const backlogCount = pipelineLimits.nodeBytes / (1024 * 1024)
+  const sentCount = 2 * backlogCount
+  for (let id = 0; id < sentCount; id++)
+    peer.send(produceApi, 9, id, requestOf(-1, 'orders', 1024 * 1024))
+  await expect.poll(() => pending.length, { timeout: 30_000 }).toBeGreaterThanOrEqual(backlogCount)
+  await using other = await TestKafkaClient.connect(listener.endpoint.port)
+  for (let id = 0; id < 20; id++) {
+    other.send(produceApi, 9, id, requestOf(-1))
+    expect((await other.next()).correlationId).toBe(id)
+  }
+  for (let id = 0; id < sentCount; id++) {
+    await expect.poll(() => pending.length, { timeout: 30_000 }).toBeGreaterThan(0)
+    pending.shift()?.()
+    expect((await peer.next()).correlationId).toBe(id)
+  }
+  expect(pendingCountMax).toBe(backlogCount)
+  await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
 })
 
