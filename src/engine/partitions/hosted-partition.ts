@@ -247,6 +247,7 @@ export class HostedPartition {
     assert(this.producers.isCurrent(), 'a leader appended before its producer state was loaded')
     const endBefore = this.log.endOffset()
     this.log.setRarelyRead(false)
+    this.log.cacheUntilCommitted(this.state)
     this.log.submit(bytes, mayHaveGaps, listener)
     this.producers.appended(bytes)
     this.counts.records += this.log.endOffset() - endBefore

@@ -85,3 +85,8 @@ export interface MaxTimestampQuery {
  * if its outcome is unknown. It must not throw.
  */
 export type AppendListener = (failure: Error | undefined) => void
+
+/** How far a log is replicated. */
+export interface CommitProgress {
+  readonly highWatermark: () => Offset
+}

@@ -15,6 +15,7 @@ import { type DiskSpace } from './directory/directory-space.ts'
 import { type LogPolicy } from './log-policy.ts'
 import {
   type AppendListener,
+  type CommitProgress,
   type MaxTimestampQuery,
   type LogQuery,
   type LogRead,
@@ -253,6 +254,14 @@ export class PartitionLog {
    */
   setRarelyRead(isRarelyRead: boolean): void {
     this.#log.state.setRarelyRead(isRarelyRead && this.#log.deps.settings.usesDirectIo)
+  }
+
+  /**
+   * Keeps batches above the high watermark in the tail cache while it has space, however long followers take to fetch
+   * them. It is a hint, which the log forgets when its tail is empty.
+   */
+  cacheUntilCommitted(progress: CommitProgress): void {
+    this.#log.state.tail.cacheUntilCommitted(progress)
   }
 
   /** Returns the newest producer snapshot that is valid for this log's records. */

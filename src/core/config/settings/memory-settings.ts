@@ -26,7 +26,7 @@ export const memorySettings = {
   'log.tail.cache.bytes': int(
     'static',
     32 * mib,
-    'Memory that caches the newest batches for followers and consumers, in bytes, divided among the log directories. Under load, batches older than 250 ms use at most an eighth of it.',
+    'Memory that caches the newest batches for followers and consumers, in bytes, divided among the log directories. Under load, committed batches older than 250 ms use at most an eighth of it.',
     { min: 0 },
   ),
 } as const

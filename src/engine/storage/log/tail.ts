@@ -10,7 +10,7 @@
 import { present } from '../../../base/assert.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type CacheMode } from '../../ports/file-store.ts'
-import { type LogQuery, type LogRead } from '../log-query.ts'
+import { type CommitProgress, type LogQuery, type LogRead } from '../log-query.ts'
 import {
   sliceRun,
   indexOfBatch,
@@ -28,8 +28,9 @@ const freeChunksMax = 64
 export const viewFractionMin = 1 / 8
 
 /**
- * Beyond this fraction of its limit, the cache keeps only entries younger than `cachedMsMax`. Readers at the tail are
- * done by then. A buffer that lives longer is promoted to the old generation, where only a full garbage collection frees it.
+ * Beyond this fraction of its limit, the cache keeps only entries that are uncommitted or younger than `cachedMsMax`.
+ * Readers at the tail are done by then. A buffer that lives longer is promoted to the old generation, where only a full
+ * garbage collection frees it.
  */
 const agelessFraction = 1 / 8
 const cachedMsMax = 250
@@ -100,9 +101,20 @@ export class LogTail {
   readonly #pool: ChunkPool
   #entries: TailEntry[] = []
   #headIndex = 0
+  #progress: CommitProgress | undefined
 
   constructor(pool: ChunkPool) {
     this.#pool = pool
+  }
+
+  /** See `PartitionLog.cacheUntilCommitted`. */
+  cacheUntilCommitted(progress: CommitProgress): void {
+    this.#progress = progress
+  }
+
+  /** Whether followers have yet to fetch an entry of this tail. */
+  isUncommitted({ isGone, run }: TailEntry): boolean {
+    return !isGone && this.#progress !== undefined && run.next > this.#progress.highWatermark()
   }
 
   push(run: RunSummary, bytes: Uint8Array): TailEntry {
@@ -221,6 +233,7 @@ export class LogTail {
   #reset(): void {
     this.#entries = []
     this.#headIndex = 0
+    this.#progress = undefined
   }
 
   #indexOf(offset: Offset): number {
@@ -277,7 +290,8 @@ export class TailCache {
   #mustEvict(nowMs: number): boolean {
     const oldest = this.#entries[this.#headIndex]
     if (oldest === undefined || this.#bytes <= this.#bytesMax * agelessFraction) return false
-    return this.#bytes > this.#bytesMax || nowMs - oldest.cachedAtMs > cachedMsMax
+    if (this.#bytes > this.#bytesMax) return true
+    return nowMs - oldest.cachedAtMs > cachedMsMax && !oldest.tail.isUncommitted(oldest)
   }
 
   #evict(): void {

@@ -56,3 +56,24 @@ test('beyond an eighth of its limit, the cache keeps only recent batches', () =>
   entries.push(append(6, 60_000))
   expect(keptCount()).toBe(2)
 })
+
+test('an uncommitted batch stays in the cache whatever its age, until the cache is full', () => {
+  const tail = new LogTail(new ChunkPool())
+  const cache = new TailCache(8 * batchBytes)
+  let highWatermark = 0
+  const append = (at: number) => {
+    const bytes = batchAt(at)
+    tail.cacheUntilCommitted({ highWatermark: () => offset(highWatermark) })
+    const entry = tail.push(runOf([bytes]), bytes)
+    cache.add(entry, 'cached', at * 1000)
+    return entry
+  }
+  const entries = [0, 1, 2, 3].map(append)
+  const firstKept = () => entries.findIndex(({ isGone }) => !isGone)
+  expect(firstKept()).toBe(0)
+  highWatermark = 2
+  entries.push(append(4))
+  expect(firstKept()).toBe(2)
+  entries.push(...[5, 6, 7, 8, 9, 10, 11].map(append))
+  expect(entries.length - firstKept()).toBe(7) // The eighth does not fit, because of the headers.
+})
