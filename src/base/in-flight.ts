@@ -61,7 +61,7 @@ export class InFlight<T extends object> {
     return item
   }
 
-  /** Iterates over IDs and items. Items that are removed during the iteration are skipped, and new ones may be. */
+  /** Iterates over IDs and items. Items that are removed during the iteration are skipped. Items added during it may be missed. */
   *entries(): IterableIterator<readonly [number, T]> {
     if (this.#first !== undefined) yield [this.#firstId, this.#first]
     for (const [id, { item }] of this.#slots) if (item !== undefined) yield [id, item]

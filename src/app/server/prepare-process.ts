@@ -18,7 +18,7 @@ const retained: object[] = []
 
 /**
  * Keeps one of the objects that `process.nextTick` creates alive. A full collection would otherwise discard their
- * hidden classes, after which V8 builds each of them on a slow path for the rest of the process's life. Every write to
+ * hidden classes, after which V8 builds each of them on a slow path until the process exits. Every write to
  * a socket or an HTTP/2 stream schedules a tick.
  */
 function retainTickObject(): void {
@@ -32,8 +32,8 @@ function retainTickObject(): void {
 }
 
 /**
- * Sets V8's heap and compiler flags. Call it after loading the server's modules: V8 rejects code that was cached under other flags,
- * which includes Node's built-in modules and everything that the CLI has cached.
+ * Sets V8's heap and compiler flags. Call it after loading the server's modules: V8 rejects code that was cached under
+ * other flags, which includes Node's built-in modules and everything that the CLI has cached.
  * - External memory counts towards the heap limit, so that Buffers alone do not trigger full collections. Node 24
  *   collects too eagerly when there are many Buffers.
  * - The heap may grow to 2.5 times the live memory. With 1 MiB frames passing through a small heap, V8's own factor runs

@@ -1,6 +1,6 @@
 /**
  * Lets the chunks of a flowing stream skip its read queue. Node.js would emit such a chunk at once too, but then
- * schedules a tick to ask for more data, which a socket is already reading.
+ * schedules a tick to request more data, which a socket is already reading.
  */
 import type { Readable } from 'node:stream'
 
