@@ -6,7 +6,7 @@
  * - Every request settles exactly once: by a response, a timeout, an abort or the end of the stream.
  * - The bytes not yet written to the socket are limited. Beyond the limit, requests fail with `overloaded`.
  */
-import { type ClientDuplexStream, status, type StatusObject } from '@grpc/grpc-js'
+import { status, type StatusObject } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { reject } from '../../../core/api/error-code.ts'
 import { type HelloAnswer } from '../../../core/api/hello.ts'
@@ -16,6 +16,7 @@ import type { RequestOptions, ResponseListener } from '../../../engine/ports/tra
 import { type ResponseFrame, cancelFrame, requestFrame } from '../codec/frame.ts'
 import { type WireMessage } from '../codec/protobuf.ts'
 import { Deadlines } from '../deadlines.ts'
+import type { OpenCall } from '../fast-path/client-call.ts'
 import { clientRequestCountMax, clientUnsentBytesMax, frameBytesMax } from '../limits.ts'
 import type { Mapping } from '../mapping/mapping.ts'
 import { type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
@@ -36,9 +37,8 @@ interface SentRequest<R> {
   readonly listener: ResponseListener<R>
 }
 
-export interface ClientStreamOptions<A extends ApiName> {
+export interface ClientStreamOptions<A extends ApiName> extends OpenCall<ResponseFrame<A>> {
   readonly mapping: Mapping<A>
-  readonly call: ClientDuplexStream<WireMessage, ResponseFrame<A>>
   readonly hello: WireMessage
   readonly clock: Clock
   readonly target: CallTarget
@@ -142,7 +142,7 @@ export class ClientStream<A extends ApiName> {
 
   #write(frame: WireMessage): void {
     this.#unsentBytes += frame.length
-    this.#options.call.write(frame, () => {
+    this.#options.send(frame, () => {
       this.#unsentBytes -= frame.length
     })
   }

@@ -273,7 +273,7 @@ export class Connection {
       return readResponseFrame(mapping, bytes)
     }
     const metadata = this.#withSession(new Metadata())
-    const call = openCall(this.#client, path, metadata, read)
+    const { call, send } = openCall(this.#client, path, metadata, read)
     const owner: StreamOwner = {
       onReceived: (response) => {
         this.#onReceived(response)
@@ -294,7 +294,7 @@ export class Connection {
     const clock =
       options.role === 'client' ? backgroundOf(this.#options.clock) : this.#options.clock
     const hello = this.#encodedHello(mapping).frame
-    const stream = new ClientStream({ mapping, call, hello, clock, target, owner })
+    const stream = new ClientStream({ mapping, call, send, hello, clock, target, owner })
     this.#streams.set(api, stream)
     return stream
   }

@@ -13,7 +13,7 @@ import { frameBytesMax } from '../limits.ts'
 import { callIdKey } from '../metadata-keys.ts'
 import { isTestedGrpc } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
-import { writeDirectly } from './message-writer.ts'
+import { type SendMessage, writeDirectly } from './message-writer.ts'
 import { ReadBuffers } from './read-buffers.ts'
 
 /**
@@ -30,6 +30,11 @@ interface StreamCreated {
   readonly headers: OutgoingHttpHeaders
 }
 
+export interface OpenCall<M> {
+  readonly call: ClientDuplexStream<WireMessage, M>
+  readonly send: SendMessage
+}
+
 /** The calls that have no stream yet, by ID. */
 const connecting = new Map<string, (stream: Http2Stream) => void>()
 let isSubscribed = false
@@ -40,18 +45,24 @@ export function openCall<M>(
   path: string,
   metadata: Metadata,
   decode: (bytes: Buffer) => M,
-): ClientDuplexStream<WireMessage, M> {
+): OpenCall<M> {
   if (isTestedGrpc && !isSubscribed) subscribe('http2.client.stream.created', onStreamCreated)
   isSubscribed = true
   const id = randomUUID()
   metadata.set(callIdKey, id)
   const call = client.makeBidiStreamRequest(path, asBuffer, decode, metadata)
+  let send: SendMessage = call.write.bind(call)
   connecting.set(id, (stream) => {
-    writeDirectly(call, stream)
+    send = writeDirectly(call, stream)
     readDirectly(call, stream, decode)
   })
   call.once('status', () => connecting.delete(id))
-  return call
+  return {
+    call,
+    send: (message, onSent) => {
+      send(message, onSent)
+    },
+  }
 }
 
 function onStreamCreated(message: unknown): void {

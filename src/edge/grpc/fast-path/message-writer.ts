@@ -1,7 +1,6 @@
 /**
- * Writes the messages of a call directly to its HTTP/2 stream. The call stays an ordinary `Writable`, so it keeps its
- * order, its callbacks and its `end`. As in grpc-js, a write to a stream that has ended never completes: the status of
- * the call reports the failure.
+ * Writes the messages of a call directly to its HTTP/2 stream. As in grpc-js, a write to a stream that has ended never
+ * completes: the status of the call reports the failure.
  */
 import type { Http2Stream } from 'node:http2'
 import type { Writable } from 'node:stream'
@@ -17,28 +16,47 @@ import { FramePool } from './frame-pool.ts'
 import { prefixBytes } from './message-reader.ts'
 
 const pool = new FramePool()
+/** Beyond this backlog of the stream, messages wait in the call's queue, where their records are not copied yet. */
+const backlogBytesMax = 64 * 1024
 
-/** Applies to all later writes of `call`. grpc-js must not complete a write before it has passed it to the stream. */
-export function writeDirectly(call: Writable, stream: Http2Stream): void {
+/**
+ * Sends a message after all earlier ones, and calls `onSent` when the socket has taken it. The call's `finish` event
+ * may come earlier.
+ */
+export type SendMessage = (message: WireMessage, onSent: () => void) => void
+
+/**
+ * Returns a function that skips the call's write queue, so that small messages can share a socket write. That queue
+ * releases one message at a time, and those are written directly too. grpc-js must not complete a write before it has
+ * passed it to the stream.
+ */
+export function writeDirectly(call: Writable, stream: Http2Stream): SendMessage {
   const writeWithGrpc = call._write.bind(call)
-  call._write = (message: WireMessage, encoding, onWritten) => {
-    const references: ReferencedSlice[] = []
-    const frame = stream.writable ? frameOf(message, references) : undefined
-    if (frame === undefined) {
-      // grpc-js encounters the same closed stream or serialization error, and ends the call.
-      writeWithGrpc(message, encoding, onWritten)
-      return
-    }
-    const onSent = (error: Error | null | undefined): void => {
-      // A destroyed stream reports its writes as complete while the socket may still reference part of them.
-      if (error instanceof Error || stream.destroyed) return
-      pool.release(frame)
-      for (const { slice } of references) releaseSlice(slice)
-      onWritten()
-    }
-    if (references.length === 0) stream.write(frame, onSent)
-    else writeParts(stream, partsOf(frame, references), onSent)
+  call._write = (message: WireMessage, encoding, onSent) => {
+    // grpc-js encounters the same closed stream or serialization error, and ends the call.
+    if (!tryWrite(stream, message, onSent)) writeWithGrpc(message, encoding, onSent)
   }
+  return (message, onSent) => {
+    const mustQueue = call.writableLength > 0 || stream.writableLength > backlogBytesMax
+    if (mustQueue || !tryWrite(stream, message, onSent)) call.write(message, onSent)
+  }
+}
+
+/** Returns false if the stream has ended or the message cannot be serialized. */
+function tryWrite(stream: Http2Stream, message: WireMessage, onSent: () => void): boolean {
+  const references: ReferencedSlice[] = []
+  const frame = stream.writable ? frameOf(message, references) : undefined
+  if (frame === undefined) return false
+  const onWritten = (error: Error | null | undefined): void => {
+    // A destroyed stream reports its writes as complete while the socket may still reference part of them.
+    if (error instanceof Error || stream.destroyed) return
+    pool.release(frame)
+    for (const { slice } of references) releaseSlice(slice)
+    onSent()
+  }
+  if (references.length === 0) stream.write(frame, onWritten)
+  else writeParts(stream, partsOf(frame, references), onWritten)
+  return true
 }
 
 /** Serializes a message with its prefix, except for the slices that it adds to `references`. Undefined on failure. */

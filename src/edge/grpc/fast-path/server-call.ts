@@ -7,7 +7,7 @@ import type { WireMessage } from '../codec/protobuf.ts'
 import { http2StreamOf, interceptData } from '../http2-internals.ts'
 import { isTestedGrpc } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
-import { writeDirectly } from './message-writer.ts'
+import { type SendMessage, writeDirectly } from './message-writer.ts'
 import { ReadBuffers } from './read-buffers.ts'
 
 /**
@@ -18,11 +18,10 @@ export function useFastPath<M>(
   call: ServerDuplexStream<M, WireMessage>,
   decode: (bytes: Buffer) => M,
   messageBytesMax: number,
-): void {
-  if (!isTestedGrpc) return
+): SendMessage {
+  if (!isTestedGrpc) return call.write.bind(call)
   const stream = http2StreamOf(call)
   call.sendMetadata(new Metadata())
-  writeDirectly(call, stream)
   const buffers = new ReadBuffers()
   const reader: MessageReader<M> = new MessageReader({
     messageBytesMax,
@@ -39,4 +38,5 @@ export function useFastPath<M>(
       if (!reader.hasFallenBack) buffers.release(chunk)
     }),
   })
+  return writeDirectly(call, stream)
 }

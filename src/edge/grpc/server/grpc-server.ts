@@ -191,8 +191,8 @@ function register<A extends ApiName>(deps: GrpcServerDeps, api: A): void {
     const onEnded = (): void => {
       streams.delete(stream)
     }
-    useFastPath(call, decode, frameBytesMax)
-    const stream = new ServerStream({ api, mapping, call, service, onEnded })
+    const send = useFastPath(call, decode, frameBytesMax)
+    const stream = new ServerStream({ api, mapping, call, send, service, onEnded })
     streams.add(stream)
   }
   const streamPath = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`

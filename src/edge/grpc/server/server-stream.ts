@@ -17,6 +17,7 @@ import { admitRequest } from './admission.ts'
 import { responseFrame, type CallFrame, helloResponseFrame } from '../codec/frame.ts'
 import { type WireMessage } from '../codec/protobuf.ts'
 import { Deadlines } from '../deadlines.ts'
+import type { SendMessage } from '../fast-path/message-writer.ts'
 import { dispatch, notServed } from '../../listener/dispatch.ts'
 import type { GrpcListenerService } from './listener-service.ts'
 import { defaultWindowBytes } from './flow-control.ts'
@@ -49,6 +50,7 @@ export interface ServerStreamOptions<A extends ApiName> {
   readonly api: A
   readonly mapping: Mapping<A>
   readonly call: ServerDuplexStream<CallFrame, WireMessage>
+  readonly send: SendMessage
   readonly service: GrpcListenerService
   /** Called once, when the stream has ended. */
   readonly onEnded: () => void
@@ -230,11 +232,12 @@ export class ServerStream<A extends ApiName> {
     this.#unsentBytes += frame.length
     this.#memory.add(frame.length)
     if (this.#stallTimer === undefined) this.#watchForStall(responseStallMsMax)
-    this.#options.call.write(frame, () => {
+    this.#options.send(frame, () => {
       if (this.#isFinished) return
       this.#unsentBytes -= frame.length
       if (this.#unsentBytes > 0) this.#writtenAtMs = clock.nowMs()
       this.#memory.add(-frame.length) // This resumes a paused stream.
+      if (this.#isDraining) this.#endWhenIdle()
     })
   }
 
@@ -279,7 +282,8 @@ export class ServerStream<A extends ApiName> {
 
   #endWhenIdle(): void {
     if (!this.#isDraining || this.#isFinished || this.#running.size > 0) return
-    this.#options.call.end() // `finish` fires once the peer has read all responses.
+    // Unsent responses must stay counted and watched for a stall, which `finish` ends.
+    if (this.#unsentBytes === 0) this.#options.call.end()
   }
 
   #finish(): void {

@@ -5,6 +5,7 @@ import type { Duplex, Readable } from 'node:stream'
 import { Client, credentials, Metadata, type ServerDuplexStream, status } from '@grpc/grpc-js'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { fastPathOptions, openCall } from '../../../../../src/edge/grpc/fast-path/client-call.ts'
+import { prefixBytes } from '../../../../../src/edge/grpc/fast-path/message-reader.ts'
 import { useFastPath } from '../../../../../src/edge/grpc/fast-path/server-call.ts'
 import { clientWindowOptions, http2StreamOf } from '../../../../../src/edge/grpc/http2-internals.ts'
 import { asIs } from '../../../../bench/floor/bare-grpc.ts'
@@ -16,7 +17,7 @@ type ServerCall = ServerDuplexStream<Buffer, Buffer>
 const kib = 1024
 const messageBytesMax = 1024 * kib
 const fastCall = (client: Client, decode = asIs) =>
-  openCall(client, bytesPath, new Metadata(), decode)
+  openCall(client, bytesPath, new Metadata(), decode).call
 const plainCall = (client: Client) => client.makeBidiStreamRequest(bytesPath, asIs, asIs)
 const echo = (call: ServerCall) => call.pipe(call)
 
@@ -64,6 +65,40 @@ test.each([
     expect(areEqual).toEqual(messages.map(() => true))
   })
   await Promise.all(streams)
+})
+
+test('a sender keeps the order of messages from before and after the stream opens', async () => {
+  const { call, send } = openCall(await clientOf(echo), bytesPath, new Metadata(), asIs)
+  const messages = Array.from({ length: 40 }, (_, index) => Buffer.alloc(kib, index))
+  let sentCount = 0
+  const sendNext = () => {
+    const index = sentCount++
+    if (index < messages.length) send(messages[index], sendNext)
+    if (index === messages.length) call.end()
+  }
+  // The first completion finds the other two messages still in the call's queue.
+  for (let count = 0; count < 3; count++) sendNext()
+  const fills: number[] = []
+  await once(
+    call.on('data', ([fill]: Buffer) => fills.push(fill)),
+    'end',
+  )
+  expect(fills).toEqual(messages.map(([fill]) => fill))
+})
+
+test.each([
+  { messages: 'small messages reach the stream together', bytes: 100, queuedCount: 5 },
+  { messages: 'large messages are serialized one ahead', bytes: 100 * kib, queuedCount: 2 },
+])('$messages', async ({ bytes, queuedCount }) => {
+  const queuedBytes = deferred<number>()
+  const client = await clientOf((call) => {
+    const send = useFastPath(call, asIs, messageBytesMax)
+    for (let count = 0; count < 5; count++) send(Buffer.alloc(bytes - prefixBytes), () => undefined)
+    queuedBytes.resolve(http2StreamOf(call).writableLength)
+    call.end()
+  })
+  expect(await exchange(fastCall(client), [])).toHaveLength(5)
+  expect(await queuedBytes.promise).toBe(queuedCount * bytes)
 })
 
 test('a client reuses one slab for its large messages, and frees its read buffers', async () => {
@@ -151,9 +186,13 @@ test('a request that cannot be serialized ends the call with INTERNAL', async ()
 
 test('a response that cannot be serialized ends the call with INTERNAL', async () => {
   const client = await clientOf((call) => {
-    useFastPath(call, asIs, messageBytesMax)
-    call.write(Buffer.of(1))
-    call.write(unserializable)
+    const send = useFastPath(call, asIs, messageBytesMax)
+    for (const message of [Buffer.of(1), unserializable, Buffer.of(2)])
+      send(message, () => undefined)
   })
-  await expect(exchange(fastCall(client), [])).rejects.toMatchObject({ code: status.INTERNAL })
+  const call = fastCall(client)
+  const fills: number[] = []
+  call.on('data', ([fill]: Buffer) => fills.push(fill))
+  await expect(exchange(call, [])).rejects.toMatchObject({ code: status.INTERNAL })
+  expect(fills).not.toContain(2)
 })

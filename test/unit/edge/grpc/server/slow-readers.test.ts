@@ -50,10 +50,14 @@ function skippingClock(): { readonly clock: Clock; readonly skip: (ms: number) =
   }
 }
 
-const cases = [{ peer: 'a peer' }, { peer: 'a peer that has half-closed', isDone: true }]
+const cases = [
+  { peer: 'a peer', requestCount: 4 },
+  { peer: 'a peer that has half-closed', requestCount: 4, isDone: true },
+  { peer: 'a peer that has half-closed after one request', requestCount: 1, isDone: true },
+]
 test.each(cases)(
   'an unread stream of $peer is reset after the stall timeout, and another stream continues',
-  async ({ isDone }) => {
+  async ({ requestCount, isDone }) => {
     const { clock, skip } = skippingClock()
     const response: Outcome<Apis['fetch']['response']> = {
       ok: true,
@@ -81,7 +85,7 @@ test.each(cases)(
     reader.stream.on('data', (chunk: Buffer) => {
       read += chunk.length
     })
-    for (let id = 1; id <= 4; id++) stalled.send(id)
+    for (let id = 1; id <= requestCount; id++) stalled.send(id)
     if (isDone === true) stalled.stream.end()
     reader.send(1)
     await vi.waitFor(() => {
