@@ -92,9 +92,7 @@ function unresponsiveFollowers(
 }
 
 function isSilent(deps: CrashDetectorDeps, id: NodeId): boolean {
-  const contact = deps.sessions.contact(id)
-  if (contact === undefined) return true
-  return !contact.isWaiting && deps.ports.clock.nowMs() - contact.seenAtMs >= silenceMs
+  return !deps.sessions.hasContact(id, silenceMs)
 }
 
 async function refusesConnections(

@@ -61,7 +61,7 @@ interface DelayedFetch {
   /** When the follower accepts throttled records again, or 0 if it accepts them now. */
   readonly acceptsAtMs: number
   readonly response: PendingResponse<ReplicaFetchResponse>
-  /** Its signal is read only for `contact`, because creating one for every fetch is expensive. */
+  /** Its signal is read only by `hasContact` and as a last resort, because creating one for every fetch is expensive. */
   readonly context: RequestContext
 }
 
@@ -104,12 +104,6 @@ const watermarkDelayMs = { urgent: 10, relaxed: 200 } as const
 
 /** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
 const throttleRecheckMs = 1000
-
-/** When a follower last fetched, and whether it has a delayed fetch. */
-export interface FollowerContact {
-  readonly isWaiting: boolean
-  readonly seenAtMs: number
-}
 
 export class ReplicaFetchSessions {
   readonly #deps: ReplicaFetchSessionsDeps
@@ -171,19 +165,16 @@ export class ReplicaFetchSessions {
     }
   }
 
-  /** Combines all sessions of the follower. Undefined if it has none. */
-  contact(replicaId: NodeId): FollowerContact | undefined {
-    let contact: FollowerContact | undefined
-    for (const { session, delayed, seenAtMs } of this.#sessions) {
-      if (session.replicaId !== replicaId) continue
-      contact = {
-        isWaiting:
-          (delayed !== undefined && delayed.context.signal?.aborted !== true) ||
-          contact?.isWaiting === true,
-        seenAtMs: Math.max(seenAtMs, contact?.seenAtMs ?? 0),
-      }
-    }
-    return contact
+  /** Whether a follower has a delayed fetch, or has sent one within the last `ms`. */
+  hasContact(replicaId: NodeId, ms: number): boolean {
+    const nowMs = this.#deps.clock.nowMs()
+    const sessions = this.#sessions.filter(({ session }) => session.replicaId === replicaId)
+    return (
+      sessions.some(({ seenAtMs }) => nowMs - seenAtMs < ms) ||
+      sessions.some(
+        ({ delayed }) => delayed !== undefined && delayed.context.signal?.aborted !== true,
+      )
+    )
   }
 
   /** Drops the sessions of a broker that has been unregistered. */
