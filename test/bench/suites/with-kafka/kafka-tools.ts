@@ -38,7 +38,7 @@ export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): S
       release && (async (nodeCount) => startReleasedServer(release, nodeCount)),
     )
     await using tools = await JavaTools.start()
-    if (!isQuick) await warmUp(pair, selected, tools)
+    if (!isQuick) await warmUp(pair, tools)
     const rows: Row[] = []
     for (const workload of selected) {
       const rounds: Round[] = []
@@ -68,14 +68,12 @@ function scaled(workload: Workload, share: number): Workload {
   return { ...workload, recordCount: workload.recordCount * share }
 }
 
-/** Repeats shorter runs of the Java workloads on both clusters in turns, and prints how their CPU time falls. */
-async function warmUp(
-  pair: ClusterPair,
-  selected: readonly Workload[],
-  tools: JavaTools,
-): Promise<void> {
-  const marked = selected.filter(({ warmsUp }) => warmsUp === true)
-  const warming = marked.length > 0 ? marked : selected
+/**
+ * Repeats shorter runs of the Java workloads on both clusters in turns, and prints how their CPU time falls. It does not
+ * depend on the selected workloads, because one alone would leave Kafka's code cold.
+ */
+async function warmUp(pair: ClusterPair, tools: JavaTools): Promise<void> {
+  const warming = workloads.filter(({ warmsUp }) => warmsUp === true)
   for (let round = 1; round <= warmUpRoundCount; round++)
     for (const side of sides) {
       // The geometric mean gives each workload the same weight.
