@@ -16,7 +16,7 @@ import { FramePool } from './frame-pool.ts'
 import { prefixBytes } from './message-reader.ts'
 
 const pool = new FramePool()
-/** Beyond this backlog of the stream, messages wait in the call's queue, where their records are not copied yet. */
+/** Beyond this backlog of the stream, messages go through the call's queue, which serializes one at a time. */
 const backlogBytesMax = 64 * 1024
 
 /**

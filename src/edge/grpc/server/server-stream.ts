@@ -71,6 +71,8 @@ export class ServerStream<A extends ApiName> {
   /** When the socket last took a response, or when a response was queued with none pending. */
   #writtenAtMs = 0
   #stallTimer: Timer | undefined
+  /** Set once the SASL session has expired. The stream then ends without waiting for its in-flight requests. */
+  #expiry: AuthenticationFailure | undefined
   #isDraining = false
   #isFinished = false
 
@@ -276,14 +278,17 @@ export class ServerStream<A extends ApiName> {
   }
 
   #rejectUnauthenticated(failure: AuthenticationFailure): void {
-    if (failure.isExpired === true) this.#options.call.emit('error', sessionExpiredStatus(failure))
-    else this.#rejectAndDrain(failure)
+    if (failure.isExpired === true) this.#expiry = failure
+    else this.#respond(0, failure)
+    this.drain()
   }
 
+  /** Waits for unsent responses, because they are neither counted nor watched for a stall once the call has ended. */
   #endWhenIdle(): void {
-    if (!this.#isDraining || this.#isFinished || this.#running.size > 0) return
-    // Unsent responses must stay counted and watched for a stall, which `finish` ends.
-    if (this.#unsentBytes === 0) this.#options.call.end()
+    if (!this.#isDraining || this.#isFinished || this.#unsentBytes > 0) return
+    const { call } = this.#options
+    if (this.#expiry !== undefined) call.emit('error', sessionExpiredStatus(this.#expiry))
+    else if (this.#running.size === 0) call.end()
   }
 
   #finish(): void {

@@ -1,12 +1,18 @@
 /** A node does not hold responses indefinitely for a client that fetches records and never reads them. */
-import { connect as connectHttp2, constants } from 'node:http2'
+import { type ClientHttp2Session, connect as connectHttp2, constants } from 'node:http2'
 import { expect, test, vi } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { type Apis } from '../../../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../../../src/core/api/error-code.ts'
+import {
+  authenticatePath,
+  readSaslResult,
+  writeSaslMessage,
+} from '../../../../../src/edge/grpc/auth/sasl-messages.ts'
 import { helloFrame, requestFrame } from '../../../../../src/edge/grpc/codec/frame.ts'
 import { responseStallMsMax } from '../../../../../src/edge/grpc/limits.ts'
 import { mappings } from '../../../../../src/edge/grpc/mapping/table.ts'
+import { sessionKey } from '../../../../../src/edge/grpc/metadata-keys.ts'
 import { type Clock } from '../../../../../src/engine/ports/clock.ts'
 import { clientHello, waitTimeoutMs, serve, hostDeps, topic } from '../fixture.ts'
 
@@ -18,6 +24,10 @@ const partition = {
   highWatermark: offset(1),
   lastStableOffset: offset(1),
   logStartOffset: offset(0),
+}
+const response: Outcome<Apis['fetch']['response']> = {
+  ok: true,
+  value: { partitions: [partition] },
 }
 const request = {
   waitMsMax: 0,
@@ -59,28 +69,9 @@ test.each(cases)(
   'an unread stream of $peer is reset after the stall timeout, and another stream continues',
   async ({ requestCount, isDone }) => {
     const { clock, skip } = skippingClock()
-    const response: Outcome<Apis['fetch']['response']> = {
-      ok: true,
-      value: { partitions: [partition] },
-    }
     const listener = await serve({ fetch: async () => Promise.resolve(response) }, { clock })
     const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
-    const open = (): { readonly send: (id: number) => void; readonly stream: typeof stream } => {
-      const { service, method } = mappings.fetch
-      const stream = session.request({
-        ':method': 'POST',
-        ':path': `/${service}/${method}`,
-        'content-type': 'application/grpc',
-        te: 'trailers',
-      })
-      stream.on('error', () => undefined)
-      stream.write(framed(helloFrame('log', clientHello)))
-      const send = (correlationId: number): void => {
-        stream.write(framed(requestFrame(mappings.fetch, { correlationId, timeoutMs: 0, request })))
-      }
-      return { send, stream }
-    }
-    const [stalled, reader] = [open(), open()]
+    const [stalled, reader] = [openFetch(session), openFetch(session)]
     let read = 0
     reader.stream.on('data', (chunk: Buffer) => {
       read += chunk.length
@@ -107,6 +98,59 @@ test.each(cases)(
     await listener.close({ graceMs: 0 })
   },
 )
+
+test('an unread stream is reset after the stall timeout although its session has expired', async () => {
+  const { clock, skip } = skippingClock()
+  const step = { ok: true, value: { bytes: new Uint8Array(0), principal: 'User:ann' } } as const
+  const authenticator = {
+    mechanisms: ['PLAIN'],
+    begin: () => ({ evaluate: async () => Promise.resolve(step) }),
+  }
+  const fetch = async () => Promise.resolve(response)
+  const loginMsMax = () => responseStallMsMax / 4
+  const listener = await serve({ fetch }, { clock, authenticator, loginMsMax })
+  const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
+  const login = openCall(session, authenticatePath)
+  login.end(framed(writeSaslMessage({ mechanism: 'PLAIN', session: '', authBytes: Buffer.of(1) })))
+  const result = readSaslResult(Buffer.concat(await login.toArray()).subarray(5))
+  const { send, stream } = openFetch(session, { [sessionKey]: result.ok && result.value.session })
+  send(1)
+  await vi.waitFor(() => {
+    expect(stream.readableLength).toBeGreaterThan(1024)
+  }, waitTimeoutMs)
+  skip(responseStallMsMax / 2)
+  send(2)
+  // A ping may overtake the request, but the second one follows it.
+  for (let count = 0; count < 2; count++) await new Promise((resolve) => session.ping(resolve))
+  skip(responseStallMsMax * 3)
+  stream.resume()
+  await vi.waitFor(() => {
+    expect(stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
+  }, waitTimeoutMs)
+  session.destroy()
+  await listener.close({ graceMs: 0 })
+})
+
+function openCall(session: ClientHttp2Session, path: string, metadata = {}) {
+  const stream = session.request({
+    ':method': 'POST',
+    ':path': path,
+    'content-type': 'application/grpc',
+    te: 'trailers',
+    ...metadata,
+  })
+  return stream.on('error', () => undefined)
+}
+
+function openFetch(session: ClientHttp2Session, metadata = {}) {
+  const { service, method } = mappings.fetch
+  const stream = openCall(session, `/${service}/${method}`, metadata)
+  stream.write(framed(helloFrame('log', clientHello)))
+  const send = (correlationId: number): void => {
+    stream.write(framed(requestFrame(mappings.fetch, { correlationId, timeoutMs: 0, request })))
+  }
+  return { send, stream }
+}
 
 function framed(message: {
   readonly length: number
