@@ -44,6 +44,8 @@ function retainTickObject(): void {
  *   never touched do not become resident.
  * - Functions reach the optimizing compiler sooner. V8 counts executed bytecode against a function's whole length, so
  *   one that returns early in the steady state would otherwise stay in a slower tier for tens of thousands of requests.
+ * - The full collections that follow a period of load are ordinary ones. V8's aggressive kind discards the hidden classes
+ *   of all short-lived objects, and with them the optimized code of the request path, which is then compiled again.
  */
 export function tuneV8(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
@@ -52,6 +54,7 @@ export function tuneV8(): void {
   setFlagsFromString('--minor-gc-task-trigger=25')
   setFlagsFromString('--invocation-count-for-turbofan=1000')
   setFlagsFromString('--minimum-invocations-after-ic-update=100')
+  setFlagsFromString('--no-memory-reducer-favors-memory')
 }
 
 /**

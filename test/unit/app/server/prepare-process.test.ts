@@ -38,3 +38,35 @@ test('full collections do not put process.nextTick on a slow path', () => {
   // If this fails, Node.js no longer needs `retainTickObject`.
   expect(tickFeedback('')).toContain('MEGAMORPHIC')
 })
+
+/** Returns whether a function that reads a short-lived object is still optimized after V8's memory reducer has run. */
+function staysOptimized(setup: string): string {
+  const script = `import { tuneV8 } from ${JSON.stringify(program)}
+    import { constants, PerformanceObserver } from 'node:perf_hooks'
+    ${setup}
+    const native = (name, target) => new Function('target', 'return %' + name + '(target)')(target)
+    globalThis.Short = class { size = 1 }
+    const sizeOf = (short) => short.size
+    native('PrepareFunctionForOptimization', sizeOf)
+    sizeOf(new Short())
+    native('OptimizeFunctionOnNextCall', sizeOf)
+    sizeOf(new Short())
+    // The memory reducer starts once the old generation has grown.
+    globalThis.retained = Array.from({ length: 100_000 }, (_, index) => ({ index }))
+    setInterval(() => undefined, 100)
+    new PerformanceObserver((list) => {
+      if (!list.getEntries().some(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR)) return
+      console.log(native('ActiveTierIsTurbofan', sizeOf))
+      process.exit()
+    }).observe({ entryTypes: ['gc'] })`
+  // With the first flag, the reducer does not wait for a low allocation rate.
+  const flags = ['--optimize-for-size', '--gc-memory-reducer-start-delay-ms=500']
+  const args = [...flags, '--allow-natives-syntax', '--input-type=module', '--eval', script]
+  return spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 25_000 }).stdout.trim()
+}
+
+test('the full collections of an idle node keep its optimized code', { timeout: 60_000 }, () => {
+  expect(staysOptimized('tuneV8()')).toBe('true')
+  // If this fails, V8 no longer needs `--no-memory-reducer-favors-memory`.
+  expect(staysOptimized('')).toBe('false')
+})
