@@ -10,7 +10,7 @@ import {
   requestFrame,
   responseFrame,
 } from '../../../src/edge/grpc/codec/frame.ts'
-import { type WireMessage } from '../../../src/edge/grpc/codec/protobuf.ts'
+import { type WireMessage } from '../../../src/edge/grpc/codec/wire-message.ts'
 import { mappings } from '../../../src/edge/grpc/mapping/table.ts'
 
 test.each([2 ** 31 - 1, 2 ** 31, 2 ** 32, 2 ** 32 + 1, Number.MAX_SAFE_INTEGER])(

@@ -35,7 +35,8 @@ import {
   readHelloResponse,
   readOutcome,
 } from '../codec/frame.ts'
-import { asBuffer, type WireMessage } from '../codec/protobuf.ts'
+import { encodeMessage } from '../codec/protobuf-writer.ts'
+import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
 import { clientRequestCountMax, frameBytesMax, unaryTimeoutMsMax } from '../limits.ts'
 import { type Mapping } from '../mapping/mapping.ts'
 import { mappings } from '../mapping/table.ts'
@@ -310,7 +311,7 @@ export class Connection {
         `${this.#calls.size} calls are already waiting for a response.`,
       )
     }
-    const message = mapping.requestMessage(request)
+    const message = encodeMessage(mapping.writeRequest, request)
     const path = `/${mapping.service}/${mapping.method}`
     const { metadata } = this.#encodedHello(mapping)
     const options: CallOptions = { deadline: Date.now() + Math.min(timeoutMs, unaryTimeoutMsMax) }

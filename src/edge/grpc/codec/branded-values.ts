@@ -1,6 +1,7 @@
 /**
  * Validates IDs and numbers for the hand-written decoders and converts them to their branded types, which all later
- * code trusts. An invalid value throws `MalformedBytesError`, and the client gets INVALID_REQUEST.
+ * code trusts. An invalid value throws `MalformedBytesError`, and the client gets INVALID_REQUEST. An absent
+ * number is 0, as in protobuf.
  */
 import {
   type BrokerEpoch,
@@ -32,23 +33,23 @@ export function missingTopicId(): TopicId {
   return readTopicId('')
 }
 
-export function readPartition(value: number): PartitionIndex {
+export function readPartition(value = 0): PartitionIndex {
   return readNumber(partition, value)
 }
 
-export function readNodeId(value: number): NodeId {
+export function readNodeId(value = 0): NodeId {
   return readNumber(nodeId, value)
 }
 
-export function readEpoch(value: number): Epoch {
+export function readEpoch(value = 0): Epoch {
   return readNumber(epoch, value)
 }
 
-export function readBrokerEpoch(value: number): BrokerEpoch {
+export function readBrokerEpoch(value = 0): BrokerEpoch {
   return readNumber(brokerEpoch, value)
 }
 
-export function readOffset(value: number): Offset {
+export function readOffset(value = 0): Offset {
   return readNumber(offset, value)
 }
 

@@ -11,13 +11,8 @@ import {
 } from '../../../core/api/error-code.ts'
 import { errorNumbers as kafkaNumbers } from '../../../core/wire/error-numbers.ts'
 import { present } from '../../../base/assert.ts'
-import {
-  bytesSize,
-  intSize,
-  SizedMessage,
-  type WireMessage,
-  type ProtobufReader,
-} from './protobuf.ts'
+import { intFieldsUpTo, type ProtobufReader } from './protobuf-reader.ts'
+import { type ProtobufWriter } from './protobuf-writer.ts'
 import { schemaErrorNumbers } from '../../../core/api/schema-errors.ts'
 
 /**
@@ -43,28 +38,18 @@ function errorCodeOf(number: number): ErrorCode {
   return codes.get(number) ?? 'UNKNOWN_SERVER_ERROR'
 }
 
-/** Encodes the error of a request or of one item. */
-export function rejectionMessage(error: ItemError): WireMessage {
-  const text = Buffer.from(error.message)
-  const code = present(errorNumbers[error.code], error.code)
-  const outcome = outcomeOf(error.code) === 'refused' ? 1 : 2
-  const length = intSize(code) + intSize(outcome) + bytesSize(text.length)
-  return new SizedMessage(length, (writer) => {
-    writer.int(1, code)
-    writer.int(2, outcome)
-    writer.bytes(3, text)
-  })
+/** Writes the error of a request or of one item. */
+export function writeRejection(writer: ProtobufWriter, { code, message }: ItemError): void {
+  writer.int(1, present(errorNumbers[code], code))
+  writer.int(2, outcomeOf(code) === 'refused' ? 1 : 2)
+  if (message !== '') writer.bytes(3, Buffer.from(message))
 }
 
 export function readRejection(reader: ProtobufReader): Rejection {
-  let code = 0
+  const ints = intFieldsUpTo(1)
   let message = ''
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 8) code = reader.int()
-    else if (tag === 26) message = reader.text()
-    else reader.skip(tag)
-  }
-  return reject(errorCodeOf(code), message)
+  for (let field; (field = reader.next(ints)) !== 0;) if (field === 3) message = reader.text()
+  return reject(errorCodeOf(ints[1] ?? 0), message)
 }
 
 export function readItemError(reader: ProtobufReader): ItemError {

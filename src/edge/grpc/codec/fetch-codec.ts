@@ -4,17 +4,15 @@
 import { type TopicId } from '../../../base/id.ts'
 import { type Writable } from '../../../base/writable.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
-import { readItemError } from './error-codec.ts'
+import { readItemError, writeRejection } from './error-codec.ts'
 import type {
   FetchRequest,
-  FetchResponse,
   Isolation,
   PartitionFetch,
   PartitionFetched,
 } from '../../../core/api/fetch.ts'
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
 import { fetchBytesMax } from '../limits.ts'
-import { fetchedMessage, type SpecificFields, readFetchedList } from './fetch-response-codec.ts'
 import {
   readEpoch,
   readNodeId,
@@ -22,178 +20,105 @@ import {
   readPartition,
   missingTopicId,
 } from './branded-values.ts'
-import {
-  bytesSize,
-  intSize,
-  messageSize,
-  optionalIntSize,
-  SizedMessage,
-  type WireMessage,
-  ProtobufReader,
-} from './protobuf.ts'
+import { partitionListReader, partitionListWriter, readSlices } from './partition-list-codec.ts'
+import { intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
+import { type ProtobufWriter } from './protobuf-writer.ts'
 
 const isolations: readonly Isolation[] = ['committed', 'uncommitted']
 
-export function fetchRequestMessage(request: FetchRequest): WireMessage {
-  const isolation = isolations.indexOf(request.isolation)
-  const rack = request.rack === undefined ? undefined : utf8(request.rack)
-  let length =
-    intSize(request.waitMsMax) +
-    intSize(request.bytesMin) +
-    intSize(request.bytesMax) +
-    intSize(isolation) +
-    (rack === undefined ? 0 : messageSize(rack.length))
-  for (const entry of request.partitions) length += messageSize(partitionFetchSize(entry))
-  return new SizedMessage(length, (writer) => {
-    writer.int(1, request.waitMsMax)
-    writer.int(2, request.bytesMin)
-    writer.int(3, request.bytesMax)
-    writer.int(4, isolation)
-    for (const entry of request.partitions) {
-      writer.fieldHeader(5, partitionFetchSize(entry))
-      writer.ascii(1, entry.topicId)
-      writer.int(2, entry.partition)
-      writer.int(3, entry.fetchOffset)
-      writer.optionalInt(4, entry.leaderEpoch)
-      writer.int(5, entry.bytesMax)
-      writer.optionalInt(6, flagOf(entry.isSuspect))
-      writer.optionalInt(7, flagOf(entry.isLeaderOnly))
-    }
-    if (rack?.length === 0) writer.fieldHeader(6, 0)
-    else if (rack !== undefined) writer.bytes(6, rack)
-  })
+export function writeFetchRequest(writer: ProtobufWriter, request: FetchRequest): void {
+  writer.int(1, request.waitMsMax)
+  writer.int(2, request.bytesMin)
+  writer.int(3, request.bytesMax)
+  writer.int(4, isolations.indexOf(request.isolation))
+  for (const entry of request.partitions) writer.message(5, writePartitionFetch, entry)
+  if (request.rack !== undefined) writer.bytes(6, utf8(request.rack))
 }
 
 /** Decodes a request, and caps its `bytesMax` at the listener's response limit. */
 export function readFetchRequest(bytes: Buffer): FetchRequest {
   const reader = new ProtobufReader(bytes)
+  const ints = intFieldsUpTo(4)
   const partitions: PartitionFetch[] = []
-  let waitMsMax = 0
-  let bytesMin = 0
-  let bytesMax = 0
-  let isolation: Isolation | undefined = 'committed'
   let rack: string | undefined
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 8) waitMsMax = reader.int()
-    else if (tag === 16) bytesMin = reader.int()
-    else if (tag === 24) bytesMax = reader.int()
-    else if (tag === 32) isolation = isolations[reader.int()]
-    else if (tag === 42) partitions.push(readPartitionFetch(reader.message()))
-    else if (tag === 50) rack = reader.text()
-    else reader.skip(tag)
+  for (let field; (field = reader.next(ints)) !== 0;) {
+    if (field === 5) partitions.push(readPartitionFetch(reader.message()))
+    else if (field === 6) rack = reader.text()
   }
+  const isolation = isolations[ints[4] ?? 0]
   if (isolation === undefined) throw new MalformedBytesError('an unknown isolation')
-  return {
-    waitMsMax,
-    bytesMin,
-    bytesMax: Math.min(bytesMax, fetchBytesMax),
+  const request: Writable<FetchRequest> = {
+    waitMsMax: ints[1] ?? 0,
+    bytesMin: ints[2] ?? 0,
+    bytesMax: Math.min(ints[3] ?? 0, fetchBytesMax),
     isolation,
     partitions,
-    ...(rack !== undefined && { rack }),
   }
+  if (rack !== undefined) request.rack = rack
+  return request
 }
 
-/** Encodes a response lazily: the records are copied only when the message is written. */
-export function fetchResponseMessage(response: FetchResponse): WireMessage {
-  return fetchedMessage(response.partitions, specificFields)
-}
+export const writeFetchResponse = partitionListWriter(writePartitionFetched)
 
-/** Decodes a response. The records of each partition are one view into `bytes`, or an empty list. */
-export function readFetchResponse(bytes: Buffer): FetchResponse {
-  return { partitions: readFetchedList(bytes, readPartitionFetched) }
-}
+/** Decodes a response. The records of each partition are one view into its bytes, or an empty list. */
+export const readFetchResponse = partitionListReader(readPartitionFetched)
 
-const specificFields: SpecificFields<PartitionFetched> = {
-  size: (fetched) =>
-    intSize(fetched.highWatermark) +
-    intSize(fetched.lastStableOffset) +
-    intSize(fetched.logStartOffset) +
-    optionalIntSize(fetched.preferredReadReplica),
-  write: (writer, fetched) => {
-    writer.int(4, fetched.highWatermark)
-    writer.int(5, fetched.lastStableOffset)
-    writer.int(6, fetched.logStartOffset)
-  },
-  writeLast: (writer, fetched) => {
-    writer.optionalInt(8, fetched.preferredReadReplica)
-  },
-}
-
-function partitionFetchSize(entry: PartitionFetch): number {
-  return (
-    bytesSize(entry.topicId.length) +
-    intSize(entry.partition) +
-    intSize(entry.fetchOffset) +
-    optionalIntSize(entry.leaderEpoch) +
-    intSize(entry.bytesMax) +
-    optionalIntSize(flagOf(entry.isSuspect)) +
-    optionalIntSize(flagOf(entry.isLeaderOnly))
-  )
-}
-
-// Returns undefined to omit the field.
-function flagOf(isSet: true | undefined): number | undefined {
-  return isSet === true ? 1 : undefined
+function writePartitionFetch(writer: ProtobufWriter, entry: PartitionFetch): void {
+  writer.ascii(1, entry.topicId)
+  writer.int(2, entry.partition)
+  writer.int(3, entry.fetchOffset)
+  writer.optionalInt(4, entry.leaderEpoch)
+  writer.int(5, entry.bytesMax)
+  if (entry.isSuspect === true) writer.int(6, 1)
+  if (entry.isLeaderOnly === true) writer.int(7, 1)
 }
 
 function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
+  const ints = intFieldsUpTo(7)
   let id: TopicId | undefined
-  let partition = 0
-  let fetchOffset = 0
-  let leaderEpoch: number | undefined
-  let bytesMax = 0
-  let isSuspect = false
-  let isLeaderOnly = false
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) id = reader.topicId()
-    else if (tag === 16) partition = reader.int()
-    else if (tag === 24) fetchOffset = reader.int()
-    else if (tag === 32) leaderEpoch = reader.int()
-    else if (tag === 40) bytesMax = reader.int()
-    else if (tag === 48) isSuspect = reader.int() !== 0
-    else if (tag === 56) isLeaderOnly = reader.int() !== 0
-    else reader.skip(tag)
-  }
-  return {
+  for (let field; (field = reader.next(ints)) !== 0;) if (field === 1) id = reader.topicId()
+  const entry: Writable<PartitionFetch> = {
     topicId: id ?? missingTopicId(),
-    partition: readPartition(partition),
-    fetchOffset: readOffset(fetchOffset),
-    ...(leaderEpoch !== undefined && { leaderEpoch: readEpoch(leaderEpoch) }),
-    bytesMax,
-    ...(isSuspect && { isSuspect }),
-    ...(isLeaderOnly && { isLeaderOnly }),
+    partition: readPartition(ints[2]),
+    fetchOffset: readOffset(ints[3]),
+    bytesMax: ints[5] ?? 0,
   }
+  if (ints[4] !== undefined) entry.leaderEpoch = readEpoch(ints[4])
+  if ((ints[6] ?? 0) !== 0) entry.isSuspect = true
+  if ((ints[7] ?? 0) !== 0) entry.isLeaderOnly = true
+  return entry
+}
+
+function writePartitionFetched(writer: ProtobufWriter, fetched: PartitionFetched): void {
+  writer.ascii(1, fetched.topicId)
+  writer.int(2, fetched.partition)
+  if (fetched.error !== undefined) writer.message(3, writeRejection, fetched.error)
+  writer.int(4, fetched.highWatermark)
+  writer.int(5, fetched.lastStableOffset)
+  writer.int(6, fetched.logStartOffset)
+  writer.storedRecords(7, fetched.records)
+  writer.optionalInt(8, fetched.preferredReadReplica)
 }
 
 function readPartitionFetched(reader: ProtobufReader): PartitionFetched {
+  const ints = intFieldsUpTo(8)
   let id: TopicId | undefined
-  let partition = 0
   let error: ItemError | undefined
-  let highWatermark = 0
-  let lastStableOffset = 0
-  let logStartOffset = 0
-  let records: readonly Uint8Array[] = []
-  let replica: number | undefined
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) id = reader.topicId()
-    else if (tag === 16) partition = reader.int()
-    else if (tag === 26) error = readItemError(reader.message())
-    else if (tag === 32) highWatermark = reader.int()
-    else if (tag === 40) lastStableOffset = reader.int()
-    else if (tag === 48) logStartOffset = reader.int()
-    else if (tag === 58) records = reader.slices()
-    else if (tag === 64) replica = reader.int()
-    else reader.skip(tag)
+  let records: readonly Uint8Array[] | undefined
+  for (let field; (field = reader.next(ints)) !== 0;) {
+    if (field === 1) id = reader.topicId()
+    else if (field === 3) error = readItemError(reader.message())
+    else if (field === 7) records = readSlices(reader)
   }
   const fetched: Writable<PartitionFetched> = {
     topicId: id ?? missingTopicId(),
-    partition: readPartition(partition),
-    records,
-    highWatermark: readOffset(highWatermark),
-    lastStableOffset: readOffset(lastStableOffset),
-    logStartOffset: readOffset(logStartOffset),
+    partition: readPartition(ints[2]),
+    records: records ?? [],
+    highWatermark: readOffset(ints[4]),
+    lastStableOffset: readOffset(ints[5]),
+    logStartOffset: readOffset(ints[6]),
   }
   if (error !== undefined) fetched.error = error
-  if (replica !== undefined) fetched.preferredReadReplica = readNodeId(replica)
+  if (ints[8] !== undefined) fetched.preferredReadReplica = readNodeId(ints[8])
   return fetched
 }

@@ -10,15 +10,10 @@ import { smallRequestBytesMax } from '../limits.ts'
 import type { Mapping } from '../mapping/mapping.ts'
 import { shapeCodec } from '../mapping/shape-codec.ts'
 import { type ServiceFile } from '../proto.ts'
-import { readRejection, rejectionMessage } from './error-codec.ts'
-import {
-  intSize,
-  messageSize,
-  SizedMessage,
-  type WireMessage,
-  ProtobufReader,
-  type ProtobufWriter,
-} from './protobuf.ts'
+import { readRejection, writeRejection } from './error-codec.ts'
+import { intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
+import { startMessage } from './protobuf-writer.ts'
+import { type WireMessage } from './wire-message.ts'
 
 /** The body of a client frame. A request stays encoded until it is admitted. `malformed` carries the decoding error. */
 type CallBody =
@@ -50,11 +45,10 @@ export interface ResponseFrame<A extends ApiName> {
 const field = { correlationId: 1, timeoutMs: 2, hello: 3, content: 4, ending: 5 } as const
 /** A frame has three fields. The rest of the limit is for fields of newer versions. */
 const frameFieldCountMax = 64
-const emptyBody: WireMessage = Buffer.alloc(0)
 
 /** Encodes the frame that opens a stream. */
 export function helloFrame(file: ServiceFile, hello: Hello): WireMessage {
-  return frame({ correlationId: 0, field: field.hello, body: helloBytes(file, hello) })
+  return frameOf(0, field.hello, helloBytes(file, hello))
 }
 
 export function requestFrame<A extends ApiName>(
@@ -65,41 +59,40 @@ export function requestFrame<A extends ApiName>(
     readonly request: Apis[A]['request']
   },
 ): WireMessage {
-  const { correlationId, timeoutMs } = call
-  const body = mapping.requestMessage(call.request)
-  return frame({ correlationId, timeoutMs: Math.ceil(timeoutMs), field: field.content, body })
+  const writer = startMessage()
+  writer.int(field.correlationId, call.correlationId)
+  writer.int(field.timeoutMs, Math.ceil(call.timeoutMs))
+  writer.message(field.content, mapping.writeRequest, call.request)
+  return writer.finish()
 }
 
 /** Encodes a frame that cancels an in-flight request. */
 export function cancelFrame(correlationId: number): WireMessage {
-  return frame({ correlationId, field: field.ending, body: emptyBody })
+  return frameOf(correlationId, field.ending, new Uint8Array(0))
 }
 
 /** Decodes a client frame. Throws `MalformedBytesError` only if the envelope itself is invalid. */
 export function readCallFrame(file: ServiceFile, bytes: Buffer): CallFrame {
-  const reader = new ProtobufReader(bytes)
-  let correlationId = 0
-  let timeoutMs = 0
+  const reader = new ProtobufReader(bytes, 0, bytes.length, frameFieldCountMax)
+  const ints = intFieldsUpTo(field.timeoutMs)
   let bodyField = 0
   let body: Buffer | undefined
-  let fieldCount = 0
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    fieldCount += 1
-    if (fieldCount > frameFieldCountMax) throw new MalformedBytesError('a frame of too many fields')
-    if (tag === 8) correlationId = reader.int()
-    else if (tag === 16) timeoutMs = reader.int()
-    else if (tag === 26 || tag === 34 || tag === 42) {
-      bodyField = tag >> 3
-      body = reader.bytes()
-    } else reader.skip(tag)
+  for (let number; (number = reader.next(ints)) !== 0;) {
+    if (number < field.hello || number > field.ending) continue
+    bodyField = number
+    body = reader.bytes()
   }
-  const frameBytes = bytes.length
-  return { correlationId, timeoutMs, body: readBody(file, bodyField, body), frameBytes }
+  return {
+    correlationId: ints[field.correlationId] ?? 0,
+    timeoutMs: ints[field.timeoutMs] ?? 0,
+    body: readBody(file, bodyField, body),
+    frameBytes: bytes.length,
+  }
 }
 
 /** Encodes the frame that accepts a Hello. */
 export function helloResponseFrame(file: ServiceFile, response: HelloAnswer): WireMessage {
-  return frame({ correlationId: 0, field: field.hello, body: helloResponseBytes(file, response) })
+  return frameOf(0, field.hello, helloResponseBytes(file, response))
 }
 
 /** Encodes the response to a request, or its rejection. */
@@ -108,9 +101,11 @@ export function responseFrame<A extends ApiName>(
   correlationId: number,
   outcome: Outcome<Apis[A]['response']>,
 ): WireMessage {
-  return outcome.ok
-    ? frame({ correlationId, field: field.content, body: mapping.responseMessage(outcome.value) })
-    : frame({ correlationId, field: field.ending, body: rejectionMessage(outcome) })
+  const writer = startMessage()
+  writer.int(field.correlationId, correlationId)
+  if (outcome.ok) writer.message(field.content, mapping.writeResponse, outcome.value)
+  else writer.message(field.ending, writeRejection, outcome)
+  return writer.finish()
 }
 
 /** Decodes a server frame. */
@@ -119,21 +114,20 @@ export function readResponseFrame<A extends ApiName>(
   bytes: Buffer,
 ): ResponseFrame<A> {
   const reader = new ProtobufReader(bytes)
-  let correlationId = 0
+  const ints = intFieldsUpTo(field.correlationId)
   let body: ResponseBody<A> | undefined
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 8) correlationId = reader.int()
-    else if (tag === 26) {
+  for (let number; (number = reader.next(ints)) !== 0;) {
+    if (number === field.hello) {
       body = { type: 'hello', hello: readHelloResponse(mapping.file, reader.bytes()) }
-    } else if (tag === 34) {
+    } else if (number === field.content) {
       const value = mapping.readResponse(reader.bytes())
       body = { type: 'outcome', outcome: { ok: true, value } }
-    } else if (tag === 42) {
+    } else if (number === field.ending) {
       body = { type: 'outcome', outcome: readRejection(reader.message()) }
-    } else reader.skip(tag)
+    }
   }
   if (body === undefined) throw new MalformedBytesError('a frame without content')
-  return { correlationId, body }
+  return { correlationId: ints[field.correlationId] ?? 0, body }
 }
 
 /** Encodes the result of a unary call: the response as field 1, or the rejection as field 2. */
@@ -141,10 +135,10 @@ export function outcomeMessage<A extends ApiName>(
   mapping: Mapping<A>,
   outcome: Outcome<Apis[A]['response']>,
 ): WireMessage {
-  const body = outcome.ok ? mapping.responseMessage(outcome.value) : rejectionMessage(outcome)
-  return new SizedMessage(messageSize(body.length), (writer) => {
-    writer.message(outcome.ok ? 1 : 2, body)
-  })
+  const writer = startMessage()
+  if (outcome.ok) writer.message(1, mapping.writeResponse, outcome.value)
+  else writer.message(2, writeRejection, outcome)
+  return writer.finish()
 }
 
 /** Decodes the result of a unary call. */
@@ -153,11 +147,11 @@ export function readOutcome<A extends ApiName>(
   bytes: Buffer,
 ): Outcome<Apis[A]['response']> {
   const reader = new ProtobufReader(bytes)
+  const ints = intFieldsUpTo(0)
   let outcome: Outcome<Apis[A]['response']> | undefined
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) outcome = { ok: true, value: mapping.readResponse(reader.bytes()) }
-    else if (tag === 18) outcome = readRejection(reader.message())
-    else reader.skip(tag)
+  for (let number; (number = reader.next(ints)) !== 0;) {
+    if (number === 1) outcome = { ok: true, value: mapping.readResponse(reader.bytes()) }
+    else if (number === 2) outcome = readRejection(reader.message())
   }
   if (outcome === undefined) throw new MalformedBytesError('a response without content')
   return outcome
@@ -181,20 +175,11 @@ export function readHelloResponse(file: ServiceFile, bytes: Buffer): HelloAnswer
   return shapeCodec(helloAnswer, file, 'HelloAnswer').read(bytes)
 }
 
-function frame(fields: {
-  readonly correlationId: number
-  readonly timeoutMs?: number
-  readonly field: number
-  readonly body: WireMessage
-}): WireMessage {
-  const { correlationId, timeoutMs = 0, body } = fields
-  const length = intSize(correlationId) + intSize(timeoutMs) + messageSize(body.length)
-  const write = (writer: ProtobufWriter): void => {
-    writer.int(field.correlationId, correlationId)
-    writer.int(field.timeoutMs, timeoutMs)
-    writer.message(fields.field, body)
-  }
-  return new SizedMessage(length, write, body instanceof SizedMessage ? body.referencedBytes : 0)
+function frameOf(correlationId: number, bodyField: number, body: Uint8Array): WireMessage {
+  const writer = startMessage()
+  writer.int(field.correlationId, correlationId)
+  writer.bytes(bodyField, body)
+  return writer.finish()
 }
 
 function readBody(file: ServiceFile, bodyField: number, body: Buffer | undefined): CallBody {

@@ -8,7 +8,7 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { Http2Stream, OutgoingHttpHeaders } from 'node:http2'
 import type { Readable } from 'node:stream'
 import type { ChannelOptions, Client, ClientDuplexStream, Metadata } from '@grpc/grpc-js'
-import { asBuffer, type WireMessage } from '../codec/protobuf.ts'
+import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
 import { frameBytesMax } from '../limits.ts'
 import { callIdKey } from '../metadata-keys.ts'
 import { isTestedGrpc } from './grpc-version.ts'
@@ -86,11 +86,11 @@ function readDirectly(
     deliver: (message) => call.emit('data', message),
     fallBack: push,
   })
-  const receive = (chunk: Buffer): boolean => {
+  stream.push = (chunk: Buffer | null) => {
+    if (chunk === null) return push(chunk)
     reader.push(chunk)
     if (reader.hasFallenBack) stream.push = push
     else buffers.release(chunk)
     return true
   }
-  stream.push = (chunk: Buffer | null) => (chunk === null ? push(chunk) : receive(chunk))
 }

@@ -45,7 +45,8 @@ export class MessageReader<M> {
   }
 
   push(chunk: Buffer): void {
-    this.#growBody(this.#filledBytes + chunk.length)
+    if (this.#body !== undefined && this.#body.length < this.#length)
+      this.#growBody(this.#body, this.#filledBytes + chunk.length)
     let at = 0
     while (at < chunk.length && !this.#hasFallenBack) {
       if (this.#body === undefined) at = this.#readPrefix(chunk, at)
@@ -80,9 +81,8 @@ export class MessageReader<M> {
     return at
   }
 
-  #growBody(receivedBytes: number): void {
-    const start = this.#body
-    if (start === undefined || start.length >= Math.min(this.#length, receivedBytes)) return
+  #growBody(start: Buffer, receivedBytes: number): void {
+    if (start.length >= receivedBytes) return
     this.#body = Buffer.allocUnsafe(Math.min(this.#length, growthFactor * receivedBytes))
     start.copy(this.#body, 0, 0, this.#filledBytes)
   }

@@ -6,12 +6,7 @@ import type { Http2Stream } from 'node:http2'
 import type { Writable } from 'node:stream'
 import { setInt32 } from '../../../base/big-endian.ts'
 import { releaseSlice } from '../../../base/buffer-refcount.ts'
-import {
-  ProtobufWriter,
-  type ReferencedSlice,
-  SizedMessage,
-  type WireMessage,
-} from '../codec/protobuf.ts'
+import { EncodedMessage, type ReferencedSlice, type WireMessage } from '../codec/wire-message.ts'
 import { FramePool } from './frame-pool.ts'
 import { prefixBytes } from './message-reader.ts'
 
@@ -62,12 +57,11 @@ function tryWrite(stream: Http2Stream, message: WireMessage, onSent: () => void)
 /** Serializes a message with its prefix, except for the slices that it adds to `references`. Undefined on failure. */
 function frameOf(message: WireMessage, references: ReferencedSlice[]): Buffer | undefined {
   try {
-    const isSized = message instanceof SizedMessage
-    const frame = pool.take(prefixBytes + message.length - (isSized ? message.referencedBytes : 0))
+    const isEncoded = message instanceof EncodedMessage
+    const frame = pool.take(prefixBytes + message.length - (isEncoded ? message.referableBytes : 0))
     frame[0] = 0
     setInt32(frame, 1, message.length)
-    if (isSized && message.referencedBytes > 0)
-      message.writeTo(new ProtobufWriter(frame, prefixBytes, references))
+    if (isEncoded) message.copy(frame, prefixBytes, references)
     else message.copy(frame, prefixBytes)
     return frame
   } catch {

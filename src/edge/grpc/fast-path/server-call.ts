@@ -3,7 +3,7 @@
  * call still pauses the HTTP/2 stream.
  */
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js'
-import type { WireMessage } from '../codec/protobuf.ts'
+import type { WireMessage } from '../codec/wire-message.ts'
 import { http2StreamOf, interceptData } from '../http2-internals.ts'
 import { isTestedGrpc } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'

@@ -5,16 +5,16 @@
 import { type ApiName, type Apis, apis } from '../../../core/api/apis.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { type Kind } from '../../../core/api/shape.ts'
-import { type WireMessage } from '../codec/protobuf.ts'
+import { type WriteFields } from '../codec/protobuf-writer.ts'
 import { fileOf, type ServiceFile } from '../proto.ts'
 import { type CountItems, itemCounterOf } from '../server/request-items.ts'
 import { shapeCodec } from './shape-codec.ts'
 
 /** The method and codecs of one operation. The readers throw `MalformedBytesError`. */
 export interface Mapping<A extends ApiName> extends ServiceMethod {
-  readonly requestMessage: (request: Apis[A]['request']) => WireMessage
+  readonly writeRequest: WriteFields<Apis[A]['request']>
   readonly readRequest: (bytes: Buffer) => Apis[A]['request']
-  readonly responseMessage: (response: Apis[A]['response']) => WireMessage
+  readonly writeResponse: WriteFields<Apis[A]['response']>
   readonly readResponse: (bytes: Buffer) => Apis[A]['response']
 }
 
@@ -66,9 +66,13 @@ export function mapShapes<A extends ApiName>(api: A, overrides: Partial<Method> 
   const responses = codecOf<Apis[A]['response']>(response, 'Response')
   return {
     ...method,
-    requestMessage: (value) => requests().write(value),
+    writeRequest: (writer, value) => {
+      writer.encoded(requests().write(value))
+    },
     readRequest: (bytes) => requests().read(bytes),
-    responseMessage: (value) => responses().write(value),
+    writeResponse: (writer, value) => {
+      writer.encoded(responses().write(value))
+    },
     readResponse: (bytes) => responses().read(bytes),
   }
 }

@@ -5,22 +5,22 @@
 import { type ApiName } from '../../../core/api/apis.ts'
 import { apiNames } from '../../../core/api/operations.ts'
 import {
-  fetchRequestMessage,
-  fetchResponseMessage,
+  writeFetchRequest,
+  writeFetchResponse,
   readFetchRequest,
   readFetchResponse,
 } from '../codec/fetch-codec.ts'
 import {
-  produceRequestMessage,
-  produceResponseMessage,
+  writeProduceRequest,
+  writeProduceResponse,
   readProduceRequest,
   readProduceResponse,
 } from '../codec/produce-codec.ts'
 import {
   readReplicaFetchRequest,
   readReplicaFetchResponse,
-  replicaFetchRequestMessage,
-  replicaFetchResponseMessage,
+  writeReplicaFetchRequest,
+  writeReplicaFetchResponse,
   shortRequestItemCount,
 } from '../codec/replica-fetch-codec.ts'
 import { type Mapping, mapShapes, serviceMethod } from './mapping.ts'
@@ -36,25 +36,25 @@ const replicaFetch = serviceMethod('replica-fetch', { kind: 'stream', method: 'F
 const customMappings: Partial<Mappings> = {
   produce: {
     ...serviceMethod('produce', { kind: 'stream' }),
-    requestMessage: produceRequestMessage,
+    writeRequest: writeProduceRequest,
     readRequest: readProduceRequest,
-    responseMessage: produceResponseMessage,
+    writeResponse: writeProduceResponse,
     readResponse: readProduceResponse,
   },
   fetch: {
     ...serviceMethod('fetch', { kind: 'stream' }),
-    requestMessage: fetchRequestMessage,
+    writeRequest: writeFetchRequest,
     readRequest: readFetchRequest,
-    responseMessage: fetchResponseMessage,
+    writeResponse: writeFetchResponse,
     readResponse: readFetchResponse,
   },
   'replica-fetch': {
     ...replicaFetch,
     countItems: (bytes, countMax) =>
       shortRequestItemCount(bytes) ?? replicaFetch.countItems(bytes, countMax),
-    requestMessage: replicaFetchRequestMessage,
+    writeRequest: writeReplicaFetchRequest,
     readRequest: readReplicaFetchRequest,
-    responseMessage: replicaFetchResponseMessage,
+    writeResponse: writeReplicaFetchResponse,
     readResponse: readReplicaFetchResponse,
   },
   'share-fetch': mapShapes('share-fetch', { kind: 'stream' }),

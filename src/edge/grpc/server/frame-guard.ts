@@ -87,10 +87,7 @@ class FrameGuard {
         this.#remainingBytes -= count
         at += count
         if (this.#remainingBytes === 0) this.#releaseFrame()
-      } else {
-        this.#readPrefix(chunk[at] ?? 0)
-        at += 1
-      }
+      } else at = this.#readPrefix(chunk, at)
     }
     if (this.#remainingBytes === 0) return
     this.#progressAtMs = this.#clock.nowMs()
@@ -118,15 +115,18 @@ class FrameGuard {
     this.#stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM)
   }
 
-  #readPrefix(byte: number): void {
-    this.#prefixCount += 1
-    if (this.#prefixCount > 1) this.#length = this.#length * 256 + byte
-    if (this.#prefixCount < prefixBytes) return
+  /** Consumes as much of a frame's prefix as the chunk has, and returns the position after it. */
+  #readPrefix(chunk: Buffer, from: number): number {
+    let at = from
+    for (; at < chunk.length && this.#prefixCount < prefixBytes; at++, this.#prefixCount++)
+      if (this.#prefixCount > 0) this.#length = this.#length * 256 + (chunk[at] ?? 0)
+    if (this.#prefixCount < prefixBytes) return at
     // grpc-js rejects an oversized frame as soon as it reads this prefix.
     this.#remainingBytes = this.#length <= this.#frameBytesMax ? this.#length : 0
     if (this.#remainingBytes > this.#callerBytesMax) this.#reset()
     this.#prefixCount = 0
     this.#length = 0
+    return at
   }
 
   #tryReserve(): boolean {

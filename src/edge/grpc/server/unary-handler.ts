@@ -12,7 +12,7 @@ import { type Outcome, type Rejection, reject } from '../../../core/api/error-co
 import { type Hello } from '../../../core/api/hello.ts'
 import { admitRequest } from './admission.ts'
 import { helloResponseBytes, malformedMessage, outcomeMessage, readHello } from '../codec/frame.ts'
-import { type WireMessage } from '../codec/protobuf.ts'
+import { type WireMessage } from '../codec/wire-message.ts'
 import { dispatch, notServed } from '../../listener/dispatch.ts'
 import type { GrpcListenerService } from './listener-service.ts'
 import { acceptHello } from './hello.ts'

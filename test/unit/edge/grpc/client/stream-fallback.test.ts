@@ -2,8 +2,9 @@
 import { Client, credentials, Server, ServerCredentials, type sendUnaryData } from '@grpc/grpc-js'
 import { expect, onTestFinished, test } from 'vitest'
 import { outcomeMessage, readOutcome } from '../../../../../src/edge/grpc/codec/frame.ts'
-import { asBuffer, type WireMessage } from '../../../../../src/edge/grpc/codec/protobuf.ts'
+import { asBuffer, type WireMessage } from '../../../../../src/edge/grpc/codec/wire-message.ts'
 import { connectionStreamCountMax } from '../../../../../src/edge/grpc/limits.ts'
+import { encodeMessage } from '../../../../../src/edge/grpc/codec/protobuf-writer.ts'
 import { mappings } from '../../../../../src/edge/grpc/mapping/table.ts'
 import { connect, deferred, pair } from '../fixture.ts'
 
@@ -61,7 +62,7 @@ test('a client that only knows the unary method is still served', async () => {
   )
   const result = deferred<unknown>()
   const read = (bytes: Buffer): unknown => readOutcome(mapping, bytes)
-  const message = mapping.requestMessage(request)
+  const message = encodeMessage(mapping.writeRequest, request)
   client.makeUnaryRequest(unaryPath, asBuffer, read, message, (error, outcome) => {
     result.resolve(error ?? outcome)
   })

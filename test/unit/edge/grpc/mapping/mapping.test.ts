@@ -7,7 +7,10 @@ import { concatBytes } from '../../../../../src/base/bytes.ts'
 import { errorCodes, outcomeOf } from '../../../../../src/core/api/error-code.ts'
 import { errorNumbers } from '../../../../../src/edge/grpc/codec/error-codec.ts'
 import { helloBytes, readHello } from '../../../../../src/edge/grpc/codec/frame.ts'
-import { type WireMessage } from '../../../../../src/edge/grpc/codec/protobuf.ts'
+import {
+  encodeMessage,
+  type WriteFields,
+} from '../../../../../src/edge/grpc/codec/protobuf-writer.ts'
 import { mappings } from '../../../../../src/edge/grpc/mapping/table.ts'
 import { apiNames } from '../../../../../src/core/api/operations.ts'
 import { type Mapping } from '../../../../../src/edge/grpc/mapping/mapping.ts'
@@ -128,14 +131,14 @@ test('the hand-written codec agrees with proto-loader: replica fetch response', 
 })
 
 test('records sent as several slices arrive concatenated', () => {
-  const { responseMessage, readResponse } = mappings.fetch
+  const { writeResponse, readResponse } = mappings.fetch
   fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 50 })),
       arbitraries.fetch.response,
       (slices, { partitions }) => {
         const sliced = partitions.map((fetched) => ({ ...fetched, records: slices }))
-        const read = readResponse(bytesOf(responseMessage({ partitions: sliced })))
+        const read = readResponse(bytesOf(writeResponse, { partitions: sliced }))
         for (const { records } of read.partitions) {
           expect(concatBytes(records)).toEqual(concatBytes(slices))
         }
@@ -148,7 +151,7 @@ test('records sent as several slices arrive concatenated', () => {
 test('records are views of the frame, not copies', () => {
   const request = fc.sample(arbitraries.produce.request, { numRuns: 50, seed: 1 })
   for (const value of request) {
-    const bytes = bytesOf(mappings.produce.requestMessage(value))
+    const bytes = bytesOf(mappings.produce.writeRequest, value)
     for (const { records } of mappings.produce.readRequest(bytes).partitions) {
       if (records.length > 0) expect(records.buffer).toBe(bytes.buffer)
     }
@@ -156,12 +159,12 @@ test('records are views of the frame, not copies', () => {
 })
 
 test.each(apiNames)('a corrupt %s request either decodes or throws a decoding error', (api) => {
-  const { readRequest, requestMessage } = mappings[api] as Mapping<ApiName>
+  const { readRequest, writeRequest } = mappings[api] as Mapping<ApiName>
   const request: fc.Arbitrary<Apis[ApiName]['request']> = arbitraries[api].request
   const corrupted = fc
     .tuple(request, fc.nat(), fc.nat(255), fc.boolean())
     .map(([value, at, byte, isTruncated]) => {
-      const bytes = bytesOf(requestMessage(value))
+      const bytes = bytesOf(writeRequest, value)
       if (bytes.length === 0) return bytes
       if (isTruncated) return bytes.subarray(0, at % bytes.length)
       bytes[at % bytes.length] = byte
@@ -191,13 +194,13 @@ function expectRoundTrip<A extends ApiName>(api: A): void {
   const { request, response } = arbitraries[api]
   fc.assert(
     fc.property(request, (value) => {
-      expectSame(mapping.readRequest(bytesOf(mapping.requestMessage(value))), value)
+      expectSame(mapping.readRequest(bytesOf(mapping.writeRequest, value)), value)
     }),
     runs,
   )
   fc.assert(
     fc.property(response, (value) => {
-      expectSame(mapping.readResponse(bytesOf(mapping.responseMessage(value))), value)
+      expectSame(mapping.readResponse(bytesOf(mapping.writeResponse, value)), value)
     }),
     runs,
   )
@@ -216,13 +219,13 @@ function compare<A extends ApiName, S extends 'request' | 'response'>(
   expected: (value: Apis[A][S]) => object,
 ): void {
   const mapping: Mapping<A> = mappings[api]
-  const write = side === 'request' ? mapping.requestMessage : mapping.responseMessage
+  const write = side === 'request' ? mapping.writeRequest : mapping.writeResponse
   const read = side === 'request' ? mapping.readRequest : mapping.readResponse
   const values = arbitraries[api][side] as fc.Arbitrary<Apis[A][S]>
   fc.assert(
     fc.property(values, (value) => {
       const message = expected(value)
-      expectSame(codec.deserialize(bytesOf(write(value as never))), message)
+      expectSame(codec.deserialize(bytesOf(write, value as never)), message)
       expectSame(read(codec.serialize(message)), value)
     }),
     runs,
@@ -249,7 +252,8 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, plain(part)]))
 }
 
-function bytesOf(message: WireMessage): Buffer {
+function bytesOf<T>(write: WriteFields<T>, value: T): Buffer {
+  const message = encodeMessage(write, value)
   const bytes = Buffer.alloc(message.length)
   message.copy(bytes, 0)
   return bytes

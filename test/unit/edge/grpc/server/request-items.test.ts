@@ -7,6 +7,7 @@ import { apiNames } from '../../../../../src/core/api/operations.ts'
 import { itemCountMaxOf, requestItemCountMax } from '../../../../../src/core/api/request-limits.ts'
 import { helloBytes } from '../../../../../src/edge/grpc/codec/frame.ts'
 import { smallRequestBytesMax } from '../../../../../src/edge/grpc/limits.ts'
+import { encodeMessage } from '../../../../../src/edge/grpc/codec/protobuf-writer.ts'
 import { mappings } from '../../../../../src/edge/grpc/mapping/table.ts'
 import { type WireTypes, wireTypesOf } from '../../../../../src/edge/grpc/mapping/wire-types.ts'
 import { serviceFiles } from '../../../../../src/edge/grpc/proto.ts'
@@ -122,7 +123,7 @@ test('each list element of a valid request counts as one item', () => {
           leaf: (kind) =>
             Array.from({ length }, () => kind.is === 'list' && shapeValue(kind.of, undefined)),
         })
-        const message = mappings[api].requestMessage(request as never)
+        const message = encodeMessage(mappings[api].writeRequest, request as never)
         const bytes = Buffer.alloc(message.length)
         message.copy(bytes, 0)
         return mappings[api].countItems(bytes, requestItemCountMax)

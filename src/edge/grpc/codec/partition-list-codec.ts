@@ -1,0 +1,35 @@
+/** The responses to Produce, Fetch and ReplicaFetch consist of one entry per partition, in field 1. */
+import { intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
+import { type WriteFields } from './protobuf-writer.ts'
+
+export interface PartitionList<P> {
+  readonly partitions: readonly P[]
+}
+
+const noInts = intFieldsUpTo(0)
+
+/** Returns the writer of such a response, given the writer of an entry. */
+export function partitionListWriter<P>(writeEntry: WriteFields<P>): WriteFields<PartitionList<P>> {
+  return (writer, { partitions }) => {
+    for (const entry of partitions) writer.message(1, writeEntry, entry)
+  }
+}
+
+/** Returns the reader of such a response, given the reader of an entry. */
+export function partitionListReader<P>(
+  readEntry: (reader: ProtobufReader) => P,
+): (bytes: Buffer) => PartitionList<P> {
+  return (bytes) => {
+    const reader = new ProtobufReader(bytes)
+    const partitions: P[] = []
+    for (let field; (field = reader.next(noInts)) !== 0;)
+      if (field === 1) partitions.push(readEntry(reader.message()))
+    return { partitions }
+  }
+}
+
+/** Reads the records of an entry as a list of one view, or as an empty list. */
+export function readSlices(reader: ProtobufReader): readonly Uint8Array[] {
+  const records = reader.records()
+  return records.length === 0 ? [] : [records]
+}
