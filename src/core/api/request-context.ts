@@ -13,6 +13,13 @@ export const anonymous = 'User:ANONYMOUS'
  */
 export const localNodePrincipal = 'Node:own'
 
+/** The part of an `AbortSignal` that a wait needs. */
+export interface AbortSource {
+  readonly aborted: boolean
+  readonly addEventListener: (type: 'abort', listener: () => void) => void
+  readonly removeEventListener: (type: 'abort', listener: () => void) => void
+}
+
 export interface RequestContext {
   /** `User:` followed by the authenticated name, or `anonymous`. */
   readonly principal: string
@@ -24,6 +31,8 @@ export interface RequestContext {
   readonly deadlineAtMs: number
   /** Aborted by a Cancel message or a disconnect. Absent if the request cannot be canceled. */
   readonly signal?: AbortSignal
+  /** Reports the same as `signal`, which a listener creates only on access and which costs far more. */
+  readonly abortSource?: AbortSource
   /** Aborted when the request's connection closes. Absent if the transport cannot detect that. */
   readonly connection?: AbortSignal | undefined
   /** Instructs the client to send nothing for `ms`. Absent if the protocol does not support client-side throttling. */
@@ -32,4 +41,9 @@ export interface RequestContext {
   readonly onTopicCreated?: ((name: string) => void) | undefined
   /** Set if the stream's Hello identified the caller as a broker. */
   readonly broker?: BrokerHello
+}
+
+/** The cheapest way to learn that a request was cancelled. Undefined if it cannot be. */
+export function abortSourceOf(context: RequestContext): AbortSource | undefined {
+  return context.abortSource ?? context.signal
 }

@@ -3,7 +3,7 @@
  * created on first access, because an AbortController costs as much as decoding a small request.
  */
 import { type BrokerHello, type Hello } from '../../core/api/hello.ts'
-import { anonymous, type RequestContext } from '../../core/api/request-context.ts'
+import { type AbortSource, anonymous, type RequestContext } from '../../core/api/request-context.ts'
 
 /** The information that all requests of one caller share. */
 export interface CallerInfo {
@@ -16,6 +16,26 @@ export interface CallerInfo {
   /** The connection's memory account, whose signal aborts when the connection closes. */
   readonly memory?: { readonly closedSignal: AbortSignal }
   readonly pause?: (ms: number) => void
+}
+
+/** An abort flag with listeners, without the event objects and option checks of an `AbortSignal`. */
+class AbortFlag implements AbortSource {
+  aborted = false
+  #listeners: readonly (() => void)[] | undefined
+
+  addEventListener(_: 'abort', listener: () => void): void {
+    this.#listeners = this.#listeners?.concat(listener) ?? [listener]
+  }
+
+  removeEventListener(_: 'abort', listener: () => void): void {
+    this.#listeners = this.#listeners?.filter((other) => other !== listener)
+  }
+
+  abort(): void {
+    if (this.aborted) return
+    this.aborted = true
+    for (const listener of this.#listeners ?? []) listener()
+  }
 }
 
 /** The context that a handler receives. */
@@ -31,6 +51,7 @@ export class ServerRequestContext implements RequestContext {
   readonly #memory: CallerInfo['memory']
   #isAborted = false
   #controller: AbortController | undefined
+  #flag: AbortFlag | undefined
 
   constructor(caller: CallerInfo, deadlineAtMs: number) {
     this.principal = caller.principal ?? anonymous
@@ -52,6 +73,12 @@ export class ServerRequestContext implements RequestContext {
     return this.#controller.signal
   }
 
+  get abortSource(): AbortSource {
+    this.#flag ??= new AbortFlag()
+    if (this.#isAborted) this.#flag.abort()
+    return this.#flag
+  }
+
   /** Aborted when the connection closes, even long after the response was sent. */
   get connection(): AbortSignal | undefined {
     return this.#memory?.closedSignal
@@ -61,5 +88,6 @@ export class ServerRequestContext implements RequestContext {
   abort(): void {
     this.#isAborted = true
     this.#controller?.abort()
+    this.#flag?.abort()
   }
 }

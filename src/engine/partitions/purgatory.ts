@@ -14,6 +14,7 @@ import {
   type AppendStatus,
   type DelayedAppend,
 } from '../../core/replica/delayed-operations.ts'
+import { type AbortSource } from '../../core/api/request-context.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
@@ -32,7 +33,7 @@ export interface DelayedProduce extends DelayedAppend {
 export interface DelayedOperation {
   readonly partitions: readonly HostedPartition[]
   readonly deadlineAtMs: number
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSource | undefined
   /** Called with the partition that changed. Returns true if the operation is complete. */
   readonly tryComplete: (hosted: HostedPartition) => boolean
   /** Called at the deadline or on cancellation. */
@@ -121,7 +122,7 @@ export class Purgatory {
       operation.onExpiration()
     }
     const timer = this.#wheel.at(operation.deadlineAtMs, expire)
-    operation.signal?.addEventListener('abort', expire, { once: true })
+    operation.signal?.addEventListener('abort', expire)
     for (const { key } of partitions) this.#watchListOf(key).watchers.add(watcher)
   }
 

@@ -3,20 +3,21 @@
  * purgatory and is retried whenever one of its partitions changes, until its deadline. A fetch that has other data to
  * return never waits for the object store, and a later fetch returns the remote records.
  *
+ * At the tail, a fetch runs on callbacks: `#read`, `#onRead`, `#wait`, `#read`.
+ *
  * Leaders and followers read in the same way. `read-replica.ts` decides which of them serves a consumer.
  */
 import { offset, type Offset } from '../../../base/id.ts'
-import { type Outcome } from '../../../core/api/error-code.ts'
 import {
   type FetchRequest,
   type FetchResponse,
-  type Isolation,
   type PartitionFetched,
 } from '../../../core/api/fetch.ts'
-import { type RequestContext } from '../../../core/api/request-context.ts'
+import { abortSourceOf, type RequestContext } from '../../../core/api/request-context.ts'
 import { type PartitionRegistration } from '../../../core/metadata/image/image.ts'
 import { canCompleteFetch } from '../../../core/replica/delayed-operations.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { PendingResponse } from '../../ports/pending-response.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { readAll, readLimit } from './fetch-reads.ts'
 import { isFollowerRead } from './read-replica.ts'
@@ -27,32 +28,118 @@ import { isFollowerRead } from './read-replica.ts'
  */
 const sendBackDelayMs = 100
 
-export async function fetch(
+const endOfTurn = Promise.resolve()
+
+export function fetch(
   deps: BrokerDeps,
   request: FetchRequest,
   context: RequestContext,
-): Promise<Outcome<FetchResponse>> {
-  let deadlineAtMs = Math.min(context.deadlineAtMs, deps.ports.clock.nowMs() + request.waitMsMax)
-  for (;;) {
-    const seen = readableEnds(deps, request)
-    const arrivals = deps.tiers && remoteArrivalCounts(deps, request)
-    const followed = request.rack === undefined ? undefined : followedStates(deps, request)
-    const read = readAll(deps, request, context)
-    const partitions = read instanceof Promise ? await read : read
-    const isDue = isEnough(partitions, request) || deps.ports.clock.nowMs() >= deadlineAtMs
-    // The signal comes last, because reading it creates it.
-    if (isDue || context.signal?.aborted === true) return { ok: true, value: { partitions } }
+): PendingResponse<FetchResponse> {
+  return new FetchCall(deps, request, context).start()
+}
+
+/** The state of the partitions at the start of a read. The wait ends when one of them has changed since. */
+interface Seen {
+  readonly ends: ReadonlyMap<HostedPartition, Offset>
+  readonly arrivals: ReadonlyMap<HostedPartition, number> | undefined
+  readonly followed: FollowedStates | undefined
+}
+
+/** One request, from its arrival until its response. */
+class FetchCall {
+  readonly #deps: BrokerDeps
+  readonly #request: FetchRequest
+  readonly #caller: RequestContext
+  readonly #pending = new PendingResponse<FetchResponse>()
+  #deadlineAtMs: number
+  /** Set when the wait has expired or was cancelled. The next read is the last. */
+  #isExpired = false
+
+  constructor(deps: BrokerDeps, request: FetchRequest, caller: RequestContext) {
+    this.#deps = deps
+    this.#request = request
+    this.#caller = caller
+    this.#deadlineAtMs = Math.min(caller.deadlineAtMs, deps.ports.clock.nowMs() + request.waitMsMax)
+  }
+
+  start(): PendingResponse<FetchResponse> {
+    this.#read()
+    return this.#pending
+  }
+
+  #read(): void {
+    const read = readAll(this.#deps, this.#request, this.#caller)
+    if (!(read instanceof Promise)) {
+      this.#onRead(read, undefined)
+      return
+    }
+    const seen = this.#see()
+    this.#continueAfter(read, (partitions) => {
+      this.#onRead(partitions, seen)
+    })
+  }
+
+  /** `seenBefore` is undefined after a read from memory, during which nothing can have changed. */
+  #onRead(partitions: readonly PartitionFetched[], seenBefore: Seen | undefined): void {
+    const { ports, registrationState } = this.#deps
+    const isDue =
+      this.#isExpired ||
+      isEnough(partitions, this.#request) ||
+      ports.clock.nowMs() >= this.#deadlineAtMs ||
+      abortSourceOf(this.#caller)?.aborted === true
+    if (isDue) {
+      this.#respond(partitions)
+      return
+    }
+    const seen = seenBefore ?? this.#see()
     if (partitions.some(({ preferredReadReplica }) => preferredReadReplica !== undefined)) {
       // A broker that is shutting down may exit before a held response is sent.
-      if (followed?.size === 0 || deps.registrationState.state() === 'stopping')
-        return { ok: true, value: { partitions } }
-      deadlineAtMs = Math.min(deadlineAtMs, deps.ports.clock.nowMs() + sendBackDelayMs)
+      if (seen.followed?.size === 0 || registrationState.state() === 'stopping') {
+        this.#respond(partitions)
+        return
+      }
+      this.#deadlineAtMs = Math.min(this.#deadlineAtMs, ports.clock.nowMs() + sendBackDelayMs)
     }
-    const { isolation } = request
-    const { signal } = context
-    const wait = { seen, arrivals, followed, signal, deadlineAtMs, isolation }
-    if (!(await awaitRecords(deps, wait)))
-      return { ok: true, value: { partitions: await readAll(deps, request, context) } }
+    this.#wait(seen)
+  }
+
+  /** Reads again at the end of the turn in which a partition changes, so that one response has all that changed in it. */
+  #wait(seen: Seen): void {
+    const tryComplete = (hosted: HostedPartition): boolean => {
+      if (!hasUpdate(hosted, seen, this.#request)) return false
+      this.#continueAfter(endOfTurn, this.#read.bind(this))
+      return true
+    }
+    const partitions = [...seen.ends.keys()]
+    if (partitions.some(tryComplete)) return
+    this.#deps.purgatory.delay({
+      partitions,
+      deadlineAtMs: this.#deadlineAtMs,
+      signal: abortSourceOf(this.#caller),
+      tryComplete,
+      onExpiration: () => {
+        this.#isExpired = true
+        this.#continueAfter(endOfTurn, this.#read.bind(this))
+      },
+    })
+  }
+
+  #continueAfter<T>(awaited: Promise<T>, next: (value: T) => void): void {
+    awaited.then(next).catch(this.#pending.fail.bind(this.#pending))
+  }
+
+  #see(): Seen {
+    const deps = this.#deps
+    const request = this.#request
+    return {
+      ends: readableEnds(deps, request),
+      arrivals: deps.tiers && remoteArrivalCounts(deps, request),
+      followed: request.rack === undefined ? undefined : followedStates(deps, request),
+    }
+  }
+
+  #respond(partitions: readonly PartitionFetched[]): void {
+    this.#pending.respond({ ok: true, value: { partitions } })
   }
 }
 
@@ -69,9 +156,7 @@ function followedStates(deps: BrokerDeps, request: FetchRequest): FollowedStates
   return states
 }
 
-/**
- * Captures how far each partition is readable before the read, so that the wait detects records that arrive during it.
- */
+/** Captures how far each partition is readable, so that the wait detects records that arrive during a disk read. */
 function readableEnds(
   deps: BrokerDeps,
   request: FetchRequest,
@@ -86,7 +171,7 @@ function readableEnds(
   return seen
 }
 
-/** Captures the `arrivalCount` of each tiered partition before the read, for the same reason. */
+/** Captures the `arrivalCount` of each tiered partition, for the same reason. */
 function remoteArrivalCounts(
   deps: BrokerDeps,
   request: FetchRequest,
@@ -115,45 +200,18 @@ function isEnough(partitions: readonly PartitionFetched[], request: FetchRequest
   return bytes >= request.bytesMin
 }
 
-/** Resolves with true when there are records after `seen`, or with false at the deadline or on cancellation. */
-function awaitRecords(
-  deps: BrokerDeps,
-  wait: {
-    readonly seen: ReadonlyMap<HostedPartition, Offset>
-    readonly arrivals: ReadonlyMap<HostedPartition, number> | undefined
-    readonly followed: FollowedStates | undefined
-    readonly signal: AbortSignal | undefined
-    readonly deadlineAtMs: number
-    readonly isolation: Isolation
-  },
-): true | Promise<boolean> {
-  const { seen, arrivals, followed, signal, deadlineAtMs } = wait
-  const hasUpdate = (hosted: HostedPartition): boolean => {
-    const from = seen.get(hosted) ?? offset(0)
-    const end = readLimit(hosted, wait)
-    if (followed?.has(hosted) === true)
-      return (
-        end > from || hosted.isDropped() || followed.get(hosted) !== hosted.state.registration()
-      )
-    return (
-      canCompleteFetch(hosted.state, from, end) ||
-      (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.remote()?.arrivalCount)
-    )
-  }
-  if ([...seen.keys()].some(hasUpdate)) return true
-  return new Promise((resolve) => {
-    deps.purgatory.delay({
-      partitions: [...seen.keys()],
-      deadlineAtMs,
-      ...(signal !== undefined && { signal }),
-      tryComplete: (hosted) => {
-        if (!hasUpdate(hosted)) return false
-        resolve(true)
-        return true
-      },
-      onExpiration: () => {
-        resolve(false)
-      },
-    })
-  })
+/** Whether reading the partition again would return something else. */
+function hasUpdate(
+  hosted: HostedPartition,
+  { ends, arrivals, followed }: Seen,
+  request: FetchRequest,
+): boolean {
+  const from = ends.get(hosted) ?? offset(0)
+  const end = readLimit(hosted, request)
+  if (followed?.has(hosted) === true)
+    return end > from || hosted.isDropped() || followed.get(hosted) !== hosted.state.registration()
+  return (
+    canCompleteFetch(hosted.state, from, end) ||
+    (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.remote()?.arrivalCount)
+  )
 }

@@ -19,7 +19,7 @@ import {
   type ReplicaFetchResponse,
   type ReplicaPosition,
 } from '../../../core/api/replica-fetch.ts'
-import { type RequestContext } from '../../../core/api/request-context.ts'
+import { abortSourceOf, type RequestContext } from '../../../core/api/request-context.ts'
 import { type Confirmations } from '../../../core/replica/confirmations.ts'
 import { checkReplicaFetch } from '../../../core/replica/fetch-check.ts'
 import { LeaderSession } from '../../../core/replica/fetch-session.ts'
@@ -61,7 +61,6 @@ interface DelayedFetch {
   /** When the follower accepts throttled records again, or 0 if it accepts them now. */
   readonly acceptsAtMs: number
   readonly response: PendingResponse<ReplicaFetchResponse>
-  /** Its signal is read only by `hasContact` and as a last resort, because creating one for every fetch is expensive. */
   readonly context: RequestContext
 }
 
@@ -168,12 +167,11 @@ export class ReplicaFetchSessions {
   /** Whether a follower has a delayed fetch, or has sent one within the last `ms`. */
   hasContact(replicaId: NodeId, ms: number): boolean {
     const nowMs = this.#deps.clock.nowMs()
-    const sessions = this.#sessions.filter(({ session }) => session.replicaId === replicaId)
-    return (
-      sessions.some(({ seenAtMs }) => nowMs - seenAtMs < ms) ||
-      sessions.some(
-        ({ delayed }) => delayed !== undefined && delayed.context.signal?.aborted !== true,
-      )
+    return this.#sessions.some(
+      ({ session, seenAtMs, delayed }) =>
+        session.replicaId === replicaId &&
+        (nowMs - seenAtMs < ms ||
+          (delayed !== undefined && abortSourceOf(delayed.context)?.aborted !== true)),
     )
   }
 

@@ -32,7 +32,7 @@ export async function readRecords(
 > {
   const { from, bytesMax, isolation } = query
   const { topicId, partition, topicName: topic } = share.hosted
-  const read = async (options: Pick<PartitionFetch, 'isSuspect'>): ReturnType<typeof fetch> => {
+  const read = (options: Pick<PartitionFetch, 'isSuspect'>): ReturnType<typeof fetch> => {
     const partitions = [{ topicId, partition, fetchOffset: from, bytesMax, ...options }]
     const request = { waitMsMax: 0, bytesMin: 0, bytesMax, isolation, partitions }
     return fetch(deps, request, context)
