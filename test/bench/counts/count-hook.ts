@@ -51,9 +51,9 @@ function count(reportDirectory: string): void {
     const report: WorkReport = { calls: callsOf(result), promiseCount, heap: [...bytes] }
     const path = `${reportDirectory}/${process.pid}`
     writeFileSync(`${path}.new`, JSON.stringify(report))
+    post('Profiler.takePreciseCoverage') // Discards the calls of this report, before its result could count as heap.
     startSampling()
     isSampling = true
-    post('Profiler.takePreciseCoverage') // Discards the calls of this report.
     promiseCount = 0
     renameSync(`${path}.new`, path)
   })
