@@ -47,3 +47,9 @@ export function setInt64(bytes: Uint8Array, at: number, value: number): void {
   setInt32(bytes, at, Math.floor(value / two32))
   setInt32(bytes, at + 4, value >>> 0)
 }
+
+/** Like `setInt64`, for a structure that has enough fields to be worth a view. */
+export function setViewInt64(view: DataView, at: number, value: number): void {
+  view.setInt32(at, Math.floor(value / two32))
+  view.setUint32(at + 4, value >>> 0)
+}

@@ -35,6 +35,11 @@ export function baseOffset(bytes: Uint8Array, at: number): Offset {
   return offset(int64At(bytes, at))
 }
 
+/** The distance from the base offset to the last offset. */
+export function lastOffsetDelta(bytes: Uint8Array, at: number): number {
+  return int32At(bytes, at + 23)
+}
+
 /** The offset of the last record. Compaction preserves it even if it removes that record. */
 export function lastOffset(bytes: Uint8Array, at: number): Offset {
   return offset(int64At(bytes, at) + int32At(bytes, at + 23))

@@ -17,6 +17,7 @@ import {
 } from './batch-header.ts'
 import { type RecordHeader } from './batch-writer.ts'
 
+const noBytes = new Uint8Array(0)
 const varintBytesMax = 10
 /** Kafka's Java client reads every varint of a record but its timestamp as 32 bits, and throws if one is longer. */
 export const int32VarintBytesMax = 5
@@ -27,7 +28,7 @@ export const headerCountMax = 100_000
 /** A reusable iterator over the records of a batch. Its public fields describe the current record. */
 export class RecordCursor {
   /** The buffer that the positions refer to. */
-  bytes: Uint8Array = new Uint8Array(0)
+  bytes: Uint8Array = noBytes
   offset = 0
   timestampMs = -1
   keyAt = 0

@@ -11,8 +11,7 @@ import {
   hasLogAppendTime,
   isControl,
   isTransactional,
-  lastOffset,
-  baseOffset,
+  lastOffsetDelta,
   producerId,
   recordCount,
   unknownCodec,
@@ -94,8 +93,8 @@ function validateOne(
     )
   }
   const count = recordCount(bytes, at)
-  if (count < 1 || lastOffset(bytes, at) - baseOffset(bytes, at) !== count - 1) {
-    const span = lastOffset(bytes, at) - baseOffset(bytes, at) + 1
+  const span = lastOffsetDelta(bytes, at) + 1
+  if (count < 1 || span !== count) {
     return rejectBatch(
       'INVALID_RECORD',
       `holds ${count} records over ${span} offsets: number its records from 0 without a gap`,

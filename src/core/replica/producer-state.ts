@@ -22,6 +22,7 @@ import {
   hasLogAppendTime,
   isControl,
   isTransactional,
+  lastOffsetDelta,
   maxTimestampMs,
   nextOffset,
   producerEpoch,
@@ -380,7 +381,7 @@ function batchAt(bytes: Uint8Array, at: number): ProducerBatch {
     producerEpoch: producerEpoch(bytes, at),
     firstSequence: baseSequence(bytes, at),
     // Use the offset span, because records that compaction removed still use their sequence numbers.
-    recordCount: nextOffset(bytes, at) - baseOffset(bytes, at),
+    recordCount: lastOffsetDelta(bytes, at) + 1,
     baseOffset: baseOffset(bytes, at),
     appendTimeMs: hasLogAppendTime(bytes, at) ? maxTimestampMs(bytes, at) : -1,
   }

@@ -5,9 +5,12 @@
 import { utf8 } from '../../base/bytes.ts'
 import { fitsKafkaString, stringBytesMax, truncateUtf8 } from '../api/request-limits.ts'
 import { setInt16, setInt32, setInt64 } from '../../base/big-endian.ts'
+import { Slab } from '../../base/slab.ts'
 
 /** Slices up to this size are copied, because an additional part costs the socket more than the copy. */
 const copiedBytesMax = 1024
+/** Most messages are short, and are sent or copied at once. */
+const firstBuffers = new Slab()
 
 /**
  * How to write a string that exceeds Kafka's limit. A message truncates it, because clients could not otherwise parse
@@ -23,9 +26,9 @@ export class WireWriter {
   readonly #parts: Uint8Array[] = []
   #partsBytes = 0
 
-  constructor(capacityBytes = 512, longStrings: LongStrings = 'truncate') {
+  constructor(capacityBytes = 256, longStrings: LongStrings = 'truncate') {
     this.longStrings = longStrings
-    this.#bytes = new Uint8Array(capacityBytes)
+    this.#bytes = firstBuffers.take(capacityBytes)
   }
 
   /** Number of bytes written so far. */

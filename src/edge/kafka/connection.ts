@@ -248,7 +248,7 @@ export class KafkaConnection {
       memory,
       pause: this.#throttle,
     }
-    const context = new ServerRequestContext(caller, service.clock.nowMs() + defaultTimeoutMs)
+    const context = new ServerRequestContext(caller, Infinity) // `#dispatch` sets the deadline.
     const releaseBytes = memory.holdForHandler(frameBytes)
     const releaseItems = service.itemBudget.take(memory, itemCount)
     const enqueue = this.#responses.reserve(context)

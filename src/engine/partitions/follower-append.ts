@@ -3,12 +3,12 @@
  * continue the log. The batches are split at leader epoch changes, because one append covers one epoch.
  */
 import { concatBytes } from '../../base/bytes.ts'
-import { type Epoch, type Offset } from '../../base/id.ts'
+import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import {
   baseOffset,
   batchBytes,
+  lastOffsetDelta,
   leaderEpoch,
-  nextOffset,
   verifyBatch,
 } from '../../core/record/batch-header.ts'
 
@@ -48,18 +48,18 @@ export function planFollowerAppends(
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     const problem = verifyBatch(bytes, at)
     if (problem !== undefined) return { ok: false, message: `not a record batch: ${problem}` }
-    const next = nextOffset(bytes, at)
+    const base = baseOffset(bytes, at)
+    const next = offset(base + lastOffsetDelta(bytes, at) + 1)
     if (next <= end && runEpoch === undefined) {
       runFrom = at + batchBytes(bytes, at)
       continue
     }
     // A higher base offset is valid, because the leader's log may be compacted. A lower one is valid only if both logs
     // start inside this batch.
-    if (baseOffset(bytes, at) < end) {
+    if (base < end) {
       const beginsInside = runEpoch === undefined && follower.startOffset === end
-      if (!beginsInside)
-        return { ok: false, message: `offset ${baseOffset(bytes, at)} where ${end} was expected` }
-      restartsAt = baseOffset(bytes, at)
+      if (!beginsInside) return { ok: false, message: `offset ${base} where ${end} was expected` }
+      restartsAt = base
     }
     const epoch = leaderEpoch(bytes, at)
     if (epoch > follower.epochMax || epoch < (epochMin ?? epoch)) {

@@ -236,7 +236,7 @@ export const replicaMutants: readonly Mutant[] = [
   {
     name: 'a leader transfers leadership although a controller may be too old to support it',
     file: 'src/engine/broker/replication/alter-partition-manager.ts',
-    find: ' && this.#deps.mayTransferLeadership()',
+    find: 'this.#deps.mayTransferLeadership() &&',
     replacement: '',
     scenario: 'cluster',
     seedCountMax: 1,

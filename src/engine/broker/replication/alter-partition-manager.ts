@@ -81,7 +81,8 @@ export class AlterPartitionManager {
   maybeUpdateIsr(hosted: HostedPartition, nowMs = this.#deps.clock.nowMs()): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
-    if (this.#pending.size >= countMaxPerRequest && isUnderReplicated(leader)) {
+    const isShort = isUnderReplicated(leader)
+    if (isShort && this.#pending.size >= countMaxPerRequest) {
       this.#undecided.add(hosted)
       return
     }
@@ -89,8 +90,12 @@ export class AlterPartitionManager {
     const inputs = { brokers, lagMsMax, nowMs }
     const proposal = leader.decideIsr(inputs)
     // The leader of a corrupt log resigns through `storage-failure-handler.ts` instead, and never with `hasAll`.
-    const isIntact = hosted.log.corruptFrom() === undefined
-    if (isIntact && this.#deps.mayTransferLeadership() && leader.decideLeadershipTransfer(inputs)) {
+    const mayResign = isShort && hosted.log.corruptFrom() === undefined
+    if (
+      mayResign &&
+      this.#deps.mayTransferLeadership() &&
+      leader.decideLeadershipTransfer(inputs)
+    ) {
       const { topicName: topic, partition } = hosted
       this.#deps.telemetry.log('warn', 'leader-hands-over', { topic, partition })
       this.resign(hosted, leader, true)

@@ -22,7 +22,7 @@
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c, portableCrc32c } from '../../../base/crc32c.ts'
-import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
+import { int32At, int64At, setViewInt64, uint32At } from '../../../base/big-endian.ts'
 import { epoch, offset, type DirectoryId, type Offset } from '../../../base/id.ts'
 import { Slab } from '../../../base/slab.ts'
 import { aligned } from '../files/page-alignment.ts'
@@ -109,23 +109,24 @@ export function encodeGroup(
   options: { readonly bodiesBytes: number; readonly seed: number },
 ): { readonly bytes: Uint8Array; readonly crc: number } {
   const bytes = heads.take(groupHeadBytes(entries.length))
-  setInt32(bytes, 0, magic)
-  setInt32(bytes, 4, formatNumber)
-  setInt64(bytes, 8, header.generation)
-  setInt64(bytes, 16, header.number)
-  setInt64(bytes, 24, header.acknowledged)
-  setInt64(bytes, 32, header.previousGeneration)
-  setInt64(bytes, 40, header.keptThrough)
-  setInt32(bytes, 48, entries.length)
-  setInt32(bytes, 52, options.bodiesBytes)
-  setInt32(bytes, 56, header.previousCrc)
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  view.setUint32(0, magic)
+  view.setUint32(4, formatNumber)
+  setViewInt64(view, 8, header.generation)
+  setViewInt64(view, 16, header.number)
+  setViewInt64(view, 24, header.acknowledged)
+  setViewInt64(view, 32, header.previousGeneration)
+  setViewInt64(view, 40, header.keptThrough)
+  view.setUint32(48, entries.length)
+  view.setUint32(52, options.bodiesBytes)
+  view.setUint32(56, header.previousCrc)
   let at = headerBytes
   for (const entry of entries) {
-    encodeEntry(bytes, at, entry)
+    encodeEntry(view, at, entry)
     at += entryBytes
   }
   const crc = groupCrc(bytes, options.seed)
-  setInt32(bytes, 60, crc)
+  view.setUint32(60, crc)
   return { bytes, crc }
 }
 
@@ -178,26 +179,26 @@ function groupCrc(head: Uint8Array, seed: number): number {
   return crc32c(head.subarray(headerBytes), ofHeader)
 }
 
-function encodeEntry(bytes: Uint8Array, at: number, entry: JournalEntry): void {
-  bytes[at] = kinds.indexOf(entry.kind)
-  setInt32(bytes, at + 4, entry.logId)
+function encodeEntry(view: DataView, at: number, entry: JournalEntry): void {
+  view.setUint8(at, kinds.indexOf(entry.kind))
+  view.setUint32(at + 4, entry.logId)
   if (entry.kind === 'drop') return
   if ('offset' in entry) {
-    setInt64(bytes, at + 8, entry.offset)
+    setViewInt64(view, at + 8, entry.offset)
     return
   }
   const { run } = entry
-  setInt64(bytes, at + 8, run.first)
-  setInt64(bytes, at + 16, run.next)
-  setInt64(bytes, at + 24, run.maxTimestampMs)
-  setInt64(bytes, at + 32, entry.position)
-  setInt32(bytes, at + 44, run.length)
-  setInt32(bytes, at + 48, run.epoch)
-  setInt32(bytes, at + 52, run.batchCount)
-  setInt32(bytes, at + 56, run.headersCrc)
+  setViewInt64(view, at + 8, run.first)
+  setViewInt64(view, at + 16, run.next)
+  setViewInt64(view, at + 24, run.maxTimestampMs)
+  setViewInt64(view, at + 32, entry.position)
+  view.setUint32(at + 44, run.length)
+  view.setUint32(at + 48, run.epoch)
+  view.setUint32(at + 52, run.batchCount)
+  view.setUint32(at + 56, run.headersCrc)
   if (entry.kind === 'held') return
-  setInt32(bytes, at + 40, entry.fileId)
-  setInt32(bytes, at + 60, entry.segmentId)
+  view.setUint32(at + 40, entry.fileId)
+  view.setUint32(at + 60, entry.segmentId)
 }
 
 function decodeEntry(bytes: Uint8Array, at: number): JournalEntry | undefined {

@@ -3,7 +3,7 @@
  * leader epoch, up to 1 MiB.
  */
 import { type Extent } from '../table/extent.ts'
-import { runOf } from './run.ts'
+import { joinRuns, type RunSummary } from './run.ts'
 import { type TailEntry } from './tail.ts'
 
 /** The limit on a single read of adjacent extents. A larger extent would have no benefit. */
@@ -14,34 +14,18 @@ export function extentsOf(
   entries: readonly TailEntry[],
   { segmentId, fileId, position }: Pick<Extent, 'segmentId' | 'fileId' | 'position'>,
 ): readonly Extent[] {
-  const extents: Extent[] = []
-  let group: TailEntry[] = []
-  let bytes = 0
-  let at = position
-  const close = (): void => {
-    const [head] = group
-    if (head === undefined) return
-    const run =
-      group.length === 1
-        ? head.run
-        : runOf(
-            group.map((entry) => entry.bytes),
-            head.run.first,
-          )
-    extents.push({ ...run, segmentId, fileId, position: at })
-    at += run.length
-    group = []
-    bytes = 0
+  const runs: RunSummary[] = []
+  for (const { run, bytes } of entries) {
+    const last = runs.at(-1)
+    if (last?.epoch !== run.epoch || last.length + run.length > extentBytesMax) runs.push(run)
+    else runs[runs.length - 1] = joinRuns(last, run, bytes)
   }
-  for (const entry of entries) {
-    const { length } = entry.bytes
-    const isNewEpoch = group[0] !== undefined && group[0].run.epoch !== entry.run.epoch
-    if (isNewEpoch || bytes + length > extentBytesMax) close()
-    group.push(entry)
-    bytes += length
-  }
-  close()
-  return extents
+  let nextPosition = position
+  return runs.map((run) => {
+    const extent = { ...run, segmentId, fileId, position: nextPosition }
+    nextPosition += run.length
+    return extent
+  })
 }
 
 /** Returns the maximum timestamp of the entries, or -1 if there is none. */

@@ -8,12 +8,14 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { portableCrc32c } from '../../../base/crc32c.ts'
-import { type Epoch, type Offset } from '../../../base/id.ts'
+import { offset as offsetOf, type Epoch, type Offset } from '../../../base/id.ts'
 import {
   baseOffset,
+  batchBytes,
   batchHeaderBytes,
   forEachBatch,
   hasValidOffsetAndEpoch,
+  lastOffsetDelta,
   leaderEpoch,
   maxTimestampMs,
   nextOffset,
@@ -65,7 +67,7 @@ export function describeRun(
       const batchEpoch = leaderEpoch(bytes, at)
       epoch ??= batchEpoch
       if (batchEpoch !== epoch) return undefined
-      next = nextOffset(bytes, at)
+      next = offsetOf(base + lastOffsetDelta(bytes, at) + 1)
       greatestMs = Math.max(greatestMs, maxTimestampMs(bytes, at))
       headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
       batchCount += 1
@@ -81,6 +83,23 @@ export function runOf(slices: readonly Uint8Array[], coveredFrom?: Offset): RunS
   const run = describeRun(slices, coveredFrom)
   assert(run !== undefined, 'appended bytes are not consecutive whole batches of one leader epoch')
   return run
+}
+
+/** Returns the summary of `first` followed by `run`, whose batches are `bytes`. Only their CRC has to be computed again. */
+export function joinRuns(first: RunSummary, run: RunSummary, bytes: Uint8Array): RunSummary {
+  assert(run.first === first.next && run.epoch === first.epoch, 'joined runs are not consecutive')
+  let { headersCrc } = first
+  for (let at = 0, count = 0; count < run.batchCount; count++, at += batchBytes(bytes, at))
+    headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
+  return {
+    first: first.first,
+    next: run.next,
+    epoch: first.epoch,
+    batchCount: first.batchCount + run.batchCount,
+    maxTimestampMs: Math.max(first.maxTimestampMs, run.maxTimestampMs),
+    headersCrc,
+    length: first.length + run.length,
+  }
 }
 
 /** True if every batch passes its CRC check. */
