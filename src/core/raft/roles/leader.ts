@@ -61,6 +61,8 @@ interface PendingChange {
 const observerExpiryMs = 60_000
 /** The leader resigns after this many fetch timeouts without fetches from a majority. */
 const checkQuorumFactor = 1.5
+/** The time in which a voter normally sends its next fetch after a response. */
+const refetchMs = 50
 
 export class Leader implements Role {
   readonly name = 'leader'
@@ -379,12 +381,14 @@ export class Leader implements Role {
 
   /**
    * When to send BeginQuorumEpoch to a voter: immediately after the election, and later only if the voter stops
-   * fetching.
+   * fetching. A voter of an idle quorum is silent while its fetch is delayed.
    */
   #announceAtMs(one: Announcement): number {
     const progress = this.#replicas.find((candidate) => isSameReplica(candidate.key, one.key))
     if (progress === undefined) return one.dueAtMs
-    return Math.max(one.dueAtMs, progress.lastFetchAtMs + this.#announceEveryMs())
+    const longPollMs = this.#state.times().fetchWaitMsMax + refetchMs
+    const silenceMs = Math.max(this.#announceEveryMs(), longPollMs)
+    return Math.max(one.dueAtMs, progress.lastFetchAtMs + silenceMs)
   }
 
   #announce(one: Announcement, nowMs: number): void {

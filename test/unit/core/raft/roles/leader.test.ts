@@ -87,6 +87,21 @@ test('the leader resends BeginQuorumEpoch to a voter that does not fetch', () =>
   ])
 })
 
+test('a voter whose fetch is delayed for half of the fetch timeout gets no BeginQuorumEpoch', () => {
+  const times = { fetchTimeoutMs: 1000, electionTimeoutMs: 500, retryMs: 50, fetchBytesMax: 1000 }
+  const node = startNode(1, { times: { ...times, fetchWaitMsMax: 500 } })
+  elect(node)
+  for (const requestId of [5, 6]) node.step({ type: 'no-answer', requestId, isRejected: true }, 200)
+  const poll = (from: number, nowMs: number): unknown =>
+    deliver(node, fetchRequest({ from, at: 2, epoch: 1, highWatermark: 2, waitMsMax: 500 }), nowMs)
+  const announcedAt = (nowMs: number) =>
+    node.step({ type: 'tick' }, nowMs).sends.map((send) => send.to)
+  for (const from of [2, 3]) poll(from, 200)
+  expect(announcedAt(700)).toEqual([])
+  poll(3, 705)
+  expect(announcedAt(750)).toMatchObject([{ nodeId: 2 }])
+})
+
 test('a vote request for a higher epoch ends the leadership and fails delayed fetches', () => {
   const node = leader()
   deliver(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
