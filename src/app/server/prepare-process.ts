@@ -46,6 +46,8 @@ function retainTickObject(): void {
  *   one that returns early in the steady state would otherwise stay in a slower tier for tens of thousands of requests.
  * - The full collections that follow a period of load are ordinary ones. V8's aggressive kind discards the hidden classes
  *   of all short-lived objects, and with them the optimized code of the request path, which is then compiled again.
+ * - An inline cache tracks ten hidden classes instead of four. Node's stream code sees more than four kinds of socket
+ *   and HTTP/2 stream, and would look up each of their properties in a shared table.
  */
 export function tuneV8(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
@@ -55,6 +57,7 @@ export function tuneV8(): void {
   setFlagsFromString('--invocation-count-for-turbofan=1000')
   setFlagsFromString('--minimum-invocations-after-ic-update=100')
   setFlagsFromString('--no-memory-reducer-favors-memory')
+  setFlagsFromString('--max-valid-polymorphic-map-count=10')
 }
 
 /**
