@@ -26,6 +26,11 @@ export interface StorageSettings {
   /** A log is checkpointed once the journal holds this many of its bytes. */
   readonly checkpointBytes: number
   /**
+   * A round of checkpoints starts when its logs together hold this many times `checkpointBytes`. With a round per log, a
+   * few busy logs cost 75 fsyncs per second.
+   */
+  readonly checkpointRoundFactor: number
+  /**
    * How long a checkpoint waits for enough data. It costs two fsyncs and a table batch however little it writes, and
    * the records that wait for it are durable in the journal.
    */
@@ -71,6 +76,7 @@ export function dataStorageSettings(settings: Settings, directoryCount = 1): Sto
     ownFileBytesMin: 256 * kib,
     usesDirectIo: settings['log.direct.io.enable'],
     checkpointBytes: 64 * kib,
+    checkpointRoundFactor: 48,
     checkpointLingerMs: 1000,
     tableLingerMs: 250,
     uncheckpointedBytesMax: settings['queued.max.bytes'] / directoryCount,

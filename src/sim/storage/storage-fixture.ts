@@ -41,6 +41,7 @@ export const smallStorage: StorageSettings = {
   ownFileBytesMin: 4 * kib,
   usesDirectIo: true,
   checkpointBytes: 8 * kib,
+  checkpointRoundFactor: 16,
   checkpointLingerMs: 100,
   tableLingerMs: 50,
   uncheckpointedBytesMax: 96 * kib,

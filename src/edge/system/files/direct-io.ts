@@ -8,8 +8,8 @@ import { constants } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { pageBytes } from '../../../engine/ports/file-store.ts'
 
-/** A checkpoint is a little larger than 1 MiB, and should take one system call. */
-const bufferBytes = 2 * 1024 * 1024
+/** A checkpoint is a little larger than 3 MiB, and should take one system call. */
+const bufferBytes = 4 * 1024 * 1024
 const bufferCount = 8
 const wasmPageBytes = 64 * 1024
 

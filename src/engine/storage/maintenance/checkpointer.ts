@@ -17,15 +17,10 @@ import { type TableDeps } from '../table/segment-table.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 
 /**
- * The size limit of a round. The journal's next write waits behind the round's fsync: with 4 MiB rounds one append in
- * eight took over 8 ms, and with 1 MiB one in thirty.
+ * The size limit of a round. Larger rounds cost less CPU time per byte, but the journal's next write waits behind the
+ * round's fsync.
  */
-const roundBytesMax = 1024 * 1024
-/**
- * A round starts when the queued logs together hold 16 × `checkpointBytes`. With a round per log, a few busy logs cost 75
- * fsyncs per second, and the latency at 20,000 records/s on three brokers was 80 to 110 ms instead of 50 to 80 ms.
- */
-const roundThresholdFactor = 16
+const roundBytesMax = 3 * 1024 * 1024
 /** More logs in one round would block the event loop. */
 const roundLogsMax = 256
 
@@ -141,7 +136,8 @@ export class Checkpointer {
     for (const { heldBytes, policy } of this.#queue)
       if (heldBytes >= policy.segmentBytes / 4) return true
     const { cached, uncached } = this.#queuedBytes()
-    return Math.max(cached, uncached) >= roundThresholdFactor * this.#deps.settings.checkpointBytes
+    const { checkpointBytes, checkpointRoundFactor } = this.#deps.settings
+    return Math.max(cached, uncached) >= checkpointRoundFactor * checkpointBytes
   }
 
   #queuedBytes(): Record<CacheMode, number> {
