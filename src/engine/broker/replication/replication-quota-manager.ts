@@ -75,13 +75,16 @@ export class ReplicationQuotaManager {
     )
   }
 
-  /** Charges bytes that were sent (`leader`) or received (`follower`) to the quota, if the replica is throttled. */
+  /**
+   * Charges bytes that were sent (`leader`) or received (`follower`) to the quota, if the replica is throttled. The rate
+   * is the one that was read for the fetch.
+   */
   count(
     side: ThrottleSide,
     hosted: HostedPartition,
     transfer: { readonly followerId: NodeId; readonly bytes: number },
   ): void {
-    const budget = this.#budget(side)
+    const budget = this.#budgets[side]
     if (!budget.isLimited() || !this.#appliesTo(side, hosted, transfer.followerId)) return
     budget.spend(transfer.bytes, this.#deps.clock.nowMs())
   }

@@ -69,10 +69,16 @@ export interface GroupPlannerDeps extends TableDeps {
 /** The waiting writes of one log. */
 interface LogQueue {
   readonly log: LogState
+  readonly slot: QueueSlot
   readonly writes: WaitingWrite[]
   /** The number and size of the appends that precede the first truncation entry. */
   appendCount: number
   appendBytes: number
+}
+
+/** Holds a log's queue while it has one. */
+interface QueueSlot {
+  queue: LogQueue | undefined
 }
 
 /** The writes that a group has taken so far. */
@@ -91,8 +97,8 @@ export class GroupPlanner {
   readonly #deps: GroupPlannerDeps
   /** The queues that have writes, in the order of their first write. */
   #waiting: LogQueue[] = []
-  /** The same queues by log. An entry is cleared instead of deleted, so that the table is not rebuilt for each group. */
-  readonly #queues = new WeakMap<LogState, LogQueue | undefined>()
+  /** The same queues by log. A log keeps its slot, so that the table does not change for each group. */
+  readonly #slots = new WeakMap<LogState, QueueSlot>()
 
   constructor(ring: JournalRing, deps: GroupPlannerDeps) {
     this.#ring = ring
@@ -105,17 +111,23 @@ export class GroupPlanner {
 
   add(write: WaitingWrite): void {
     const { log, entry } = write
-    let queue = this.#queues.get(log)
-    if (queue === undefined) {
-      queue = { log, writes: [], appendCount: 0, appendBytes: 0 }
-      this.#queues.set(log, queue)
-      this.#waiting.push(queue)
+    const slot = this.#slots.get(log) ?? this.#addSlot(log)
+    if (slot.queue === undefined) {
+      slot.queue = { log, slot, writes: [], appendCount: 0, appendBytes: 0 }
+      this.#waiting.push(slot.queue)
     }
+    const { queue } = slot
     if (entry !== undefined && queue.appendCount === queue.writes.length) {
       queue.appendCount += 1
       queue.appendBytes += entry.bytes.length
     }
     queue.writes.push(write)
+  }
+
+  #addSlot(log: LogState): QueueSlot {
+    const slot = { queue: undefined }
+    this.#slots.set(log, slot)
+    return slot
   }
 
   /** Removes and returns all waiting writes. */
@@ -126,7 +138,7 @@ export class GroupPlanner {
   #takeQueues(): readonly LogQueue[] {
     const queues = this.#waiting
     this.#waiting = []
-    for (const { log } of queues) this.#queues.set(log, undefined)
+    for (const { slot } of queues) slot.queue = undefined
     return queues
   }
 
