@@ -47,7 +47,7 @@ onDirectIo(
   'whole pages are written directly, whatever the number and size of the slices',
   async () => {
     const { file, prepare } = await openFile(new AlignedBuffers())
-    const sizes = [3_000_001, 0, 1, 1_048_576, ...Array<number>(2500).fill(7)]
+    const sizes = [5_000_001, 0, 1, 1_048_576, ...Array<number>(2500).fill(7)]
     const total = sizes.reduce((sum, size) => sum + size)
     const slices = [...sizes, pageBytes - (total % pageBytes)].map((size) => randomBytes(size))
     const expected = Buffer.concat(slices)

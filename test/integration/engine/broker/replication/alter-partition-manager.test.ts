@@ -21,7 +21,9 @@ test.each([
     } as never)
     const resign = vi.spyOn(manager, 'resign').mockReturnValue()
     const none = (): undefined => undefined
-    const leader = { proposal: none, decideIsr: none, decideLeadershipTransfer: () => true }
+    const registration = () => ({ isr: [1], replicas: [1, 2, 3] })
+    const decisions = { decideIsr: none, decideLeadershipTransfer: () => true }
+    const leader = { proposal: none, registration, ...decisions }
     const hosted = { state: { leader: () => leader }, log: { corruptFrom: () => corruptAt } }
     manager.maybeUpdateIsr(hosted as never)
     expect(resign).toHaveBeenCalledTimes(resignCount)

@@ -99,7 +99,7 @@ test('messages equal those of Protobuf-ES, also when they are copied after later
 
 test('a nested message can end at any position of a slab', () => {
   for (let count = 1; count < 3000; count++) {
-    const inner = { nested: [{ ascii: 'x'.repeat(count % 200 || 1) }, { int: 2 ** 53 - 1 }] }
+    const inner = { nested: [{ ascii: 'x'.repeat((count % 200) + 1) }, { int: 2 ** 53 - 1 }] }
     const list = [{ nested: [{ nested: [inner, { bytes: new Uint8Array(20_000) }] }] }]
     expect(copied(encodeMessage(writeFields, list)).equals(expectedBytes(list))).toBe(true)
   }
