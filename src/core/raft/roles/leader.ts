@@ -166,7 +166,7 @@ export class Leader implements Role {
       this.#reply(requestId, { from: fetchOffset, bytesMax: request.bytesMax })
       return
     }
-    const deadlineAtMs = nowMs + Math.min(request.waitMsMax, this.#state.times().fetchTimeoutMs)
+    const deadlineAtMs = nowMs + this.#delayMsOf(request.waitMsMax)
     const { highWatermark, bytesMax } = request
     const waiting = { requestId, replica, fetchOffset, highWatermark, bytesMax, deadlineAtMs }
     for (const earlier of this.#purgatory.add(waiting)) this.#completeFetch(earlier)
@@ -375,6 +375,11 @@ export class Leader implements Role {
     })
   }
 
+  /** How long a fetch with this maximum wait is delayed while there are no records. */
+  #delayMsOf(waitMsMax: number): number {
+    return Math.min(waitMsMax, this.#state.times().fetchTimeoutMs)
+  }
+
   #announceEveryMs(): number {
     return this.#state.times().fetchTimeoutMs / 2
   }
@@ -386,7 +391,7 @@ export class Leader implements Role {
   #announceAtMs(one: Announcement): number {
     const progress = this.#replicas.find((candidate) => isSameReplica(candidate.key, one.key))
     if (progress === undefined) return one.dueAtMs
-    const longPollMs = this.#state.times().fetchWaitMsMax + refetchMs
+    const longPollMs = this.#delayMsOf(this.#state.times().fetchWaitMsMax) + refetchMs
     const silenceMs = Math.max(this.#announceEveryMs(), longPollMs)
     return Math.max(one.dueAtMs, progress.lastFetchAtMs + silenceMs)
   }
