@@ -20,7 +20,7 @@ import {
   readPartition,
   missingTopicId,
 } from './branded-values.ts'
-import { partitionListReader, partitionListWriter, readSlices } from './partition-list-codec.ts'
+import { partitionListReader, partitionListWriter, slicesOf } from './partition-list-codec.ts'
 import { intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
 import { type ProtobufWriter } from './protobuf-writer.ts'
 
@@ -104,16 +104,17 @@ function readPartitionFetched(reader: ProtobufReader): PartitionFetched {
   const ints = intFieldsUpTo(8)
   let id: TopicId | undefined
   let error: ItemError | undefined
-  let records: readonly Uint8Array[] | undefined
+  // The SDK's header values are views of this, and applications rely on their being Buffers.
+  let records: Buffer | undefined
   for (let field; (field = reader.next(ints)) !== 0;) {
     if (field === 1) id = reader.topicId()
     else if (field === 3) error = readItemError(reader.message())
-    else if (field === 7) records = readSlices(reader)
+    else if (field === 7) records = reader.bytes()
   }
   const fetched: Writable<PartitionFetched> = {
     topicId: id ?? missingTopicId(),
     partition: readPartition(ints[2]),
-    records: records ?? [],
+    records: slicesOf(records),
     highWatermark: readOffset(ints[4]),
     lastStableOffset: readOffset(ints[5]),
     logStartOffset: readOffset(ints[6]),

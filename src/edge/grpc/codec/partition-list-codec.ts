@@ -28,8 +28,7 @@ export function partitionListReader<P>(
   }
 }
 
-/** Reads the records of an entry as a list of one view, or as an empty list. */
-export function readSlices(reader: ProtobufReader): readonly Uint8Array[] {
-  const records = reader.records()
-  return records.length === 0 ? [] : [records]
+/** The records of an entry as a list of one view, or as an empty list. */
+export function slicesOf(records: Uint8Array | undefined): readonly Uint8Array[] {
+  return records === undefined || records.length === 0 ? [] : [records]
 }

@@ -19,10 +19,10 @@ const noAttachments: readonly Attachment[] = []
 /** Writes the fields of a message of type `T`. */
 export type WriteFields<T> = (writer: ProtobufWriter, value: T) => void
 
-/** Encodes consecutive messages into a shared slab, one at a time. A message keeps its whole slab alive. */
+/** Encodes consecutive messages into a shared slab, one at a time. A message keeps its whole slab alive until it is detached. */
 export class ProtobufWriter {
   #slab = new Uint8Array(0)
-  /** The range of the slab that the current message has. */
+  /** The range of the slab that the current message occupies. */
   #from = 0
   #at = 0
   #attachments: Attachment[] | undefined

@@ -19,7 +19,7 @@ import {
   readPartition,
   missingTopicId,
 } from './branded-values.ts'
-import { partitionListReader, partitionListWriter, readSlices } from './partition-list-codec.ts'
+import { partitionListReader, partitionListWriter, slicesOf } from './partition-list-codec.ts'
 import { intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
 import { type ProtobufWriter } from './protobuf-writer.ts'
 
@@ -139,19 +139,19 @@ function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
   let id: TopicId | undefined
   let error: ItemError | undefined
   let diverging: Diverging | undefined
-  let records: readonly Uint8Array[] | undefined
+  let records: Uint8Array | undefined
   for (let field; (field = reader.next(ints)) !== 0;) {
     if (field === 1) id = reader.topicId()
     else if (field === 3) error = readItemError(reader.message())
     else if (field === 4) diverging = readDiverging(reader.message())
-    else if (field === 7) records = readSlices(reader)
+    else if (field === 7) records = reader.records()
   }
   const fetched: Writable<ReplicaFetched> = {
     topicId: id ?? missingTopicId(),
     partition: readPartition(ints[2]),
     highWatermark: readOffset(ints[5]),
     logStartOffset: readOffset(ints[6]),
-    records: records ?? [],
+    records: slicesOf(records),
   }
   if (error !== undefined) fetched.error = error
   if (diverging !== undefined) fetched.diverging = diverging

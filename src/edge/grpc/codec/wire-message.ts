@@ -53,13 +53,19 @@ export class EncodedMessage implements WireMessage {
   readonly byteLength: number
   /** The part of `length` that `copy` leaves out if it gets a list of references. */
   readonly referableBytes: number
-  readonly #parts: EncodedParts
+  #parts: EncodedParts
 
   constructor(parts: EncodedParts) {
     this.length = parts.to - parts.from + parts.attachedBytes
     this.byteLength = this.length
     this.referableBytes = parts.referableBytes
     this.#parts = parts
+  }
+
+  /** Copies the encoded fields out of their slab. A message that waits would otherwise keep far more than its length. */
+  detach(): void {
+    const { slab, from, to } = this.#parts
+    this.#parts = { ...this.#parts, slab: slab.slice(from, to), from: 0, to: to - from }
   }
 
   /** With `references`, large stored records are listed there instead of being copied, and the caller releases them. */

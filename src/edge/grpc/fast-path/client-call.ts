@@ -13,7 +13,7 @@ import { frameBytesMax } from '../limits.ts'
 import { callIdKey } from '../metadata-keys.ts'
 import { isTestedGrpc } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
-import { type SendMessage, writeDirectly } from './message-writer.ts'
+import { type SendMessage, writeDirectly, writeQueued } from './message-writer.ts'
 import { ReadBuffers } from './read-buffers.ts'
 
 /**
@@ -51,7 +51,7 @@ export function openCall<M>(
   const id = randomUUID()
   metadata.set(callIdKey, id)
   const call = client.makeBidiStreamRequest(path, asBuffer, decode, metadata)
-  let send: SendMessage = call.write.bind(call)
+  let send = writeQueued(call)
   connecting.set(id, (stream) => {
     send = writeDirectly(call, stream)
     readDirectly(call, stream, decode)

@@ -20,24 +20,33 @@ const backlogBytesMax = 64 * 1024
  */
 export type SendMessage = (message: WireMessage, onSent: () => void) => void
 
+/** Returns a function that sends through the call's write queue, where a message may wait for a long time. */
+export function writeQueued(call: Writable): SendMessage {
+  return (message, onSent) => {
+    if (message instanceof EncodedMessage) message.detach()
+    call.write(message, onSent)
+  }
+}
+
 /**
  * Returns a function that skips the call's write queue, so that small messages can share a socket write. That queue
  * releases one message at a time, and those are written directly too. grpc-js must not complete a write before it has
  * passed it to the stream.
  */
 export function writeDirectly(call: Writable, stream: Http2Stream): SendMessage {
+  const enqueue = writeQueued(call)
   const writeWithGrpc = call._write.bind(call)
   call._write = (message: WireMessage, encoding, onSent) => {
-    // grpc-js encounters the same closed stream or serialization error, and ends the call.
+    // grpc-js encounters the same closed stream or failure to copy the message, and ends the call.
     if (!tryWrite(stream, message, onSent)) writeWithGrpc(message, encoding, onSent)
   }
   return (message, onSent) => {
     const mustQueue = call.writableLength > 0 || stream.writableLength > backlogBytesMax
-    if (mustQueue || !tryWrite(stream, message, onSent)) call.write(message, onSent)
+    if (mustQueue || !tryWrite(stream, message, onSent)) enqueue(message, onSent)
   }
 }
 
-/** Returns false if the stream has ended or the message cannot be serialized. */
+/** Returns false if the stream has ended or the message cannot be copied. */
 function tryWrite(stream: Http2Stream, message: WireMessage, onSent: () => void): boolean {
   const references: ReferencedSlice[] = []
   const frame = stream.writable ? frameOf(message, references) : undefined
@@ -54,7 +63,7 @@ function tryWrite(stream: Http2Stream, message: WireMessage, onSent: () => void)
   return true
 }
 
-/** Serializes a message with its prefix, except for the slices that it adds to `references`. Undefined on failure. */
+/** Copies a message after its prefix, except for the slices that it adds to `references`. Undefined on failure. */
 function frameOf(message: WireMessage, references: ReferencedSlice[]): Buffer | undefined {
   try {
     const isEncoded = message instanceof EncodedMessage

@@ -7,7 +7,7 @@ import type { WireMessage } from '../codec/wire-message.ts'
 import { http2StreamOf, interceptData } from '../http2-internals.ts'
 import { isTestedGrpc } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
-import { type SendMessage, writeDirectly } from './message-writer.ts'
+import { type SendMessage, writeDirectly, writeQueued } from './message-writer.ts'
 import { ReadBuffers } from './read-buffers.ts'
 
 /**
@@ -19,7 +19,7 @@ export function useFastPath<M>(
   decode: (bytes: Buffer) => M,
   messageBytesMax: number,
 ): SendMessage {
-  if (!isTestedGrpc) return call.write.bind(call)
+  if (!isTestedGrpc) return writeQueued(call)
   const stream = http2StreamOf(call)
   call.sendMetadata(new Metadata())
   const buffers = new ReadBuffers()

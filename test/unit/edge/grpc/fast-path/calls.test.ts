@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import type { Duplex, Readable } from 'node:stream'
 import { Client, credentials, Metadata, type ServerDuplexStream, status } from '@grpc/grpc-js'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { EncodedMessage } from '../../../../../src/edge/grpc/codec/wire-message.ts'
 import { fastPathOptions, openCall } from '../../../../../src/edge/grpc/fast-path/client-call.ts'
 import { prefixBytes } from '../../../../../src/edge/grpc/fast-path/message-reader.ts'
 import { useFastPath } from '../../../../../src/edge/grpc/fast-path/server-call.ts'
@@ -171,6 +172,19 @@ test('an undecodable response ends the call with INTERNAL', async () => {
     throw new Error('undecodable')
   })
   await expect(exchange(call, [Buffer.of(1)])).rejects.toMatchObject({ code: status.INTERNAL })
+})
+
+test('a message that has to wait in the queue no longer refers to its slab', async () => {
+  const slab = new Uint8Array(16 * kib).fill(1)
+  const parts = { slab, from: 10, to: 13, attachments: [], attachedBytes: 0, referableBytes: 0 }
+  const client = await clientOf((call) => {
+    const send = useFastPath(call, asIs, messageBytesMax)
+    for (const message of [Buffer.alloc(100 * kib), Buffer.of(2), new EncodedMessage(parts)])
+      send(message, () => undefined)
+    slab.fill(0)
+    call.end()
+  })
+  expect((await exchange(fastCall(client), [])).at(-1)).toEqual(Buffer.of(1, 1, 1))
 })
 
 const unserializable = {
