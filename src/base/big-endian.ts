@@ -1,6 +1,6 @@
 /**
- * Reads and writes big-endian integers in byte arrays, byte by byte, because creating a `DataView` costs more than
- * accessing a dozen fields. There are no bounds checks: read untrusted bytes through `ByteReader`, or check their
+ * Reads and writes big-endian integers in byte arrays, mostly byte by byte, because creating a `DataView` costs more
+ * than accessing a dozen fields. There are no bounds checks: read untrusted bytes through `ByteReader`, or check their
  * length first.
  */
 

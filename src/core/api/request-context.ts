@@ -31,7 +31,7 @@ export interface RequestContext {
   readonly deadlineAtMs: number
   /** Aborted by a Cancel message or a disconnect. Absent if the request cannot be canceled. */
   readonly signal?: AbortSignal
-  /** Reports the same as `signal`, which a listener creates only on access and which costs far more. */
+  /** Aborts together with `signal`. A handler that uses only this saves the server from creating an `AbortSignal`. */
   readonly abortSource?: AbortSource
   /** Aborted when the request's connection closes. Absent if the transport cannot detect that. */
   readonly connection?: AbortSignal | undefined
@@ -43,7 +43,7 @@ export interface RequestContext {
   readonly broker?: BrokerHello
 }
 
-/** The cheapest way to learn that a request was cancelled. Undefined if it cannot be. */
+/** The cheapest way to learn that a request was canceled. Undefined if it cannot be. */
 export function abortSourceOf(context: RequestContext): AbortSource | undefined {
   return context.abortSource ?? context.signal
 }

@@ -1,8 +1,8 @@
 /**
  * Installs a hardware-accelerated CRC32C in `base/crc32c`, if the optional native package is available.
  *
- * Measure the package before you update it. On x64, version 1.10.6 checksums a batch of 48 KiB four times as fast as
- * 1.10.8, which costs a broker under full load 7% more CPU time.
+ * Measure the package before you update it. On x64, version 1.10.8 takes four times as long as 1.10.6 for a batch of
+ * 48 KiB, and every replica checksums every batch.
  */
 import type * as Crc32 from '@node-rs/crc32'
 import { installNativeCrc32c } from '../../base/crc32c.ts'

@@ -25,10 +25,7 @@ export interface StorageSettings {
   readonly usesDirectIo: boolean
   /** A log is checkpointed once the journal holds this many of its bytes. */
   readonly checkpointBytes: number
-  /**
-   * A round of checkpoints starts when its logs together hold this many times `checkpointBytes`. With a round per log, a
-   * few busy logs cost 75 fsyncs per second.
-   */
+  /** A round of checkpoints, whose logs share their fsyncs, starts when they hold this many times `checkpointBytes`. */
   readonly checkpointRoundFactor: number
   /**
    * How long a checkpoint waits for enough data. It costs two fsyncs and a table batch however little it writes, and

@@ -52,11 +52,6 @@ const countMaxPerRequest = 1000
 /** A larger request is logged as one summary line, because a returning broker changes all of its ISRs at once. */
 const loggedCountMax = 20
 
-function isUnderReplicated(leader: Leader): boolean {
-  const { isr, replicas } = leader.registration()
-  return isr.length < replicas.length
-}
-
 export class AlterPartitionManager {
   readonly #deps: AlterPartitionManagerDeps
   readonly #pending = new Map<string, HostedPartition>()
@@ -81,8 +76,9 @@ export class AlterPartitionManager {
   maybeUpdateIsr(hosted: HostedPartition, nowMs = this.#deps.clock.nowMs()): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
-    const isShort = isUnderReplicated(leader)
-    if (isShort && this.#pending.size >= countMaxPerRequest) {
+    const { isr, replicas } = leader.registration()
+    const isUnderReplicated = isr.length < replicas.length
+    if (isUnderReplicated && this.#pending.size >= countMaxPerRequest) {
       this.#undecided.add(hosted)
       return
     }
@@ -90,7 +86,7 @@ export class AlterPartitionManager {
     const inputs = { brokers, lagMsMax, nowMs }
     const proposal = leader.decideIsr(inputs)
     // The leader of a corrupt log resigns through `storage-failure-handler.ts` instead, and never with `hasAll`.
-    const mayResign = isShort && hosted.log.corruptFrom() === undefined
+    const mayResign = isUnderReplicated && hosted.log.corruptFrom() === undefined
     if (
       mayResign &&
       this.#deps.mayTransferLeadership() &&

@@ -85,7 +85,7 @@ export function runOf(slices: readonly Uint8Array[], coveredFrom?: Offset): RunS
   return run
 }
 
-/** Returns the summary of `first` followed by `run`, whose batches are `bytes`. Only their CRC has to be computed again. */
+/** Returns the summary of `first` followed by `run`, whose batches are `bytes`. It reads only their headers, for the CRC. */
 export function joinRuns(first: RunSummary, run: RunSummary, bytes: Uint8Array): RunSummary {
   assert(run.first === first.next && run.epoch === first.epoch, 'joined runs are not consecutive')
   let { headersCrc } = first
