@@ -8,10 +8,10 @@ import { operations } from '../bench/counts/operations.ts'
 import { WorkCounter } from '../bench/counts/work-counter.ts'
 
 const expected: Record<keyof typeof operations, Readonly<Record<string, number>>> = {
-  produce: { callCount: 3880, functionCount: 775, promiseCount: 13, heapKiB: 100 },
-  'produce and tail fetch': { callCount: 4640, functionCount: 884, promiseCount: 16, heapKiB: 125 },
-  'offset commit': { callCount: 3880, functionCount: 828, promiseCount: 52, heapKiB: 116 },
-  'queue job': { callCount: 13_900, functionCount: 1160, promiseCount: 225, heapKiB: 380 },
+  produce: { callCount: 3330, functionCount: 730, promiseCount: 10, heapKiB: 92 },
+  'produce and tail fetch': { callCount: 4030, functionCount: 830, promiseCount: 11, heapKiB: 116 },
+  'offset commit': { callCount: 3500, functionCount: 810, promiseCount: 50, heapKiB: 110 },
+  'queue job': { callCount: 13_600, functionCount: 1160, promiseCount: 220, heapKiB: 380 },
 }
 const growthMax = 1.2
 
