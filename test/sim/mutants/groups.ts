@@ -102,7 +102,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    firstSeed: 29,
+    firstSeed: 1000,
     seedCountMax: 5,
     name: 'the assignment is not resent to a member whose heartbeat response was lost',
     file: `${group}/consumer/consumer-heartbeat.ts`,
