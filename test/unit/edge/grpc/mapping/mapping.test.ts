@@ -150,13 +150,13 @@ test('records sent as several slices arrive concatenated', () => {
 
 test('the records of a fetch response are Buffers, like the header values that the SDK slices from them', () => {
   const { writeResponse, readResponse } = mappings.fetch
-  const [{ partitions }] = fc.sample(
-    arbitraries.fetch.response.filter((response) => response.partitions.length > 0),
-    { numRuns: 1, seed: 1 },
-  )
-  const response = { partitions: [{ ...partitions[0], records: [Uint8Array.of(1)] }] }
-  const [read] = readResponse(bytesOf(writeResponse, response)).partitions
-  expect(read.records.map((slice) => Buffer.isBuffer(slice))).toEqual([true])
+  const partitions = fc
+    .sample(arbitraries.fetch.response, { numRuns: 10, seed: 1 })
+    .flatMap((response) => response.partitions)
+    .map((fetched) => ({ ...fetched, records: [Uint8Array.of(1)] }))
+  const read = readResponse(bytesOf(writeResponse, { partitions }))
+  const slices = read.partitions.flatMap(({ records }) => records)
+  expect(new Set(slices.map((slice) => Buffer.isBuffer(slice)))).toEqual(new Set([true]))
 })
 
 test('records are views of the frame, not copies', () => {
