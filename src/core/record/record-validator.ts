@@ -92,59 +92,64 @@ export class RecordValidator {
   step(countMax: number): 'more' | 'sound' | BatchRejection {
     const cursor = this.#cursor
     const { needsKeys, timestampMinMs, timestampMaxMs } = this.#rules
+    // Local variables, because this loop runs for every produced record.
+    const firstOffset = this.#baseOffset
+    let index = this.#recordIndex
+    let maxMs = this.#maxMs
     try {
-      for (let workCount = 0; workCount < countMax; workCount++) {
-        if (!cursor.next()) return this.#finish()
+      for (let workCount = 0; workCount < countMax; workCount++, index++) {
+        if (!cursor.next()) return this.#finish(maxMs)
         const { bytes, timestampMs, headersAt, recordEnd } = cursor
-        if (cursor.offset !== this.#baseOffset + this.#recordIndex) return this.#wrongOffset()
+        if (cursor.offset !== firstOffset + index) return this.#wrongOffset(index)
         const isInRange = timestampMs >= timestampMinMs && timestampMs <= timestampMaxMs
-        if (!isInRange && timestampMs !== -1) return this.#wrongTimestamp()
+        if (!isInRange && timestampMs !== -1) return this.#wrongTimestamp(index)
         const hasHeaders = bytes[headersAt] !== 0 || headersAt + 1 !== recordEnd
         const headerCount = hasHeaders ? varintAt(bytes, headersAt) : 0
         // The count comes first, because one record is validated in one step however many headers it has.
-        if (headerCount > headerCountMax) return this.#tooManyHeaders()
+        if (headerCount > headerCountMax) return tooManyHeaders(index)
         if (hasHeaders) walkHeaders(bytes, headersAt, recordEnd)
         workCount += Math.floor(headerCount / headersPerRecord)
         if (needsKeys && cursor.keyBytes < 0 && this.#keylessIndexes.length < reportedCountMax)
-          this.#keylessIndexes.push(this.#recordIndex)
-        if (timestampMs > this.#maxMs) this.#maxMs = timestampMs
-        this.#recordIndex += 1
+          this.#keylessIndexes.push(index)
+        if (timestampMs > maxMs) maxMs = timestampMs
       }
-      return 'more'
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      const message = `is malformed at record ${this.#recordIndex}: ${cause.message}`
+      const message = `is malformed at record ${index}: ${cause.message}`
       return rejectBatch('INVALID_RECORD', `${message}; re-encode it`)
     }
+    this.#recordIndex = index
+    this.#maxMs = maxMs
+    return 'more'
   }
 
-  #wrongOffset(): BatchRejection {
-    const found = `record ${this.#recordIndex} has offset delta ${this.#cursor.offset - this.#baseOffset}`
+  #wrongOffset(index: number): BatchRejection {
+    const found = `record ${index} has offset delta ${this.#cursor.offset - this.#baseOffset}`
     return rejectBatch('INVALID_RECORD', `has invalid record offsets, ${found}: number them from 0`)
   }
 
-  #wrongTimestamp(): BatchRejection {
+  #wrongTimestamp(index: number): BatchRejection {
     const { timestampMs } = this.#cursor
     const [side, limit] =
       timestampMs < this.#rules.timestampMinMs ? ['past', 'before'] : ['future', 'after']
-    const found = `has timestamp ${timestampMs} in record ${this.#recordIndex}, too far in the ${side}`
+    const found = `has timestamp ${timestampMs} in record ${index}, too far in the ${side}`
     const advice = `correct the producer’s clock or raise message.timestamp.${limit}.max.ms`
     return rejectBatch('INVALID_TIMESTAMP', `${found}: ${advice}`)
   }
 
-  #tooManyHeaders(): BatchRejection {
-    const found = `has more than ${headerCountMax} headers in record ${this.#recordIndex}`
-    return rejectBatch('INVALID_RECORD', `${found}: send fewer`)
-  }
-
-  #finish(): 'sound' | BatchRejection {
+  #finish(maxMs: number): 'sound' | BatchRejection {
     const first = this.#keylessIndexes[0]
     if (first !== undefined) {
       const message = `has no key in record ${first}: a compacted topic requires a key`
       return { ...rejectBatch('INVALID_RECORD', message), wrongRecords: this.#keylessIndexes }
     }
-    if (this.#maxMs !== maxTimestampMs(this.#bytes, this.#at))
-      setMaxTimestamp(this.#bytes, this.#at, this.#maxMs)
+    if (maxMs !== maxTimestampMs(this.#bytes, this.#at))
+      setMaxTimestamp(this.#bytes, this.#at, maxMs)
     return 'sound'
   }
+}
+
+function tooManyHeaders(index: number): BatchRejection {
+  const found = `has more than ${headerCountMax} headers in record ${index}`
+  return rejectBatch('INVALID_RECORD', `${found}: send fewer`)
 }
