@@ -137,12 +137,12 @@ export class GroupCoordinator {
     'leave-group': async (request, context) =>
       this.#withService(request, async (service) => service.leave(request, context)),
     'commit-offsets': async (request, context) => {
-      this.#committing.add(request)
-      const outcome = await this.#commit(request, context).finally(() => {
-        this.#committing.delete(request)
-      })
       const { groupId, member, transaction } = request
-      if (!outcome.ok || member !== undefined || transaction !== undefined) return outcome
+      if (transaction !== undefined) return this.#commitInTransaction(request, context)
+      const outcome = await this.#withService(request, async (service) =>
+        service.commitOffsets(request, context, undefined),
+      )
+      if (!outcome.ok || member !== undefined) return outcome
       const event = `offsets were set by ${context.clientId}, which is not a member`
       this.#history.recordEvent(groupId, event)
       return outcome
@@ -160,7 +160,7 @@ export class GroupCoordinator {
     'list-groups': async (request, context) => this.#list(request, context),
   }
 
-  /** Offset commits in flight. */
+  /** Transactional offset commits in flight. */
   readonly #committing = new Set<CommitOffsetsRequest>()
 
   constructor(options: GroupCoordinatorOptions) {
@@ -287,22 +287,23 @@ export class GroupCoordinator {
     return ended.ok && isCommitting ? { ok: true, value: { hasNext: true } } : ended
   }
 
-  async #commit(
+  async #commitInTransaction(
     request: CommitOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<CommitOffsetsResponse>> {
-    let coordinatorEpoch: number | undefined
-    if (request.transaction !== undefined) {
+    this.#committing.add(request)
+    try {
       // A request to the wrong broker must not open a transaction.
-      const service = await this.#serviceForPartition(this.#partitionOf(request.groupId))
-      if (!service.ok && request.groupId !== '') return service
+      const known = await this.#serviceForPartition(this.#partitionOf(request.groupId))
+      if (!known.ok && request.groupId !== '') return known
       const added = await this.#addToTransaction(request, context)
       if (!added.ok) return added
-      coordinatorEpoch = added.value.coordinatorEpoch
+      return await this.#withService(request, async (service) =>
+        service.commitOffsets(request, context, added.value.coordinatorEpoch),
+      )
+    } finally {
+      this.#committing.delete(request)
     }
-    return this.#withService(request, async (service) =>
-      service.commitOffsets(request, context, coordinatorEpoch),
-    )
   }
 
   /**

@@ -3,12 +3,12 @@
  * continue the log. The batches are split at leader epoch changes, because one append covers one epoch.
  */
 import { concatBytes } from '../../base/bytes.ts'
-import { offset, type Epoch, type Offset } from '../../base/id.ts'
+import { type Epoch, type Offset } from '../../base/id.ts'
 import {
   baseOffset,
   batchBytes,
-  lastOffsetDelta,
   leaderEpoch,
+  nextOffset,
   verifyBatch,
 } from '../../core/record/batch-header.ts'
 
@@ -49,7 +49,7 @@ export function planFollowerAppends(
     const problem = verifyBatch(bytes, at)
     if (problem !== undefined) return { ok: false, message: `not a record batch: ${problem}` }
     const base = baseOffset(bytes, at)
-    const next = offset(base + lastOffsetDelta(bytes, at) + 1)
+    const next = nextOffset(bytes, at)
     if (next <= end && runEpoch === undefined) {
       runFrom = at + batchBytes(bytes, at)
       continue

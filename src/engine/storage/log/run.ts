@@ -8,14 +8,13 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { portableCrc32c } from '../../../base/crc32c.ts'
-import { offset as offsetOf, type Epoch, type Offset } from '../../../base/id.ts'
+import { type Epoch, type Offset } from '../../../base/id.ts'
 import {
   baseOffset,
   batchBytes,
   batchHeaderBytes,
   forEachBatch,
   hasValidOffsetAndEpoch,
-  lastOffsetDelta,
   leaderEpoch,
   maxTimestampMs,
   nextOffset,
@@ -67,7 +66,7 @@ export function describeRun(
       const batchEpoch = leaderEpoch(bytes, at)
       epoch ??= batchEpoch
       if (batchEpoch !== epoch) return undefined
-      next = offsetOf(base + lastOffsetDelta(bytes, at) + 1)
+      next = nextOffset(bytes, at)
       greatestMs = Math.max(greatestMs, maxTimestampMs(bytes, at))
       headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
       batchCount += 1
