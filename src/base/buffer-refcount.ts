@@ -1,7 +1,7 @@
 /**
- * Reference counting for large read buffers, so that each is freed as soon as its last user is done. Without it, every
- * 200 MB that a consumer reads triggers a major GC. With it, a broker that serves such consumers has 170 MB resident
- * instead of 330 MB, and uses about 5% less CPU time.
+ * Reference counting for large buffers of records, so that each is freed as soon as its last user is done. The next
+ * buffer then reuses its memory. Left to the garbage collector, such buffers cause frequent major collections, and each
+ * new one has to fault its pages in.
  *
  * Call `retainSlice` for every slice that is passed on, and `releaseSlice` when done with it. Releasing is optional: a
  * buffer with unreleased slices is left to the garbage collector, so code that ignores this module is still correct.
@@ -17,6 +17,10 @@ interface Freeable {
 }
 
 const freedBytesMin = 256 * 1024
+/** A log copies the records out of a smaller frame, which then dies in the young generation. */
+const trackedFrameBytesMin = 32 * 1024
+/** Kafka's protocol precedes a frame with its length. */
+const framePrefixBytesMax = 4
 
 const trackedBuffers = new WeakMap<ArrayBufferLike, RefCount>()
 /** Keyed by slice, so that releasing a slice twice, or one that was never retained, has no effect. */
@@ -26,6 +30,12 @@ const retainedSlices = new WeakMap<Uint8Array, RefCount>()
 export function trackBuffer(memory: ArrayBufferLike, slices: readonly Uint8Array[]): void {
   trackedBuffers.set(memory, { count: 0 })
   for (const slice of slices) retainSlice(slice)
+}
+
+/** Whether a received frame is worth tracking, and no other frame can share its buffer. */
+export function isTrackable({ buffer, byteOffset, length }: Uint8Array): boolean {
+  if (length < trackedFrameBytesMin) return false
+  return byteOffset <= framePrefixBytesMax && byteOffset + length === buffer.byteLength
 }
 
 /** Adds a reference for a new slice that is passed to another user. Does nothing if its buffer is not tracked. */

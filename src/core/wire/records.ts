@@ -37,7 +37,7 @@ export function encodeRecord<S extends RecordSchemas>(
 ): { readonly key: Uint8Array; readonly value?: Uint8Array } {
   const schema = schemas[record.type]
   assert(schema !== undefined, 'the record type must be in the schema table')
-  const to = new WireWriter(128, 'keep')
+  const to = WireWriter.forStoredRecord()
   to.int16(schema.type)
   codecOf(schema.key, schema.key.fields, 0).write(to, record.key)
   const key = concatBytes(to.finish())

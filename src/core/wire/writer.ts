@@ -9,8 +9,8 @@ import { Slab } from '../../base/slab.ts'
 
 /** Slices up to this size are copied, because an additional part costs the socket more than the copy. */
 const copiedBytesMax = 1024
-/** Most messages are short, and are sent or copied at once. */
-const firstBuffers = new Slab()
+/** Not for messages: one that waits for a slow client would keep a whole slab alive. */
+const recordBuffers = new Slab()
 
 /**
  * How to write a string that exceeds Kafka's limit. A message truncates it, because clients could not otherwise parse
@@ -26,9 +26,18 @@ export class WireWriter {
   readonly #parts: Uint8Array[] = []
   #partsBytes = 0
 
-  constructor(capacityBytes = 256, longStrings: LongStrings = 'truncate') {
+  /** Takes ownership of `firstBuffer`, and replaces it when it is full. */
+  constructor(
+    firstBuffer: Uint8Array = new Uint8Array(256),
+    longStrings: LongStrings = 'truncate',
+  ) {
     this.longStrings = longStrings
-    this.#bytes = firstBuffers.take(capacityBytes)
+    this.#bytes = firstBuffer
+  }
+
+  /** Returns a writer for the key or value of a stored record. The caller must copy the result. */
+  static forStoredRecord(): WireWriter {
+    return new WireWriter(recordBuffers.take(128), 'keep')
   }
 
   /** Number of bytes written so far. */

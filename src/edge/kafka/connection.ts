@@ -9,11 +9,9 @@ import { releaseSlice } from '../../base/buffer-refcount.ts'
 import { setInt32 } from '../../base/big-endian.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
-import { codecOf } from '../../core/wire/codecs.ts'
 import { FetchSessions } from '../../core/wire/apis/fetch-sessions.ts'
 import { ShareSessions } from '../../core/wire/apis/share-sessions.ts'
-import { type RequestHeader, writeResponseHeader } from '../../core/wire/header.ts'
-import { WireWriter } from '../../core/wire/writer.ts'
+import { type RequestHeader } from '../../core/wire/header.ts'
 import { systemPasswords } from '../system/security/system-passwords.ts'
 import { dispatch, failureOf, type ListenerService } from '../listener/dispatch.ts'
 import type { ConnectionMemory } from '../listener/memory-pool.ts'
@@ -22,6 +20,7 @@ import { ServerRequestContext } from '../listener/request-context.ts'
 import { AdmissionQueue } from './admission-queue.ts'
 import { ResponseQueue } from './response-queue.ts'
 import { type DecodedRequest, decodeRequest, type InvalidRequest } from './decode-request.ts'
+import { encodeResponse } from './encode-response.ts'
 import {
   executePlan,
   type FinalStep,
@@ -57,6 +56,7 @@ interface InFlightRequest {
   readonly header: RequestHeader
   readonly api: ServedApi
   readonly context: ServerRequestContext
+  readonly frame: Uint8Array
   readonly send: (parts: readonly Uint8Array[]) => void
 }
 
@@ -217,7 +217,7 @@ export class KafkaConnection {
     }
     const budget = service.itemBudget
     const decoded = decodeRequest(frame, served, budget.requestCountMax, budget.available(memory))
-    if (decoded.type === 'request') this.#begin(decoded, frame.length)
+    if (decoded.type === 'request') this.#begin(decoded, frame)
     else if (decoded.type === 'invalid') this.#reject(decoded)
     return decoded.type !== 'wait'
   }
@@ -235,7 +235,7 @@ export class KafkaConnection {
     this.#respond({ ...error, send: this.#responses.reserve() }, error.response)
   }
 
-  #begin({ header, api, request, itemCount }: DecodedRequest, frameBytes: number): void {
+  #begin({ header, api, request, itemCount }: DecodedRequest, frame: Uint8Array): void {
     const { served, memory, service } = this.#options
     const authenticator = this.#authenticator
     const { nodeId, endpoint } = service.listen
@@ -249,7 +249,7 @@ export class KafkaConnection {
       pause: this.#throttle,
     }
     const context = new ServerRequestContext(caller, Infinity) // `#dispatch` sets the deadline.
-    const releaseBytes = memory.holdForHandler(frameBytes)
+    const releaseBytes = memory.holdForHandler(frame.length)
     const releaseItems = service.itemBudget.take(memory, itemCount)
     const enqueue = this.#responses.reserve(context)
     const send = (parts: readonly Uint8Array[]): void => {
@@ -257,7 +257,7 @@ export class KafkaConnection {
       enqueue(parts)
       releaseItems()
     }
-    const exchange = { header, api, context, send }
+    const exchange = { header, api, context, frame, send }
     if (authenticator !== undefined) {
       const saslResult = authenticator.handle(header, request)
       if (saslResult !== undefined) {
@@ -367,12 +367,12 @@ export class KafkaConnection {
     onOutcome: (outcome: Outcome<Apis[A]['response']>) => void,
   ): void {
     const { service, memory } = this.#options
-    const { context } = exchange
+    const { context, frame } = exchange
     const startMs = service.clock.nowMs()
     context.deadlineAtMs = startMs + (step.timeoutMs ?? defaultTimeoutMs)
     const expectedBytes = 'bytesMax' in step.request ? step.request.bytesMax : 0
     memory.expect(expectedBytes)
-    const call = { api: step.operation, request: step.request, context }
+    const call = { api: step.operation, request: step.request, context, frame }
     dispatch<A>(service, call, (outcome: Outcome<Apis[A]['response']>) => {
       service.listen.onResponse?.('kafka', step.operation, startMs, outcome)
       memory.expect(-expectedBytes)
@@ -395,17 +395,13 @@ export class KafkaConnection {
     return pauseMs
   }
 
-  #respond({ header, api, send }: Omit<InFlightRequest, 'context'>, response: object): void {
-    const writer = new WireWriter()
-    writer.int32(0) // Placeholder for the length, which is set below.
-    writeResponseHeader(writer, header.correlationId, api.hasTagsInHeader)
+  #respond(
+    { header, api, send }: Omit<InFlightRequest, 'context' | 'frame'>,
+    response: object,
+  ): void {
     const throttleTimeMs = this.#mute()
     const body = throttleTimeMs === 0 ? response : { ...response, throttleTimeMs }
-    codecOf(api.schema, api.schema.response, api.version).write(writer, body)
-    const parts = writer.finish()
-    const [first] = parts
-    if (first !== undefined) setInt32(first, 0, writer.length - 4)
-    send(parts)
+    send(encodeResponse(api, header.correlationId, body))
   }
 
   #send(parts: readonly Uint8Array[]): void {

@@ -5,6 +5,8 @@
 import type { ApiName, Apis } from '../../core/api/apis.ts'
 import { type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
 import { Defect } from '../../base/assert.ts'
+import { isTrackable, releaseSlice, retainSlice, trackBuffer } from '../../base/buffer-refcount.ts'
+import { type ProduceRequest } from '../../core/api/produce.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import { PendingResponse } from '../../engine/ports/pending-response.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
@@ -40,13 +42,18 @@ export function dispatch<A extends ApiName>(
     readonly api: A
     readonly request: Apis[A]['request']
     readonly context: ServerRequestContext
+    /** The received bytes. Those of a produce request are freed once the logs have released its records. */
+    readonly frame?: Uint8Array
   },
   respond: (outcome: Outcome<Apis[A]['response']>) => void,
 ): void {
-  const { api, request, context } = call
+  const { api, request, context, frame } = call
+  const isTracked = api === 'produce' && frame !== undefined && isTrackable(frame)
+  if (isTracked) trackRecords(frame, request as ProduceRequest)
   const onOutcome = (outcome: Outcome<Apis[A]['response']>): void => {
     try {
       respond(outcome)
+      if (isTracked) releaseSlice(frame)
     } catch (cause) {
       terminate(cause) // The exception must not unwind the broker's work on other requests.
     }
@@ -57,6 +64,12 @@ export function dispatch<A extends ApiName>(
   const handled = service.listen.handler.handle(api, request, context)
   if (handled instanceof PendingResponse) handled.listen({ onOutcome, onFault })
   else handled.then(onOutcome, onFault)
+}
+
+/** The reference of the frame itself keeps the request readable until its response has been built. */
+function trackRecords(frame: Uint8Array, { partitions }: ProduceRequest): void {
+  trackBuffer(frame.buffer, [frame])
+  for (const { records } of partitions) retainSlice(records)
 }
 
 /** Logs an exception of this node and converts it to a rejection. A `Defect` also terminates the process. */

@@ -124,8 +124,8 @@ export class PartitionLog {
 
   /**
    * Appends complete batches of one leader epoch, whose offsets are already assigned and start at `endOffset()`. The
-   * end offset advances immediately. Takes ownership of `bytes`, which must never be modified again. `mayHaveGaps`
-   * allows offset gaps, for batches from a log that may be compacted.
+   * end offset advances immediately. Takes ownership of `bytes`, which must never be modified again, and releases that
+   * slice when it leaves memory. `mayHaveGaps` allows offset gaps, for batches from a log that may be compacted.
    */
   submit(bytes: Uint8Array, mayHaveGaps: boolean, listener: AppendListener): void {
     this.#log.append(bytes, mayHaveGaps, listener)

@@ -1,4 +1,5 @@
 /** The file store port of one simulated process, backed by its machine's disk. Every operation takes virtual time. */
+import { assert } from '../../base/assert.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import {
   type DirectoryLock,
@@ -188,7 +189,11 @@ class SimFile implements File {
     this.#assertWritable()
     const fault = this.#startWrite(position, slices)
     const isDurable = this.#options.durable === true
+    const inUse = slices.filter(({ length }) => length > 0)
     await withLatency(this.#target, isDurable ? 'sync' : 'write', () => {
+      // A real write reads its buffers until it completes.
+      if (inUse.some(({ length }) => length === 0))
+        assert(false, `a buffer was freed during a write to ${this.#path}`)
       if ('code' in fault)
         throw new StorageFault(fault.code, `injected ${fault.code} on write of ${this.#path}`)
       if (isDurable) this.#inode.markDurable([fault.write], position + fault.write.length)

@@ -4,7 +4,7 @@
  */
 import { compareBytes, concatBytes } from '../../base/bytes.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
-import { releaseSlice } from '../../base/buffer-refcount.ts'
+import { releaseSlice, trackBuffer } from '../../base/buffer-refcount.ts'
 import { type Random } from '../../base/random.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
@@ -148,7 +148,10 @@ export class StorageActor {
       const batch =
         model.compacted === undefined ? createBatch(spec) : drawKeyedBatch(spec, this.#keyedRandom)
       model.epoch = this.#epoch
-      const durable = log.append(batch)
+      // Like a received frame, it is freed once the log and all readers have released it.
+      const frame = batch.slice()
+      trackBuffer(frame.buffer, [frame])
+      const durable = log.append(frame)
       const end = log.endOffset()
       if (end > base) model.append(base, end, batch)
       appended.push(

@@ -15,6 +15,21 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
+    name: 'a received frame is freed while the journal writes it',
+    file: `${storage}/journal/group-commit.ts`,
+    find: 'this.#detached.push(detached)',
+    replacement: 'releaseSlice(detached)',
+  },
+  {
+    ...defaults,
+    stagedIn: 'test/integration/engine/storage/log/tail.test.ts',
+    name: 'a read from memory does not retain its frame',
+    file: `${storage}/log/tail.ts`,
+    find: 'for (const slice of slices) retainSlice(slice)',
+    replacement: '',
+  },
+  {
+    ...defaults,
     name: 'segment files are written without waiting for durability',
     file: `${storage}/files/segment-files.ts`,
     find: "{ mode: 'create', durable: isDurable }",

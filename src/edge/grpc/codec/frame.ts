@@ -5,6 +5,7 @@
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { type Hello, hello, type HelloAnswer, helloAnswer } from '../../../core/api/hello.ts'
+import { isTrackable, trackBuffer } from '../../../base/buffer-refcount.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { smallRequestBytesMax } from '../limits.ts'
 import type { Mapping } from '../mapping/mapping.ts'
@@ -27,8 +28,8 @@ export interface CallFrame {
   readonly correlationId: number
   readonly timeoutMs: number
   readonly body: CallBody
-  /** Length of the frame, all of which stays in memory while any view into it exists. */
-  readonly frameBytes: number
+  /** All of the frame stays in memory while any view into it exists. */
+  readonly frame: Buffer
 }
 
 /** The body of a server frame. */
@@ -86,7 +87,7 @@ export function readCallFrame(file: ServiceFile, bytes: Buffer): CallFrame {
     correlationId: ints[field.correlationId] ?? 0,
     timeoutMs: ints[field.timeoutMs] ?? 0,
     body: readBody(file, bodyField, body),
-    frameBytes: bytes.length,
+    frame: bytes,
   }
 }
 
@@ -121,6 +122,8 @@ export function readResponseFrame<A extends ApiName>(
       body = { type: 'hello', hello: readHelloResponse(mapping.file, reader.bytes()) }
     } else if (number === field.content) {
       const value = mapping.readResponse(reader.bytes())
+      if (mapping.storedSlicesOf !== undefined && isTrackable(bytes))
+        trackBuffer(bytes.buffer, mapping.storedSlicesOf(value))
       body = { type: 'outcome', outcome: { ok: true, value } }
     } else if (number === field.ending) {
       body = { type: 'outcome', outcome: readRejection(reader.message()) }

@@ -16,6 +16,8 @@ export interface Mapping<A extends ApiName> extends ServiceMethod {
   readonly readRequest: (bytes: Buffer) => Apis[A]['request']
   readonly writeResponse: WriteFields<Apis[A]['response']>
   readonly readResponse: (bytes: Buffer) => Apis[A]['response']
+  /** Returns every view into a response, if the receiver appends them to logs, which later release them. */
+  readonly storedSlicesOf?: (response: Apis[A]['response']) => readonly Uint8Array[]
 }
 
 /** The gRPC method that serves an operation. */

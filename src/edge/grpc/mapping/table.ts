@@ -56,6 +56,7 @@ const customMappings: Partial<Mappings> = {
     readRequest: readReplicaFetchRequest,
     writeResponse: writeReplicaFetchResponse,
     readResponse: readReplicaFetchResponse,
+    storedSlicesOf: ({ partitions }) => partitions.flatMap(({ records }) => records),
   },
   'share-fetch': mapShapes('share-fetch', { kind: 'stream' }),
   'save-share-state': mapShapes('save-share-state', { kind: 'stream' }),

@@ -108,7 +108,7 @@ export class ServerStream<A extends ApiName> {
     this.#endWhenIdle()
   }
 
-  #receive({ correlationId, timeoutMs, body, frameBytes }: CallFrame): void {
+  #receive({ correlationId, timeoutMs, body, frame }: CallFrame): void {
     if (this.#isDraining || this.#isFinished) return
     if (body.type === 'hello') {
       this.#onHello(body.hello)
@@ -126,7 +126,7 @@ export class ServerStream<A extends ApiName> {
       this.#respond(correlationId, reject('INVALID_REQUEST', `Not a request: ${body.message}.`))
       this.#updateBackpressure()
     } else {
-      const call = { correlationId, timeoutMs, bytes: body.bytes, frameBytes }
+      const call = { correlationId, timeoutMs, bytes: body.bytes, frame }
       this.#run(this.#hello, call)
     }
   }
@@ -154,11 +154,12 @@ export class ServerStream<A extends ApiName> {
       readonly correlationId: number
       readonly timeoutMs: number
       readonly bytes: Buffer
-      readonly frameBytes: number
+      readonly frame: Buffer
     },
   ): void {
     const { service, api, mapping, call: stream } = this.#options
-    const { correlationId, bytes, frameBytes } = call
+    const { correlationId, bytes, frame } = call
+    const frameBytes = frame.length
     const timeoutMs = call.timeoutMs === 0 ? defaultTimeoutMs : call.timeoutMs
     const startMs = service.clock.nowMs()
     const deadlineAtMs = startMs + timeoutMs
@@ -186,7 +187,7 @@ export class ServerStream<A extends ApiName> {
       this.#releaseWindow ??= service.widen(peer)
     this.#memory.expect(responseBytes)
     const releaseBytes = this.#memory.holdForHandler(frameBytes)
-    dispatch(service, { api, request, context }, (outcome) => {
+    dispatch(service, { api, request, context, frame }, (outcome) => {
       service.listen.onResponse?.('grpc', api, startMs, outcome)
       releaseBytes()
       release()

@@ -7,6 +7,7 @@
  * `#onWritten`, `#writeNext`.
  */
 import { present } from '../../../base/assert.ts'
+import { releaseSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type CacheMode, submitWrite } from '../../ports/file-store.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
@@ -48,6 +49,8 @@ export class GroupCommit {
   /** The writes of the current group that have not completed: one to the journal, and one for each segment file. */
   #pendingCount = 0
   #firstFailure: unknown
+  /** The slices that the current group writes, and that the tails have replaced with copies. */
+  readonly #detached: Uint8Array[] = []
 
   constructor(ring: JournalRing, deps: GroupCommitDeps) {
     this.ring = ring
@@ -163,7 +166,10 @@ export class GroupCommit {
     const { file } = location.generation.file
     submitWrite(file, { position: location.position, slices, cacheMode }, this.#onPartWritten)
     // While the disk is busy, copy small appends out of the large network frames that they arrived in.
-    for (const { entry } of journaled) if (entry !== undefined) entry.tail.detach(entry)
+    for (const { entry } of journaled) {
+      const detached = entry?.tail.detach(entry)
+      if (detached !== undefined) this.#detached.push(detached)
+    }
   }
 
   /** Issues one write per file and cache mode, because those appends are contiguous, and at most one sync per file. */
@@ -227,6 +233,7 @@ export class GroupCommit {
     let writtenBytes = 0
     for (const slice of slices) writtenBytes += slice.length
     disk.recordWrite(writtenBytes)
+    for (let slice; (slice = this.#detached.pop()) !== undefined;) releaseSlice(slice)
     // Schedule checkpoints only after the entire group is recorded, because the table tracks their progress by group.
     for (const { log } of journaled)
       if (log.isCheckpointDue(settings.checkpointBytes)) checkpointer.checkpointEventually(log)

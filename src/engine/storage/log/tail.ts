@@ -6,8 +6,11 @@
  * Small appends are copied out of the network frame that they arrived in, because a view would keep the entire 1 MiB
  * frame alive. They are packed into chunks in arrival order regardless of their log, so that ten thousand logs do not
  * hold a chunk each. A chunk that a reader has seen is never recycled, and is left to the garbage collector.
+ *
+ * A large append keeps its frame, and releases it on eviction (`base/buffer-refcount.ts`). Each read retains it too.
  */
 import { present } from '../../../base/assert.ts'
+import { releaseSlice, retainSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type CacheMode } from '../../ports/file-store.ts'
 import { type CommitProgress, type LogQuery, type LogRead } from '../log-query.ts'
@@ -44,6 +47,12 @@ interface Chunk {
   isShared: boolean
 }
 
+/** A buffer that cached entries view. It keeps the size, because a freed buffer has none. */
+interface CachedBuffer {
+  readonly bytes: number
+  entryCount: number
+}
+
 /** One append in memory. */
 export interface TailEntry {
   readonly tail: LogTail
@@ -53,7 +62,7 @@ export interface TailEntry {
   /** True once the entry is truncated or evicted. */
   isGone: boolean
   /** The buffer that the cache accounts for this entry. Neighbouring entries may share it. */
-  cached: ArrayBufferLike | undefined
+  cached: CachedBuffer | undefined
   cachedAtMs: number
 }
 
@@ -131,18 +140,20 @@ export class LogTail {
     return entry
   }
 
-  /** Copies an entry out of the network frame that it arrived in, unless it fills enough of that frame. */
-  detach(entry: TailEntry): void {
-    if (entry.isGone || entry.chunk !== undefined) return
+  /**
+   * Copies an entry out of the network frame that it arrived in, unless it fills enough of that frame. Returns the slice
+   * that the copy replaces, which the caller may release once no write uses it.
+   */
+  detach(entry: TailEntry): Uint8Array | undefined {
+    if (entry.isGone || entry.chunk !== undefined) return undefined
     const { bytes } = entry
-    if (bytes.length > chunkedBytesMax) {
-      if (bytes.length < bytes.buffer.byteLength * viewFractionMin)
-        entry.bytes = new Uint8Array(bytes)
-      return
-    }
-    const { chunk, copy } = this.#pool.copy(bytes)
-    entry.chunk = chunk
-    entry.bytes = copy
+    if (bytes.length <= chunkedBytesMax) {
+      const { chunk, copy } = this.#pool.copy(bytes)
+      entry.chunk = chunk
+      entry.bytes = copy
+    } else if (bytes.length < bytes.buffer.byteLength * viewFractionMin)
+      entry.bytes = new Uint8Array(bytes)
+    return entry.bytes === bytes ? undefined : bytes
   }
 
   /** Reads batches from memory. Returns undefined if the tail does not contain `query.from`. */
@@ -164,6 +175,7 @@ export class LogTail {
       next = part.next
       if (next < entry.run.next) break
     }
+    for (const slice of slices) retainSlice(slice)
     return { slices, nextOffset: next, bytes }
   }
 
@@ -211,6 +223,7 @@ export class LogTail {
   dropFront(entry: TailEntry): void {
     if (this.#entries[this.#headIndex] !== entry) return
     this.#headIndex += 1
+    releaseSlice(entry.bytes)
     entry.isGone = true
     entry.bytes = emptyBytes
     if (entry.chunk !== undefined) this.#pool.release(entry.chunk)
@@ -257,8 +270,7 @@ export class LogTail {
  */
 export class TailCache {
   readonly #bytesMax: number
-  /** The number of entries that view each buffer. A `Map` would retain deleted buffers (see `base/in-flight.ts`). */
-  readonly #buffers = new WeakMap<ArrayBufferLike, number>()
+  readonly #buffers = new WeakMap<ArrayBufferLike, CachedBuffer>()
   #entries: TailEntry[] = []
   #headIndex = 0
   #bytes = 0
@@ -278,10 +290,13 @@ export class TailCache {
     }
     if (entry.isGone) return
     const { buffer } = entry.bytes
-    const count = this.#buffers.get(buffer) ?? 0
-    if (count === 0) this.#bytes += buffer.byteLength
-    this.#buffers.set(buffer, count + 1)
-    entry.cached = buffer
+    const cached = this.#buffers.get(buffer) ?? { bytes: buffer.byteLength, entryCount: 0 }
+    if (cached.entryCount === 0) {
+      this.#buffers.set(buffer, cached)
+      this.#bytes += cached.bytes
+    }
+    cached.entryCount += 1
+    entry.cached = cached
     entry.cachedAtMs = Math.floor(nowMs)
     this.#entries.push(entry)
     while (this.#mustEvict(nowMs)) this.#evict()
@@ -298,12 +313,8 @@ export class TailCache {
     const entry = this.#entries[this.#headIndex]
     this.#headIndex += 1
     if (entry?.cached !== undefined) {
-      const count = (this.#buffers.get(entry.cached) ?? 1) - 1
-      if (count > 0) this.#buffers.set(entry.cached, count)
-      else {
-        this.#buffers.delete(entry.cached)
-        this.#bytes -= entry.cached.byteLength
-      }
+      entry.cached.entryCount -= 1
+      if (entry.cached.entryCount === 0) this.#bytes -= entry.cached.bytes
       entry.cached = undefined
       entry.tail.dropFront(entry)
     }
@@ -321,18 +332,10 @@ function sliceEntry(entry: TailEntry, from: Offset, limit: SliceLimit): BatchSli
   return fitsEntirely ? { slice: bytes, next: run.next } : sliceRun(bytes, from, limit)
 }
 
-/** Appends a slice, merging it with the previous one if they are adjacent in the same buffer. */
-function joinOrPush(slices: Uint8Array[], slice: Uint8Array): void {
+/** Appends a new view of a slice, or extends the previous view if they are adjacent in the same buffer. */
+function joinOrPush(slices: Uint8Array[], { buffer, byteOffset, length }: Uint8Array): void {
   const last = slices.at(-1)
-  if (
-    last !== undefined &&
-    last.buffer === slice.buffer &&
-    last.byteOffset + last.length === slice.byteOffset
-  )
-    slices[slices.length - 1] = new Uint8Array(
-      slice.buffer,
-      last.byteOffset,
-      last.length + slice.length,
-    )
-  else slices.push(slice)
+  if (last?.buffer === buffer && last.byteOffset + last.length === byteOffset)
+    slices[slices.length - 1] = new Uint8Array(buffer, last.byteOffset, last.length + length)
+  else slices.push(new Uint8Array(buffer, byteOffset, length))
 }

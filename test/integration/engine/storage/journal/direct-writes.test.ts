@@ -1,5 +1,6 @@
 /** Tests which batches are written directly to a segment file, and which go through the journal. */
 import { expect, test, vi } from 'vitest'
+import { trackBuffer } from '../../../../../src/base/buffer-refcount.ts'
 import { offset } from '../../../../../src/base/id.ts'
 import { SimInode } from '../../../../../src/sim/disk/sim-inode.ts'
 import { createBatch, createLog } from '../../../../../src/sim/storage/storage-fixture.ts'
@@ -41,6 +42,22 @@ test('batches bypass the journal only when they are large enough to justify a se
       expect(await append(5 * kib)).toBe(0)
       expect(await append(8 * kib)).toBeGreaterThan(3 * 8 * kib)
       expect(await append(100)).toBe(0)
+    },
+    { settings },
+  )
+})
+
+test('the frame of a small append is freed when its journal write completes', async () => {
+  await withFixture(
+    'frame',
+    async (world) => {
+      const log = await createLog(await world.open(), 0)
+      const batch = createBatch({ base: 0, tag: 'x', bytes: kib })
+      const frame = batch.slice()
+      trackBuffer(frame.buffer, [frame])
+      await log.append(frame)
+      expect(frame).toHaveLength(0)
+      expect((await log.read({ from: offset(0), bytesMax: 2 * kib })).slices).toEqual([batch])
     },
     { settings },
   )

@@ -1,5 +1,6 @@
 /** Tests which of a log's newest batches stay in the tail cache. */
 import { expect, test } from 'vitest'
+import { releaseSlice, trackBuffer } from '../../../../../src/base/buffer-refcount.ts'
 import { epoch, offset } from '../../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
 import { runOf } from '../../../../../src/engine/storage/log/run.ts'
@@ -76,4 +77,37 @@ test('an uncommitted batch stays in the cache whatever its age, until the cache 
   expect(firstKept()).toBe(2)
   entries.push(...[5, 6, 7, 8, 9, 10, 11].map(append))
   expect(entries.length - firstKept()).toBe(7) // The eighth does not fit, because of the headers.
+})
+
+function receivedBatchAt(at: number): Uint8Array {
+  const frame = batchAt(at).slice()
+  trackBuffer(frame.buffer, [frame])
+  return frame
+}
+
+test('a received frame is freed after its eviction, once every reader has released it', () => {
+  const tail = new LogTail(new ChunkPool())
+  const frame = receivedBatchAt(0)
+  const entry = tail.push(runOf([frame]), frame)
+  const read = () => tail.read({ from: offset(0), bytesMax: batchBytes }, offset(1))?.slices ?? []
+  const [early, late] = [read(), read()]
+  early.forEach(releaseSlice)
+  new TailCache(0).add(entry, 'cached', 0)
+  expect(entry.isGone).toBe(true)
+  expect(Buffer.from(late[0]).equals(batchAt(0))).toBe(true)
+  late.forEach(releaseSlice)
+  expect(frame).toHaveLength(0)
+})
+
+test('a frame that is freed before its turn for eviction no longer counts against the cache', () => {
+  const tail = new LogTail(new ChunkPool())
+  const cache = new TailCache(3.5 * batchBytes)
+  const entries = Array.from({ length: 10 }, (_, at) => {
+    const frame = receivedBatchAt(at)
+    const entry = tail.push(runOf([frame]), frame)
+    cache.add(entry, 'cached', 0)
+    if (at === 2) tail.dropBefore(offset(3))
+    return entry
+  })
+  expect(entries.filter(({ isGone }) => !isGone)).toEqual(entries.slice(-3))
 })
