@@ -271,7 +271,7 @@ export class Leader implements Role {
       fetches: {
         firstAtMs: one.firstFetchAtMs,
         lastAtMs: one.lastFetchAtMs,
-        isOverdue: nowMs - one.lastFetchAtMs > fetchWaitMsMax + electionTimeoutMs,
+        isOverdue: nowMs - one.lastFetchAtMs > this.#delayMsOf(fetchWaitMsMax) + electionTimeoutMs,
       },
     }))
     const replicas = [{ key: local, isCaughtUp: true }, ...others]

@@ -8,14 +8,13 @@ const directories = { old: key(3).directoryId, new: directoryId('newnewnewnewnew
 const times = {
   fetchTimeoutMs: 10_000,
   electionTimeoutMs: 500,
-  fetchWaitMsMax: 300,
   retryMs: 50,
   fetchBytesMax: 1000,
 }
 
 /** Delivers fetches such as `old@200` or `new@900:behind`, then returns the added directory or the error. */
-function addVoter(fetches: string, nowMs: number): string {
-  const raft = startNode(1, { voterCount: 2, times })
+function addVoter(fetches: string, nowMs: number, fetchWaitMsMax = 300): string {
+  const raft = startNode(1, { voterCount: 2, times: { ...times, fetchWaitMsMax } })
   elect(raft)
   deliver(raft, fetchRequest({ from: 2, at: 2, epoch: 1 }), 130)
   for (const fetch of fetches.split(' ')) {
@@ -44,6 +43,10 @@ test.each([
     expect(addVoter(fetches, nowMs)).toMatch(result)
   },
 )
+
+test('add-voter waits for an old directory no longer than a fetch can be delayed', () => {
+  expect(addVoter('old@200 new@11000', 11_100, 60_000)).toMatch(/^adds newnew/)
+})
 
 test.each([
   ['both fetch', 'old@200 new@300 old@500 new@600', 700],
