@@ -38,7 +38,7 @@ export const partitionProduce = shape({
   partition,
   /**
    * The broker overwrites the base offset and leader epoch in place, so the sender must not reuse these bytes before
-   * the response.
+   * the response. The broker may free its own bytes after the append, so its code must keep no view of them.
    */
   records: bytes,
 })

@@ -99,7 +99,7 @@ test('a received frame is freed after its eviction, once every reader has releas
   expect(frame).toHaveLength(0)
 })
 
-test('a frame that is freed before its turn for eviction no longer counts against the cache', () => {
+test('eviction subtracts the original size of a frame that is already freed', () => {
   const tail = new LogTail(new ChunkPool())
   const cache = new TailCache(3.5 * batchBytes)
   const entries = Array.from({ length: 10 }, (_, at) => {
