@@ -4,7 +4,8 @@
  * new one has to fault its pages in.
  *
  * Call `retainSlice` for every slice that is passed on, and `releaseSlice` when done with it. Releasing is optional: a
- * buffer with unreleased slices is left to the garbage collector, so code that ignores this module is still correct.
+ * buffer with unreleased slices is left to the garbage collector. A slice that was passed on may be released by its new
+ * owner, as a log does with an append, so keep no view of it: a view of a freed buffer is empty.
  */
 
 interface RefCount {
@@ -17,10 +18,8 @@ interface Freeable {
 }
 
 const freedBytesMin = 256 * 1024
-/** A log copies the records out of a smaller frame, which then dies in the young generation. */
+/** Smaller frames are cheap to collect. */
 const trackedFrameBytesMin = 32 * 1024
-/** Kafka's protocol precedes a frame with its length. */
-const framePrefixBytesMax = 4
 
 const trackedBuffers = new WeakMap<ArrayBufferLike, RefCount>()
 /** Keyed by slice, so that releasing a slice twice, or one that was never retained, has no effect. */
@@ -33,9 +32,8 @@ export function trackBuffer(memory: ArrayBufferLike, slices: readonly Uint8Array
 }
 
 /** Whether a received frame is worth tracking, and no other frame can share its buffer. */
-export function isTrackable({ buffer, byteOffset, length }: Uint8Array): boolean {
-  if (length < trackedFrameBytesMin) return false
-  return byteOffset <= framePrefixBytesMax && byteOffset + length === buffer.byteLength
+export function isTrackable({ buffer, length }: Uint8Array): boolean {
+  return length >= trackedFrameBytesMin && length === buffer.byteLength
 }
 
 /** Adds a reference for a new slice that is passed to another user. Does nothing if its buffer is not tracked. */

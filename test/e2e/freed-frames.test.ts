@@ -4,8 +4,13 @@
  */
 import { expect, test } from 'vitest'
 import { Client, serde } from '../../src/app/sdk/index.ts'
+import { utf8 } from '../../src/base/bytes.ts'
+import { epoch, offset } from '../../src/base/id.ts'
+import { encodeBatch } from '../../src/core/record/batch-writer.ts'
+import { produceApi } from '../../src/core/wire/schemas/log.ts'
 import { longFetchTimeout, startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { waitForTopic } from '../processes/wait-for-metadata.ts'
+import { TestKafkaClient } from '../unit/edge/kafka/test-kafka-client.ts'
 
 const recordCount = 600
 /** Batches that are copied out of their frame, that go through the journal, and that bypass it. */
@@ -13,6 +18,20 @@ const valueSizes = [100, 9000, 40_000, 70_000, 300_000]
 
 function valueOf(index: number): Buffer {
   return Buffer.alloc(valueSizes[index % valueSizes.length], `${index} `)
+}
+
+/** Pipelines one request for each record to partition 0. */
+async function produceWithKafka(kafka: TestKafkaClient, indexes: readonly number[]): Promise<void> {
+  for (const index of indexes) {
+    const records = [{ key: utf8(String(index)), value: valueOf(index), timestampMs: Date.now() }]
+    const batch = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
+    const topicData = [{ name: 'frames', partitionData: [{ index: 0, records: [batch] }] }]
+    kafka.send(produceApi, 9, index, { acks: -1, timeoutMs: 60_000, topicData })
+  }
+  for (let leftCount = indexes.length; leftCount > 0; leftCount--) {
+    const { responses } = await kafka.read(produceApi, 9)
+    expect(responses[0].partitionResponses[0].errorCode).toBe(0)
+  }
 }
 
 /** Reads the whole topic, and returns the indexes of the records with a wrong value. */
@@ -31,27 +50,30 @@ async function findCorrupt(client: Client): Promise<number[]> {
   return corrupt
 }
 
-test('records stay intact for consumers at the tail and on followers', async () => {
+test('records of both protocols stay intact at the tail and after a failover', async () => {
   const set = [longFetchTimeout, 'log.tail.cache.bytes=200000']
   await using running = await startTemporaryCluster({ set })
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('frames', { partitions: 6, replicationFactor: 3 })
   await waitForTopic(client, 'frames')
+  const [{ leader = 1 }] = (await client.admin.describeTopic('frames')).partitions
+  const address = running.status.nodes.find(({ id }) => id === leader)?.kafka
+  await using kafka = await TestKafkaClient.connect(Number(address?.split(':')[1]))
   const producer = client.producer()
+  const send = async (index: number) =>
+    producer.send('frames', { key: String(index), value: valueOf(index) })
   const produce = async (): Promise<void> => {
     for (let first = 0; first < recordCount; first += 20) {
       const indexes = Array.from({ length: 20 }, (_, index) => first + index)
-      await Promise.all(
-        indexes.map(async (index) =>
-          producer.send('frames', { key: String(index), value: valueOf(index) }),
-        ),
-      )
+      await Promise.all([
+        ...indexes.slice(5).map(send),
+        produceWithKafka(kafka, indexes.slice(0, 5)),
+      ])
     }
   }
   const [atTail] = await Promise.all([findCorrupt(client), produce()])
   expect(atTail).toEqual([])
 
-  const [{ leader }] = (await client.admin.describeTopic('frames')).partitions
-  await running.cluster.stop(leader ?? 1)
+  await running.cluster.stop(leader)
   expect(await findCorrupt(client)).toEqual([])
 }, 200_000)

@@ -28,12 +28,12 @@ import {
   type PlanExecutor,
 } from './execute-plan.ts'
 import { FrameDecoder } from './frame-decoder.ts'
+import { FrameReservation } from './frame-reservation.ts'
 import {
   fetchResponseBytesMax,
   defaultTimeoutMs,
   idleMsMax,
   requestCountMax,
-  reservationThresholdBytes,
   stallMsMax,
   throttleMs,
   unsentBytesMax,
@@ -41,6 +41,7 @@ import {
 import { KafkaAuthenticator, type SaslReply } from './kafka-authenticator.ts'
 import type { RejectionLog } from '../listener/rejection-log.ts'
 import { type ServedApi, type ServedApis } from './served-apis.ts'
+import { readInto } from './socket-reads.ts'
 
 export interface KafkaConnectionOptions {
   readonly service: ListenerService
@@ -68,6 +69,7 @@ export class KafkaConnection {
   readonly #socket: Socket
   readonly #options: KafkaConnectionOptions
   readonly #frames: FrameDecoder
+  readonly #reservation: FrameReservation
   readonly #admission: AdmissionQueue
   readonly #responses: ResponseQueue
   readonly #sessions = new FetchSessions()
@@ -80,9 +82,6 @@ export class KafkaConnection {
   #mutedUntilMs = 0
   /** The throttle time to report in the next response. */
   #throttleMs = 0
-  /** Releases the memory reserved for the partially received frame, or cancels the wait for that memory. */
-  #releaseReservation: (() => void) | undefined
-  #isOutOfMemory = false
   /** Set while the socket is paused, and waits for the connection to release memory. */
   #stopWatching: (() => void) | undefined
   #isEnding = false
@@ -109,11 +108,22 @@ export class KafkaConnection {
         onUnsupportedMechanism: () => service.listen.onConnectionEvent?.('unsupported-mechanism'),
       })
     this.#authenticator = authenticator
-    this.#frames = new FrameDecoder(() =>
-      authenticator === undefined || authenticator.principal !== undefined
-        ? frameBytesMax
-        : unauthenticatedFrameBytesMax,
-    )
+    const reservation = new FrameReservation({
+      memory,
+      progressAtMs: () => (memory.isPipelineFull() ? Infinity : this.#activeAtMs),
+      end: () => socket.destroy(),
+      onReserved: this.#maybeResume.bind(this),
+    })
+    this.#reservation = reservation
+    const frames = new FrameDecoder({
+      bytesMax: () =>
+        authenticator === undefined || authenticator.principal !== undefined
+          ? frameBytesMax
+          : unauthenticatedFrameBytesMax,
+      reserve: reservation.reserve.bind(reservation),
+      receive: this.#onFrame.bind(this),
+    })
+    this.#frames = frames
     this.#admission = new AdmissionQueue({
       budget: service.itemBudget,
       memory,
@@ -123,8 +133,10 @@ export class KafkaConnection {
       this.#send(parts)
     })
     this.#activeAtMs = service.clock.nowMs()
-    socket.on('data', (chunk) => {
-      this.#receive(chunk)
+    readInto(socket, {
+      onChunk: this.#receive.bind(this),
+      freeSpace: frames.freeSpace.bind(frames),
+      onFilled: this.#receive.bind(this),
     })
     socket.on('drain', () => {
       this.#maybeResume()
@@ -139,7 +151,7 @@ export class KafkaConnection {
     const isSending = this.#socket.writableLength > 0
     // The client is not at fault while the node is handling a request or has paused the socket.
     if (!isSending && (this.#stopWatching !== undefined || this.#responses.count > 0)) return
-    const isMidMessage = isSending || this.#frames.pendingBytes > 0
+    const isMidMessage = isSending || this.#frames.isInFrame
     if (nowMs - this.#activeAtMs > (isMidMessage ? stallMsMax : idleMsMax)) this.#socket.destroy()
   }
 
@@ -150,54 +162,24 @@ export class KafkaConnection {
     if (this.#responses.count === 0) this.#socket.end()
   }
 
-  #receive(chunk: Uint8Array): void {
+  /** Takes a chunk, or the number of bytes that were read into the current frame. */
+  #receive(received: Uint8Array | number): void {
+    if (this.#socket.destroyed) return // It still emits the chunks that it has queued.
     this.#markActive()
     try {
-      this.#frames.push(chunk, this.#onFrame)
+      if (typeof received === 'number') this.#frames.fill(received)
+      else this.#frames.push(received)
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       this.#disconnect(cause.message)
       return
     }
-    const { pendingBytes } = this.#frames
-    if (pendingBytes > reservationThresholdBytes && this.#releaseReservation === undefined)
-      this.#reserve(pendingBytes)
     if (this.#mustWait()) this.#pause()
   }
 
-  readonly #onFrame = (frame: Uint8Array): void => {
-    this.#releaseReservation?.()
+  #onFrame(frame: Uint8Array): void {
+    this.#reservation.release()
     if (!this.#isEnding) this.#admission.push(frame)
-  }
-
-  /**
-   * Reserves memory for the full length of a partially received frame. Reading pauses until the memory is available.
-   */
-  #reserve(bytes: number): void {
-    const { memory } = this.#options
-    const take = (): boolean => {
-      if (!memory.tryReserve(bytes)) return false
-      const untrackFrame = memory.trackFrame({
-        progressAtMs: () => (memory.isPipelineFull() ? Infinity : this.#activeAtMs),
-        end: () => {
-          this.#socket.destroy()
-        },
-      })
-      this.#releaseReservation = () => {
-        this.#releaseReservation = undefined
-        untrackFrame()
-        memory.add(-bytes)
-      }
-      return true
-    }
-    if (take()) return
-    this.#isOutOfMemory = true
-    this.#releaseReservation = memory.wait(() => {
-      if (!take()) return false
-      this.#isOutOfMemory = false
-      this.#maybeResume()
-      return true
-    })
   }
 
   /** Closes the connection of a client that violates the protocol, as Kafka does. */
@@ -442,16 +424,13 @@ export class KafkaConnection {
   }
 
   #mustWait(): boolean {
-    // A frame with reserved memory is read to its end, because it may be larger than the connection's limit.
-    const hasReserved = this.#releaseReservation !== undefined && !this.#isOutOfMemory
     return (
-      this.#isOutOfMemory ||
       this.#admission.isWaiting ||
       this.#responses.count >= requestCountMax ||
       this.#socket.writableLength >= unsentBytesMax ||
       this.#mutedUntilMs > 0 ||
       this.#options.memory.isPipelineFull() ||
-      (!hasReserved && this.#options.memory.isFull())
+      this.#reservation.isOutOfMemory()
     )
   }
 
@@ -487,7 +466,7 @@ export class KafkaConnection {
     this.#isEnding = true
     this.#stopWatching?.()
     this.#admission.close()
-    this.#releaseReservation?.()
+    this.#reservation.release()
     this.#responses.abortPending()
     this.#options.memory.close()
   }

@@ -1,91 +1,105 @@
 /**
- * Splits the bytes of a Kafka connection into frames: a 4-byte length followed by that many bytes. A frame that arrives
- * within one chunk is a view into that chunk. Other frames are concatenated only when complete, so memory use depends
- * on the bytes received and not on the declared length.
+ * Splits the bytes of a Kafka connection into frames: a 4-byte length followed by that many bytes. Each frame has its
+ * own buffer, and a socket can read the rest of a large frame directly into it (`socket-reads.ts`). That buffer grows
+ * with the bytes received, so a client cannot cause a large allocation just by declaring a length.
  */
-import { int32At } from '../../base/big-endian.ts'
+import { Buffer } from 'node:buffer'
 import { MalformedBytesError } from '../../base/bytes.ts'
 
 const lengthBytes = 4
 /** A raw SASL token can be this short. */
 const frameBytesMin = 1
+/** A frame's buffer is at most this many times the bytes received. One step suffices for 1 MiB. */
+const growthFactor = 64
+const noBytes = new Uint8Array(0)
+
+export interface FrameDecoderOptions {
+  /** Called for each frame, because a client may send larger frames once it has authenticated. */
+  readonly bytesMax: () => number
+  /** Called when the received bytes end inside a frame. Until it returns true, the buffer holds only those bytes. */
+  readonly reserve: (frameBytes: number) => boolean
+  readonly receive: (frame: Uint8Array) => void
+}
 
 export class FrameDecoder {
-  readonly #bytesMax: () => number
-  #parts: Uint8Array[] = []
-  #partsBytes = 0
-  /** Length of the frame being received, or undefined until its length prefix is complete. */
-  #length: number | undefined
+  readonly #options: FrameDecoderOptions
+  /** The bytes of the length prefix that have arrived, and their value. */
+  #prefixBytes = 0
+  #length = 0
+  #frame: Uint8Array = noBytes
+  #filledBytes = 0
 
-  /** `bytesMax` is called for each frame, because a client may send larger frames once it has authenticated. */
-  constructor(bytesMax: () => number) {
-    this.#bytesMax = bytesMax
+  constructor(options: FrameDecoderOptions) {
+    this.#options = options
   }
 
-  /** The declared length of the partially received frame, or 0 between frames. */
-  get pendingBytes(): number {
-    return this.#length ?? this.#partsBytes
+  /** True while part of a frame has arrived. */
+  get isInFrame(): boolean {
+    return this.#prefixBytes > 0
   }
 
   /**
-   * Consumes a chunk and calls `receive` for each frame that it completes. Throws `MalformedBytesError` for an invalid
-   * length.
+   * Copies a chunk, and passes on each frame that it completes. Throws `MalformedBytesError` for an invalid length, after
+   * which the decoder must not be used.
    */
-  push(chunk: Uint8Array, receive: (frame: Uint8Array) => void): void {
+  push(chunk: Uint8Array): void {
     for (let at = 0; at < chunk.length;) {
-      if (
-        this.#length === undefined &&
-        this.#partsBytes === 0 &&
-        chunk.length - at >= lengthBytes
-      ) {
-        this.#length = this.#checkLength(int32At(chunk, at))
-        at += lengthBytes
-        continue
-      }
-      const neededBytes = (this.#length ?? lengthBytes) - this.#partsBytes
-      const taken = viewOf(chunk, at, Math.min(at + neededBytes, chunk.length))
-      at += taken.length
-      if (taken.length < neededBytes) {
-        this.#parts.push(taken)
-        this.#partsBytes += taken.length
-        return
-      }
-      const joined = this.#partsBytes === 0 ? taken : this.#joinParts(taken)
-      if (this.#length === undefined) this.#length = this.#checkLength(int32At(joined, 0))
-      else {
-        this.#length = undefined
-        receive(joined)
-      }
+      at = this.#readPrefix(chunk, at)
+      if (this.#prefixBytes < lengthBytes) return
+      const count = Math.min(chunk.length - at, this.#length - this.#filledBytes)
+      this.#grow(this.#filledBytes + count)
+      this.#frame.set(new Uint8Array(chunk.buffer, chunk.byteOffset + at, count), this.#filledBytes)
+      at += count
+      this.fill(count)
     }
   }
 
-  #joinParts(last: Uint8Array): Uint8Array {
-    const parts = this.#parts
-    this.#parts = []
-    this.#partsBytes = 0
-    const joined = Buffer.concat([...parts, last])
-    parts.forEach(freeChunk) // Node is still using the last chunk.
-    return joined
+  /** Returns the unfilled part of the current frame's buffer, or undefined if there is none. */
+  freeSpace(): Uint8Array | undefined {
+    const { buffer, byteOffset, length } = this.#frame
+    const filledBytes = this.#filledBytes
+    if (filledBytes === length) return undefined
+    return new Uint8Array(buffer, byteOffset + filledBytes, length - filledBytes)
   }
 
-  #checkLength(length: number): number {
-    const bytesMax = this.#bytesMax()
+  /** Records that `count` bytes were written to the start of `freeSpace()`. */
+  fill(count: number): void {
+    this.#filledBytes += count
+    if (this.#filledBytes < this.#length) return
+    const frame = this.#frame
+    this.#frame = noBytes
+    this.#prefixBytes = 0
+    this.#length = 0
+    this.#filledBytes = 0
+    this.#options.receive(frame)
+  }
+
+  /** Consumes as much of the length prefix as the chunk has, and returns the position after it. */
+  #readPrefix(chunk: Uint8Array, from: number): number {
+    let at = from
+    for (; at < chunk.length && this.#prefixBytes < lengthBytes; at++, this.#prefixBytes++)
+      this.#length = (this.#length << 8) | (chunk[at] ?? 0)
+    if (at > from && this.#prefixBytes === lengthBytes) this.#checkLength()
+    return at
+  }
+
+  #checkLength(): void {
+    const length = this.#length
+    const bytesMax = this.#options.bytesMax()
     if (length < frameBytesMin)
       throw new MalformedBytesError(`a request has an invalid length of ${length} bytes`)
-    if (length <= bytesMax) return length
-    throw new MalformedBytesError(`a request of ${length} bytes exceeds the limit of ${bytesMax}`)
+    if (length > bytesMax)
+      throw new MalformedBytesError(`a request of ${length} bytes exceeds the limit of ${bytesMax}`)
   }
-}
 
-/**
- * Frees a copied chunk immediately instead of leaving it to V8, which counts these bytes and would run a full
- * collection every 25 MB.
- */
-function freeChunk({ buffer, byteLength }: Uint8Array): void {
-  if (buffer instanceof ArrayBuffer && buffer.byteLength === byteLength) buffer.transfer(0)
-}
-
-/** Returns a view as a plain `Uint8Array`, which costs half as much as a Buffer view. */
-function viewOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from)
+  #grow(receivedBytes: number): void {
+    const start = this.#frame
+    const isReserved = receivedBytes < this.#length && this.#options.reserve(this.#length)
+    if (receivedBytes <= start.length) return
+    const capacity = isReserved
+      ? Math.min(this.#length, growthFactor * receivedBytes)
+      : receivedBytes
+    this.#frame = Buffer.allocUnsafeSlow(capacity)
+    if (this.#filledBytes > 0) this.#frame.set(start.subarray(0, this.#filledBytes))
+  }
 }

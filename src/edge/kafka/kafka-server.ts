@@ -12,7 +12,6 @@ import type { MemoryPool } from '../listener/memory-pool.ts'
 import { KafkaConnection } from './connection.ts'
 import { idleCheckIntervalMs, requestBytesMax } from './limits.ts'
 import { RejectionLog } from '../listener/rejection-log.ts'
-import { skipReadQueue } from '../listener/skip-read-queue.ts'
 import { ServedApis } from './served-apis.ts'
 
 export interface KafkaServerOptions {
@@ -43,7 +42,6 @@ export class KafkaServer {
     const acceptsRecords = service.listen.apis.includes('produce')
     const frameBytesMax = acceptsRecords ? Math.min(withRecords, memoryPool.bytesMax) : without
     socket.setNoDelay(true)
-    skipReadQueue(socket)
     const connection = new KafkaConnection(socket, {
       service,
       frameBytesMax,

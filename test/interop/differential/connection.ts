@@ -44,7 +44,13 @@ export class Connection {
 
   #open(): Socket {
     const socket = connect({ port: this.#port, host: '127.0.0.1', noDelay: true })
-    const frames = new FrameDecoder(() => 100_000_000)
+    const frames = new FrameDecoder({
+      bytesMax: () => 100_000_000,
+      reserve: () => true,
+      receive: (frame) => {
+        this.#settle(frame)
+      },
+    })
     // `close` follows any other error.
     socket.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'ECONNREFUSED') this.#settle('down')
@@ -55,9 +61,7 @@ export class Connection {
       this.#settle('closed')
     })
     socket.on('data', (chunk) => {
-      frames.push(chunk, (frame) => {
-        this.#settle(frame)
-      })
+      frames.push(chunk)
     })
     return socket
   }

@@ -29,13 +29,8 @@ test('an untracked buffer is never freed', () => {
   expect(bytes).toHaveLength(100)
 })
 
-test.each([
-  ['fills its buffer', 0, 50_000, true],
-  ['follows only its length', 4, 50_000, true],
-  ['follows another frame', 5, 50_000, false],
-  ['precedes part of another frame', 0, 49_999, false],
-  ['is small', 0, 1000, false],
-])('a frame that %s', (_, from, to, isExpected) => {
-  const chunk = new Uint8Array(to < 2000 ? to : 50_000)
-  expect(isTrackable(chunk.subarray(from, to))).toBe(isExpected)
+test('a frame is tracked only if it is large and has its buffer to itself', () => {
+  const chunk = new Uint8Array(50_000)
+  const frames = [chunk, chunk.subarray(1), chunk.subarray(0, -1), new Uint8Array(1000)]
+  expect(frames.map(isTrackable)).toEqual([true, false, false, false])
 })

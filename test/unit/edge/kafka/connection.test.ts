@@ -3,9 +3,11 @@ import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
+import { type TopicNames } from '../../../../src/core/api/topic-names.ts'
 import { apiVersionsApi, metadataApi } from '../../../../src/core/wire/schemas/cluster.ts'
 import { fetchApi, produceApi } from '../../../../src/core/wire/schemas/log.ts'
-import { FrameDecoder } from '../../../../src/edge/kafka/frame-decoder.ts'
+import { encodeResponse } from '../../../../src/edge/kafka/encode-response.ts'
+import { type ServedApi, ServedApis } from '../../../../src/edge/kafka/served-apis.ts'
 import { pipelineLimits } from '../../../../src/edge/listener/limits.ts'
 import { RejectionLog } from '../../../../src/edge/listener/rejection-log.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
@@ -313,25 +315,16 @@ test('an empty topic list means all topics in Metadata v0, and none in v1', asyn
   await listener.close({ graceMs: 0 })
 })
 
-test('frames are decoded identically for any chunk size', () => {
-  const bytes = Buffer.from(`0000000a${'01'.repeat(10)}0000000c${'02'.repeat(12)}`, 'hex')
-  for (let size = 1; size <= bytes.length; size++) {
-    const lengths: number[] = []
-    const frames = new FrameDecoder(() => 100)
-    for (let at = 0; at < bytes.length; at += size) {
-      frames.push(bytes.subarray(at, at + size), (frame) => lengths.push(frame.length))
-    }
-    expect(lengths).toEqual([10, 12])
-    expect(frames.pendingBytes).toBe(0)
-  }
+test('the bytes that follow an invalid length are ignored', async () => {
+  const { listener, peer } = await open({})
+  peer.socket.write(Buffer.alloc(1000, 0xff))
+  await expect(once(peer.socket, 'close')).resolves.toBeDefined()
+  await listener.close({ graceMs: 0 })
 })
 
-test.each([
-  ['00000000', 'invalid length of 0 bytes'],
-  ['ffffffff', 'invalid length of -1 bytes'],
-  ['00000065', '101 bytes exceeds the limit of 100'],
-])('the length prefix %s is rejected with its reason', (prefix, reason) => {
-  expect(() => {
-    new FrameDecoder(() => 100).push(Buffer.from(prefix, 'hex'), () => undefined)
-  }).toThrow(reason)
+test('a short response shares no buffer with others, because it may wait for a slow client', () => {
+  const header = { apiKey: apiVersionsApi.key, version: 0, correlationId: 1, clientId: '' }
+  const api = new ServedApis([], topics as TopicNames).find(header) as ServedApi
+  const [first, second] = [1, 2].map((id) => encodeResponse(api, id, {})[0].buffer)
+  expect(first).not.toBe(second)
 })

@@ -20,14 +20,18 @@ export class TestKafkaClient implements AsyncDisposable {
 
   private constructor(socket: Socket) {
     this.socket = socket
-    const frames = new FrameDecoder(() => 100_000_000)
-    socket.on('error', () => undefined)
-    socket.on('data', (chunk) => {
-      frames.push(chunk, (frame) => {
+    const frames = new FrameDecoder({
+      bytesMax: () => 100_000_000,
+      reserve: () => true,
+      receive: (frame) => {
         const wake = this.#waiting.shift()
         if (wake === undefined) this.#frames.push(frame)
         else wake(frame)
-      })
+      },
+    })
+    socket.on('error', () => undefined)
+    socket.on('data', (chunk) => {
+      frames.push(chunk)
     })
   }
 

@@ -3,7 +3,6 @@ import { expect, test } from 'vitest'
 import { releaseSlice } from '../../../../src/base/buffer-refcount.ts'
 import { brokerEpoch, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { produceApi } from '../../../../src/core/wire/schemas/log.ts'
-import { WireWriter } from '../../../../src/core/wire/writer.ts'
 import { pair, producedAt, produceOf, serve, topic } from '../grpc/fixture.ts'
 import { TestKafkaClient } from '../kafka/test-kafka-client.ts'
 
@@ -63,15 +62,6 @@ test("a follower's fetch response is freed with the records of its last partitio
   const request = { replicaId: nodeId(2), brokerEpoch: brokerEpoch(1), ...session, ...limits }
   const outcome = await peers.channel.request('replica-fetch', request, options)
   expectFreedWithLast(outcome.ok ? outcome.value.partitions.flatMap(({ records }) => records) : [])
-})
-
-test('a short Kafka response shares no buffer with others, because it may wait for a slow client', () => {
-  const [first, second] = [1, 2].map((correlationId) => {
-    const writer = new WireWriter()
-    writer.int32(correlationId)
-    return writer.finish()[0].buffer
-  })
-  expect(first).not.toBe(second)
 })
 
 function expectFreedWithLast([first, last]: readonly Uint8Array[]): void {
