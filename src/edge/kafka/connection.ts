@@ -164,7 +164,8 @@ export class KafkaConnection {
 
   /** Takes a chunk, or the number of bytes that were read into the current frame. */
   #receive(received: Uint8Array | number): void {
-    if (this.#socket.destroyed) return // It still emits the chunks that it has queued.
+    // A destroyed socket still emits its queued chunks, and the decoder may have failed on an earlier one.
+    if (this.#socket.destroyed) return
     this.#markActive()
     try {
       if (typeof received === 'number') this.#frames.fill(received)

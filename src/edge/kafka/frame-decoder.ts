@@ -9,7 +9,7 @@ import { MalformedBytesError } from '../../base/bytes.ts'
 const lengthBytes = 4
 /** A raw SASL token can be this short. */
 const frameBytesMin = 1
-/** A frame's buffer is at most this many times the bytes received. One step suffices for 1 MiB. */
+/** A frame's buffer is at most this many times the bytes received. */
 const growthFactor = 64
 const noBytes = new Uint8Array(0)
 

@@ -24,12 +24,14 @@ interface SocketInternals {
 }
 
 const sharedBuffer = new Uint8Array(64 * 1024)
+/** Limits the uncounted copy that is queued if the socket is paused before the read. */
+const directReadBytesMax = 256 * 1024
 const socketKeys = Object.getOwnPropertySymbols(new Socket())
 const [bufferKey, nextBufferKey, callbackKey] = ['kBuffer', 'kBufferGen', 'kBufferCb'].map((name) =>
   socketKeys.find(({ description }) => description === name),
 )
 
-/** The last chunk that was emitted and has its own buffer. Node still uses a chunk during its event. */
+/** The buffer of the last chunk that any socket emitted, unless it is shared. */
 let lastChunk: ArrayBuffer | undefined
 
 /** Passes all further bytes of the socket to `target`, in order, except while the socket is paused. */
@@ -48,21 +50,33 @@ function useOwnBuffers(socket: Socket, target: ReadTarget): boolean {
   const isFlowing = (): boolean => socket.readableFlowing === true && socket.readableLength === 0
   Object.assign(socket, {
     [bufferKey]: sharedBuffer,
-    [nextBufferKey]: () => (isFlowing() ? target.freeSpace() : undefined) ?? sharedBuffer,
+    [nextBufferKey]: () =>
+      (isFlowing() ? target.freeSpace()?.subarray(0, directReadBytesMax) : undefined) ??
+      sharedBuffer,
     [callbackKey]: (count: number, buffer: Uint8Array): boolean => {
-      if (!isFlowing()) return socket.push(Buffer.from(buffer.subarray(0, count)))
+      if (!isFlowing()) return socket.push(copyOf(buffer.subarray(0, count)))
       if (buffer === sharedBuffer) target.onChunk(buffer.subarray(0, count))
       else target.onFilled(count)
       return true
     },
-    // With `onread`, a paused socket stops reading at once, and would not notice that its client has disconnected.
+    // With `onread`, a socket's own methods start and stop reading regardless of its queue. The queue could then grow
+    // without a limit, and a paused socket would not notice that its client has disconnected.
     pause: Readable.prototype.pause.bind(socket),
+    resume: Readable.prototype.resume.bind(socket),
+    read: Readable.prototype.read.bind(socket),
   })
   handle.useUserBuffer(sharedBuffer)
   return true
 }
 
-/** Left to V8, copied chunks would cause a full collection every 25 MB. */
+/** Avoids Node's buffer pool, of which each queued byte could keep a whole slab alive. */
+function copyOf(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  return copy
+}
+
+/** Left to V8, copied chunks would cause frequent full collections. Node still uses the current chunk during its event. */
 function freePreviousChunk({ buffer, byteLength }: Buffer): void {
   if (lastChunk?.detached === false) lastChunk.transfer(0)
   lastChunk = buffer instanceof ArrayBuffer && buffer.byteLength === byteLength ? buffer : undefined

@@ -315,7 +315,7 @@ test('an empty topic list means all topics in Metadata v0, and none in v1', asyn
   await listener.close({ graceMs: 0 })
 })
 
-test('the bytes that follow an invalid length are ignored', async () => {
+test('the bytes that follow an invalid length cause no uncaught exception', async () => {
   const { listener, peer } = await open({})
   peer.socket.write(Buffer.alloc(1000, 0xff))
   await expect(once(peer.socket, 'close')).resolves.toBeDefined()

@@ -108,6 +108,35 @@ test('frames arrive intact and in order, and none while the socket is paused', a
   expect(earlyCount).toBe(0)
 })
 
+test('a socket that is paused after each small frame queues a limited amount, in separate buffers', async () => {
+  const smallCount = 30
+  let receivedCount = 0
+  const frames = decoderOf({
+    receive: () => {
+      receivedCount += 1
+      socket.pause()
+    },
+  })
+  const { client, socket } = await connectTo(frames)
+  client.setNoDelay(true)
+  socket.pause()
+  const small = framed([Buffer.of(1)])
+  for (let count = 1; count <= smallCount; count++) {
+    client.write(small)
+    while (socket.readableLength < count * small.length) await new Promise(setImmediate)
+  }
+  const bufferSizes = new Set<number>()
+  socket.on('data', ({ buffer }: Buffer) => bufferSizes.add(buffer.byteLength))
+  client.write(framed([Buffer.alloc(8 * mib)]))
+  for (let count = 1; count < smallCount; count++) {
+    socket.resume()
+    for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
+  }
+  expect(receivedCount).toBe(smallCount - 1)
+  expect.soft(socket.readableLength).toBeLessThan(256 * 1024)
+  expect.soft([...bufferSizes]).toEqual([small.length])
+})
+
 test('a paused socket notices that its client has disconnected', async () => {
   const { client, socket } = await connectTo(decoderOf({}))
   await once(socket, 'resume')
