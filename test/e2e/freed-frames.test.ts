@@ -56,7 +56,7 @@ test('records of both protocols stay intact at the tail and after a failover', a
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('frames', { partitions: 6, replicationFactor: 3 })
   await waitForTopic(client, 'frames')
-  const [{ leader = 1 }] = (await client.admin.describeTopic('frames')).partitions
+  const leader = (await client.admin.describeTopic('frames')).partitions[0]?.leader ?? 1
   const address = running.status.nodes.find(({ id }) => id === leader)?.kafka
   await using kafka = await TestKafkaClient.connect(Number(address?.split(':')[1]))
   const producer = client.producer()

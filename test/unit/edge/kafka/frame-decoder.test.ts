@@ -4,6 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { FrameDecoder, type FrameDecoderOptions } from '../../../../src/edge/kafka/frame-decoder.ts'
 import { readInto } from '../../../../src/edge/kafka/socket-reads.ts'
+import { deferred } from '../grpc/fixture.ts'
 
 const mib = 1024 * 1024
 
@@ -77,7 +78,7 @@ test.each([
 })
 
 test('a socket reads most of a large frame directly into it', async () => {
-  const { promise, resolve } = Promise.withResolvers<Uint8Array>()
+  const { promise, resolve } = deferred<Uint8Array>()
   const { client, counts } = await connectTo(decoderOf({ receive: resolve }))
   const body = Buffer.alloc(8 * mib, 'a large frame')
   client.write(framed([body]))

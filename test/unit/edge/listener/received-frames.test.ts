@@ -14,9 +14,9 @@ test('a Kafka response is built from a request whose records the log has already
   const topics = { idOf: () => topic, nameOf: () => 'orders' }
   const listener = await serve(
     {
-      produce: async ({ partitions: [{ records }] }) => {
-        received.push(records)
-        releaseSlice(records)
+      produce: async ({ partitions }) => {
+        received.push(...partitions.map(({ records }) => records))
+        received.forEach(releaseSlice)
         return Promise.resolve(producedAt(7))
       },
     },
