@@ -5,7 +5,7 @@ import { writeResponseHeader } from '../../core/wire/header.ts'
 import { WireWriter } from '../../core/wire/writer.ts'
 import { type ServedApi } from './served-apis.ts'
 
-/** Returns the consecutive parts of the frame, with its length prefix. Large record batches are parts of their own. */
+/** Returns the consecutive parts of the frame, with its length prefix. Large record batches are separate parts. */
 export function encodeResponse(
   api: ServedApi,
   correlationId: number,
