@@ -5,12 +5,11 @@
  */
 import { Buffer } from 'node:buffer'
 import { MalformedBytesError } from '../../base/bytes.ts'
+import { frameCapacityOf } from '../listener/limits.ts'
 
 const lengthBytes = 4
 /** A raw SASL token can be this short. */
 const frameBytesMin = 1
-/** A frame's buffer is at most this many times the bytes received. */
-const growthFactor = 64
 const noBytes = new Uint8Array(0)
 
 export interface FrameDecoderOptions {
@@ -96,9 +95,7 @@ export class FrameDecoder {
     const start = this.#frame
     const isReserved = receivedBytes < this.#length && this.#options.reserve(this.#length)
     if (receivedBytes <= start.length) return
-    const capacity = isReserved
-      ? Math.min(this.#length, growthFactor * receivedBytes)
-      : receivedBytes
+    const capacity = isReserved ? frameCapacityOf(this.#length, receivedBytes) : receivedBytes
     this.#frame = Buffer.allocUnsafeSlow(capacity)
     if (this.#filledBytes > 0) this.#frame.set(start.subarray(0, this.#filledBytes))
   }

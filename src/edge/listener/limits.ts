@@ -13,6 +13,14 @@ export const connectionBytesMax = 32 * 1024 * 1024
  */
 export const pipelineLimits = { nodeBytes: 8 * 1024 * 1024, connectionBytes: 64 * 1024 }
 
+/**
+ * Returns the size of the buffer for a frame of which `receivedBytes` have arrived. A peer cannot cause a large
+ * allocation just by declaring a length, and one step suffices for 1 MiB.
+ */
+export function frameCapacityOf(frameBytes: number, receivedBytes: number): number {
+  return Math.min(frameBytes, 64 * receivedBytes)
+}
+
 /** A stream is closed if its partially received frame stalls for this long while other connections wait for memory. */
 export const frameStallMsMax = 10_000
 

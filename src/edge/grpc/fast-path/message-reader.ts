@@ -5,12 +5,10 @@
  */
 import { Buffer } from 'node:buffer'
 import { uint32At } from '../../../base/big-endian.ts'
+import { frameCapacityOf } from '../../listener/limits.ts'
 
 /** Length of the gRPC message prefix: a compression flag and the message length. */
 export const prefixBytes = 5
-
-/** An untrusted message's buffer is at most this many times the bytes received. One step suffices for 1 MiB. */
-const growthFactor = 64
 
 export interface MessageReaderOptions<M> {
   readonly messageBytesMax: number
@@ -83,7 +81,7 @@ export class MessageReader<M> {
 
   #growBody(start: Buffer, receivedBytes: number): void {
     if (start.length >= receivedBytes) return
-    this.#body = Buffer.allocUnsafe(Math.min(this.#length, growthFactor * receivedBytes))
+    this.#body = Buffer.allocUnsafe(frameCapacityOf(this.#length, receivedBytes))
     start.copy(this.#body, 0, 0, this.#filledBytes)
   }
 
