@@ -140,8 +140,15 @@ export class NodeListeners {
     const nodeConfig = { nodeId: identity.nodeId, settings }
     const brokerListeners = planListeners(settings).filter(({ role }) => role === 'broker')
     const scope = { name: listener, isOnlyBrokerListener: brokerListeners.length === 1 }
+    let { configs } = images.current()
+    let limits = connectionLimitsOf({ configs }, nodeConfig, scope)
     return {
-      connectionLimits: () => connectionLimitsOf(images.current(), nodeConfig, scope),
+      connectionLimits: () => {
+        if (configs === images.current().configs) return limits
+        configs = images.current().configs
+        limits = connectionLimitsOf({ configs }, nodeConfig, scope)
+        return limits
+      },
       connectionThrottleMs: (address) => this.#quotas.connectionDelayMs(address),
     }
   }
