@@ -11,6 +11,7 @@
 import { assert } from '../../base/assert.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { type Epoch, type Offset } from '../../base/id.ts'
+import { Slab } from '../../base/slab.ts'
 import { batchHeaderBytes, stampBatch, writeBatchHeader, type BatchHeader } from './batch-header.ts'
 
 /** A record header. Names may repeat, and order is preserved. */
@@ -23,6 +24,7 @@ export interface RecordHeader {
 
 const fixedBytesMax = 36 // length 5, attributes 1, timestamp 10, offset, key, value and header count 5 each
 const noHeaders: readonly RecordHeader[] = []
+const scratchBuffers = new Slab()
 
 /** An upper limit on the encoded size of a record. */
 export function recordBytesMax(
@@ -137,7 +139,7 @@ export interface RecordToEncode {
   readonly timestampMs: number
 }
 
-/** Encodes one stamped batch into a new buffer. For the metadata log, control records and tests, not for hot paths. */
+/** Encodes one stamped batch into a new buffer, for the metadata log, coordinators, control records and tests. */
 export function encodeBatch(batch: {
   readonly records: readonly RecordToEncode[]
   readonly baseOffset: Offset
@@ -150,7 +152,7 @@ export function encodeBatch(batch: {
   for (const { key, value, headers } of batch.records) {
     bytesMax += recordBytesMax(key, value, headers)
   }
-  const writer = new BatchWriter(new Uint8Array(bytesMax), 0, bytesMax)
+  const writer = new BatchWriter(scratchBuffers.take(bytesMax), 0, bytesMax)
   for (const { key, value, timestampMs, headers } of batch.records) {
     writer.append(key, value, timestampMs, headers)
   }

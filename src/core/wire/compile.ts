@@ -177,7 +177,7 @@ function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: S
   const nullStruct = present.find(({ name, isStruct }) => isStruct && struct[name] === null)
   for (const { tag, name, codec } of present) {
     if (tag === nullStruct?.tag) continue
-    const value = new WireWriter(new Uint8Array(64), to.longStrings)
+    const value = WireWriter.forCopying(to.longStrings)
     codec.write(value, struct[name])
     to.uvarint(tag)
     to.uvarint(value.length)

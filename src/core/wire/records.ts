@@ -37,7 +37,7 @@ export function encodeRecord<S extends RecordSchemas>(
 ): { readonly key: Uint8Array; readonly value?: Uint8Array } {
   const schema = schemas[record.type]
   assert(schema !== undefined, 'the record type must be in the schema table')
-  const to = WireWriter.forStoredRecord()
+  const to = WireWriter.forCopying('keep')
   to.int16(schema.type)
   codecOf(schema.key, schema.key.fields, 0).write(to, record.key)
   const key = concatBytes(to.finish())
@@ -54,14 +54,12 @@ export function decodeRecord<S extends RecordSchemas>(
   { key, value }: { readonly key: Uint8Array; readonly value?: Uint8Array },
 ): CoordinatorRecord<S> | undefined {
   const type = new WireReader(key).int16()
-  const found = Object.entries(schemas).find(([, schema]) => schema.type === type)
-  if (found === undefined) return undefined
-  const [name, schema] = found
-  return {
-    type: name,
-    key: readStored(schema.key, 0, key),
-    ...(value !== undefined && {
-      value: readStored(schema.value, versionOf(schema.value, value), value),
-    }),
+  for (const name in schemas) {
+    const schema = schemas[name]
+    if (schema?.type !== type) continue
+    const tombstone = { type: name, key: readStored(schema.key, 0, key) }
+    if (value === undefined) return tombstone
+    return { ...tombstone, value: readStored(schema.value, versionOf(schema.value, value), value) }
   }
+  return undefined
 }

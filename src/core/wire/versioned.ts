@@ -17,7 +17,7 @@ export function encodeVersioned<F extends Fields>(
   version: number,
   value: Written<F>,
 ): Uint8Array {
-  const to = WireWriter.forStoredRecord()
+  const to = WireWriter.forCopying('keep')
   to.int16(version)
   codecOf(schema, schema.fields, version).write(to, value)
   return concatBytes(to.finish())

@@ -10,7 +10,7 @@ import { Slab } from '../../base/slab.ts'
 /** Slices up to this size are copied, because an additional part costs the socket more than the copy. */
 const copiedBytesMax = 1024
 /** Not for messages: one that waits for a slow client would keep a whole slab alive. */
-const recordBuffers = new Slab()
+const scratchBuffers = new Slab()
 
 /**
  * How to write a string that exceeds Kafka's limit. A message truncates it, because clients could not otherwise parse
@@ -35,9 +35,9 @@ export class WireWriter {
     this.#bytes = firstBuffer
   }
 
-  /** Returns a writer for the key or value of a stored record. The caller must copy the result. */
-  static forStoredRecord(): WireWriter {
-    return new WireWriter(recordBuffers.take(128), 'keep')
+  /** Returns a writer for a tagged field, or for the key or value of a stored record. The caller must copy the result. */
+  static forCopying(longStrings: LongStrings): WireWriter {
+    return new WireWriter(scratchBuffers.take(128), longStrings)
   }
 
   /** Number of bytes written so far. */
