@@ -17,17 +17,14 @@ const coalescedBytesMax = 1024 * 1024
 /** Ranges at most this far apart are coalesced, because reading the gap costs less than a second read. */
 const gapBytesMax = 16 * 1024
 
-/**
- * What a waiting range receives: its bytes, if a neighbour read them, or permission to read for itself and these
- * neighbours.
- */
-type Grant = { readonly bytes: Uint8Array } | { readonly neighbours: readonly PendingRange[] }
-
 interface PendingRange {
   readonly position: number
   readonly end: number
-  readonly resolve: (grant: Grant) => void
+  readonly resolve: (bytes: Uint8Array) => void
+  readonly reject: (cause: unknown) => void
 }
+
+const endOfTurn = Promise.resolve()
 
 export class ReadScheduler {
   readonly #files: SegmentFiles
@@ -44,76 +41,66 @@ export class ReadScheduler {
    * Reads a range of a file. The result is short only at the end of the file. Rejects with `SemaphoreFullError` if too many
    * reads are waiting.
    */
-  async read(fileId: number, position: number, length: number): Promise<Uint8Array> {
-    const end = position + length
-    const grant = await this.#awaitGrant(fileId, { position, end })
-    if ('bytes' in grant) return grant.bytes
-    const { neighbours } = grant
-    const from = neighbours.reduce((least, range) => Math.min(least, range.position), position)
-    const to = neighbours.reduce((greatest, range) => Math.max(greatest, range.end), end)
-    try {
-      const bytes = await this.#readFile(fileId, from, to - from)
-      const slice = bytes.subarray(position - from, end - from)
-      const others = neighbours.map((range) =>
-        bytes.subarray(range.position - from, range.end - from),
-      )
-      trackBuffer(bytes.buffer, [slice, ...others])
-      for (const [index, range] of neighbours.entries())
-        range.resolve({ bytes: present(others[index], 'the bytes of a neighbour') })
-      return slice
-    } catch (cause) {
-      if (neighbours.length === 0) throw cause
-      this.#activeCount += neighbours.length
-      for (const range of neighbours) range.resolve({ neighbours: [] })
-      return await this.#readFile(fileId, position, length)
-    } finally {
-      this.#activeCount -= 1
-      this.#dispatch()
-    }
-  }
-
-  async #awaitGrant(fileId: number, span: Pick<PendingRange, 'position' | 'end'>): Promise<Grant> {
+  read(fileId: number, position: number, length: number): PromiseLike<Uint8Array> {
     if (this.#waitingCount >= waitingCountMax)
-      throw new SemaphoreFullError('too many reads are pending')
+      return Promise.reject(new SemaphoreFullError('too many reads are pending'))
+    // The other reads of this turn join the queue first. A queue that is not empty is dispatched anyway.
+    if (this.#waitingCount === 0) endOfTurn.then(this.#dispatch, this.#dispatch)
     this.#waitingCount += 1
-    const grant = new Promise<Grant>((resolve) => {
-      const range = { ...span, resolve }
+    return new Promise((resolve, reject) => {
+      const range = { position, end: position + length, resolve, reject }
       const others = this.#waiting.get(fileId)
       if (others === undefined) this.#waiting.set(fileId, [range])
       else others.push(range)
     })
-    await Promise.resolve() // Let other reads that are issued in this tick join the queue.
-    this.#dispatch()
-    return grant
   }
 
-  #dispatch(): void {
+  readonly #dispatch = (): void => {
     while (this.#activeCount < concurrentReadsMax) {
       const [next] = this.#waiting
       if (next === undefined) return
       const [fileId, ranges] = next
-      const { oldest, neighbours, others } = takeNeighbours(ranges)
+      const { joined, others } = takeNeighbours(ranges)
       this.#waiting.delete(fileId)
       if (others.length > 0) this.#waiting.set(fileId, others)
-      this.#waitingCount -= ranges.length - others.length
-      this.#activeCount += 1
-      oldest.resolve({ neighbours })
+      this.#waitingCount -= joined.length
+      this.#readTogether(fileId, joined)
     }
   }
 
-  async #readFile(fileId: number, position: number, length: number): Promise<Uint8Array> {
-    return this.#files.use(fileId, async (file) => file.read(position, length))
+  #readTogether(fileId: number, ranges: readonly PendingRange[]): void {
+    const from = ranges.reduce((least, { position }) => Math.min(least, position), Infinity)
+    const to = ranges.reduce((greatest, { end }) => Math.max(greatest, end), 0)
+    const onRead = (bytes: Uint8Array): void => {
+      const slices = ranges.map(({ position, end }) => bytes.subarray(position - from, end - from))
+      trackBuffer(bytes.buffer, slices)
+      slices.forEach((slice, index) => ranges[index]?.resolve(slice))
+      this.#onEnded()
+    }
+    const onFailed = (cause: unknown): void => {
+      for (const range of ranges)
+        if (ranges.length === 1) range.reject(cause)
+        else this.#readTogether(fileId, [range])
+      this.#onEnded()
+    }
+    this.#activeCount += 1
+    this.#files.use(fileId, async (file) => await file.read(from, to - from)).then(onRead, onFailed)
+  }
+
+  #onEnded(): void {
+    this.#activeCount -= 1
+    this.#dispatch()
   }
 }
 
-/** Splits the waiting ranges of a file into those that are coalesced with the oldest range, and the rest. */
+/** Splits the waiting ranges of a file into the oldest with those that are coalesced with it, and the rest. */
 function takeNeighbours(ranges: readonly PendingRange[]): {
-  readonly oldest: PendingRange
-  readonly neighbours: readonly PendingRange[]
+  readonly joined: readonly PendingRange[]
   readonly others: PendingRange[]
 } {
+  if (ranges.length === 1) return { joined: ranges, others: [] }
   const oldest = present(ranges[0], 'a waiting range of the file')
-  const joined = new Set<PendingRange>()
+  const joined = new Set([oldest])
   let { position, end } = oldest
   const join = (range: PendingRange): boolean => {
     const isNear = range.position <= end + gapBytesMax && position <= range.end + gapBytesMax
@@ -130,6 +117,5 @@ function takeNeighbours(ranges: readonly PendingRange[]): {
   // `every` stops at the first range that cannot be coalesced.
   byPosition.slice(at + 1).every(join)
   byPosition.slice(0, at).reverse().every(join)
-  const others = ranges.filter((range) => range !== oldest && !joined.has(range))
-  return { oldest, neighbours: [...joined], others }
+  return { joined: [...joined], others: ranges.filter((range) => !joined.has(range)) }
 }
