@@ -263,7 +263,7 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
       ports,
       published: metadata.published,
       closing: background.signal,
-      send: async (to, call, limits) => peerConnections.request(to, call, limits),
+      send: peerConnections.request.bind(peerConnections),
     }),
     partitions: new Partitions(),
     writePolicies: new WritePolicies(() => metadata.current()),

@@ -108,7 +108,7 @@ export class Broker {
     const services = { shares, mirrors, backups, groups, transactions, transactionTimeoutMsMax }
     const tables = createTables(deps)
     this.#deps = { ...deps, ...services, tables, missingTopics: new MissingTopicLog(ports) }
-    deps.peerConnections.setLocalHandler(async (...call) => this.handle(...call))
+    deps.peerConnections.setLocalHandler(this.handle.bind(this))
     const { replicas, registrationState, heartbeatConnection, controllerChanged } = this.#deps
     this.#lifecycle = new BrokerLifecycle({
       ports,

@@ -18,7 +18,7 @@ type LocalHandler = <A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
   context: RequestContext,
-) => Promise<Outcome<Apis[A]['response']>>
+) => PromiseLike<Outcome<Apis[A]['response']>>
 
 export interface PeerConnectionsDeps {
   readonly clock: Clock
@@ -88,16 +88,14 @@ export class PeerConnections {
   }
 
   /** Resolves with the response, or with undefined if `close` is called first. */
-  async #untilClosed<T>(response: Promise<T>): Promise<T | undefined> {
+  async #untilClosed<T>(response: PromiseLike<T>): Promise<T | undefined> {
     let end = (): void => undefined
-    const closed = new Promise<undefined>((resolve) => {
-      end = () => {
-        resolve(undefined)
-      }
-    })
-    this.#localCalls.add(end)
     try {
-      return await Promise.race([response, closed])
+      return await new Promise<T | undefined>((resolve, reject) => {
+        response.then(resolve, reject)
+        end = resolve.bind(undefined, undefined)
+        this.#localCalls.add(end)
+      })
     } finally {
       this.#localCalls.delete(end)
     }

@@ -50,12 +50,13 @@ import { sleep } from '../runtime/sleep.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
 import { mapBounded } from '../runtime/semaphore.ts'
-import { type StateMachineSpec, type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
+import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { mayDescribe } from '../../core/access/guards/guard.ts'
 import { type GroupServiceDeps } from './group-service-deps.ts'
-import { GroupShardService } from './group-shard-service.ts'
+import { type GroupShardService } from './group-shard-service.ts'
 import { GroupHistory } from './group-history.ts'
+import { OpenShards, type ServiceLookup } from './open-shards.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
 
 /** The state machine that runs on each partition of `__consumer_offsets`. */
@@ -76,7 +77,7 @@ export type GroupApi = HandledBy<'group-coordinator'>
 type Handler<A extends GroupApi> = (
   request: Apis[A]['request'],
   context: RequestContext,
-) => Promise<Outcome<Apis[A]['response']>>
+) => PromiseLike<Outcome<Apis[A]['response']>>
 
 export interface GroupCoordinatorOptions {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
@@ -101,21 +102,17 @@ interface WithGroups<G> {
 
 export class GroupCoordinator {
   readonly #options: GroupCoordinatorOptions
-  readonly #settings: GroupSettings
-  readonly #services = new Map<
-    CoordinatorShard<GroupStateMachine, GroupRecord>,
-    Promise<Outcome<GroupShardService>>
-  >()
+  readonly #shards: OpenShards
   readonly #history: GroupHistory
   readonly #shares: ShareOffsets
   #topics: { readonly image: MetadataImage; readonly topics: SubscriptionResolver } | undefined
 
   readonly #handlers: { readonly [A in GroupApi]: Handler<A> } = {
-    'consumer-group-heartbeat': async (request, context) =>
+    'consumer-group-heartbeat': (request, context) =>
       this.#withService(request, async (service) =>
         service.consumerGroupHeartbeat(request, context),
       ),
-    'streams-group-heartbeat': async (request, context) =>
+    'streams-group-heartbeat': (request, context) =>
       this.#withService(request, async (service) =>
         service.streamsGroupHeartbeat(request, context),
       ),
@@ -128,18 +125,18 @@ export class GroupCoordinator {
       ),
     'describe-share-offsets': async (request, context) => this.#shares.describe(request, context),
     'alter-share-offsets': async (request, context) => this.#shares.alter(request, context),
-    'join-group': async (request, context) =>
+    'join-group': (request, context) =>
       this.#withService(request, async (service) => service.join(request, context)),
-    'sync-group': async (request, context) =>
+    'sync-group': (request, context) =>
       this.#withService(request, async (service) => service.sync(request, context)),
-    heartbeat: async (request, context) =>
+    heartbeat: (request, context) =>
       this.#withService(request, async (service) => service.heartbeat(request, context)),
-    'leave-group': async (request, context) =>
+    'leave-group': (request, context) =>
       this.#withService(request, async (service) => service.leave(request, context)),
     'commit-offsets': async (request, context) => {
       const { groupId, member, transaction } = request
       if (transaction !== undefined) return this.#commitInTransaction(request, context)
-      const outcome = await this.#withService(request, async (service) =>
+      const outcome = await this.#withService(request, (service) =>
         service.commitOffsets(request, context, undefined),
       )
       if (!outcome.ok || member !== undefined) return outcome
@@ -147,9 +144,9 @@ export class GroupCoordinator {
       this.#history.recordEvent(groupId, event)
       return outcome
     },
-    'fetch-offsets': async (request, context) =>
+    'fetch-offsets': (request, context) =>
       this.#decide(request, context, (view) => decideFetchOffsets(view, request)),
-    'delete-offsets': async (request, context) =>
+    'delete-offsets': (request, context) =>
       this.#withService(request, async (service) => service.deleteOffsets(request, context)),
     'describe-groups': async ({ groupIds }, context) =>
       this.#decideEach(groupIds, context, decideDescribeGroups, unknownGroup),
@@ -165,9 +162,10 @@ export class GroupCoordinator {
 
   constructor(options: GroupCoordinatorOptions) {
     this.#options = options
-    this.#settings = groupSettingsOf(options.settings)
     const topics = (): SubscriptionResolver => this.#currentTopics()
     this.#history = new GroupHistory({ clock: options.ports.clock, topics })
+    const settings = groupSettingsOf(options.settings)
+    this.#shards = new OpenShards({ ...options, settings, topics, history: this.#history })
     this.#shares = new ShareOffsets({
       topics,
       history: this.#history,
@@ -177,11 +175,11 @@ export class GroupCoordinator {
   }
 
   /** Handles a request, provided that this broker is the group's coordinator. */
-  async handle<A extends GroupApi>(
+  handle<A extends GroupApi>(
     api: A,
     request: Apis[A]['request'],
     context: RequestContext,
-  ): Promise<Outcome<Apis[A]['response']>> {
+  ): PromiseLike<Outcome<Apis[A]['response']>> {
     return this.#handlers[api](request, context)
   }
 
@@ -211,7 +209,7 @@ export class GroupCoordinator {
     let foundCount = 0
     for (const shard of this.#options.coordinator.loadedShards()) {
       const deadlineAtMs = this.#options.ports.clock.nowMs() + timeoutMs
-      const service = await this.#serviceOfShard(shard)
+      const service = await this.#shards.serviceOf(shard)
       if (!service.ok) continue
       const remainingCount = countMax - foundCount
       const positions = await service.value.executeUnconfirmed(
@@ -248,7 +246,7 @@ export class GroupCoordinator {
     await coordinator.loaded(loadMsMax)
     const shards: OffsetShard[] = []
     await mapBounded(shardConcurrencyMax, [...coordinator.loadedShards()], async (shard) => {
-      const service = await this.#serviceOfShard(shard)
+      const service = await this.#shards.serviceOf(shard)
       const read = service.ok ? await service.value.fenceMirror(sourceId, deadlineAtMs) : service
       if (read.ok) shards.push({ partition: shard.partition, ...read.value })
     })
@@ -298,7 +296,7 @@ export class GroupCoordinator {
       if (!known.ok && request.groupId !== '') return known
       const added = await this.#addToTransaction(request, context)
       if (!added.ok) return added
-      return await this.#withService(request, async (service) =>
+      return await this.#withService(request, (service) =>
         service.commitOffsets(request, context, added.value.coordinatorEpoch),
       )
     } finally {
@@ -329,7 +327,7 @@ export class GroupCoordinator {
     while (!signal.aborted) {
       for (const shard of coordinator.loadedShards())
         background.spawn('open-shard', async () => {
-          await this.#serviceOfShard(shard)
+          await this.#shards.serviceOf(shard)
         })
       await coordinator.changed.wait({ signal })
     }
@@ -340,33 +338,11 @@ export class GroupCoordinator {
     for (;;) {
       await sleep(longTermOf(ports.clock), settings['offsets.retention.check.interval.ms'], signal)
       if (signal.aborted) return
-      for (const opening of this.#services.values()) {
+      for (const opening of this.#shards.all()) {
         const service = await opening
         if (service.ok) await service.value.expireOffsets()
       }
     }
-  }
-
-  /** Returns the service of a shard, opening it on first use. A failed open is retried by the next call. */
-  async #serviceOfShard(
-    shard: CoordinatorShard<GroupStateMachine, GroupRecord>,
-  ): Promise<Outcome<GroupShardService>> {
-    const known = this.#services.get(shard)
-    if (known !== undefined) return known
-    const opening = GroupShardService.open(shard, {
-      ...this.#options,
-      settings: this.#settings,
-      topics: () => this.#currentTopics(),
-      history: this.#history,
-    })
-    this.#services.set(shard, opening)
-    const forget = (): void => {
-      this.#services.delete(shard)
-    }
-    shard.signal.addEventListener('abort', forget, { once: true })
-    const opened = await opening
-    if (!opened.ok) forget()
-    return opened
   }
 
   #currentTopics(): SubscriptionResolver {
@@ -381,9 +357,7 @@ export class GroupCoordinator {
     return topic && coordinatorPartition(groupId, topic.partitions.length)
   }
 
-  async #serviceForPartition(
-    partition: PartitionIndex | undefined,
-  ): Promise<Outcome<GroupShardService>> {
+  #serviceForPartition(partition: PartitionIndex | undefined): ServiceLookup {
     if (partition === undefined) {
       return reject(
         'NOT_COORDINATOR',
@@ -391,26 +365,29 @@ export class GroupCoordinator {
       )
     }
     const shard = this.#options.coordinator.shardFor(partition)
-    return shard.ok ? this.#serviceOfShard(shard.value) : shard
+    return shard.ok ? this.#shards.serviceOf(shard.value) : shard
   }
 
-  async #withService<T>(
+  /** Calls `serve` in this turn, unless the group's shard is being opened. */
+  #withService<T>(
     { groupId }: { readonly groupId: string },
-    serve: (service: GroupShardService) => Promise<Outcome<T>>,
-  ): Promise<Outcome<T>> {
-    if (groupId === '') return reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
-    const service = await this.#serviceForPartition(this.#partitionOf(groupId))
-    return service.ok ? serve(service.value) : service
+    serve: (service: GroupShardService) => PromiseLike<Outcome<T>>,
+  ): PromiseLike<Outcome<T>> {
+    const onFound = (service: Outcome<GroupShardService>): PromiseLike<Outcome<T>> =>
+      service.ok ? serve(service.value) : Promise.resolve(service)
+    const found =
+      groupId === ''
+        ? reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
+        : this.#serviceForPartition(this.#partitionOf(groupId))
+    return found instanceof Promise ? found.then(onFound) : onFound(found)
   }
 
-  async #decide<T>(
+  #decide<T>(
     request: { readonly groupId: string },
     { deadlineAtMs, principal }: RequestContext,
     decide: (view: GroupsView) => GroupDecision<T>,
-  ): Promise<Outcome<T>> {
-    return this.#withService(request, async (service) =>
-      service.execute(decide, deadlineAtMs, principal),
-    )
+  ): PromiseLike<Outcome<T>> {
+    return this.#withService(request, (service) => service.execute(decide, deadlineAtMs, principal))
   }
 
   /**
@@ -430,7 +407,9 @@ export class GroupCoordinator {
       shardConcurrencyMax,
       [...this.#byPartition(groupIds)],
       async ([partition, ids]) => {
-        const service = await this.#serviceForPartition(partition)
+        // An `await` would let a later request of the connection run first.
+        const lookup = this.#serviceForPartition(partition)
+        const service = lookup instanceof Promise ? await lookup : lookup
         const query = { groupIds: ids }
         if (service.ok) service.value.expireDueSessions(ids)
         const outcome = service.ok
@@ -467,7 +446,7 @@ export class GroupCoordinator {
     if (rejection !== undefined) return rejection
     const groups: ListedGroup[] = []
     for (const shard of [...this.#options.coordinator.loadedShards()]) {
-      const service = await this.#serviceOfShard(shard)
+      const service = await this.#shards.serviceOf(shard)
       if (!service.ok) return service
       const listed = await service.value.executeUnconfirmed(
         (view) => decideListGroups(view, request),

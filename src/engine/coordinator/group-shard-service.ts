@@ -158,11 +158,11 @@ export class GroupShardService {
   }
 
   /** Runs a decision and resolves once its records are committed. */
-  async execute<T>(
+  execute<T>(
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
     principal?: string,
-  ): Promise<Outcome<T>> {
+  ): PromiseLike<Outcome<T>> {
     return this.#shard.execute(() => this.#decide(decide), { deadlineAtMs, principal })
   }
 
@@ -183,11 +183,11 @@ export class GroupShardService {
   }
 
   /** Commits offsets. Transactional offsets stay pending until the transaction ends. */
-  async commitOffsets(
+  commitOffsets(
     request: CommitOffsetsRequest,
     { deadlineAtMs, principal }: RequestContext,
     coordinatorEpoch: number | undefined,
-  ): Promise<Outcome<CommitOffsetsResponse>> {
+  ): PromiseLike<Outcome<CommitOffsetsResponse>> {
     const { transaction, mirror } = request
     return this.execute(
       (view) => {

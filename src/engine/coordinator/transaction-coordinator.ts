@@ -221,11 +221,11 @@ export class TransactionCoordinator {
   }
 
   /** Handles a request, provided that this broker coordinates the transactional ID. */
-  async handle<A extends TransactionApi>(
+  handle<A extends TransactionApi>(
     api: A,
     request: Apis[A]['request'],
     context: RequestContext,
-  ): Promise<Outcome<Apis[A]['response']>> {
+  ): PromiseLike<Outcome<Apis[A]['response']>> {
     return this.#handlers[api](request, context)
   }
 
@@ -492,7 +492,7 @@ export class TransactionCoordinator {
       }
       return { ...decision, reply }
     }
-    return shard.value.execute(decideAndEnd, { deadlineAtMs, principal })
+    return await shard.value.execute(decideAndEnd, { deadlineAtMs, principal })
   }
 
   #shardOf(transactionalId: string): Outcome<TransactionShard> {

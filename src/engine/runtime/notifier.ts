@@ -26,6 +26,15 @@ export class Notifier {
     for (const wake of woken) wake()
   }
 
+  /** Calls `listener` during the next notification, unless `off` is called first. It must not throw or start work. */
+  once(listener: () => void): void {
+    this.#waiters.add(listener)
+  }
+
+  off(listener: () => void): void {
+    this.#waiters.delete(listener)
+  }
+
   /**
    * Resolves at the next notification, when `signal` aborts, or after the timeout. The caller must check its condition
    * again.

@@ -44,5 +44,5 @@ export interface CoordinatorShard<M extends StateMachine<R>, R> {
       /** Whose share of the pending decisions this one uses. Absent for the node's own work. */
       readonly principal?: string | undefined
     },
-  ) => Promise<Outcome<T>>
+  ) => PromiseLike<Outcome<T>>
 }

@@ -8,9 +8,10 @@ import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type RequestOptions } from '../ports/transport.ts'
-import { Notifier } from '../runtime/notifier.ts'
+import { type Notifier } from '../runtime/notifier.ts'
 import { offAbort, onAbort } from '../runtime/on-abort.ts'
 import { Backoff } from '../runtime/backoff.ts'
+import { sleep } from '../runtime/sleep.ts'
 
 interface ApiCall<A extends ApiName> {
   readonly api: A
@@ -34,7 +35,7 @@ export interface LeaderCallsDeps {
     to: NodeId,
     call: ApiCall<A>,
     options: RequestOptions,
-  ) => Promise<CallResult<A>>
+  ) => PromiseLike<CallResult<A>>
 }
 
 interface RetryLimits {
@@ -91,9 +92,7 @@ export class LeaderCalls {
     if (to === undefined || this.#isAborted(signal)) return undefined
     const request = new AbortController()
     const response = this.#deps.send(to, call, { timeoutMs, signal: request.signal })
-    const watch = this.#watch(() => leader() !== to, signal)
-    const abandoned = watch.ended.then(() => 'abandoned' as const)
-    const result = await Promise.race([response, abandoned]).finally(watch.stop)
+    const result = await this.#unlessChanged(response, () => leader() !== to, signal)
     if (result !== 'abandoned') return result
     request.abort()
     return undefined
@@ -113,10 +112,9 @@ export class LeaderCalls {
       backOff: async () => {
         const delayMs = Math.min(backoff.nextMs(), deadlineAtMs - clock.nowMs())
         if (delayMs <= 0) return false
-        const watch = this.#watch(hasChanged, signal)
-        const timer = clock.after(delayMs, watch.stop)
-        await watch.ended
-        timer.cancel()
+        const delay = new AbortController()
+        await this.#unlessChanged(sleep(clock, delayMs, delay.signal), hasChanged, signal)
+        delay.abort()
         if (hasChanged()) backoff.reset()
         known = leader()
         return !this.#isAborted(signal) && clock.nowMs() < deadlineAtMs
@@ -124,25 +122,30 @@ export class LeaderCalls {
     }
   }
 
-  /** `ended` resolves when `hasChanged` holds for a metadata image, when a signal aborts, or after `stop`. */
-  #watch(
+  /** Settles like `work`, unless `hasChanged` holds for a metadata image first, or a signal aborts. */
+  async #unlessChanged<T>(
+    work: PromiseLike<T>,
     hasChanged: () => boolean,
     signal: AbortSignal | undefined,
-  ): { readonly ended: Promise<void>; readonly stop: () => void } {
+  ): Promise<T | 'abandoned'> {
     const { published, closing } = this.#deps
-    const stopped = new Notifier()
-    let isStopped = this.#isAborted(signal)
-    const stop = (): void => {
-      isStopped = true
-      stopped.notify()
+    let check = (): void => undefined
+    try {
+      return await new Promise((resolve, reject) => {
+        work.then(resolve, reject)
+        check = () => {
+          if (this.#isAborted(signal) || hasChanged()) resolve('abandoned')
+          else published.once(check)
+        }
+        onAbort(closing, check)
+        onAbort(signal, check)
+        check()
+      })
+    } finally {
+      published.off(check)
+      offAbort(closing, check)
+      offAbort(signal, check)
     }
-    const wait = async (): Promise<void> => {
-      onAbort(signal, stop)
-      while (!isStopped && !closing.aborted && !hasChanged())
-        await Notifier.any([published, stopped], { signal: closing })
-      offAbort(signal, stop)
-    }
-    return { ended: wait(), stop }
   }
 
   #isAborted(signal: AbortSignal | undefined): boolean {

@@ -162,7 +162,8 @@ export class StateMachineReplica<M extends StateMachine<R>, R> {
       partition: log.partition,
       epoch: term.epoch,
       signal: term.signal,
-      execute: async (decide, { deadlineAtMs, allowsStale, principal }) =>
+      // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
+      execute: (decide, { deadlineAtMs, allowsStale, principal }) =>
         term.execute(() => decide(this.#machine), deadlineAtMs, allowsStale, principal),
     }
     this.#active = { term, shard }

@@ -142,11 +142,11 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
 }
 
 function groupHandler<A extends GroupApi>(api: A): Handler<A> {
-  return async ({ groups }, request, context) => groups.handle(api, request, context)
+  return ({ groups }, request, context) => groups.handle(api, request, context)
 }
 
 function transactionHandler<A extends TransactionApi>(api: A): Handler<A> {
-  return async ({ transactions }, request, context) => transactions.handle(api, request, context)
+  return ({ transactions }, request, context) => transactions.handle(api, request, context)
 }
 
 function schemaHandler<A extends RegistryApi>(api: A): Handler<A> {
