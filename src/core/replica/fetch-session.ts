@@ -7,7 +7,7 @@
  *   never wait for each other. Positions that do not fit into one request go into the next.
  * - A partition remains a candidate until the leader has checked it for updates. Candidates are served in FIFO order,
  *   so a busy partition cannot starve the others by filling every response.
- * - A partition that has only newer offsets is deferred: it becomes a candidate when a response is sent anyway.
+ * - A partition that has only newer offsets is deferred until it has records or the leader calls `markDeferred`.
  */
 import { type BrokerEpoch, type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { LinkedQueue, QueueLink } from '../../base/linked-queue.ts'
@@ -206,6 +206,10 @@ export class LeaderSession {
     const entry = this.#entries.get(id)
     if (entry !== undefined) this.#deferred.add(entry.asDeferred)
     return entry?.position
+  }
+
+  hasDeferred(): boolean {
+    return this.#deferred.first !== undefined
   }
 
   /** Makes the deferred partitions candidates. */

@@ -1,7 +1,7 @@
 /**
  * Serves follower fetches on the leader. It records the followers' durable offsets and completes a delayed fetch in the
- * same turn as the append or metadata change, before the leader's own write is durable. A change of only the high
- * watermark is sent after a short delay.
+ * same turn of the event loop as the append or metadata change, without waiting for the leader's own write. A change of
+ * only the high watermark is sent after a short delay.
  *
  * Invariants:
  * - A session has at most one delayed fetch. A newer request completes the older one.
@@ -28,6 +28,7 @@ import { PendingResponse } from '../../ports/pending-response.ts'
 import { DeadlineTimer } from '../../runtime/deadline-timer.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type TimerWheel, type WheelEntry } from '../../runtime/timer-wheel.ts'
+import { TurnBatcher } from '../../runtime/turn-batcher.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type Partitions } from '../../partitions/partitions.ts'
 import { type Purgatory } from '../../partitions/purgatory.ts'
@@ -85,27 +86,33 @@ interface SessionState {
   delayed: DelayedFetch | undefined
   /** Ends the wait of the delayed fetch. */
   readonly expiryTimer: DeadlineTimer
-  /** Sends an advanced high watermark, unless records are sent first. */
+  /** Sends the deferred offsets, unless they travel with records first. */
   readonly watermarkTimer: DeadlineTimer
+  /** Set from when that timer fires until the offsets are sent. The follower may have had no fetch waiting. */
+  isWatermarkOverdue: boolean
   /** The throttled partitions, and the timer that rechecks them. */
   readonly throttled: Set<HostedPartition>
   throttleTimer: WheelEntry | undefined
   seenAtMs: number
+  /** The size of the records in the response to the current fetch, except for those that are read from disk. */
+  sentBytes: number
   /** Whether `flush` must check the session for updates. */
   isReady: boolean
 }
 
 /**
  * How long a high watermark update waits for records to travel with. Each update that travels alone costs as much as one
- * with records, so it waits much longer when nothing depends on it.
+ * with records, so it waits much longer when nothing depends on it. It joins the records of other partitions only in
+ * the last `shared` ms of that time, because it costs less still with the partition's own next records.
  */
-const watermarkDelayMs = { urgent: 10, relaxed: 200 } as const
+const watermarkDelayMs = { urgent: 10, relaxed: 200, shared: 100 } as const
 
 /** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
 const throttleRecheckMs = 1000
 
 export class ReplicaFetchSessions {
   readonly #deps: ReplicaFetchSessionsDeps
+  readonly #batcher: TurnBatcher
   /** At most three for each follower. */
   #sessions: SessionState[] = []
   #hasReady = false
@@ -113,6 +120,13 @@ export class ReplicaFetchSessions {
 
   constructor(deps: ReplicaFetchSessionsDeps) {
     this.#deps = deps
+    this.#batcher = new TurnBatcher(deps.clock, () => {
+      try {
+        this.#flushNow()
+      } catch (cause) {
+        deps.background.fail('replica-fetch', cause)
+      }
+    })
   }
 
   /** Responds as soon as a partition has an update, or with an empty response when the wait expires. */
@@ -142,7 +156,10 @@ export class ReplicaFetchSessions {
       state.session.unmark(position)
       if (lacksOffsets(hosted, position)) this.#defer(state, hosted, nowMs)
     }
-    if (state.session.firstCandidate() !== undefined) this.#markReady(state)
+    const hasBacklog = state.session.firstCandidate() !== undefined
+    this.#batcher.recordStep(state.sentBytes, hasBacklog)
+    state.sentBytes = 0
+    if (hasBacklog) this.#markReady(state)
     this.flush()
     return response
   }
@@ -153,9 +170,12 @@ export class ReplicaFetchSessions {
       if (state.session.mark(hosted) && state.delayed !== undefined) this.#markReady(state)
   }
 
-  /** Completes the delayed fetches of the marked partitions. */
+  /** Completes the delayed fetches of the marked partitions: now, or under load after this turn's other requests. */
   flush(): void {
-    if (this.#isFlushing) return
+    if (this.#hasReady && !this.#isFlushing && !this.#batcher.defer()) this.#flushNow()
+  }
+
+  #flushNow(): void {
     this.#isFlushing = true
     try {
       while (this.#hasReady) this.#completeReady()
@@ -230,9 +250,12 @@ export class ReplicaFetchSessions {
         respondEmpty(state)
       }),
       watermarkTimer: new DeadlineTimer(wheel, () => {
+        state.isWatermarkOverdue = true
         this.#tryComplete(state, true)
       }),
+      isWatermarkOverdue: false,
       seenAtMs: 0,
+      sentBytes: 0,
       isReady: false,
       throttled: new Set<HostedPartition>(),
       throttleTimer: undefined,
@@ -273,7 +296,7 @@ export class ReplicaFetchSessions {
     return verdict.type === 'serve' ? hosted : undefined
   }
 
-  /** Sends a partition's offsets with the session's next records, or alone after a delay. */
+  /** Sends a partition's offsets with later records, or alone after a delay. */
   #defer({ session, watermarkTimer }: SessionState, hosted: HostedPartition, nowMs: number): void {
     const position = session.defer(hosted)
     if (position === undefined) return
@@ -309,13 +332,14 @@ export class ReplicaFetchSessions {
       }
       return
     }
-    session.markDeferred() // Any that did not fit wait for the next fetch, because the timer is cleared below.
     // The updates are no longer marked in the session, so this fetch must not expire without them.
     state.delayed = undefined
     state.expiryTimer.set(Infinity)
     for (const [key, round] of pending) state.pendingRounds.set(key, round)
-    // This response carries the current high watermark. A later advance starts a new delay.
-    state.watermarkTimer.set(Infinity)
+    if (!session.hasDeferred()) {
+      state.watermarkTimer.set(Infinity)
+      state.isWatermarkOverdue = false
+    }
     if (reading === undefined)
       delayed.response.respond({ ok: true, value: { partitions: updates } })
     else
@@ -328,10 +352,9 @@ export class ReplicaFetchSessions {
   #collect(state: SessionState, { bytesMax, acceptsAtMs }: DelayedFetch): CollectedUpdates {
     const updates: ReplicaFetched[] = []
     const pending: [string, PendingRound][] = []
-    let bytesLeft = bytesMax
     let isDue = false
     const mayThrottle = acceptsAtMs !== 0 || this.#deps.throttle.limitsLeader()
-    while (bytesLeft > 0) {
+    while (state.sentBytes < bytesMax) {
       const position = state.session.firstCandidate()
       if (position === undefined) break
       const hosted = this.#deps.partitions.find(position)
@@ -343,7 +366,7 @@ export class ReplicaFetchSessions {
       const update =
         isThrottled || hosted === undefined
           ? undefined
-          : this.#fetchPartition(state, hosted, { position, bytesMax: bytesLeft })
+          : this.#fetchPartition(state, hosted, { position, bytesMax: bytesMax - state.sentBytes })
       state.session.unmark(position)
       if (update === undefined || hosted === undefined) continue
       const confirmations = hosted.state.leader()?.confirmations
@@ -354,10 +377,16 @@ export class ReplicaFetchSessions {
       updates.push(update)
       if (round === undefined && hasOnlyOffsets(update)) continue
       isDue = true
-      state.session.markDeferred()
-      for (const slice of update.records) bytesLeft -= slice.length
+      if (this.#isWatermarkNearlyDue(state)) state.session.markDeferred()
+      for (const slice of update.records) state.sentBytes += slice.length
     }
     return { updates, isDue, pendingRounds: pending }
+  }
+
+  #isWatermarkNearlyDue({ session, watermarkTimer, isWatermarkOverdue }: SessionState): boolean {
+    if (!session.hasDeferred()) return false
+    const leftMs = watermarkTimer.deadlineAtMs - this.#deps.clock.nowMs()
+    return isWatermarkOverdue || leftMs <= watermarkDelayMs.shared
   }
 
   /** Postpones a throttled partition. Returns true if it did. */

@@ -11,6 +11,7 @@ import { releaseSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
 import { type CacheMode, submitWrite } from '../../ports/file-store.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
+import { TurnBatcher } from '../../runtime/turn-batcher.ts'
 import { padded } from '../files/page-alignment.ts'
 import { type SegmentHandle } from '../files/segment-files.ts'
 import { type AppendListener, isBehind } from '../log-query.ts'
@@ -42,6 +43,7 @@ export class GroupCommit {
   readonly ring: JournalRing
   readonly #deps: GroupCommitDeps
   readonly #planner: GroupPlanner
+  readonly #batcher: TurnBatcher
   readonly #endOfTurn = Promise.resolve()
   /** `blocked` means that writes are waiting and none of them fits. */
   #phase: 'idle' | 'running' | 'blocked' = 'idle'
@@ -56,6 +58,7 @@ export class GroupCommit {
     this.ring = ring
     this.#deps = deps
     this.#planner = new GroupPlanner(ring, deps)
+    this.#batcher = new TurnBatcher(deps.clock, this.#writeNext)
   }
 
   /** Commits an append. Throws, and never calls `listener`, if the directory does not accept writes. */
@@ -95,8 +98,8 @@ export class GroupCommit {
     if (this.#phase !== 'idle') return
     this.#phase = 'running'
     lifecycle.begin()
-    // Let all appends of this turn join the same group.
-    this.#endOfTurn.then(this.#writeNext, this.#onFailed)
+    // Even without load, the appends of one request join the same group.
+    if (!this.#batcher.defer()) this.#endOfTurn.then(this.#writeNext, this.#onFailed)
   }
 
   readonly #writeNext = (): void => {
@@ -137,7 +140,7 @@ export class GroupCommit {
       this.#onFailed(cause)
       return
     }
-    this.#writeNext()
+    if (this.#planner.isEmpty || !this.#batcher.defer()) this.#writeNext()
   }
 
   /** Fails the directory, which calls `fail`. */
@@ -208,7 +211,7 @@ export class GroupCommit {
   }
 
   #complete(group: WriteGroup): void {
-    const { clock, checkpointer, interval, disk, settings, mark } = this.#deps
+    const { clock, checkpointer, interval, disk, mark } = this.#deps
     const { location, journaled, direct, slices } = group
     const { generation } = location
     const done: CommittedGroup = { number: location.header.number, generation }
@@ -235,10 +238,14 @@ export class GroupCommit {
     disk.recordWrite(writtenBytes)
     for (let slice; (slice = this.#detached.pop()) !== undefined;) releaseSlice(slice)
     // Schedule checkpoints only after the entire group is recorded, because the table tracks their progress by group.
-    for (const { log } of journaled)
-      if (log.isCheckpointDue(settings.checkpointBytes)) checkpointer.checkpointEventually(log)
+    checkpointer.checkpointEventually(journaled)
     const writes = writesOf(group)
-    for (const { log } of writes) log.endOperation()
+    let appendedBytes = 0
+    for (const { log, entry } of writes) {
+      log.endOperation()
+      appendedBytes += entry?.run.length ?? 0
+    }
+    this.#batcher.recordStep(appendedBytes, !this.#planner.isEmpty)
     // The listeners come last, because they may read the logs and append to them.
     for (const { onDone } of writes) onDone(undefined, done)
   }

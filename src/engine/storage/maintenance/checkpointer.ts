@@ -99,10 +99,18 @@ export class Checkpointer {
     this.#wake()
   }
 
-  /** Queues a checkpoint, which runs once there is enough data for a round or the linger time has passed. */
-  checkpointEventually(log: LogState): void {
-    if (!this.#queue.has(log)) this.#enqueue(log)
-    this.#wake()
+  /**
+   * Queues the logs that hold enough data. Their checkpoint runs once there is enough for a round or the linger time has
+   * passed. Checking for a round scans the queue, so pass all logs of a group at once.
+   */
+  checkpointEventually(written: readonly { readonly log: LogState }[]): void {
+    let isAnyDue = false
+    for (const { log } of written) {
+      if (!log.isCheckpointDue(this.#deps.settings.checkpointBytes)) continue
+      isAnyDue = true
+      if (!this.#queue.has(log)) this.#enqueue(log)
+    }
+    if (isAnyDue) this.#wake()
   }
 
   /** Runs rounds until `signal` aborts. */
@@ -256,8 +264,7 @@ export class Checkpointer {
     const [oldest] = log.held
     const ageMs = longTermOf(this.#deps.clock).nowMs() - (oldest?.atMs ?? Infinity)
     if (ageMs > log.policy.segmentMs) this.checkpointSoon(log)
-    else if (log.isCheckpointDue(this.#deps.settings.checkpointBytes))
-      this.checkpointEventually(log)
+    else this.checkpointEventually([{ log }])
   }
 }
 
