@@ -44,6 +44,16 @@ export const operations = {
     await using committer = await connectCommitter(port, 'commit')
     return await counter.measure(committer.commit)
   },
+  /** The SDK commits 100 records of 1 KiB. */
+  transaction: async (counter) => {
+    await using client = new Client({ bootstrap: counter.running.bootstrap })
+    await createTopic(client, 'transactions')
+    const producer = client.producer({ transactionalId: 'counted' })
+    const records = Array.from({ length: 100 }, () => ({ value: new Uint8Array(1024) }))
+    return await counter.measure(async () => {
+      await producer.transaction(async (tx) => tx.sendMany('transactions', records))
+    })
+  },
   /** The SDK sends a job of 100 bytes, and a waiting worker receives and acknowledges it. */
   'queue job': async (counter) => {
     await using client = new Client({ bootstrap: counter.running.bootstrap })
