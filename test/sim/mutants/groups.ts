@@ -102,8 +102,8 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
-    firstSeed: 1000,
-    seedCountMax: 5,
+    seedCountMax: 1,
+    stagedIn: 'test/unit/core/coordinator/lost-heartbeat-response.test.ts',
     name: 'the assignment is not resent to a member whose heartbeat response was lost',
     file: `${group}/consumer/consumer-heartbeat.ts`,
     find: 'return rebalanceTimeoutMs !== undefined && topicNames !== undefined && owned !== undefined',
