@@ -10,7 +10,10 @@ import { type Client } from '../../../sdk/client.ts'
 /** Levels by feature name. */
 export type FeatureLevels = Readonly<Record<string, number>>
 
-/** The highest levels that each broker supports, by broker ID. Brokers that do not respond are omitted. */
+/**
+ * The highest levels that each broker supports, by broker ID. A broker that predates feature levels has none. Brokers
+ * that do not respond are omitted.
+ */
 export async function levelsByBroker(
   client: Client,
   timeoutMs: number,
@@ -25,7 +28,7 @@ export async function levelsByBroker(
       return [[to, newestOf(features)] as const]
     } catch (cause) {
       if (!(cause instanceof SluiceError)) throw cause
-      return []
+      return cause.code === 'UNSUPPORTED_VERSION' ? [[to, {}] as const] : []
     }
   })
   return new Map((await Promise.all(responses)).flat())

@@ -70,7 +70,11 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
   const named = levelsOf(words)
   const levels = await withClient(shell, async (client) => {
     const byBroker = await levelsByBroker(client, fanOutOptions(shell).timeoutMs)
-    const known = highestOf([newestOf(await client.admin.describeFeatures()), ...byBroker.values()])
+    // A request to an arbitrary broker could reach one that predates feature levels.
+    const known =
+      byBroker.size > 0
+        ? highestOf([...byBroker.values()])
+        : newestOf(await client.admin.describeFeatures())
     const target = words.length > 0 ? named : known
     await client.admin.updateFeatures(target).catch(async (cause: unknown) => {
       // An older controller rejects a level that it does not know, but its error names no node.
