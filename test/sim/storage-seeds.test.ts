@@ -4,7 +4,7 @@ import { harnessCrashPoints, fileCrashPoints } from '../../src/sim/storage/crash
 import { runStorageSeed } from '../../src/sim/storage/run-storage-seed.ts'
 import { expectSeeds } from './expect-seeds.ts'
 
-test('15 storage seeds lose no acknowledged record and return no wrong byte', async () => {
+test('at least 15 storage seeds lose no acknowledged record and return no wrong byte', async () => {
   const points = [...fileCrashPoints, ...harnessCrashPoints]
   await expectSeeds(
     runStorageSeed,

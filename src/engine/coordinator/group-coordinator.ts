@@ -407,7 +407,7 @@ export class GroupCoordinator {
       shardConcurrencyMax,
       [...this.#byPartition(groupIds)],
       async ([partition, ids]) => {
-        // An `await` would let a later request of the connection run first.
+        // Awaiting an open service would let a later request of the connection run first.
         const lookup = this.#serviceForPartition(partition)
         const service = lookup instanceof Promise ? await lookup : lookup
         const query = { groupIds: ids }

@@ -14,7 +14,7 @@ export interface Clock {
   readonly nowMs: () => number
   /** Integer milliseconds since the Unix epoch. May jump. */
   readonly wallMs: () => number
-  /** Runs `work` once after `delayMs`. With 0 it runs as soon as possible, but never synchronously. */
+  /** Runs `work` once after `delayMs`. With 0 it runs after the I/O that is ready now, and never synchronously. */
   readonly after: (delayMs: number, work: () => void) => Timer
   /**
    * The same clock with timers that do not keep the process alive. Absent where process exit does not apply, as in the

@@ -26,7 +26,7 @@ export class Notifier {
     for (const wake of woken) wake()
   }
 
-  /** Calls `listener` during the next notification, unless `off` is called first. It must not throw or start work. */
+  /** Calls `listener` during the next notification, unless `off` is called first. The listener must not throw or start work. */
   once(listener: () => void): void {
     this.#waiters.add(listener)
   }

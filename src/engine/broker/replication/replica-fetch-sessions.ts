@@ -88,7 +88,7 @@ interface SessionState {
   readonly expiryTimer: DeadlineTimer
   /** Sends the deferred offsets, unless they travel with records first. */
   readonly watermarkTimer: DeadlineTimer
-  /** Set from when that timer fires until the offsets are sent. The follower may have had no fetch waiting. */
+  /** Set from when `watermarkTimer` fires until the offsets are sent. The follower may have had no fetch waiting. */
   isWatermarkOverdue: boolean
   /** The throttled partitions, and the timer that rechecks them. */
   readonly throttled: Set<HostedPartition>
@@ -102,8 +102,8 @@ interface SessionState {
 
 /**
  * How long a high watermark update waits for records to travel with. Each update that travels alone costs as much as one
- * with records, so it waits much longer when nothing depends on it. It joins the records of other partitions only in
- * the last `shared` ms of that time, because it costs less still with the partition's own next records.
+ * with records, so it waits much longer when nothing depends on it. An update is cheapest with its own partition's
+ * next records, so it joins those of other partitions only in the last `shared` ms of the session's timer.
  */
 const watermarkDelayMs = { urgent: 10, relaxed: 200, shared: 100 } as const
 

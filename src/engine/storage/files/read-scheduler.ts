@@ -24,7 +24,7 @@ interface PendingRange {
   readonly reject: (cause: unknown) => void
 }
 
-const endOfTurn = Promise.resolve()
+const endOfTick = Promise.resolve()
 
 export class ReadScheduler {
   readonly #files: SegmentFiles
@@ -44,8 +44,8 @@ export class ReadScheduler {
   read(fileId: number, position: number, length: number): PromiseLike<Uint8Array> {
     if (this.#waitingCount >= waitingCountMax)
       return Promise.reject(new SemaphoreFullError('too many reads are pending'))
-    // The other reads of this turn join the queue first. A queue that is not empty is dispatched anyway.
-    if (this.#waitingCount === 0) endOfTurn.then(this.#dispatch, this.#dispatch)
+    // The other reads of this tick join the queue first. A queue that is not empty is dispatched anyway.
+    if (this.#waitingCount === 0) endOfTick.then(this.#dispatch, this.#dispatch)
     this.#waitingCount += 1
     return new Promise((resolve, reject) => {
       const range = { position, end: position + length, resolve, reject }

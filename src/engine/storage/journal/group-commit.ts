@@ -44,7 +44,7 @@ export class GroupCommit {
   readonly #deps: GroupCommitDeps
   readonly #planner: GroupPlanner
   readonly #batcher: TurnBatcher
-  readonly #endOfTurn = Promise.resolve()
+  readonly #endOfTick = Promise.resolve()
   /** `blocked` means that writes are waiting and none of them fits. */
   #phase: 'idle' | 'running' | 'blocked' = 'idle'
   #inFlight: WriteGroup | undefined
@@ -99,7 +99,7 @@ export class GroupCommit {
     this.#phase = 'running'
     lifecycle.begin()
     // Even without load, the appends of one request join the same group.
-    if (!this.#batcher.defer()) this.#endOfTurn.then(this.#writeNext, this.#onFailed)
+    if (!this.#batcher.defer()) this.#endOfTick.then(this.#writeNext, this.#onFailed)
   }
 
   readonly #writeNext = (): void => {

@@ -1,4 +1,4 @@
-/** Tests that the group coordinator decides the requests of one turn, such as a pipelined pair, in arrival order. */
+/** Tests that the group coordinator decides pipelined DescribeGroups and OffsetCommit requests in arrival order. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
