@@ -72,7 +72,8 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv })
       const beganAtMs = performance.now()
       const report = await runInWorker(worker, { scenario, seed })
-      if (worker.signalCode === 'SIGINT') return // Ctrl-C also reaches the workers.
+      // Ctrl-C and `timeout` signal the whole process group.
+      if (worker.signalCode === 'SIGINT' || worker.signalCode === 'SIGTERM') return
       progress.ms += performance.now() - beganAtMs
       progress.endedCount += 1
       progress.eventCount += report.eventCount
@@ -96,7 +97,9 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
   const failedCount = sum((progress) => progress.failedCount)
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)
   const endedCount = sum((progress) => progress.endedCount)
-  print(`sim: ${endedCount} fresh seeds in ${seconds} s: ${formatFailures(failedCount)}`)
+  // A fresh seed cannot be found again, so even a caller that keeps only the last line gets one.
+  const first = replays[0] === undefined ? '' : `, first ${replays[0]}`
+  print(`sim: ${endedCount} fresh seeds in ${seconds} s: ${formatFailures(failedCount)}${first}`)
   return failedCount
 }
 

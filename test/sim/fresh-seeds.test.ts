@@ -51,26 +51,29 @@ test('--fresh continues after a failure, and ends with the seed count and replay
     ...[3, 3].map((rest) => [rest, 'ODD']),
   ])
   expect(stdout.trimEnd().split('\n').at(-1)).toMatch(
-    /^sim: 8 fresh seeds in \d+ s: 6 broke a rule$/u,
+    /^sim: 8 fresh seeds in \d+ s: 6 broke a rule, first \w+, replay: npm .* --seed \d+$/u,
   )
 })
 
-test('Ctrl-C ends --fresh with the seed count, and interrupted seeds do not count as failures', async () => {
-  const child = spawn(process.execPath, [...sim, '--minutes', '5'], {
-    cwd: root,
-    env,
-    detached: true,
-  })
-  let stdout = ''
-  child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text))
-  const closed = once(child, 'close')
-  await once(child.stdout, 'data')
-  // A terminal sends SIGINT to the entire process group.
-  process.kill(-Number(child.pid), 'SIGINT')
-  expect(await closed).toEqual([1, null])
-  expect(stdout).not.toContain('SIGINT')
-  expect(stdout.trimEnd().split('\n').at(-1)).toMatch(/^sim: \d+ fresh seeds in \d+ s: /u)
-})
+test.each(['SIGINT', 'SIGTERM'])(
+  '%s ends --fresh with the seed count, and interrupted seeds do not count as failures',
+  async (signal) => {
+    const child = spawn(process.execPath, [...sim, '--minutes', '5'], {
+      cwd: root,
+      env,
+      detached: true,
+    })
+    let stdout = ''
+    child.stdout.setEncoding('utf8').on('data', (text: string) => (stdout += text))
+    const closed = once(child, 'close')
+    await once(child.stdout, 'data')
+    // A terminal and `timeout` send it to the entire process group.
+    process.kill(-Number(child.pid), signal)
+    expect(await closed).toEqual([1, null])
+    expect(stdout).not.toContain(signal)
+    expect(stdout.trimEnd().split('\n').at(-1)).toMatch(/^sim: \d+ fresh seeds in \d+ s: /u)
+  },
+)
 
 test('a worker that dies before it receives its seed is reported, and the run continues', () => {
   const killsWorkers: Mutant = {
@@ -86,5 +89,5 @@ test('a worker that dies before it receives its seed is reported, and the run co
     encoding: 'utf8',
     env: { ...env, SLUICE_SIM_MUTANT: JSON.stringify(killsWorkers) },
   })
-  expect(stdout).toMatch(/\nsim: 3 fresh seeds in \d+ s: 3 broke a rule\n$/u)
+  expect(stdout).toMatch(/\nsim: 3 fresh seeds in \d+ s: 3 broke a rule, first process, .*\n$/u)
 })
