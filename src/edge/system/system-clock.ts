@@ -6,6 +6,20 @@ import { type Histogram } from '../../engine/runtime/histogram.ts'
 /** The longest delay that `setTimeout` supports, 24 days. Longer delays are capped to it. */
 const delayMsMax = 0x7fffffff
 
+const nativeNow: unknown = Reflect.getOwnPropertyDescriptor(
+  Object(performance.nodeTiming) as object,
+  'duration',
+)?.get
+
+/**
+ * `performance.now()`. Node wraps its native function in three others, and a request reads the clock about thirty times.
+ * The same function is the getter of `nodeTiming.duration`.
+ */
+export const monotonicMs: () => number =
+  typeof nativeNow === 'function' && nativeNow.name === 'now'
+    ? (nativeNow as () => number) // decoder: Node defines it
+    : () => performance.now()
+
 /**
  * Monotonic time comes from `performance`, wall time from `Date`. Timers keep the process alive, except those
  * of `background`. A delay of zero uses `setImmediate`, since `setTimeout` rounds it up to a millisecond.
@@ -22,11 +36,11 @@ export function systemClock(lateness?: Histogram): Clock {
 
 function clockOf({ keepsAlive }: { readonly keepsAlive: boolean }, lateness?: Histogram): Clock {
   const fire = (work: () => void, dueAtMs: number): void => {
-    lateness?.record(Math.max(0, performance.now() - dueAtMs))
+    lateness?.record(Math.max(0, monotonicMs() - dueAtMs))
     work()
   }
   return {
-    nowMs: () => performance.now(),
+    nowMs: monotonicMs,
     wallMs: () => Date.now(),
     after: (delayMs, work) => {
       if (delayMs <= 0) {
@@ -41,7 +55,7 @@ function clockOf({ keepsAlive }: { readonly keepsAlive: boolean }, lateness?: Hi
       const timer =
         lateness === undefined
           ? setTimeout(work, ms)
-          : setTimeout(fire, ms, work, performance.now() + ms)
+          : setTimeout(fire, ms, work, monotonicMs() + ms)
       if (!keepsAlive) timer.unref()
       return {
         cancel: () => {

@@ -6,7 +6,6 @@
  */
 import { fdatasync, read, writev } from 'node:fs'
 import { type FileHandle } from 'node:fs/promises'
-import { performance } from 'node:perf_hooks'
 import { StorageFault } from '../../../engine/ports/fault.ts'
 import {
   type CacheMode,
@@ -16,6 +15,7 @@ import {
 } from '../../../engine/ports/file-store.ts'
 import { type Histogram } from '../../../engine/runtime/histogram.ts'
 import { Notifier } from '../../../engine/runtime/notifier.ts'
+import { monotonicMs } from '../system-clock.ts'
 import { type DirectIo } from './direct-io.ts'
 import { systemCodeOf, toStorageFault, withStorageFault } from './file-fault.ts'
 
@@ -91,9 +91,9 @@ export class SystemFile implements File {
   submit({ position, slices, cacheMode }: FileWrite, listener: WriteListener): void {
     const { isDurable, syncsWrites, syncLatency } = this.#options
     const latency = isDurable ? syncLatency : undefined
-    const startMs = latency === undefined ? 0 : performance.now()
+    const startMs = latency === undefined ? 0 : monotonicMs()
     const onDone = (cause?: unknown): void => {
-      if (cause === undefined) latency?.record(performance.now() - startMs)
+      if (cause === undefined) latency?.record(monotonicMs() - startMs)
       listener(cause === undefined ? undefined : toStorageFault(cause, `write ${this.#path}`))
     }
     this.#writeAll(position, slices, cacheMode, syncsWrites ? this.#thenSync(onDone) : onDone)
@@ -109,7 +109,7 @@ export class SystemFile implements File {
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every sync
   sync(): Promise<void> {
     if (this.#isClosed) return Promise.reject(this.#closedFault('sync'))
-    const startMs = performance.now()
+    const startMs = monotonicMs()
     return new Promise((resolve, reject) => {
       fdatasync(this.#handle.fd, (cause) => {
         this.#endCall()
@@ -117,7 +117,7 @@ export class SystemFile implements File {
           reject(toStorageFault(cause, `sync ${this.#path}`))
           return
         }
-        this.#options.syncLatency?.record(performance.now() - startMs)
+        this.#options.syncLatency?.record(monotonicMs() - startMs)
         resolve()
       })
       this.#callCount += 1
