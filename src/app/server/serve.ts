@@ -4,6 +4,7 @@
  */
 import { parseArgs } from 'node:util'
 import { planMemory, sizedSettings } from '../../core/config/memory-plan.ts'
+import { allowReadsIntoMessages } from '../../edge/system/streams/direct-reads.ts'
 import { memoryLimits } from '../../edge/system/memory/memory-limits.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type Node, type NodeStatus } from '../../engine/node/node.ts'
@@ -152,6 +153,7 @@ function installProcessHandlers(running: RunningNode): void {
   process.on('uncaughtException', (cause) => {
     exitWithError(running, 'defect', cause)
   })
+  allowReadsIntoMessages()
 }
 
 async function stop(running: RunningNode): Promise<void> {

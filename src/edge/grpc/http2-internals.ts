@@ -120,7 +120,10 @@ export function http2StreamOf(call: StreamingCall): ServerHttp2Stream {
 }
 
 /** Sends the data of a call's stream to `receive` instead of grpc-js. Returns a function that passes data to grpc-js. */
-export function interceptData(call: StreamingCall, receive: DataHandler): DataHandler {
+export function interceptData(
+  call: StreamingCall,
+  receive: (chunk: Uint8Array) => void,
+): DataHandler {
   const inner = innerCallOf(call)
   const original = present(inner.handleDataFrame, 'grpc-js: handleDataFrame').bind(inner)
   inner.handleDataFrame = receive

@@ -5,7 +5,6 @@
  */
 import type { Socket } from 'node:net'
 import { MalformedBytesError } from '../../base/bytes.ts'
-import { releaseSlice } from '../../base/buffer-refcount.ts'
 import { setInt32 } from '../../base/big-endian.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
@@ -19,6 +18,7 @@ import { unauthenticatedFrameBytesMax } from '../listener/limits.ts'
 import { ServerRequestContext } from '../listener/request-context.ts'
 import { AdmissionQueue } from './admission-queue.ts'
 import { ResponseQueue } from './response-queue.ts'
+import { ResponseWriter } from './response-writer.ts'
 import { type DecodedRequest, decodeRequest, type InvalidRequest } from './decode-request.ts'
 import { encodeResponse } from './encode-response.ts'
 import {
@@ -61,9 +61,6 @@ interface InFlightRequest {
   readonly send: (parts: readonly Uint8Array[]) => void
 }
 
-/** Cheaper than `queueMicrotask`, which creates an async resource for each call. */
-const endOfTurn = Promise.resolve()
-
 export class KafkaConnection {
   readonly peer: string
   readonly #socket: Socket
@@ -72,6 +69,7 @@ export class KafkaConnection {
   readonly #reservation: FrameReservation
   readonly #admission: AdmissionQueue
   readonly #responses: ResponseQueue
+  readonly #writer: ResponseWriter
   readonly #sessions = new FetchSessions()
   readonly #shareSessions = new ShareSessions()
   /** Absent if the listener does not use SASL. */
@@ -129,9 +127,8 @@ export class KafkaConnection {
       memory,
       admit: (frame) => this.#admit(frame),
     })
-    this.#responses = new ResponseQueue((parts) => {
-      this.#send(parts)
-    })
+    this.#responses = new ResponseQueue(this.#send.bind(this))
+    this.#writer = new ResponseWriter(socket, memory, this.#markActive)
     this.#activeAtMs = service.clock.nowMs()
     readInto(socket, {
       onChunk: this.#receive.bind(this),
@@ -388,36 +385,9 @@ export class KafkaConnection {
   }
 
   #send(parts: readonly Uint8Array[]): void {
-    if (parts.length > 0 && this.#socket.writable) this.#write(parts)
+    this.#writer.write(parts, this.#responses.count > 0)
     if (this.#isEnding && this.#responses.count === 0) this.#socket.end()
     else this.#maybeResume()
-  }
-
-  #write(parts: readonly Uint8Array[]): void {
-    const { memory } = this.#options
-    const socket = this.#socket
-    let bytes = 0
-    for (const part of parts) bytes += part.length
-    memory.add(bytes)
-    const onSent = (): void => {
-      memory.add(-bytes)
-      this.#markActive()
-      for (const part of parts) releaseSlice(part)
-    }
-    // One commit often completes several requests of a connection, whose responses can then share a system call.
-    if (this.#responses.count > 0 && socket.writableCorked === 0) {
-      socket.cork()
-      endOfTurn.then(this.#uncork, this.#uncork)
-    }
-    const isCorked = parts.length > 1
-    if (isCorked) socket.cork()
-    let leftCount = parts.length
-    for (const part of parts) socket.write(part, --leftCount === 0 ? onSent : this.#markActive)
-    if (isCorked) socket.uncork()
-  }
-
-  readonly #uncork = (): void => {
-    this.#socket.uncork()
   }
 
   readonly #markActive = (): void => {

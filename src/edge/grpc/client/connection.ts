@@ -223,31 +223,36 @@ export class Connection {
       else if (mapping.kind === 'stream') this.#streamOf(api).submit(request, options, listener)
       else if (mapping.streamMethod === undefined || this.#unsupportedStreams.has(api))
         this.#unary(mapping, request, options).then(onOutcome, onFault)
-      else this.#sendOnOptionalStream(api, request, options).then(onOutcome, onFault)
+      else this.#sendOnOptionalStream(api, request, options, listener)
     } catch (cause) {
       onFault(cause) // The request could not be encoded, or the stream could not be opened.
     }
   }
 
   /** Falls back to a unary call if the peer's release has no streaming method for the API. */
-  async #sendOnOptionalStream<A extends ApiName>(
+  #sendOnOptionalStream<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
-  ): Promise<Outcome<Apis[A]['response']>> {
-    const keepAliveTimer = keepAlive(this.#options.clock) // Keeps the process alive, as a unary call does.
-    try {
-      const outcome = await new Promise<Outcome<Apis[A]['response']>>((onOutcome, onFault) => {
-        this.#streamOf(api).submit(request, options, { onOutcome, onFault })
-      })
-      if (!this.#unsupportedStreams.has(api)) return outcome
-    } finally {
+    listener: ResponseListener<Apis[A]['response']>,
+  ): void {
+    const { clock, connect } = this.#options
+    // Keeps the process alive, as a unary call does. A node has its listeners for that.
+    const keepAliveTimer = connect.role === 'client' ? keepAlive(clock) : undefined
+    const onFault = (cause: unknown): void => {
       keepAliveTimer?.cancel()
+      listener.onFault(cause)
     }
-    if (this.#fault !== undefined) throw this.#fault
-    return new Promise((onOutcome, onFault) => {
-      this.#send(api, request, options, { onOutcome, onFault })
-    })
+    const onOutcome = (outcome: Outcome<Apis[A]['response']>): void => {
+      keepAliveTimer?.cancel()
+      if (!this.#unsupportedStreams.has(api)) listener.onOutcome(outcome)
+      else if (this.#fault === undefined) this.#send(api, request, options, listener)
+      else listener.onFault(this.#fault)
+    }
+    // A stream that the peer does not serve completes its requests before it reports that.
+    new Promise<Outcome<Apis[A]['response']>>((resolve, reject) => {
+      this.#streamOf(api).submit(request, options, { onOutcome: resolve, onFault: reject })
+    }).then(onOutcome, onFault)
   }
 
   #streamOf<A extends ApiName>(api: A): ClientStream<A> {

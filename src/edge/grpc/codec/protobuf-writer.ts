@@ -9,7 +9,7 @@ import { assert } from '../../../base/assert.ts'
 import { type Attachment, EncodedMessage } from './wire-message.ts'
 
 /** From this size, sending stored records as a separate buffer costs less than copying them into the frame. */
-const referableBytesMin = 64 * 1024
+const referableBytesMin = 16 * 1024
 const slabBytes = 16 * 1024
 /** A tag, the longest varint, and the additional length bytes of the messages that enclose the field. */
 const fieldBytesMax = 32

@@ -6,6 +6,7 @@ import { type TopicId } from '../../../base/id.ts'
 import type {
   ReplicaFetched,
   ReplicaFetchRequest,
+  ReplicaFetchResponse,
   ReplicaPosition,
 } from '../../../core/api/replica-fetch.ts'
 import { type Writable } from '../../../base/writable.ts'
@@ -78,6 +79,13 @@ export const writeReplicaFetchResponse = partitionListWriter(writeReplicaFetched
 
 /** Decodes a response. The records of each partition are one view into its bytes, or an empty list. */
 export const readReplicaFetchResponse = partitionListReader(readReplicaFetched)
+
+/** Returns the records of all partitions. V8 does not optimize `flatMap`. */
+export function replicatedSlicesOf({ partitions }: ReplicaFetchResponse): readonly Uint8Array[] {
+  const slices: Uint8Array[] = []
+  for (const { records } of partitions) for (const slice of records) slices.push(slice)
+  return slices
+}
 
 function writePosition(writer: ProtobufWriter, position: ReplicaPosition): void {
   writer.ascii(1, position.topicId)

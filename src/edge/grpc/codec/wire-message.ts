@@ -12,7 +12,7 @@ export interface WireMessage {
   readonly length: number
   readonly byteLength: number
   /** Writes the message into `out` at position `at`. The record bytes must not change before this call. */
-  readonly copy: (out: Buffer, at: number) => void
+  readonly copy: (out: Uint8Array, at: number) => void
 }
 
 /** Casts a message for the grpc-js typings, which require a Buffer although a `WireMessage` is enough. */
@@ -69,7 +69,7 @@ export class EncodedMessage implements WireMessage {
   }
 
   /** With `references`, large stored records are listed there instead of being copied, and the caller releases them. */
-  copy(out: Buffer, start: number, references?: ReferencedSlice[]): void {
+  copy(out: Uint8Array, start: number, references?: ReferencedSlice[]): void {
     const { slab, from, to, attachments } = this.#parts
     let next = from
     let at = start

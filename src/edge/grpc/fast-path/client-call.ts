@@ -8,13 +8,13 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { Http2Stream, OutgoingHttpHeaders } from 'node:http2'
 import type { Readable } from 'node:stream'
 import type { ChannelOptions, Client, ClientDuplexStream, Metadata } from '@grpc/grpc-js'
+import { readDirectly } from '../../system/streams/direct-reads.ts'
 import { asBuffer, type WireMessage } from '../codec/wire-message.ts'
 import { frameBytesMax } from '../limits.ts'
 import { callIdKey } from '../metadata-keys.ts'
 import { isTestedGrpc } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
 import { type SendMessage, writeDirectly, writeQueued } from './message-writer.ts'
-import { ReadBuffers } from './read-buffers.ts'
 
 /**
  * The options that a client needs for the fast path. A retry would move the call to another stream, and a message in
@@ -54,7 +54,7 @@ export function openCall<M>(
   let send = writeQueued(call)
   connecting.set(id, (stream) => {
     send = writeDirectly(call, stream)
-    readDirectly(call, stream, decode)
+    readMessages(call, stream, decode)
   })
   call.once('status', () => connecting.delete(id))
   return {
@@ -72,13 +72,12 @@ function onStreamCreated(message: unknown): void {
   connecting.delete(id)
 }
 
-function readDirectly(
+function readMessages(
   call: Readable,
   stream: Http2Stream,
   decode: (bytes: Buffer) => unknown,
 ): void {
   const push = stream.push.bind(stream)
-  const buffers = new ReadBuffers()
   const reader = new MessageReader({
     messageBytesMax: frameBytesMax,
     trustsLength: true,
@@ -86,11 +85,15 @@ function readDirectly(
     deliver: (message) => call.emit('data', message),
     fallBack: push,
   })
+  const target = {
+    onChunk: reader.push.bind(reader),
+    freeSpace: reader.freeSpace.bind(reader),
+    onFilled: reader.fill.bind(reader),
+  }
+  if (readDirectly(stream, target, () => !reader.hasFallenBack)) return
   stream.push = (chunk: Buffer | null) => {
-    if (chunk === null) return push(chunk)
+    if (chunk === null || reader.hasFallenBack) return push(chunk)
     reader.push(chunk)
-    if (reader.hasFallenBack) stream.push = push
-    else buffers.release(chunk)
     return true
   }
 }

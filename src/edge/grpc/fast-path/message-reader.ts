@@ -37,34 +37,44 @@ export class MessageReader<M> {
     this.#options = options
   }
 
-  /** Until this is true, no chunk is referenced after `push` has returned. */
   get hasFallenBack(): boolean {
     return this.#hasFallenBack
   }
 
-  push(chunk: Buffer): void {
+  /** Copies a chunk, and delivers each message that it completes. */
+  push(chunk: Uint8Array): void {
     if (this.#body !== undefined && this.#body.length < this.#length)
       this.#growBody(this.#body, this.#filledBytes + chunk.length)
     let at = 0
     while (at < chunk.length && !this.#hasFallenBack) {
       if (this.#body === undefined) at = this.#readPrefix(chunk, at)
-      else {
-        const copiedBytes = Math.min(chunk.length - at, this.#body.length - this.#filledBytes)
-        const isWhole = copiedBytes === chunk.length
-        const part = isWhole
-          ? chunk
-          : new Uint8Array(chunk.buffer, chunk.byteOffset + at, copiedBytes)
-        this.#body.set(part, this.#filledBytes)
-        this.#filledBytes += copiedBytes
-        at += copiedBytes
-      }
-      if (this.#body !== undefined && this.#filledBytes === this.#length) this.#complete(this.#body)
+      if (this.#body === undefined) break
+      const count = Math.min(chunk.length - at, this.#body.length - this.#filledBytes)
+      const isWhole = count === chunk.length
+      const part = isWhole ? chunk : new Uint8Array(chunk.buffer, chunk.byteOffset + at, count)
+      this.#body.set(part, this.#filledBytes)
+      at += count
+      this.fill(count)
     }
-    if (at < chunk.length) this.#options.fallBack(chunk.subarray(at))
+    if (at < chunk.length) this.#options.fallBack(Buffer.from(chunk.subarray(at)))
+  }
+
+  /** Returns the unfilled part of the current message's buffer, or undefined if there is none. */
+  freeSpace(): Uint8Array | undefined {
+    const body = this.#body
+    const filledBytes = this.#filledBytes
+    if (body === undefined || filledBytes === body.length) return undefined
+    return new Uint8Array(body.buffer, body.byteOffset + filledBytes, body.length - filledBytes)
+  }
+
+  /** Records that `count` bytes were written to the start of `freeSpace()`. */
+  fill(count: number): void {
+    this.#filledBytes += count
+    if (this.#body !== undefined && this.#filledBytes === this.#length) this.#complete(this.#body)
   }
 
   /** Consumes as much of a message's prefix as the chunk has, and returns the position after it. */
-  #readPrefix(chunk: Buffer, from: number): number {
+  #readPrefix(chunk: Uint8Array, from: number): number {
     const prefix = this.#prefix
     let at = from
     while (at < chunk.length && this.#filledBytes < prefixBytes)

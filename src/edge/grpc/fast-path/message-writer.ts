@@ -6,6 +6,7 @@ import type { Http2Stream } from 'node:http2'
 import type { Writable } from 'node:stream'
 import { setInt32 } from '../../../base/big-endian.ts'
 import { releaseSlice } from '../../../base/buffer-refcount.ts'
+import { Http2Writer } from '../../system/streams/http2-writer.ts'
 import { EncodedMessage, type ReferencedSlice, type WireMessage } from '../codec/wire-message.ts'
 import { FramePool } from './frame-pool.ts'
 import { prefixBytes } from './message-reader.ts'
@@ -34,37 +35,37 @@ export function writeQueued(call: Writable): SendMessage {
  * passed it to the stream.
  */
 export function writeDirectly(call: Writable, stream: Http2Stream): SendMessage {
+  const writer = new Http2Writer(stream)
   const enqueue = writeQueued(call)
   const writeWithGrpc = call._write.bind(call)
   call._write = (message: WireMessage, encoding, onSent) => {
     // grpc-js encounters the same closed stream or failure to copy the message, and ends the call.
-    if (!tryWrite(stream, message, onSent)) writeWithGrpc(message, encoding, onSent)
+    if (!stream.writable || !tryWrite(writer, message, onSent))
+      writeWithGrpc(message, encoding, onSent)
   }
   return (message, onSent) => {
-    const mustQueue = call.writableLength > 0 || stream.writableLength > backlogBytesMax
-    if (mustQueue || !tryWrite(stream, message, onSent)) enqueue(message, onSent)
+    const mustQueue = call.writableLength > 0 || writer.backlogBytes > backlogBytesMax
+    if (mustQueue || !stream.writable || !tryWrite(writer, message, onSent))
+      enqueue(message, onSent)
   }
 }
 
-/** Returns false if the stream has ended or the message cannot be copied. */
-function tryWrite(stream: Http2Stream, message: WireMessage, onSent: () => void): boolean {
+/** Returns false if the message cannot be copied. */
+function tryWrite(writer: Http2Writer, message: WireMessage, onSent: () => void): boolean {
   const references: ReferencedSlice[] = []
-  const frame = stream.writable ? frameOf(message, references) : undefined
+  const frame = frameOf(message, references)
   if (frame === undefined) return false
-  const onWritten = (error: Error | null | undefined): void => {
-    // A destroyed stream reports its writes as complete while the socket may still reference part of them.
-    if (error instanceof Error || stream.destroyed) return
+  const parts = references.length === 0 ? [frame] : partsOf(frame, references)
+  writer.write(parts, prefixBytes + message.length, () => {
     pool.release(frame)
     for (const { slice } of references) releaseSlice(slice)
     onSent()
-  }
-  if (references.length === 0) stream.write(frame, onWritten)
-  else writeParts(stream, partsOf(frame, references), onWritten)
+  })
   return true
 }
 
 /** Copies a message after its prefix, except for the slices that it adds to `references`. Undefined on failure. */
-function frameOf(message: WireMessage, references: ReferencedSlice[]): Buffer | undefined {
+function frameOf(message: WireMessage, references: ReferencedSlice[]): Uint8Array | undefined {
   try {
     const isEncoded = message instanceof EncodedMessage
     const frame = pool.take(prefixBytes + message.length - (isEncoded ? message.referableBytes : 0))
@@ -78,26 +79,14 @@ function frameOf(message: WireMessage, references: ReferencedSlice[]): Buffer | 
   }
 }
 
-function partsOf(frame: Buffer, references: readonly ReferencedSlice[]): readonly Uint8Array[] {
+function partsOf(frame: Uint8Array, references: readonly ReferencedSlice[]): readonly Uint8Array[] {
   const parts: Uint8Array[] = []
   let from = 0
   for (const { at, slice } of references) {
-    if (at > from) parts.push(frame.subarray(from, at))
+    if (at > from) parts.push(at - from === frame.length ? frame : frame.subarray(from, at))
     parts.push(slice)
     from = at
   }
   if (from < frame.length) parts.push(frame.subarray(from))
   return parts
-}
-
-/** Passes the parts to the stream as one vectored write. */
-function writeParts(
-  stream: Http2Stream,
-  parts: readonly Uint8Array[],
-  onSent: (error: Error | null | undefined) => void,
-): void {
-  stream.cork()
-  let leftCount = parts.length
-  for (const part of parts) stream.write(part, --leftCount === 0 ? onSent : undefined)
-  stream.uncork()
 }

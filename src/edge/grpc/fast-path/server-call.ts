@@ -3,12 +3,13 @@
  * call still pauses the HTTP/2 stream.
  */
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js'
+import { readDirectly, type ReadTarget } from '../../system/streams/direct-reads.ts'
+import { watchFlow } from '../../system/streams/skip-read-queue.ts'
 import type { WireMessage } from '../codec/wire-message.ts'
 import { http2StreamOf, interceptData } from '../http2-internals.ts'
 import { isTestedGrpc } from './grpc-version.ts'
 import { MessageReader } from './message-reader.ts'
 import { type SendMessage, writeDirectly, writeQueued } from './message-writer.ts'
-import { ReadBuffers } from './read-buffers.ts'
 
 /**
  * Call this before the call has read or written a message. `decode` must be the deserializer of its method, and
@@ -22,7 +23,6 @@ export function useFastPath<M>(
   if (!isTestedGrpc) return writeQueued(call)
   const stream = http2StreamOf(call)
   call.sendMetadata(new Metadata())
-  const buffers = new ReadBuffers()
   const reader: MessageReader<M> = new MessageReader({
     messageBytesMax,
     trustsLength: false,
@@ -33,10 +33,15 @@ export function useFastPath<M>(
       else if (!call.push(message)) stream.pause()
     },
     fallBack: interceptData(call, (chunk) => {
-      if (stream.closed || call.destroyed) return
-      reader.push(chunk)
-      if (!reader.hasFallenBack) buffers.release(chunk)
+      if (!stream.closed && !call.destroyed) reader.push(chunk)
     }),
   })
+  // The frame guard must see all data. The reader then copies bytes that are already in place, which costs nothing.
+  const target: ReadTarget = {
+    onChunk: stream.emit.bind(stream, 'data'),
+    freeSpace: reader.freeSpace.bind(reader),
+    onFilled: (count, space) => stream.emit('data', space.subarray(0, count)),
+  }
+  readDirectly(stream, target, watchFlow(stream))
   return writeDirectly(call, stream)
 }

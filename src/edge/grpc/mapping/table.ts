@@ -21,6 +21,7 @@ import {
   readReplicaFetchResponse,
   writeReplicaFetchRequest,
   writeReplicaFetchResponse,
+  replicatedSlicesOf,
   shortRequestItemCount,
 } from '../codec/replica-fetch-codec.ts'
 import { type Mapping, mapShapes, serviceMethod } from './mapping.ts'
@@ -56,7 +57,7 @@ const customMappings: Partial<Mappings> = {
     readRequest: readReplicaFetchRequest,
     writeResponse: writeReplicaFetchResponse,
     readResponse: readReplicaFetchResponse,
-    storedSlicesOf: ({ partitions }) => partitions.flatMap(({ records }) => records),
+    storedSlicesOf: replicatedSlicesOf,
   },
   'share-fetch': mapShapes('share-fetch', { kind: 'stream' }),
   'save-share-state': mapShapes('save-share-state', { kind: 'stream' }),

@@ -10,7 +10,7 @@
 import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type { ConnectionMemory } from '../../listener/memory-pool.ts'
-import { skipReadQueue } from '../../listener/skip-read-queue.ts'
+import { skipReadQueue } from '../../system/streams/skip-read-queue.ts'
 import { limitReadAhead } from '../http2-internals.ts'
 import { prefixBytes } from '../fast-path/message-reader.ts'
 
@@ -27,7 +27,7 @@ export interface FrameGuardOptions {
 /** Guards one stream until it closes. Call this before grpc-js sees the stream. */
 export function guardFrames(stream: ServerHttp2Stream, options: FrameGuardOptions): void {
   const guard = new FrameGuard(stream, options)
-  stream.on('data', (chunk: Buffer) => {
+  stream.on('data', (chunk: Uint8Array) => {
     guard.receive(chunk)
   })
   stream.once('close', () => {
@@ -78,8 +78,8 @@ class FrameGuard {
     }
   }
 
-  /** Tracks the frame boundaries in a chunk, which is also delivered to grpc-js. */
-  receive(chunk: Buffer): void {
+  /** Tracks the frame boundaries in a chunk, which is also delivered to its call. The bytes are valid only now. */
+  receive(chunk: Uint8Array): void {
     this.#updateUnread()
     for (let at = 0; at < chunk.length;) {
       if (this.#remainingBytes > 0) {
@@ -116,7 +116,7 @@ class FrameGuard {
   }
 
   /** Consumes as much of a frame's prefix as the chunk has, and returns the position after it. */
-  #readPrefix(chunk: Buffer, from: number): number {
+  #readPrefix(chunk: Uint8Array, from: number): number {
     let at = from
     for (; at < chunk.length && this.#prefixCount < prefixBytes; at++, this.#prefixCount++)
       if (this.#prefixCount > 0) this.#length = this.#length * 256 + (chunk[at] ?? 0)

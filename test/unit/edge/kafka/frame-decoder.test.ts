@@ -4,6 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { FrameDecoder, type FrameDecoderOptions } from '../../../../src/edge/kafka/frame-decoder.ts'
 import { readInto } from '../../../../src/edge/kafka/socket-reads.ts'
+import { allowReadsIntoMessages } from '../../../../src/edge/system/streams/direct-reads.ts'
 import { deferred } from '../grpc/fixture.ts'
 
 const mib = 1024 * 1024
@@ -34,6 +35,7 @@ async function connectTo(frames: FrameDecoder) {
     socket.destroy()
     server.close()
   })
+  onTestFinished(allowReadsIntoMessages())
   const counts = { directBytes: 0 }
   readInto(socket, {
     onChunk: frames.push.bind(frames),

@@ -6,9 +6,9 @@ import { Client, credentials, Metadata, type ServerDuplexStream, status } from '
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { EncodedMessage } from '../../../../../src/edge/grpc/codec/wire-message.ts'
 import { fastPathOptions, openCall } from '../../../../../src/edge/grpc/fast-path/client-call.ts'
-import { prefixBytes } from '../../../../../src/edge/grpc/fast-path/message-reader.ts'
 import { useFastPath } from '../../../../../src/edge/grpc/fast-path/server-call.ts'
 import { clientWindowOptions, http2StreamOf } from '../../../../../src/edge/grpc/http2-internals.ts'
+import { allowReadsIntoMessages } from '../../../../../src/edge/system/streams/direct-reads.ts'
 import { asIs } from '../../../../bench/floor/bare-grpc.ts'
 import { deferred, waitTimeoutMs } from '../fixture.ts'
 import { bytesPath, serveBytes } from './byte-server.ts'
@@ -28,6 +28,7 @@ function fastEcho(call: ServerCall) {
 }
 
 async function clientOf(handler: (call: ServerCall) => unknown, options = {}) {
+  onTestFinished(allowReadsIntoMessages())
   const { port, server } = await serveBytes(handler)
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), {
     ...fastPathOptions,
@@ -91,18 +92,20 @@ test.each([
   { messages: 'small messages reach the stream together', bytes: 100, queuedCount: 5 },
   { messages: 'large messages are serialized one ahead', bytes: 100 * kib, queuedCount: 2 },
 ])('$messages', async ({ bytes, queuedCount }) => {
-  const queuedBytes = deferred<number>()
+  const serialized = deferred<number>()
   const client = await clientOf((call) => {
     const send = useFastPath(call, asIs, messageBytesMax)
-    for (let count = 0; count < 5; count++) send(Buffer.alloc(bytes - prefixBytes), () => undefined)
-    queuedBytes.resolve(http2StreamOf(call).writableLength)
+    let copyCount = 0
+    const message = { length: bytes, byteLength: bytes, copy: () => (copyCount += 1) }
+    for (let count = 0; count < 5; count++) send(message, () => undefined)
+    serialized.resolve(copyCount)
     call.end()
   })
   expect(await exchange(fastCall(client), [])).toHaveLength(5)
-  expect(await queuedBytes.promise).toBe(queuedCount * bytes)
+  expect(await serialized.promise).toBe(queuedCount)
 })
 
-test('a client reuses one slab for its large messages, and frees its read buffers', async () => {
+test('a client reuses one slab for its large messages, and reads without chunks', async () => {
   const [slabs, reads] = [new Set(), new Set<ArrayBufferLike | undefined>()]
   const client = await clientOf(echo, clientWindowOptions)
   const watchReads = (message: unknown) => {
@@ -116,9 +119,11 @@ test('a client reuses one slab for its large messages, and frees its read buffer
   subscribe('http2.client.stream.finish', watchReads)
   onTestFinished(() => void unsubscribe('http2.client.stream.finish', watchReads))
   const large = { length: 500 * kib, copy: (out: Buffer) => slabs.add(out.buffer) }
-  await exchange(fastCall(client), [Buffer.of(1), large, large, large, large])
+  expect(await exchange(fastCall(client), [Buffer.of(1), large, large, large, large])).toHaveLength(
+    5,
+  )
   expect(slabs.size).toBe(1)
-  expect([...reads].some((read) => read?.byteLength === 0)).toBe(true)
+  expect([...reads], 'only the end of the stream').toEqual([undefined])
 })
 
 test('a server decodes messages itself, until the first one over its limit', async () => {
@@ -138,14 +143,15 @@ test('a server decodes messages itself, until the first one over its limit', asy
   expect(lengths).toEqual([1, messageBytesMax])
 })
 
-test('a server frees its read buffers', async () => {
+test('a server reads most of a large message directly into its buffer', async () => {
   const reads: ArrayBufferLike[] = []
   const client = await clientOf((call) => {
     fastEcho(call)
     http2StreamOf(call).on('data', (chunk: Buffer) => reads.push(chunk.buffer))
   })
   await exchange(plainCall(client), [Buffer.alloc(messageBytesMax)])
-  expect(reads.some((read) => read.byteLength === 0)).toBe(true)
+  const direct = reads.filter((read) => read.byteLength === messageBytesMax)
+  expect(direct.length).toBeGreaterThan(reads.length / 2)
 })
 
 test('a paused server call stops reading its stream, and loses nothing when it resumes', async () => {

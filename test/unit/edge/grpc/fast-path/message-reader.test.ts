@@ -26,7 +26,8 @@ test('no byte is lost, repeated or reordered, however the stream is split into c
     fc.array(message),
     sizes,
     fc.boolean(),
-    (messages, chunkSizes, trustsLength) => {
+    fc.boolean(),
+    (messages, chunkSizes, trustsLength, readsDirectly) => {
       const delivered: Buffer[] = []
       const passedOn: Buffer[] = []
       const reader = new MessageReader({
@@ -38,9 +39,12 @@ test('no byte is lost, repeated or reordered, however the stream is split into c
       })
       const data = Buffer.concat(messages.map(frameOf))
       for (let at = 0, index = 0; at < data.length; index++) {
-        const chunk = data.subarray(at, (at += chunkSizes[index % chunkSizes.length] ?? 1))
-        reader.push(chunk)
-        if (!reader.hasFallenBack) chunk.fill(0xff) // The caller may free it now.
+        const space = readsDirectly ? reader.freeSpace() : undefined
+        const size = Math.min(chunkSizes[index % chunkSizes.length], space?.length ?? Infinity)
+        const chunk = data.subarray(at, (at += size))
+        if (space === undefined) reader.push(chunk)
+        else reader.fill(chunk.copy(space))
+        chunk.fill(0xff) // The caller reuses its buffer.
       }
       const unusual = messages.findIndex(
         ({ flag, body }) =>

@@ -7,18 +7,26 @@ import type { Readable } from 'node:stream'
 /** A paused stream still queues its chunks, and stops reading at its high-water mark. */
 export function skipReadQueue(stream: Readable, onQueued?: () => void): void {
   const push = stream.push.bind(stream)
-  // At first and after a pause, the stream may not be reading until a chunk has passed through the queue.
-  let needsQueue = true
-  stream.on('pause', () => (needsQueue = true))
+  const canSkipQueue = watchFlow(stream)
   stream.push = (chunk: unknown, encoding?: BufferEncoding) => {
-    const isFlowing = !needsQueue && stream.readableFlowing === true && stream.readableLength === 0
-    if (isFlowing && chunk instanceof Uint8Array) {
+    if (canSkipQueue() && chunk instanceof Uint8Array) {
       stream.emit('data', chunk)
       return true
     }
-    needsQueue = false
     const canPushMore = push(chunk, encoding)
     onQueued?.()
     return canPushMore
+  }
+}
+
+/** Returns a function to call once for each chunk. Unless it returns true, the caller must push that chunk. */
+export function watchFlow(stream: Readable): () => boolean {
+  // At first and after a pause, the stream may not be reading until a chunk has passed through the queue.
+  let needsQueue = true
+  stream.on('pause', () => (needsQueue = true))
+  return () => {
+    const canSkip = !needsQueue && stream.readableFlowing === true && stream.readableLength === 0
+    needsQueue = false
+    return canSkip
   }
 }

@@ -1,0 +1,66 @@
+/** Writes the responses of one Kafka connection to its socket. Bytes that have to wait count against its memory. */
+import type { Socket } from 'node:net'
+import { releaseSlice } from '../../base/buffer-refcount.ts'
+import type { ConnectionMemory } from '../listener/memory-pool.ts'
+import { socketWriter, type TryWrite } from '../system/streams/socket-writer.ts'
+
+/** Cheaper than `queueMicrotask`, which creates an async resource for each call. */
+const endOfTurn = Promise.resolve()
+
+export class ResponseWriter {
+  readonly #socket: Socket
+  readonly #memory: Pick<ConnectionMemory, 'add'>
+  readonly #onProgress: () => void
+  readonly #tryWrite: TryWrite
+
+  /** `onProgress` is called whenever the socket has taken bytes. */
+  constructor(socket: Socket, memory: Pick<ConnectionMemory, 'add'>, onProgress: () => void) {
+    this.#socket = socket
+    this.#memory = memory
+    this.#onProgress = onProgress
+    this.#tryWrite = socketWriter(socket)
+  }
+
+  /**
+   * Sends a response, and then releases its parts. With `mayBeFollowed` it waits for the end of the turn, because one
+   * commit often completes several requests of a connection, whose responses can then share a system call.
+   */
+  write(parts: readonly Uint8Array[], mayBeFollowed: boolean): void {
+    let sentBytes = mayBeFollowed ? 0 : this.#tryWrite(parts)
+    if (sentBytes > 0) this.#onProgress()
+    let sentCount = 0
+    for (const part of parts) {
+      if (sentBytes < part.length) break
+      sentBytes -= part.length
+      sentCount += 1
+      releaseSlice(part)
+    }
+    if (sentCount === parts.length || !this.#socket.writable) return
+    if (mayBeFollowed && this.#socket.writableCorked === 0) {
+      this.#socket.cork()
+      endOfTurn.then(this.#uncork, this.#uncork)
+    }
+    this.#enqueue(parts.slice(sentCount), sentBytes)
+  }
+
+  /** Queues the parts in the socket, except for the first `sentBytes` of the first one. */
+  #enqueue(parts: readonly Uint8Array[], sentBytes: number): void {
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0)
+    this.#memory.add(bytes)
+    const onSent = (): void => {
+      this.#memory.add(-bytes)
+      this.#onProgress()
+      for (const part of parts) releaseSlice(part)
+    }
+    this.#socket.cork()
+    parts.forEach((part, index) => {
+      const unsent = index === 0 && sentBytes > 0 ? part.subarray(sentBytes) : part
+      this.#socket.write(unsent, index === parts.length - 1 ? onSent : this.#onProgress)
+    })
+    this.#socket.uncork()
+  }
+
+  readonly #uncork = (): void => {
+    this.#socket.uncork()
+  }
+}

@@ -1,0 +1,40 @@
+/**
+ * Finds the native handle of a socket or an HTTP/2 stream. Node.js does not document it, so every user must also work
+ * without one.
+ */
+import type { Duplex } from 'node:stream'
+
+/** Node's `WriteWrap`. */
+export interface WriteRequest {
+  /** Gets 0, or a negative error number. */
+  oncomplete: (status: number) => void
+  /** Keeps the bytes from being collected while native code points to them. */
+  buffer: unknown
+}
+
+/** The methods of Node's `StreamBase`. Writes return 0, or a negative error number. */
+export interface NativeHandle {
+  /** Negative without a descriptor, and on Windows. */
+  readonly fd: number
+  readonly useUserBuffer: (buffer: Uint8Array) => void
+  readonly writev: (request: WriteRequest, parts: readonly Uint8Array[], areBytes: true) => number
+  writeBuffer: (request: WriteRequest, bytes: Uint8Array) => number
+}
+
+/** Other runtimes imitate Node's names, which does not mean that they behave the same. */
+const isNode = !('bun' in process.versions || 'deno' in process.versions)
+
+/** Returns undefined if the stream is not open, or if this runtime implements it differently. */
+export function nativeHandleOf(stream: Duplex): NativeHandle | undefined {
+  const key = symbolOf(stream, 'kHandle')
+  const handle = (key && Reflect.get(stream, key)) as Partial<NativeHandle> | null | undefined // decoder: Node defines it
+  const isKnown = handle?.useUserBuffer && handle.writeBuffer && handle.writev
+  return isNode && isKnown ? (handle as NativeHandle) : undefined
+}
+
+/** Finds the key of an object's own or inherited member by the description of its symbol. */
+export function symbolOf(object: object | null, name: string): symbol | undefined {
+  if (object === null) return undefined
+  const own = Object.getOwnPropertySymbols(object).find(({ description }) => description === name)
+  return own ?? symbolOf(Reflect.getPrototypeOf(object), name)
+}
