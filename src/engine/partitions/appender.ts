@@ -156,7 +156,7 @@ export class Appender {
   leadership(hosted: HostedPartition): LeaderLog | undefined {
     const leader = hosted.state.leader()
     if (leader === undefined) return undefined
-    const { registrationState, clock } = this.#deps
+    const { registrationState, clock, announcer } = this.#deps
     // If the log is reopened in the same epoch, it may contain records whose writes appeared to fail. The state machine
     // has not seen them, and an unexpected log end offset reveals that.
     let endOffset = hosted.log.endOffset()
@@ -174,6 +174,9 @@ export class Appender {
         if (rejection !== undefined) return rejection
         const proposed = this.#propose(hosted, leader, records)
         endOffset = hosted.log.endOffset()
+        // Announce after updating `endOffset`, or the state machine's watcher would see a lost leadership.
+        announcer.partitionChanged(hosted)
+        announcer.flush()
         return proposed
       },
     }
@@ -236,7 +239,7 @@ export class Appender {
   }
 
   #propose(hosted: HostedPartition, leader: Leader, records: readonly KeyedRecord[]): Proposed {
-    const { clock, announcer, purgatory } = this.#deps
+    const { clock, purgatory } = this.#deps
     const timestampMs = clock.wallMs()
     const bytes = encodeBatch({
       records: records.map((record) => ({ timestampMs, ...record })),
@@ -255,8 +258,6 @@ export class Appender {
         },
       })
     })
-    announcer.partitionChanged(hosted)
-    announcer.flush()
     return { ok: true, baseOffset, committed }
   }
 

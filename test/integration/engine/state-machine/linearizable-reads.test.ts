@@ -1,9 +1,10 @@
 /**
  * Tests that coordinator reads are linearizable: a deposed leader never serves state that a newer leader has changed.
  */
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { partitionIndex } from '../../../../src/base/id.ts'
+import { LeaderTerm } from '../../../../src/engine/state-machine/leader-term.ts'
 import {
   counterCodec,
   Counters,
@@ -145,5 +146,14 @@ test.each([
     for (const { machine } of nodes) machine.disk.capacityBytes = Infinity
     await fixture.until(() => areAll('online'))
     expect(await request(leader, 'add')).toBe(2)
+  })
+})
+
+test('a leader does not mistake its own append for a lost leadership', async () => {
+  await onCounter(async ({ ids: [leader], request }) => {
+    using isActive = vi.spyOn(LeaderTerm.prototype, 'isActive')
+    expect(await request(leader, 'add')).toBe(2)
+    expect(isActive).toHaveReturnedWith(true)
+    expect(isActive).not.toHaveReturnedWith(false)
   })
 })
