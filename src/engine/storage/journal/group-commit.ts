@@ -9,15 +9,13 @@
 import { present } from '../../../base/assert.ts'
 import { releaseSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
-import { type CacheMode, submitWrite } from '../../ports/file-store.ts'
+import { submitWrite } from '../../ports/file-store.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { TurnBatcher } from '../../runtime/turn-batcher.ts'
-import { padded } from '../files/page-alignment.ts'
-import { type SegmentHandle } from '../files/segment-files.ts'
 import { type AppendListener, isBehind } from '../log-query.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
-import { type Extent, isShared } from '../table/extent.ts'
+import { writeDirect } from './direct-writes.ts'
 import {
   type DirectWrite,
   GroupPlanner,
@@ -30,13 +28,6 @@ import { type CommittedGroup, type JournalRing } from './journal-ring.ts'
 
 export interface GroupCommitDeps extends GroupPlannerDeps {
   readonly cache: TailCache
-}
-
-/** One system call to a segment file. */
-interface SegmentWrite {
-  readonly first: Extent
-  readonly cacheMode: CacheMode
-  readonly slices: Uint8Array[]
 }
 
 export class GroupCommit {
@@ -160,10 +151,7 @@ export class GroupCommit {
     this.#firstFailure = undefined
     this.#pendingCount = 1
     if (direct.length > 0)
-      for (const written of this.#writeDirect(direct)) {
-        this.#pendingCount += 1
-        written.then(this.#onPartWritten, this.#onPartWritten)
-      }
+      this.#pendingCount += writeDirect(direct, this.ring.mode, this.#onPartWritten)
     // Only recovery reads the journal, but `flush=interval` must not wait for the disk.
     const cacheMode = this.ring.mode === 'ack' ? 'uncached' : 'cached'
     const { file } = location.generation.file
@@ -173,29 +161,6 @@ export class GroupCommit {
       const detached = entry?.tail.detach(entry)
       if (detached !== undefined) this.#detached.push(detached)
     }
-  }
-
-  /** Issues one write per file and cache mode, because those appends are contiguous, and at most one sync per file. */
-  #writeDirect(direct: readonly DirectWrite[]): Promise<void>[] {
-    const byFile = new Map<SegmentHandle, SegmentWrite[]>()
-    for (const { handle, extents, entries, cacheMode } of direct) {
-      const writes = byFile.get(handle) ?? []
-      byFile.set(handle, writes)
-      let write = writes.at(-1)
-      if (write?.cacheMode !== cacheMode) {
-        write = { first: present(extents[0], 'an extent of a direct write'), cacheMode, slices: [] }
-        writes.push(write)
-      }
-      for (const { bytes } of entries) write.slices.push(bytes)
-    }
-    return Array.from(byFile, async ([{ file }, writes]) => {
-      let needsSync = false
-      for (const { first, slices, cacheMode } of writes) {
-        await file.write(first.position, padded(slices, cacheMode), cacheMode)
-        needsSync = isShared(first) && this.ring.mode === 'ack'
-      }
-      if (needsSync) await file.sync()
-    })
   }
 
   /** Writes the commit mark. The acknowledgements of the metadata log wait for this. */
@@ -287,7 +252,10 @@ export class GroupCommit {
 }
 
 function writesOf({ journaled, direct }: WriteGroup): readonly WaitingWrite[] {
-  return direct.length === 0 ? journaled : [...journaled, ...direct.flatMap(({ items }) => items)]
+  if (direct.length === 0) return journaled
+  const writes = journaled.slice()
+  for (const { items } of direct) for (const item of items) writes.push(item)
+  return writes
 }
 
 /** Advances the log's durable offset past a committed append. */

@@ -104,13 +104,16 @@ export class Checkpointer {
    * passed. Checking for a round scans the queue, so pass all logs of a group at once.
    */
   checkpointEventually(written: readonly { readonly log: LogState }[]): void {
-    let isAnyDue = false
+    const { checkpointBytes, checkpointRoundFactor } = this.#deps.settings
+    const mayFillRound = this.#uncheckpointedBytes >= checkpointRoundFactor * checkpointBytes
+    let mustWake = false
     for (const { log } of written) {
-      if (!log.isCheckpointDue(this.#deps.settings.checkpointBytes)) continue
-      isAnyDue = true
-      if (!this.#queue.has(log)) this.#enqueue(log)
+      if (!log.isCheckpointDue(checkpointBytes)) continue
+      const isQueued = this.#queue.has(log)
+      mustWake ||= !isQueued || mayFillRound || holdsQuarterSegment(log)
+      if (!isQueued) this.#enqueue(log)
     }
-    if (isAnyDue) this.#wake()
+    if (mustWake) this.#wake()
   }
 
   /** Runs rounds until `signal` aborts. */
@@ -141,8 +144,7 @@ export class Checkpointer {
   /** True if a checkpoint is urgent, there is enough data for a round, or one log holds a quarter of a segment. */
   #hasRound(): boolean {
     if (this.#isUrgent) return true
-    for (const { heldBytes, policy } of this.#queue)
-      if (heldBytes >= policy.segmentBytes / 4) return true
+    for (const log of this.#queue) if (holdsQuarterSegment(log)) return true
     const { cached, uncached } = this.#queuedBytes()
     const { checkpointBytes, checkpointRoundFactor } = this.#deps.settings
     return Math.max(cached, uncached) >= checkpointRoundFactor * checkpointBytes
@@ -266,6 +268,10 @@ export class Checkpointer {
     if (ageMs > log.policy.segmentMs) this.checkpointSoon(log)
     else this.checkpointEventually([{ log }])
   }
+}
+
+function holdsQuarterSegment({ heldBytes, policy }: LogState): boolean {
+  return heldBytes >= policy.segmentBytes / 4
 }
 
 /** Returns as many of the first logs as fit into one round. */

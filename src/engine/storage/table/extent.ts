@@ -17,7 +17,7 @@
  *         54      4  segment ID
  *         58      4  CRC of the key and the preceding bytes
  */
-import { crc32c } from '../../../base/crc32c.ts'
+import { portableCrc32c } from '../../../base/crc32c.ts'
 import { int32At, int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { epoch, offset, type Offset } from '../../../base/id.ts'
 import { type KeyValueEntry } from '../../ports/key-value-store.ts'
@@ -54,7 +54,7 @@ export function extentRow(logId: number, extent: Extent): KeyValueEntry {
   setInt64(value, 42, extent.next)
   setInt32(value, 50, extent.headersCrc)
   setInt32(value, 54, extent.segmentId)
-  setInt32(value, crcAt, crc32c(value.subarray(0, crcAt), crc32c(key)))
+  setInt32(value, crcAt, rowCrc(key, value))
   return { key, value }
 }
 
@@ -62,7 +62,7 @@ export function extentRow(logId: number, extent: Extent): KeyValueEntry {
 export function decodeExtent(row: KeyValueEntry): Extent | undefined {
   const { key, value } = row
   if (value.length !== rowBytes) return undefined
-  if (uint32At(value, crcAt) !== crc32c(value.subarray(0, crcAt), crc32c(key))) return undefined
+  if (uint32At(value, crcAt) !== rowCrc(key, value)) return undefined
   if (value[0] !== formatNumber || value[1] !== kindFile) return undefined
   return {
     fileId: uint32At(value, 2),
@@ -76,6 +76,10 @@ export function decodeExtent(row: KeyValueEntry): Extent | undefined {
     headersCrc: uint32At(value, 50),
     segmentId: uint32At(value, 54),
   }
+}
+
+function rowCrc(key: Uint8Array, value: Uint8Array): number {
+  return portableCrc32c(value, portableCrc32c(key), 0, crcAt)
 }
 
 /** True if the extent is in a shared file. */
