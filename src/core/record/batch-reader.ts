@@ -29,8 +29,10 @@ export const headerCountMax = 100_000
 export class RecordCursor {
   /** The buffer that the positions refer to. */
   bytes: Uint8Array = noBytes
-  offset = 0
-  timestampMs = -1
+  // Fields that can exceed 32 bits start as NaN. V8 would otherwise change the layout of all cursors at the first such
+  // value, and then keep accessing their private fields on a slow path.
+  offset = NaN
+  timestampMs = NaN
   keyAt = 0
   /** -1 for a null key. */
   keyBytes = -1
@@ -43,9 +45,9 @@ export class RecordCursor {
   #at = 0
   #end = 0
   #remainingCount = 0
-  #baseOffset = 0
-  #baseTimestampMs = 0
-  #appendTimeMs = -1
+  #baseOffset = NaN
+  #baseTimestampMs = NaN
+  #appendTimeMs = NaN
   readonly #intBytesMax: number
 
   /** `intBytesMax` limits the varints other than timestamps. Stored records may exceed Java's limit. */
