@@ -169,6 +169,10 @@ function readTagged(from: WireReader, members: readonly TaggedMember[], struct: 
 }
 
 function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: Struct): void {
+  if (members.length === 0) {
+    to.int8(0)
+    return
+  }
   const present: TaggedMember[] = []
   for (const member of members)
     if (!isDefault(struct[member.name], member.codec.defaultValue)) present.push(member)
