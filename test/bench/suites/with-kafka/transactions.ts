@@ -42,6 +42,8 @@ export const transactions: Suite = async ({ isQuick }) => {
     const args = [theirs.bootstrap, topics[mode], mode, ...counts]
     return Number((await javaProgram('Transactions', args)).stdout)
   }
+  // The first comparison warms up only the transactions, and a cold baseline would flatter them in the second.
+  if (!isQuick) for (let round = 0; round < 2; round++) await sluice('flush')()
   const title = `${chunkCount} × 1 KiB, three replicas`
   return [
     await measureAlternating(
