@@ -25,7 +25,17 @@ export function uint32At(bytes: Uint8Array, at: number): number {
 
 /** Reads a signed 64-bit integer. Beyond 2^53 the result is rounded to the nearest double. */
 export function int64At(bytes: Uint8Array, at: number): number {
-  return int32At(bytes, at) * two32 + (int32At(bytes, at + 4) >>> 0)
+  const high = int32At(bytes, at)
+  const low = int32At(bytes, at + 4)
+  // V8 would box the product, and from then on every field that has stored one.
+  return high === low >> 31 ? low : high * two32 + (low >>> 0)
+}
+
+/** Like `int64At`, for a structure that has enough fields to be worth a view. */
+export function viewInt64At(view: DataView, at: number): number {
+  const high = view.getInt32(at)
+  const low = view.getInt32(at + 4)
+  return high === low >> 31 ? low : high * two32 + (low >>> 0)
 }
 
 /** Writes the lower 16 bits. */

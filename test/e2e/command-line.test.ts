@@ -12,8 +12,8 @@ import {
   compression,
   forEachBatch,
   nextOffset,
-  verifyBatch,
 } from '../../src/core/record/batch-header.ts'
+import { verifyBatch } from '../../src/core/record/verify-batch.ts'
 import { waitForMetadata, waitForTopic } from '../processes/wait-for-metadata.ts'
 import { type CommandResult, sluice, sluiceProcess } from '../processes/command.ts'
 import {

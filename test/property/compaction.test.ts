@@ -12,8 +12,8 @@ import {
   nextOffset,
   producerId,
   stampBatch,
-  verifyBatch,
 } from '../../src/core/record/batch-header.ts'
+import { verifyBatch } from '../../src/core/record/verify-batch.ts'
 import { readRecords } from '../../src/core/record/batch-reader.ts'
 import { BatchWriter } from '../../src/core/record/batch-writer.ts'
 import {

@@ -10,14 +10,13 @@ import {
   batchBytes,
   batchHeaderBytes,
   crcFrom,
-  verifyBatch,
-  verifyHeader,
   writeBatchHeader,
 } from '../../src/core/record/batch-header.ts'
+import { verifyBatch, verifyHeader } from '../../src/core/record/verify-batch.ts'
 import { readRecords } from '../../src/core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../src/core/record/batch-writer.ts'
 import { decodeControlRecord } from '../../src/core/record/control-record.ts'
-import { validateBatches } from '../../src/core/record/batch-validator.ts'
+import { parseProduced, validateBatches } from '../../src/core/record/batch-validator.ts'
 
 const bytes = fc.uint8Array({ maxLength: 300 })
 const optional = fc.option(bytes, { nil: undefined })
@@ -134,7 +133,7 @@ test('arbitrary bytes from a client fail validation without throwing', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (noise, looksRight) => {
       if (looksRight && noise.length > 16) noise[16] = 2
-      expect(validateBatches(noise, 1000).ok).toBe(false)
+      expect(validateBatches(parseProduced(noise), 1000).ok).toBe(false)
     }),
     { numRuns: 500 },
   )

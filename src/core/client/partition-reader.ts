@@ -13,9 +13,9 @@ import {
   isControl,
   nextOffset,
   recordCount,
-  verifyBatch,
   completeBatchBytes,
 } from '../record/batch-header.ts'
+import { verifyBatch } from '../record/verify-batch.ts'
 import { type CompressionName } from '../record/compression.ts'
 import { ReadReplica } from './read-replica.ts'
 

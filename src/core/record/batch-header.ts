@@ -20,7 +20,16 @@ export const batchHeaderBytes = 61
 /** The index of the first byte of a batch that its CRC covers. */
 export const crcFrom = 21
 
-const lengthFrom = 12
+/** The index of the first byte of a batch that its length field counts. */
+export const lengthFrom = 12
+
+export const attributeBits = {
+  codec: 7,
+  logAppendTime: 8,
+  transactional: 16,
+  control: 32,
+  deleteHorizon: 64,
+} as const
 
 function byteAt(bytes: Uint8Array, at: number): number {
   return bytes[at] ?? 0
@@ -50,16 +59,6 @@ export function nextOffset(bytes: Uint8Array, at: number): Offset {
   return offset(int64At(bytes, at) + int32At(bytes, at + 23) + 1)
 }
 
-/**
- * Sanity-checks the base offset and leader epoch. The CRC does not cover them, so it cannot detect their corruption.
- */
-export function hasValidOffsetAndEpoch(bytes: Uint8Array, at: number): boolean {
-  const base = int64At(bytes, at)
-  const delta = int32At(bytes, at + 23)
-  const isOffset = base >= 0 && delta >= 0 && Number.isSafeInteger(base + delta + 1)
-  return isOffset && int32At(bytes, at + 12) >= 0
-}
-
 /** The leader epoch in which the batch was appended. */
 export function leaderEpoch(bytes: Uint8Array, at: number): Epoch {
   return epoch(int32At(bytes, at + 12))
@@ -84,28 +83,30 @@ export function maxTimestampMs(bytes: Uint8Array, at: number): number {
 
 /** True if the timestamp type is LogAppendTime rather than CreateTime. */
 export function hasLogAppendTime(bytes: Uint8Array, at: number): boolean {
-  return (byteAt(bytes, at + 22) & 8) !== 0
+  return (byteAt(bytes, at + 22) & attributeBits.logAppendTime) !== 0
 }
 
 export function isTransactional(bytes: Uint8Array, at: number): boolean {
-  return (byteAt(bytes, at + 22) & 16) !== 0
+  return (byteAt(bytes, at + 22) & attributeBits.transactional) !== 0
 }
 
 /** True for a control batch, such as a leader change, a voter set or a transaction marker. */
 export function isControl(bytes: Uint8Array, at: number): boolean {
-  return (byteAt(bytes, at + 22) & 32) !== 0
+  return (byteAt(bytes, at + 22) & attributeBits.control) !== 0
 }
 
 /**
  * When compaction may remove the batch's tombstones, in ms since the Unix epoch. Undefined if not set yet (KIP-534).
  */
 export function deleteHorizonMs(bytes: Uint8Array, at: number): number | undefined {
-  return (byteAt(bytes, at + 22) & 64) === 0 ? undefined : int64At(bytes, at + 27)
+  return (byteAt(bytes, at + 22) & attributeBits.deleteHorizon) === 0
+    ? undefined
+    : int64At(bytes, at + 27)
 }
 
 /** The codec that the attributes declare, or undefined for an unknown codec ID. */
 export function declaredCompression(bytes: Uint8Array, at: number): CompressionName | undefined {
-  return compressionNames[byteAt(bytes, at + 22) & 7]
+  return compressionNames[byteAt(bytes, at + 22) & attributeBits.codec]
 }
 
 /** The codec of a verified batch. */
@@ -174,8 +175,8 @@ export interface BatchHeader {
 export function writeBatchHeader(bytes: Uint8Array, at: number, header: BatchHeader): void {
   const attributes =
     compressionNames.indexOf(header.compression ?? 'none') |
-    (header.isTransactional === true ? 16 : 0) |
-    (header.isControl === true ? 32 : 0)
+    (header.isTransactional === true ? attributeBits.transactional : 0) |
+    (header.isControl === true ? attributeBits.control : 0)
   setInt64(bytes, at, 0)
   setInt32(bytes, at + 8, header.batchBytes - lengthFrom)
   setInt32(bytes, at + 12, -1)
@@ -212,10 +213,12 @@ export function writeFilteredHeader(
   filtered: FilteredHeader,
 ): void {
   bytes.set(source.subarray(0, batchHeaderBytes))
-  const kept = byteAt(source, 22) & ~(7 | 64)
+  const kept = byteAt(source, 22) & ~(attributeBits.codec | attributeBits.deleteHorizon)
   setInt32(bytes, 8, filtered.batchBytes - lengthFrom)
   bytes[22] =
-    kept | compressionNames.indexOf(filtered.compression) | (filtered.hasDeleteHorizon ? 64 : 0)
+    kept |
+    compressionNames.indexOf(filtered.compression) |
+    (filtered.hasDeleteHorizon ? attributeBits.deleteHorizon : 0)
   setInt64(bytes, 27, filtered.baseTimestampMs)
   setInt64(bytes, 35, filtered.maxTimestampMs)
   setInt32(bytes, 57, filtered.recordCount)
@@ -236,44 +239,10 @@ export function withCompressedRecords(
   batch.set(bytes.subarray(at, at + batchHeaderBytes))
   batch.set(compressed.records, batchHeaderBytes)
   setInt32(batch, 8, length - lengthFrom)
-  batch[22] = (byteAt(batch, 22) & ~7) | compressionNames.indexOf(compressed.codec)
+  batch[22] =
+    (byteAt(batch, 22) & ~attributeBits.codec) | compressionNames.indexOf(compressed.codec)
   setInt32(batch, 17, crc32c(batch.subarray(crcFrom)))
   return batch
-}
-
-/**
- * Checks the header and CRC of the batch at `at`, without parsing its records. Returns a description of the problem, or
- * undefined if the batch is valid.
- */
-export function verifyBatch(bytes: Uint8Array, at: number): string | undefined {
-  const problem = verifyHeader(bytes, at)
-  if (problem !== undefined) return problem
-  const covered = bytes.subarray(at + crcFrom, at + batchBytes(bytes, at))
-  return crc32c(covered) === int32At(bytes, at + 17) >>> 0 ? undefined : 'wrong CRC'
-}
-
-/** The result of `verifyBatch` for a batch whose header is valid except for the codec ID. */
-export const unknownCodec = 'unknown codec'
-
-/** Like `verifyBatch`, but skips the CRC. */
-export function verifyHeader(bytes: Uint8Array, at: number): string | undefined {
-  const remaining = bytes.length - at
-  if (remaining < batchHeaderBytes)
-    return `${remaining} bytes left, a batch header has ${batchHeaderBytes}`
-  const length = batchBytes(bytes, at)
-  if (length < batchHeaderBytes || length > remaining)
-    return `length ${length} with ${remaining} bytes left`
-  if (byteAt(bytes, at + 16) !== 2)
-    return `magic ${byteAt(bytes, at + 16)}, but only 2 is supported`
-  const first = int64At(bytes, at)
-  const delta = int32At(bytes, at + 23)
-  if (first < 0 || delta < 0 || !Number.isSafeInteger(first + delta + 1)) {
-    return `base offset ${first} with a last offset delta of ${delta}`
-  }
-  const count = recordCount(bytes, at)
-  if (count < 0 || count > delta + 1) return `${count} records with a last offset delta of ${delta}`
-  if (declaredCompression(bytes, at) === undefined) return unknownCodec
-  return undefined
 }
 
 /**

@@ -2,22 +2,10 @@
  * Validates produced batches before the leader assigns their offsets, like Kafka's LogValidator. It checks only headers
  * and CRCs. `record-validator.ts` validates the records, including their timestamps.
  */
-import {
-  baseTimestampMs,
-  batchBytes,
-  batchHeaderBytes,
-  compression,
-  deleteHorizonMs,
-  hasLogAppendTime,
-  isControl,
-  isTransactional,
-  lastOffsetDelta,
-  producerId,
-  recordCount,
-  unknownCodec,
-  verifyBatch,
-} from './batch-header.ts'
+import { batchHeaderBytes } from './batch-header.ts'
 import { inflatedBytesMax } from './compression.ts'
+import { parseBatches, type ParsedBatches, type ParsedHeader } from './parsed-batches.ts'
+import { unknownCodec, verifyBatch, verifyParsed } from './verify-batch.ts'
 
 /** Why produced batches are rejected. Nothing was appended. */
 export interface BatchRejection {
@@ -40,26 +28,31 @@ export const batchCountMax = 100_000
 /** Length, attributes, timestamp, offset, key, value and header count take at least one byte each. */
 const recordBytesMin = 7
 
-/** Validates one or more consecutive complete batches. Returns undefined if all are valid. */
+/** Parses no more batches than a producer may send for one partition. */
+export function parseProduced(bytes: Uint8Array): ParsedBatches {
+  return parseBatches(bytes, batchCountMax)
+}
+
+/** Validates the result of `parseProduced`. Returns undefined if it is one or more complete, valid batches. */
 export function validateBatches(
-  bytes: Uint8Array,
+  { bytes, headers, end }: ParsedBatches,
   batchBytesMax: number,
 ): BatchRejection | undefined {
   if (bytes.length === 0)
     return rejectBatch('INVALID_RECORD', 'no batch was sent: send at least one')
-  let batches = 0
-  for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
-    batches += 1
-    if (batches > batchCountMax) {
-      const message = `more than ${batchCountMax} batches were sent for one partition: send fewer in one request`
-      return rejectBatch('INVALID_RECORD', message)
-    }
-    const rejected = validateOne(bytes, at, batchBytesMax)
-    if (rejected !== undefined) {
-      return rejectBatch(rejected.code, `${batchName(batches, at)} ${rejected.message}`)
-    }
+  let number = 1
+  for (const header of headers) {
+    const problem = verifyParsed(bytes, header)
+    const rejected =
+      problem === undefined ? validateOne(header, batchBytesMax) : rejectMalformed(problem)
+    if (rejected !== undefined) return withBatchName(rejected, number, header.at)
+    number += 1
   }
-  return undefined
+  if (end === bytes.length) return undefined
+  const problem = number > batchCountMax ? undefined : verifyBatch(bytes, end)
+  if (problem !== undefined) return withBatchName(rejectMalformed(problem), number, end)
+  const message = `more than ${batchCountMax} batches were sent for one partition: send fewer in one request`
+  return rejectBatch('INVALID_RECORD', message)
 }
 
 /** Identifies a batch in an error message. `number` starts at 1. */
@@ -71,62 +64,65 @@ export function rejectBatch(code: BatchRejection['code'], message: string): Batc
   return { ok: false, code, message }
 }
 
-function validateOne(
-  bytes: Uint8Array,
+function withBatchName(
+  { code, message }: BatchRejection,
+  number: number,
   at: number,
-  batchBytesMax: number,
-): BatchRejection | undefined {
-  const problem = verifyBatch(bytes, at)
+): BatchRejection {
+  return rejectBatch(code, `${batchName(number, at)} ${message}`)
+}
+
+function rejectMalformed(problem: string): BatchRejection {
   if (problem === unknownCodec) {
     const known = 'use none, gzip, snappy, lz4 or zstd'
     return rejectBatch('UNSUPPORTED_COMPRESSION_TYPE', `has an unknown codec; ${known}`)
   }
-  if (problem !== undefined) {
-    const advice = 're-encode it; if that also fails, check for corruption in transit'
-    return rejectBatch('CORRUPT_MESSAGE', `is not a valid record batch: ${problem}; ${advice}`)
-  }
-  const length = batchBytes(bytes, at)
+  const advice = 're-encode it; if that also fails, check for corruption in transit'
+  return rejectBatch('CORRUPT_MESSAGE', `is not a valid record batch: ${problem}; ${advice}`)
+}
+
+function validateOne(header: ParsedHeader, batchBytesMax: number): BatchRejection | undefined {
+  const { length, recordCount: count } = header
   if (length > batchBytesMax) {
     return rejectBatch(
       'MESSAGE_TOO_LARGE',
       `has ${length} bytes, but max.message.bytes is ${batchBytesMax}: send smaller batches or raise the limit`,
     )
   }
-  const count = recordCount(bytes, at)
-  const span = lastOffsetDelta(bytes, at) + 1
+  const span = header.lastOffsetDelta + 1
   if (count < 1 || span !== count) {
     return rejectBatch(
       'INVALID_RECORD',
       `holds ${count} records over ${span} offsets: number its records from 0 without a gap`,
     )
   }
-  const countMax = compression(bytes, at) === 'none' ? length - batchHeaderBytes : inflatedBytesMax
+  const countMax = header.compression === 'none' ? length - batchHeaderBytes : inflatedBytesMax
   if (count * recordBytesMin > countMax) {
     const message = `claims ${count} records in ${length} bytes: correct the record count`
     return rejectBatch('INVALID_RECORD', message)
   }
-  return validateAttributes(bytes, at)
+  return validateAttributes(header)
 }
 
 /** Rejects attributes that only brokers may set, and values that no producer can have. */
-function validateAttributes(bytes: Uint8Array, at: number): BatchRejection | undefined {
-  if (isControl(bytes, at)) {
+function validateAttributes(header: ParsedHeader): BatchRejection | undefined {
+  if (header.isControl) {
     const advice = 'which only brokers can write: clear that bit'
     return rejectBatch('INVALID_RECORD', `is marked as a control batch, ${advice}`)
   }
-  if (isTransactional(bytes, at) && producerId(bytes, at) < 0) {
+  if (header.isTransactional && header.producerId < 0) {
     const advice = 'call InitProducerId first'
     return rejectBatch('INVALID_RECORD', `is transactional but has no producer ID: ${advice}`)
   }
-  if (deleteHorizonMs(bytes, at) !== undefined) {
+  if (header.hasDeleteHorizon) {
     const advice = 'which only compaction sets: clear that bit'
     return rejectBatch('INVALID_RECORD', `has a delete horizon, ${advice}`)
   }
-  if (!Number.isSafeInteger(producerId(bytes, at))) {
+  if (!Number.isSafeInteger(header.producerId)) {
     const advice = 'request one with InitProducerId'
     return rejectBatch('INVALID_RECORD', `has a producer ID that was never allocated: ${advice}`)
   }
-  if (hasLogAppendTime(bytes, at) || !Number.isSafeInteger(baseTimestampMs(bytes, at))) {
+  if (header.hasLogAppendTime || !Number.isSafeInteger(header.baseTimestampMs)) {
     const advice = 'send CreateTime in ms since the Unix epoch, or -1'
     return rejectBatch('INVALID_TIMESTAMP', `has an invalid timestamp or timestamp type: ${advice}`)
   }

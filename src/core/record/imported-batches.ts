@@ -10,16 +10,13 @@ import {
   baseOffset,
   baseSequence,
   batchBytes,
-  hasValidOffsetAndEpoch,
   isControl,
   nextOffset,
   producerEpoch,
   producerId,
   recordCount,
-  unknownCodec,
-  verifyBatch,
-  completeBatchBytes,
 } from './batch-header.ts'
+import { isStampedBatchAt, unknownCodec, verifyBatch } from './verify-batch.ts'
 import { isProducerReset } from './producer-reset.ts'
 import { markerKind } from './transaction-marker.ts'
 
@@ -86,8 +83,7 @@ export function validateImported(
 export function declaredEndOffset(bytes: Uint8Array, endOffset: Offset): Offset {
   let end = endOffset
   for (let at = 0; ; at += batchBytes(bytes, at)) {
-    if (completeBatchBytes(bytes, at) === undefined || !hasValidOffsetAndEpoch(bytes, at))
-      return end
+    if (!isStampedBatchAt(bytes, at)) return end
     if (nextOffset(bytes, at) > end) end = nextOffset(bytes, at)
   }
 }

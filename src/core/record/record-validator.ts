@@ -4,14 +4,7 @@
  * records and must not block the event loop.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
-import {
-  baseOffset,
-  baseTimestampMs,
-  batchBytes,
-  compression,
-  maxTimestampMs,
-  setMaxTimestamp,
-} from './batch-header.ts'
+import { baseOffset, maxTimestampMs, setMaxTimestamp } from './batch-header.ts'
 import {
   headerCountMax,
   int32VarintBytesMax,
@@ -20,6 +13,7 @@ import {
   walkHeaders,
 } from './batch-reader.ts'
 import { batchName, rejectBatch, type BatchRejection } from './batch-validator.ts'
+import { type ParsedBatches, type ParsedHeader } from './parsed-batches.ts'
 
 /** The topic's rules for individual records. */
 export interface RecordRules {
@@ -40,22 +34,20 @@ const headersPerRecord = 2
  * Whether the max timestamp of a compressed batch can be stored without reading its records. Some clients leave it
  * unset, and lookups by time and retention would then miss the batch.
  */
-export function hasPlausibleMaxTimestamp(
-  bytes: Uint8Array,
-  at: number,
-  rules: RecordRules,
-): boolean {
-  const maxMs = maxTimestampMs(bytes, at)
-  return maxMs >= 0 && maxMs >= baseTimestampMs(bytes, at) && maxMs <= rules.timestampMaxMs
+export function hasPlausibleMaxTimestamp(header: ParsedHeader, rules: RecordRules): boolean {
+  const maxMs = header.maxTimestampMs
+  return maxMs >= 0 && maxMs >= header.baseTimestampMs && maxMs <= rules.timestampMaxMs
 }
 
 /** Validates the records of the uncompressed batches among those that passed `validateBatches`, in one step. */
 export function validateUncompressed(
-  bytes: Uint8Array,
+  { bytes, headers }: ParsedBatches,
   rules: RecordRules,
 ): BatchRejection | undefined {
-  for (let at = 0, number = 1; at < bytes.length; at += batchBytes(bytes, at), number++) {
-    if (compression(bytes, at) !== 'none') continue
+  let number = 0
+  for (const { at, compression } of headers) {
+    number += 1
+    if (compression !== 'none') continue
     const verdict = new RecordValidator(bytes, at, rules).step(Infinity)
     if (typeof verdict !== 'string')
       return { ...verdict, message: `${batchName(number, at)} ${verdict.message}` }

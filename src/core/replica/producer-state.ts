@@ -13,22 +13,18 @@
  * - A producer has at most five ranges, oldest first. It has none only after a marker bumped its epoch.
  * - No state is kept per record.
  */
+import { assert } from '../../base/assert.ts'
 import { type Offset, offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../api/describe-producers.ts'
 import {
-  baseOffset,
   baseSequence,
   batchBytes,
-  hasLogAppendTime,
-  isControl,
   isTransactional,
-  lastOffsetDelta,
-  maxTimestampMs,
-  nextOffset,
   producerEpoch,
   producerId,
   recordCount,
 } from '../record/batch-header.ts'
+import { parseBatches, type ParsedBatches, type ParsedHeader } from '../record/parsed-batches.ts'
 import { isProducerReset } from '../record/producer-reset.ts'
 import { sequenceDistance, sequencePlus } from '../record/sequence.ts'
 import { markerCoordinatorEpoch, markerKind } from '../record/transaction-marker.ts'
@@ -243,27 +239,34 @@ export class ProducerState {
 
   /** Applies stamped batches that are already in the log, without validating them. */
   replayBatches(bytes: Uint8Array, nowMs: number): void {
-    for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
-      const id = producerId(bytes, at)
-      if (id >= 0 && Number.isSafeInteger(id)) this.#replayOfProducer(bytes, at, nowMs)
-      else if (isProducerReset(bytes, at)) this.#producers.clear()
-      this.#endOffset = nextOffset(bytes, at)
+    this.replayParsed(parseBatches(bytes), nowMs)
+  }
+
+  /** Like `replayBatches`, for batches whose headers are already parsed. */
+  replayParsed({ bytes, headers, end }: ParsedBatches, nowMs: number): void {
+    assert(end === bytes.length, 'replayed bytes end with a partial batch')
+    for (const header of headers) {
+      const id = header.producerId
+      if (id >= 0 && Number.isSafeInteger(id)) this.#replayOfProducer(bytes, header, nowMs)
+      else if (header.isControl && isProducerReset(bytes, header.at)) this.#producers.clear()
+      this.#endOffset = offset(header.nextOffset)
     }
   }
 
-  #replayOfProducer(bytes: Uint8Array, at: number, nowMs: number): void {
-    if (isControl(bytes, at)) {
-      this.#replayMarker(bytes, at, nowMs)
+  #replayOfProducer(bytes: Uint8Array, header: ParsedHeader, nowMs: number): void {
+    if (header.isControl) {
+      this.#replayMarker(bytes, header, nowMs)
       return
     }
+    const batch = producerBatchOf(header)
     // An empty batch was left by compaction, so its transaction has already ended.
-    if (isTransactional(bytes, at) && recordCount(bytes, at) > 0)
+    if (header.isTransactional && header.recordCount > 0)
       this.transactions.applyBatch({
-        producerId: producerId(bytes, at),
-        producerEpoch: producerEpoch(bytes, at),
-        first: baseOffset(bytes, at),
+        producerId: batch.producerId,
+        producerEpoch: batch.producerEpoch,
+        first: batch.baseOffset,
       })
-    this.replay(batchAt(bytes, at), nowMs)
+    this.replay(batch, nowMs)
   }
 
   /** Applies one data batch. */
@@ -293,13 +296,12 @@ export class ProducerState {
   }
 
   /** A marker ends the open transaction. A marker with a higher epoch also fences the producer's old epoch. */
-  #replayMarker(bytes: Uint8Array, at: number, nowMs: number): void {
+  #replayMarker(bytes: Uint8Array, header: ParsedHeader, nowMs: number): void {
+    const { at, producerId: id, producerEpoch: epoch } = header
     const kind = markerKind(bytes, at)
     if (kind === undefined) return
-    const id = producerId(bytes, at)
-    const epoch = producerEpoch(bytes, at)
     const isCommit = kind === 'commit'
-    this.transactions.applyMarker({ producerId: id, last: baseOffset(bytes, at), isCommit })
+    this.transactions.applyMarker({ producerId: id, last: offset(header.baseOffset), isCommit })
     const known = this.#producers.get(id)
     const coordinatorEpoch = Math.max(
       known?.coordinatorEpoch ?? 0,
@@ -375,15 +377,15 @@ export function producerAppendOf(bytes: Uint8Array): ProducerAppend | 'none' | u
   return { producerId: id, producerEpoch: epoch, firstSequence, recordCount: count }
 }
 
-function batchAt(bytes: Uint8Array, at: number): ProducerBatch {
+function producerBatchOf(header: ParsedHeader): ProducerBatch {
   return {
-    producerId: producerId(bytes, at),
-    producerEpoch: producerEpoch(bytes, at),
-    firstSequence: baseSequence(bytes, at),
+    producerId: header.producerId,
+    producerEpoch: header.producerEpoch,
+    firstSequence: header.baseSequence,
     // Use the offset span, because records that compaction removed still use their sequence numbers.
-    recordCount: lastOffsetDelta(bytes, at) + 1,
-    baseOffset: baseOffset(bytes, at),
-    appendTimeMs: hasLogAppendTime(bytes, at) ? maxTimestampMs(bytes, at) : -1,
+    recordCount: header.lastOffsetDelta + 1,
+    baseOffset: offset(header.baseOffset),
+    appendTimeMs: header.hasLogAppendTime ? header.maxTimestampMs : -1,
   }
 }
 

@@ -9,7 +9,8 @@ import { offset, type Offset, type PartitionIndex } from '../../base/id.ts'
 import { type PartitionFetched } from '../../core/api/fetch.ts'
 import { findDivergence } from '../../core/iceberg/table/positions.ts'
 import { type Position } from '../../core/iceberg/table/table-metadata.ts'
-import { batchBytes, nextOffset, verifyBatch } from '../../core/record/batch-header.ts'
+import { batchBytes, nextOffset } from '../../core/record/batch-header.ts'
+import { verifyBatch } from '../../core/record/verify-batch.ts'
 import { callLeaders, type PartitionEnd, readEnds, type TopicCalls } from './topic-offsets.ts'
 
 /** What was read of one partition. */

@@ -3,20 +3,15 @@
  * continue the log. The batches are split at leader epoch changes, because one append covers one epoch.
  */
 import { concatBytes } from '../../base/bytes.ts'
-import { type Epoch, type Offset } from '../../base/id.ts'
-import {
-  baseOffset,
-  batchBytes,
-  leaderEpoch,
-  nextOffset,
-  verifyBatch,
-} from '../../core/record/batch-header.ts'
+import { type Epoch, offset, type Offset } from '../../base/id.ts'
+import { parseBatches, type ParsedBatches } from '../../core/record/parsed-batches.ts'
+import { verifyBatch, verifyParsed } from '../../core/record/verify-batch.ts'
 
 /** The runs of batches to append in order, or a validation error. */
 export type PlannedAppends =
   | {
       readonly ok: true
-      readonly runs: readonly Uint8Array[]
+      readonly runs: readonly ParsedBatches[]
       readonly endOffset: Offset
       /** The offset at which the empty log must restart first, because its start offset lies inside the first batch. */
       readonly restartsAt?: Offset
@@ -39,19 +34,21 @@ export function planFollowerAppends(
 ): PlannedAppends {
   const only = slices[0]
   const bytes = slices.length === 1 && only !== undefined ? only : concatBytes(slices)
-  const runs: Uint8Array[] = []
+  const fetched = parseBatches(bytes)
+  const partial = fetched.end < bytes.length ? verifyBatch(bytes, fetched.end) : undefined
+  if (partial !== undefined) return notABatch(partial)
+  const runs: ParsedBatches[] = []
   let end = follower.endOffset
   let restartsAt: Offset | undefined
   let runFrom = 0
-  let runEpoch: Epoch | undefined
-  let epochMin = follower.lastEpoch
-  for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
-    const problem = verifyBatch(bytes, at)
-    if (problem !== undefined) return { ok: false, message: `not a record batch: ${problem}` }
-    const base = baseOffset(bytes, at)
-    const next = nextOffset(bytes, at)
+  let runEpoch: number | undefined
+  let epochMin: number = follower.lastEpoch ?? 0
+  for (const header of fetched.headers) {
+    const problem = verifyParsed(bytes, header)
+    if (problem !== undefined) return notABatch(problem)
+    const { at, baseOffset: base, nextOffset: next, leaderEpoch: epoch } = header
     if (next <= end && runEpoch === undefined) {
-      runFrom = at + batchBytes(bytes, at)
+      runFrom = at + header.length
       continue
     }
     // A higher base offset is valid, because the leader's log may be compacted. A lower one is valid only if both logs
@@ -59,22 +56,24 @@ export function planFollowerAppends(
     if (base < end) {
       const beginsInside = runEpoch === undefined && follower.startOffset === end
       if (!beginsInside) return { ok: false, message: `offset ${base} where ${end} was expected` }
-      restartsAt = base
+      restartsAt = offset(base)
     }
-    const epoch = leaderEpoch(bytes, at)
-    if (epoch > follower.epochMax || epoch < (epochMin ?? epoch)) {
-      const known = `${epochMin ?? 'none'} to ${follower.epochMax}`
-      return { ok: false, message: `epoch ${epoch}, expected ${known}` }
-    }
+    if (epoch > follower.epochMax || epoch < epochMin)
+      return { ok: false, message: `epoch ${epoch}, expected ${epochMin} to ${follower.epochMax}` }
     epochMin = epoch
     if (runEpoch !== undefined && epoch !== runEpoch) {
-      runs.push(bytes.subarray(runFrom, at))
+      runs.push(parseBatches(bytes.subarray(runFrom, at)))
       runFrom = at
     }
     runEpoch = epoch
-    end = next
+    end = offset(next)
   }
-  if (runEpoch !== undefined) runs.push(runFrom === 0 ? bytes : bytes.subarray(runFrom))
+  if (runEpoch !== undefined)
+    runs.push(runFrom === 0 ? fetched : parseBatches(bytes.subarray(runFrom)))
   if (restartsAt === undefined) return { ok: true, runs, endOffset: end }
   return { ok: true, runs, endOffset: end, restartsAt }
+}
+
+function notABatch(problem: string): PlannedAppends {
+  return { ok: false, message: `not a record batch: ${problem}` }
 }

@@ -24,6 +24,7 @@ import { type Writable } from '../../base/writable.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/settings/topic-settings.ts'
+import { parseBatches, type ParsedBatches } from '../../core/record/parsed-batches.ts'
 import { Partition, type PartitionUpdate } from '../../core/replica/partition.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -248,23 +249,24 @@ export class HostedPartition {
     const endBefore = this.log.endOffset()
     this.log.setRarelyRead(false)
     this.log.cacheUntilCommitted(this.state)
-    this.log.submit(bytes, mayHaveGaps, listener)
-    this.producers.appended(bytes)
+    const batches = parseBatches(bytes)
+    this.log.submit(batches, mayHaveGaps, listener)
+    this.producers.appended(batches)
     this.counts.records += this.log.endOffset() - endBefore
     this.counts.bytes += bytes.length
     leader.appended(endBefore, nowMs)
   }
 
   /** Appends fetched batches as a follower. */
-  appendAsFollower(bytes: Uint8Array, listener: AppendListener): void {
+  appendAsFollower(batches: ParsedBatches, listener: AppendListener): void {
     assert(this.producers.isCurrent(), 'a follower appended before its producer state was loaded')
     this.followerAppendAtMs = this.#clock.nowMs()
     // Compaction and state machines read a follower's log too.
     this.log.setRarelyRead(
       !this.#hasFollowerReads && !this.isInternal && !isCompacted(this.#config),
     )
-    this.log.submit(bytes, true, listener)
-    this.producers.appended(bytes)
+    this.log.submit(batches, true, listener)
+    this.producers.appended(batches)
   }
 
   /** True while appends are briefly paused for a switch of log directory. */

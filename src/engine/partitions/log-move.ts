@@ -130,7 +130,7 @@ async function copyChunk(
   if (!planned.ok) throw new StorageFault('corrupt', `a batch of ${hosted.key}: ${planned.message}`)
   if (planned.restartsAt !== undefined) await future.restartAt(planned.restartsAt)
   future.raiseSuperseded(log.supersededBy())
-  await Promise.all(planned.runs.map(async (run) => future.appendFetched(run)))
+  await Promise.all(planned.runs.map(async (run) => future.appendFetched(run.bytes)))
   if (planned.restartsAt !== undefined) await future.startAt(startOffset)
   if (rate > 0) await throttle((bytes / rate) * 1000)
   return { bytes, isCaughtUp: nextOffset >= upTo }

@@ -16,19 +16,18 @@
 import { concatBytes } from '../../base/bytes.ts'
 import {
   batchHeaderBytes,
-  completeBatchBytes,
   compression,
-  declaredCompression,
-  forEachBatch,
   withCompressedRecords,
 } from '../../core/record/batch-header.ts'
 import {
   batchName,
+  parseProduced,
   rejectBatch,
   validateBatches,
   type BatchRejection,
 } from '../../core/record/batch-validator.ts'
 import { inflatedBytesMax } from '../../core/record/compression.ts'
+import { type ParsedHeader } from '../../core/record/parsed-batches.ts'
 import {
   hasPlausibleMaxTimestamp,
   RecordValidator,
@@ -107,10 +106,10 @@ export class LogValidator {
     const mustWait = policy.validate !== undefined || policy.awaitCapacity !== undefined
     if (mustWait || this.#queues.has(key)) return 'enqueue'
     const rules = this.#rulesOf(policy)
-    // Malformed batches are left to `validateBatches`.
-    for (let at = 0, length; (length = completeBatchBytes(records, at)) !== undefined; at += length)
-      if (this.#needsCodec(records, at, policy, rules)) return 'enqueue'
-    return validateBatches(records, policy.batchBytesMax) ?? validateUncompressed(records, rules)
+    const batches = parseProduced(records)
+    for (const header of batches.headers)
+      if (this.#needsCodec(records, header, policy, rules)) return 'enqueue'
+    return validateBatches(batches, policy.batchBytesMax) ?? validateUncompressed(batches, rules)
   }
 
   /**
@@ -147,30 +146,36 @@ export class LogValidator {
   async #validateEntry(entry: ProducedEntry): Promise<Uint8Array | RecordsRejection | undefined> {
     const { records, deadlineAtMs } = entry
     const policy = entry.policy()
-    const rejected = validateBatches(records, policy.batchBytesMax)
+    const batches = parseProduced(records)
+    const rejected = validateBatches(batches, policy.batchBytesMax)
     if (rejected !== undefined) return rejected
     const rules = this.#rulesOf(policy)
     const remainingBytes = decompressedBytesMax
     const validation = { policy, rules, deadlineAtMs, remainingBytes, turnBytes: 0 }
     const stored: Uint8Array[] = []
-    for (const { at, batch } of batchesOf(records)) {
+    for (const header of batches.headers) {
       if (this.#clock.nowMs() >= deadlineAtMs) return undefined
-      const result = await this.#validateBatch(batch, validation)
+      const result = await this.#validateBatch(records, header, validation)
       if ('ok' in result)
-        return { ...result, message: `${batchName(stored.length + 1, at)} ${result.message}` }
+        return {
+          ...result,
+          message: `${batchName(stored.length + 1, header.at)} ${result.message}`,
+        }
       stored.push(result)
     }
     return stored.every(({ buffer }) => buffer === records.buffer) ? records : concatBytes(stored)
   }
 
-  /** Returns the batch to store, which is `batch` itself unless its codec changes. */
+  /** Returns the batch to store, which is a view of `records` unless its codec changes. */
   async #validateBatch(
-    batch: Uint8Array,
+    records: Uint8Array,
+    header: ParsedHeader,
     validation: Validation,
   ): Promise<Uint8Array | RecordsRejection> {
     const { policy, rules } = validation
-    const isCompressed = compression(batch, 0) !== 'none'
-    if (isCompressed && !this.#needsCodec(batch, 0, policy, rules)) return batch
+    const batch = records.subarray(header.at, header.at + header.length)
+    const isCompressed = header.compression !== 'none'
+    if (isCompressed && !this.#needsCodec(records, header, policy, rules)) return batch
     const done = await this.#semaphore.run(async () => this.#decode(batch, validation))
     if ('ok' in done) return done
     const { stored, plain } = done
@@ -213,16 +218,20 @@ export class LogValidator {
     return { stored: withCompressedRecords(batch, 0, { codec, records }), plain }
   }
 
-  /** Whether the complete batch at `at` must be decompressed or compressed. */
-  #needsCodec(bytes: Uint8Array, at: number, policy: WritePolicy, rules: RecordRules): boolean {
-    const codec = declaredCompression(bytes, at)
+  /** Whether a batch must be decompressed or compressed. */
+  #needsCodec(
+    bytes: Uint8Array,
+    header: ParsedHeader,
+    policy: WritePolicy,
+    rules: RecordRules,
+  ): boolean {
+    const { at, length, compression: codec } = header
     if (codec === undefined) return false
     if (policy.codec !== 'producer' && codec !== policy.codec) return true
     if (codec === 'none') return false
     if (policy.hasRecordRules || policy.isValidationFull) return true
-    if (!policy.isLogAppendTime && !hasPlausibleMaxTimestamp(bytes, at, rules)) return true
-    const end = at + (completeBatchBytes(bytes, at) ?? 0)
-    const compressed = bytes.subarray(at + batchHeaderBytes, end)
+    if (!policy.isLogAppendTime && !hasPlausibleMaxTimestamp(header, rules)) return true
+    const compressed = bytes.subarray(at + batchHeaderBytes, at + length)
     return this.#compressor.boundOf(codec, compressed) > inflatedBytesMax
   }
 
@@ -257,14 +266,4 @@ function tooLarge(stored: Uint8Array, { codec, batchBytesMax }: WritePolicy): Ba
   const size = `has ${stored.length} bytes when stored with compression.type=${codec}`
   const limit = `max.message.bytes is ${batchBytesMax}: send smaller batches or raise it`
   return rejectBatch('MESSAGE_TOO_LARGE', `${size}, ${limit}`)
-}
-
-function batchesOf(
-  records: Uint8Array,
-): readonly { readonly at: number; readonly batch: Uint8Array }[] {
-  const batches: { readonly at: number; readonly batch: Uint8Array }[] = []
-  forEachBatch(records, (at, length) => {
-    batches.push({ at, batch: records.subarray(at, at + length) })
-  })
-  return batches
 }

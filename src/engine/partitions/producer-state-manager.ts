@@ -11,7 +11,9 @@
 import { ExpiryPacer } from '../../base/expiry-pacer.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../../core/api/describe-producers.ts'
-import { batchBytes, isControl, verifyBatch } from '../../core/record/batch-header.ts'
+import { batchBytes, isControl } from '../../core/record/batch-header.ts'
+import { verifyBatch } from '../../core/record/verify-batch.ts'
+import { type ParsedBatches } from '../../core/record/parsed-batches.ts'
 import { decodeProducers, encodeProducers } from '../../core/replica/producer-snapshot.ts'
 import {
   ProducerState,
@@ -150,9 +152,9 @@ export class ProducerStateManager {
   }
 
   /** Must be called after each append. */
-  appended(bytes: Uint8Array): void {
-    this.#state?.replayBatches(bytes, this.#clock.nowMs())
-    this.#unsavedBytes += bytes.length
+  appended(batches: ParsedBatches): void {
+    this.#state?.replayParsed(batches, this.#clock.nowMs())
+    this.#unsavedBytes += batches.end
     if (this.#unsavedBytes >= snapshotAfterBytes) this.save()
   }
 

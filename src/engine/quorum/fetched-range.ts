@@ -13,8 +13,8 @@ import {
   isControl,
   leaderEpoch,
   nextOffset,
-  verifyBatch,
 } from '../../core/record/batch-header.ts'
+import { verifyBatch } from '../../core/record/verify-batch.ts'
 import { readRecords } from '../../core/record/batch-reader.ts'
 import { decodeControlRecord } from '../../core/record/control-record.ts'
 import { type EpochEntry } from '../../core/record/epoch-history.ts'

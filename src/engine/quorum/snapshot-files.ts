@@ -13,12 +13,8 @@ import {
   SnapshotReader,
   type SnapshotContents,
 } from '../../core/metadata/snapshot/snapshot-codec.ts'
-import {
-  batchBytes,
-  batchHeaderBytes,
-  verifyBatch,
-  completeBatchBytes,
-} from '../../core/record/batch-header.ts'
+import { batchBytes, batchHeaderBytes, completeBatchBytes } from '../../core/record/batch-header.ts'
+import { verifyBatch } from '../../core/record/verify-batch.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type File, type FileStore } from '../ports/file-store.ts'

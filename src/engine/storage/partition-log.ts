@@ -11,6 +11,7 @@ import {
   type TopicId,
 } from '../../base/id.ts'
 import { type EpochHistory } from '../../core/record/epoch-history.ts'
+import { parseBatches, type ParsedBatches } from '../../core/record/parsed-batches.ts'
 import { type DiskSpace } from './directory/directory-space.ts'
 import { type LogPolicy } from './log-policy.ts'
 import {
@@ -124,18 +125,18 @@ export class PartitionLog {
 
   /**
    * Appends complete batches of one leader epoch, whose offsets are already assigned and start at `endOffset()`. The
-   * end offset advances immediately. Takes ownership of `bytes`, which must never be modified again, and releases that
+   * end offset advances immediately. Takes ownership of the bytes, which must never be modified again, and releases that
    * slice when it leaves memory. `mayHaveGaps` allows offset gaps, for batches from a log that may be compacted.
    */
-  submit(bytes: Uint8Array, mayHaveGaps: boolean, listener: AppendListener): void {
-    this.#log.append(bytes, mayHaveGaps, listener)
+  submit(batches: ParsedBatches, mayHaveGaps: boolean, listener: AppendListener): void {
+    this.#log.append(batches, mayHaveGaps, listener)
   }
 
   /** Like `submit`. Resolves with the durable offset, or rejects with a `StorageFault` if the outcome is unknown. */
   async append(bytes: Uint8Array, mayHaveGaps = false): Promise<Offset> {
     const { state } = this.#log
     return await new Promise((resolve, reject) => {
-      this.submit(bytes, mayHaveGaps, (failure) => {
+      this.submit(parseBatches(bytes), mayHaveGaps, (failure) => {
         if (failure === undefined) resolve(state.durable)
         else reject(failure)
       })

@@ -6,12 +6,8 @@
 import { pageBytes } from '../../engine/ports/file-store.ts'
 import { uint32At } from '../../base/big-endian.ts'
 import { type DirectoryId } from '../../base/id.ts'
-import {
-  baseOffset,
-  hasValidOffsetAndEpoch,
-  leaderEpoch,
-  completeBatchBytes,
-} from '../../core/record/batch-header.ts'
+import { baseOffset, leaderEpoch, completeBatchBytes } from '../../core/record/batch-header.ts'
+import { isStampedBatchAt } from '../../core/record/verify-batch.ts'
 import { type KeyValueEntry } from '../../engine/ports/key-value-store.ts'
 import { decodeExtent } from '../../engine/storage/table/extent.ts'
 import {
@@ -218,7 +214,7 @@ function pointsOfDeadBytes(
   for (const [logId, fileId] of [...newest, ...shared]) {
     const bytes = segments.get(fileId) ?? new Uint8Array(0)
     const at = referencedEnds.get(fileId) ?? segmentHeaderBytes
-    if (completeBatchBytes(bytes, at) === undefined || !hasValidOffsetAndEpoch(bytes, at)) continue
+    if (completeBatchBytes(bytes, at) === undefined || !isStampedBatchAt(bytes, at)) continue
     const base = baseOffset(bytes, at)
     const isHeld = liveEntries.some(
       ({ entry, isCheckpointed }) =>

@@ -8,6 +8,7 @@ import { present } from '../../../src/base/assert.ts'
 import * as header from '../../../src/core/record/batch-header.ts'
 import { readRecords } from '../../../src/core/record/batch-reader.ts'
 import { compressionNames, type CompressionName } from '../../../src/core/record/compression.ts'
+import { verifyBatch } from '../../../src/core/record/verify-batch.ts'
 import { simCompressor } from '../../../src/sim/runtime/sim-compressor.ts'
 import { withBrokers } from '../../integration/engine/broker/broker-fixture.ts'
 import { defectiveBatch, defects, describeStored, topics } from './batch-defects.ts'
@@ -74,7 +75,7 @@ test.each(Object.keys(topics))('a %s topic treats each defect as Kafka does', as
         } else {
           expect(error, label).toBeUndefined()
           const stored = present((await fixture.fetch(1, id, { from }))?.records[0], 'a batch')
-          expect.soft(header.verifyBatch(stored, 0), label).toBeUndefined()
+          expect.soft(verifyBatch(stored, 0), label).toBeUndefined()
           expect.soft(describeStored(stored, nowMs), label).toBe(expected)
           expect.soft(await recordCountOf(stored), label).toBe(3)
         }

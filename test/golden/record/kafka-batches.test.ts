@@ -14,6 +14,7 @@ import {
   decodeControlRecord,
   encodeControlRecord,
 } from '../../../src/core/record/control-record.ts'
+import { verifyBatch } from '../../../src/core/record/verify-batch.ts'
 import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
 
 const file = new URL('kafka-batches.json', import.meta.url)
@@ -74,7 +75,7 @@ test('large offsets, epochs and timestamp deltas encode to the same bytes as in 
 
 test('the producer ID, epoch and sequence of a Kafka batch are decoded', () => {
   const batch = kafka('transactional')
-  expect(header.verifyBatch(batch, 0)).toBeUndefined()
+  expect(verifyBatch(batch, 0)).toBeUndefined()
   expect(header.isTransactional(batch, 0)).toBe(true)
   expect(header.producerId(batch, 0)).toBe(4321)
   expect(header.producerEpoch(batch, 0)).toBe(5)
@@ -89,7 +90,7 @@ test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)(
   'a batch that Kafka compressed with %s is decoded',
   async (codec) => {
     const batch = kafka(codec)
-    expect(header.verifyBatch(batch, 0)).toBeUndefined()
+    expect(verifyBatch(batch, 0)).toBeUndefined()
     expect(header.compression(batch, 0)).toBe(codec)
     const compressed = batch.subarray(header.batchHeaderBytes)
     const plain = await nativeCompressor().decompress(codec, compressed, 100_000)

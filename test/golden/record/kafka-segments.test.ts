@@ -15,6 +15,7 @@ import {
 import { BatchWriter, recordBytesMax } from '../../../src/core/record/batch-writer.ts'
 import { decodeControlRecord } from '../../../src/core/record/control-record.ts'
 import { RecordValidator } from '../../../src/core/record/record-validator.ts'
+import { verifyBatch } from '../../../src/core/record/verify-batch.ts'
 import { stampAppendTime } from '../../../src/core/replica/append-time.ts'
 import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
 
@@ -97,7 +98,7 @@ test('the fixture covers all codecs, transactions, LogAppendTime and non-idempot
 
 test.each(segments)('$topic: batch headers decode as in Kafka', (segment) => {
   for (const [batch, expected] of batchesOf(segment)) {
-    expect(header.verifyBatch(batch, 0)).toBeUndefined()
+    expect(verifyBatch(batch, 0)).toBeUndefined()
     expect({
       baseOffset: header.baseOffset(batch, 0),
       lastOffset: header.lastOffset(batch, 0),
@@ -142,7 +143,7 @@ test.each(segments)(
       for (const codec of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
         const records = await compressor.compress(codec, plain)
         const compressed = header.withCompressedRecords(batch, 0, { codec, records })
-        expect(header.verifyBatch(compressed, 0)).toBeUndefined()
+        expect(verifyBatch(compressed, 0)).toBeUndefined()
         expect(await plainOf(compressed)).toEqual(plain)
       }
       const rules = { needsKeys: false, timestampMinMs: 0, timestampMaxMs: Infinity }

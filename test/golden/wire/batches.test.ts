@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import * as header from '../../../src/core/record/batch-header.ts'
 import { RecordCursor } from '../../../src/core/record/batch-reader.ts'
 import { sequencePlus } from '../../../src/core/record/sequence.ts'
+import { verifyBatch } from '../../../src/core/record/verify-batch.ts'
 import { endTransactionMarker } from '../../../src/core/wire/schemas/transaction-records.ts'
 import { decodeVersioned } from '../../../src/core/wire/versioned.ts'
 import { nativeCompressor } from '../../../src/edge/compression/codecs.ts'
@@ -124,7 +125,7 @@ test.each(casesIn('batches.json') as readonly BatchesCase[])(
     for (let at = 0; ;) {
       const length = header.completeBatchBytes(bytes, at)
       if (length === undefined) break
-      const isValid = header.verifyBatch(bytes, at) === undefined
+      const isValid = verifyBatch(bytes, at) === undefined
       passes.push(isValid)
       if (valid === undefined) found.push(await readBatch(bytes, at))
       at += length

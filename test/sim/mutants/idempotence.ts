@@ -11,13 +11,11 @@ export const idempotenceMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a follower does not track the producers of replicated batches, so failover loses their state',
     file: 'src/engine/partitions/hosted-partition.ts',
-    find: `    this.log.submit(bytes, true, listener)
-    this.producers.appended(bytes)`,
-    replacement: `    this.log.submit(bytes, true, listener)
-    const blank = bytes.slice()
-    for (let at = 0; at < blank.length; at += 12 + new DataView(blank.buffer).getInt32(at + 8))
-      blank.fill(255, at + 43, at + 51)
-    this.producers.appended(blank)`,
+    find: `    this.log.submit(batches, true, listener)
+    this.producers.appended(batches)`,
+    replacement: `    this.log.submit(batches, true, listener)
+    const headers = batches.headers.map((header) => ({ ...header, producerId: -1 }))
+    this.producers.appended({ ...batches, headers })`,
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/broker/idempotence.test.ts',
   },

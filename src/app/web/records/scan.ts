@@ -1,12 +1,7 @@
 /** Scans the batches of one fetch for records in an offset range that match a search. Runs in the search thread. */
 import { MalformedBytesError } from '../../../base/bytes.ts'
-import {
-  baseOffset,
-  batchBytes,
-  isControl,
-  nextOffset,
-  verifyBatch,
-} from '../../../core/record/batch-header.ts'
+import { baseOffset, batchBytes, isControl, nextOffset } from '../../../core/record/batch-header.ts'
+import { verifyBatch } from '../../../core/record/verify-batch.ts'
 import { type RecordCursor, type RecordView as Read } from '../../../core/record/batch-reader.ts'
 import { type FilterEvidence } from '../../../core/web/filter-hints.ts'
 import { type OffsetRange } from '../../../core/web/offset-ranges.ts'

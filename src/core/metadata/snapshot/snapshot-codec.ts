@@ -11,13 +11,8 @@ import { int32At } from '../../../base/big-endian.ts'
 import { epoch as epochOf, offset, type Offset } from '../../../base/id.ts'
 import { type SnapshotId } from '../../api/quorum.ts'
 import { VoterSet } from '../../raft/voter-set.ts'
-import {
-  baseOffset,
-  batchBytes,
-  isControl,
-  nextOffset,
-  verifyBatch,
-} from '../../record/batch-header.ts'
+import { baseOffset, batchBytes, isControl, nextOffset } from '../../record/batch-header.ts'
+import { verifyBatch } from '../../record/verify-batch.ts'
 import { readRecords } from '../../record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../record/batch-writer.ts'
 import {

@@ -16,9 +16,9 @@ import {
   lastOffset,
   maxTimestampMs,
   recordCount,
-  verifyBatch,
   writeFilteredHeader,
 } from '../../record/batch-header.ts'
+import { verifyBatch } from '../../record/verify-batch.ts'
 import { afterVarint, varintAt } from '../../record/batch-reader.ts'
 import { type Holder, sizeOf } from './open-ranges.ts'
 import { type SharePartition, type ShareRules } from './share-partition.ts'

@@ -13,8 +13,8 @@ import {
   compression,
   isControl,
   nextOffset,
-  verifyBatch,
 } from '../../../core/record/batch-header.ts'
+import { verifyBatch } from '../../../core/record/verify-batch.ts'
 import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
 import { offset, type Offset, partitionIndex } from '../../../base/id.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'

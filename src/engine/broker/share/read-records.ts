@@ -6,7 +6,8 @@ import {
   type PartitionFetched,
 } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { batchBytes, verifyBatch } from '../../../core/record/batch-header.ts'
+import { batchBytes } from '../../../core/record/batch-header.ts'
+import { verifyBatch } from '../../../core/record/verify-batch.ts'
 import { type ReadBatches } from '../../../core/replica/share/acquisition.ts'
 import { type SharePartition } from '../../../core/replica/share/share-partition.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'

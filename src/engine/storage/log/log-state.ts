@@ -18,6 +18,7 @@
 import { assert } from '../../../base/assert.ts'
 import { offset, type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { EpochHistory } from '../../../core/record/epoch-history.ts'
+import { type ParsedBatches } from '../../../core/record/parsed-batches.ts'
 import { type CacheMode } from '../../ports/file-store.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
@@ -29,7 +30,7 @@ import { extentIndex, type Extent } from '../table/extent.ts'
 import { addToSegment, type LogTable, type Rewrite } from '../table/log-table.ts'
 import { ProducersSnapshots } from '../table/producers-snapshots.ts'
 import { emptySegment, type LogRow, type TableSegment } from '../table/rows.ts'
-import { maxOffset, minOffset, runOf, type RunSummary } from './run.ts'
+import { maxOffset, minOffset, runOfParsed, type RunSummary } from './run.ts'
 import { type ChunkPool, LogTail, type TailEntry } from './tail.ts'
 
 /**
@@ -290,15 +291,15 @@ class MutableLogState {
   }
 
   /** Appends batches in memory. `mayHaveGaps` allows offset gaps, for batches from a compacted log. */
-  append(bytes: Uint8Array, mayHaveGaps: boolean): TailEntry {
-    const run = runOf([bytes], mayHaveGaps ? this.end : undefined)
+  append(batches: ParsedBatches, mayHaveGaps: boolean): TailEntry {
+    const run = runOfParsed(batches, mayHaveGaps ? this.end : undefined)
     // The message is built only on failure, because this runs for every append.
     if (run.first !== this.end)
       assert(false, `appended at ${run.first}, the log ends at ${this.end}`)
-    return this.appendRun(run, bytes)
+    return this.appendRun(run, batches.bytes)
   }
 
-  /** Like `append`, for batches whose headers are already parsed. */
+  /** Like `append`, for batches that are already summarized. */
   appendRun(run: RunSummary, bytes: Uint8Array): TailEntry {
     this.epochs.assign(run.epoch, run.first)
     this.end = run.next

@@ -8,6 +8,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { offset as offsetOf, type Offset } from '../../../base/id.ts'
+import { type ParsedBatches } from '../../../core/record/parsed-batches.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
 import { failLater, type GroupCommit } from '../journal/group-commit.ts'
@@ -52,12 +53,12 @@ export class OpenLog {
   }
 
   /** See `PartitionLog.submit`. */
-  append(bytes: Uint8Array, mayHaveGaps: boolean, listener: AppendListener): void {
+  append(batches: ParsedBatches, mayHaveGaps: boolean, listener: AppendListener): void {
     const { state } = this
     try {
       this.deps.guard.assertAppendable()
       if (state.phase === 'dropped') throw this.#truncatedFault()
-      const entry = state.append(bytes, mayHaveGaps)
+      const entry = state.append(batches, mayHaveGaps)
       if (state.phase === 'open') this.#commit.append(state, entry, listener)
       else this.#deferred.push({ entry, listener })
     } catch (cause) {

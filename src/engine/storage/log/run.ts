@@ -8,19 +8,16 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { portableCrc32c } from '../../../base/crc32c.ts'
-import { type Epoch, type Offset } from '../../../base/id.ts'
+import { epoch, type Epoch, offset, type Offset } from '../../../base/id.ts'
 import {
-  baseOffset,
   batchBytes,
   batchHeaderBytes,
   forEachBatch,
-  hasValidOffsetAndEpoch,
-  leaderEpoch,
-  maxTimestampMs,
   nextOffset,
-  verifyBatch,
   completeBatchBytes,
 } from '../../../core/record/batch-header.ts'
+import { hasValidOffsetAndEpoch, verifyParsed } from '../../../core/record/verify-batch.ts'
+import { parseBatches, type ParsedBatches } from '../../../core/record/parsed-batches.ts'
 
 /** A summary of the batch headers of a run. */
 export interface RunSummary {
@@ -46,42 +43,64 @@ export function describeRun(
   slices: readonly Uint8Array[],
   coveredFrom?: Offset,
 ): RunSummary | undefined {
-  let first = coveredFrom
-  let next = coveredFrom
-  let epoch: Epoch | undefined
-  let batchCount = 0
-  let greatestMs = -1
-  let headersCrc = 0
-  let length = 0
-  for (const bytes of slices) {
-    length += bytes.length
-    let at = 0
-    while (at < bytes.length) {
-      const batchLength = completeBatchBytes(bytes, at)
-      if (batchLength === undefined || !hasValidOffsetAndEpoch(bytes, at)) return undefined
-      const base = baseOffset(bytes, at)
-      first ??= base
-      next ??= base
-      if (coveredFrom === undefined ? base !== next : base < next) return undefined
-      const batchEpoch = leaderEpoch(bytes, at)
-      epoch ??= batchEpoch
-      if (batchEpoch !== epoch) return undefined
-      next = nextOffset(bytes, at)
-      greatestMs = Math.max(greatestMs, maxTimestampMs(bytes, at))
-      headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
-      batchCount += 1
-      at += batchLength
-    }
-  }
-  if (first === undefined || next === undefined || epoch === undefined) return undefined
-  return { first, next, epoch, batchCount, maxTimestampMs: greatestMs, headersCrc, length }
+  return summarize(
+    slices.map((bytes) => parseBatches(bytes)),
+    coveredFrom,
+  )
 }
 
 /** Like `describeRun`, but asserts that the bytes are a valid run. */
 export function runOf(slices: readonly Uint8Array[], coveredFrom?: Offset): RunSummary {
-  const run = describeRun(slices, coveredFrom)
+  return assertRun(describeRun(slices, coveredFrom))
+}
+
+/** Like `runOf`, for batches whose headers are already parsed. */
+export function runOfParsed(batches: ParsedBatches, coveredFrom?: Offset): RunSummary {
+  return assertRun(summarize([batches], coveredFrom))
+}
+
+function assertRun(run: RunSummary | undefined): RunSummary {
   assert(run !== undefined, 'appended bytes are not consecutive whole batches of one leader epoch')
   return run
+}
+
+function summarize(
+  slices: readonly ParsedBatches[],
+  coveredFrom: Offset | undefined,
+): RunSummary | undefined {
+  let first: number | undefined = coveredFrom
+  let next: number | undefined = coveredFrom
+  let runEpoch: number | undefined
+  let batchCount = 0
+  let maxTimestampMs = -1
+  let headersCrc = 0
+  let length = 0
+  for (const { bytes, headers, end } of slices) {
+    if (end < bytes.length) return undefined
+    length += end
+    batchCount += headers.length
+    for (const header of headers) {
+      const { at, baseOffset, leaderEpoch } = header
+      first ??= baseOffset
+      next ??= baseOffset
+      runEpoch ??= leaderEpoch
+      const isNext = coveredFrom === undefined ? baseOffset === next : baseOffset >= next
+      if (!isNext || leaderEpoch !== runEpoch || !hasValidOffsetAndEpoch(header)) return undefined
+      next = header.nextOffset
+      maxTimestampMs = Math.max(maxTimestampMs, header.maxTimestampMs)
+      headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
+    }
+  }
+  if (first === undefined || next === undefined || runEpoch === undefined) return undefined
+  return {
+    first: offset(first),
+    next: offset(next),
+    epoch: epoch(runEpoch),
+    batchCount,
+    maxTimestampMs,
+    headersCrc,
+    length,
+  }
 }
 
 /** Returns the summary of `first` followed by `run`, whose batches are `bytes`. It reads only their headers, for the CRC. */
@@ -103,13 +122,13 @@ export function joinRuns(first: RunSummary, run: RunSummary, bytes: Uint8Array):
 
 /** True if every batch passes its CRC check. */
 export function bodiesAreValid(bytes: Uint8Array): boolean {
-  let at = 0
-  while (at < bytes.length) {
-    const length = completeBatchBytes(bytes, at)
-    if (length === undefined || verifyBatch(bytes, at) !== undefined) return false
-    at += length
-  }
-  return true
+  return areVerified(parseBatches(bytes))
+}
+
+function areVerified({ bytes, headers, end }: ParsedBatches): boolean {
+  return (
+    end === bytes.length && headers.every((header) => verifyParsed(bytes, header) === undefined)
+  )
 }
 
 /** Splits a run into its batches, without copying. */
@@ -123,15 +142,16 @@ export function batchesOf(bytes: Uint8Array): readonly Uint8Array[] {
 
 /** True if `bytes` match `run`, by the CRC of the headers and optionally by each batch's CRC. */
 export function matchesRun(bytes: Uint8Array, run: RunSummary, verifiesBodies: boolean): boolean {
-  const found = describeRun([bytes], run.first)
+  const batches = parseBatches(bytes)
+  const found = summarize([batches], run.first)
   if (found?.headersCrc !== run.headersCrc || found.next !== run.next) return false
-  return !verifiesBodies || bodiesAreValid(bytes)
+  return !verifiesBodies || areVerified(batches)
 }
 
-/** Returns the byte position of the batch that contains `offset`, or the run's length if the run ends before it. */
-export function indexOfBatch(bytes: Uint8Array, offset: Offset): number {
+/** Returns the byte position of the batch that contains `target`, or the run's length if the run ends before it. */
+export function indexOfBatch(bytes: Uint8Array, target: Offset): number {
   let at = 0
-  while (at < bytes.length && nextOffset(bytes, at) <= offset) at += batchLengthAt(bytes, at)
+  while (at < bytes.length && nextOffset(bytes, at) <= target) at += batchLengthAt(bytes, at)
   return at
 }
 

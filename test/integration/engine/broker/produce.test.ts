@@ -2,11 +2,8 @@
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { partitionIndex, topicId } from '../../../../src/base/id.ts'
-import {
-  maxTimestampMs,
-  hasLogAppendTime,
-  verifyBatch,
-} from '../../../../src/core/record/batch-header.ts'
+import { maxTimestampMs, hasLogAppendTime } from '../../../../src/core/record/batch-header.ts'
+import { verifyBatch } from '../../../../src/core/record/verify-batch.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { batchOf, offsetsOf, withBrokers } from './broker-fixture.ts'

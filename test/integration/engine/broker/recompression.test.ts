@@ -8,6 +8,7 @@ import * as header from '../../../../src/core/record/batch-header.ts'
 import { readRecords } from '../../../../src/core/record/batch-reader.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { type CompressionName } from '../../../../src/core/record/compression.ts'
+import { verifyBatch } from '../../../../src/core/record/verify-batch.ts'
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { LogValidator } from '../../../../src/engine/partitions/log-validator.ts'
 import { writePolicyOf } from '../../../../src/engine/partitions/write-policy.ts'
@@ -63,7 +64,7 @@ test('a batch is recompressed to the topic’s codec, keeping its records and of
     expect(offsetsOf(fetched)).toEqual([0, 3, 6, 9, 12])
     for (const slice of fetched?.records ?? []) {
       header.forEachBatch(slice, (at, length) => {
-        expect(header.verifyBatch(slice, at)).toBeUndefined()
+        expect(verifyBatch(slice, at)).toBeUndefined()
         const stored = slice.slice(at, at + length)
         header.stampBatch(stored, 0, { baseOffset: offset(0), leaderEpoch: epoch(0) })
         expect(stored).toEqual(

@@ -4,6 +4,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { clusterId, nodeId, offset } from '../../../../src/base/id.ts'
 import { topicConfig } from '../../../../src/core/config/effective-config.ts'
+import { parseBatches } from '../../../../src/core/record/parsed-batches.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { HostedPartition } from '../../../../src/engine/partitions/hosted-partition.ts'
 import { moveLog } from '../../../../src/engine/partitions/log-move.ts'
@@ -83,7 +84,7 @@ test('when a compacted log is refetched, its future log keeps no record that the
     async (hosted) => {
       await hosted.truncate(async (log) => log.restartAt(offset(0)))
       await new Promise((resolve) => {
-        hosted.appendAsFollower(left.slice(), resolve)
+        hosted.appendAsFollower(parseBatches(left.slice()), resolve)
       })
     },
     async (_, log) => {

@@ -5,6 +5,7 @@ import { epoch, offset } from '../../../../src/base/id.ts'
 import { stampBatch } from '../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { encodeMarker } from '../../../../src/core/record/transaction-marker.ts'
+import { parseBatches } from '../../../../src/core/record/parsed-batches.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { ProducerStateManager } from '../../../../src/engine/partitions/producer-state-manager.ts'
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
@@ -270,7 +271,9 @@ test('once retention deletes a corrupt marker, snapshots no longer contain its t
     await log.startAt(offset(2))
     await write(log, 8, 'abort')
     producers.appended(
-      present((await log.read({ from: offset(3), bytesMax: 1 })).slices[0], 'a marker'),
+      parseBatches(
+        present((await log.read({ from: offset(3), bytesMax: 1 })).slices[0], 'a marker'),
+      ),
     )
     producers.save()
     const restored = new ProducerStateManager(log, world.clock)

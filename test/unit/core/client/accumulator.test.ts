@@ -7,7 +7,8 @@ import { nodeId, type NodeId } from '../../../../src/base/id.ts'
 import { Accumulator, type Frame } from '../../../../src/core/client/accumulator.ts'
 import { readRecords } from '../../../../src/core/record/batch-reader.ts'
 import { recordBytesMax } from '../../../../src/core/record/batch-writer.ts'
-import { forEachBatch, verifyBatch } from '../../../../src/core/record/batch-header.ts'
+import { forEachBatch } from '../../../../src/core/record/batch-header.ts'
+import { verifyBatch } from '../../../../src/core/record/verify-batch.ts'
 
 const leader = nodeId(1)
 

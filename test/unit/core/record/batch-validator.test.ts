@@ -6,7 +6,11 @@ import { setInt32 } from '../../../../src/base/big-endian.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { writeBatchHeader } from '../../../../src/core/record/batch-header.ts'
 import { BatchWriter, encodeBatch } from '../../../../src/core/record/batch-writer.ts'
-import { batchCountMax, validateBatches } from '../../../../src/core/record/batch-validator.ts'
+import {
+  batchCountMax,
+  parseProduced,
+  validateBatches,
+} from '../../../../src/core/record/batch-validator.ts'
 import { ProducerState } from '../../../../src/core/replica/producer-state.ts'
 
 const batchBytesMax = 1000
@@ -20,16 +24,22 @@ function batchOfProducer(id: number): Uint8Array {
 test('a producer cannot set a delete horizon', () => {
   const records = [{ key: utf8('k'), timestampMs: 1 }]
   const bytes = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
-  expect(validateBatches(bytes, batchBytesMax)).toBeUndefined()
+  expect(validateBatches(parseProduced(bytes), batchBytesMax)).toBeUndefined()
   bytes[22] = (bytes[22] ?? 0) | 64
   setInt32(bytes, 17, crc32c(bytes.subarray(21)))
-  expect(validateBatches(bytes, batchBytesMax)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
+  expect(validateBatches(parseProduced(bytes), batchBytesMax)).toMatchObject({
+    ok: false,
+    code: 'INVALID_RECORD',
+  })
 })
 
 test('a producer ID above 2^53 is rejected on produce and ignored on replay', () => {
-  expect(validateBatches(batchOfProducer(5), batchBytesMax)).toBeUndefined()
+  expect(validateBatches(parseProduced(batchOfProducer(5)), batchBytesMax)).toBeUndefined()
   const bytes = batchOfProducer(2 ** 60)
-  expect(validateBatches(bytes, batchBytesMax)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
+  expect(validateBatches(parseProduced(bytes), batchBytesMax)).toMatchObject({
+    ok: false,
+    code: 'INVALID_RECORD',
+  })
   const state = new ProducerState(offset(0))
   state.replayBatches(bytes, 0)
   expect(state.producerCount()).toBe(0)
@@ -49,7 +59,7 @@ test.each(['none', 'zstd'] as const)(
       recordCount,
       compression,
     })
-    expect(validateBatches(bytes, batchBytesMax)).toMatchObject({
+    expect(validateBatches(parseProduced(bytes), batchBytesMax)).toMatchObject({
       ok: false,
       code: 'INVALID_RECORD',
     })
@@ -59,8 +69,10 @@ test.each(['none', 'zstd'] as const)(
 test('a request may carry a limited number of batches for one partition', () => {
   const batch = batchOfProducer(5)
   const bytes = Buffer.alloc((batchCountMax + 1) * batch.length, batch)
-  expect(validateBatches(bytes.subarray(batch.length), batchBytesMax)).toBeUndefined()
-  expect(validateBatches(bytes, batchBytesMax)).toHaveProperty(
+  expect(
+    validateBatches(parseProduced(bytes.subarray(batch.length)), batchBytesMax),
+  ).toBeUndefined()
+  expect(validateBatches(parseProduced(bytes), batchBytesMax)).toHaveProperty(
     'message',
     expect.stringContaining(`more than ${batchCountMax} batches`),
   )

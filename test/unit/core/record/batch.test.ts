@@ -9,7 +9,8 @@ import {
   encodeBatch,
   recordBytesMax,
 } from '../../../../src/core/record/batch-writer.ts'
-import { validateBatches } from '../../../../src/core/record/batch-validator.ts'
+import { parseProduced, validateBatches } from '../../../../src/core/record/batch-validator.ts'
+import { verifyBatch } from '../../../../src/core/record/verify-batch.ts'
 
 const nowMs = 1_700_000_000_000
 
@@ -30,7 +31,7 @@ test('a sealed batch has the expected header fields', () => {
   expect(header.compression(batch, 0)).toBe('none')
   expect(header.isControl(batch, 0)).toBe(false)
   expect(header.producerId(batch, 0)).toBe(-1)
-  expect(header.verifyBatch(batch, 0)).toBeUndefined()
+  expect(verifyBatch(batch, 0)).toBeUndefined()
 })
 
 test('stamping sets the offset and epoch without invalidating the CRC', () => {
@@ -38,7 +39,7 @@ test('stamping sets the offset and epoch without invalidating the CRC', () => {
   header.stampBatch(batch, 0, { baseOffset: offset(2 ** 52), leaderEpoch: epoch(9) })
   expect(header.baseOffset(batch, 0)).toBe(2 ** 52)
   expect(header.leaderEpoch(batch, 0)).toBe(9)
-  expect(header.verifyBatch(batch, 0)).toBeUndefined()
+  expect(verifyBatch(batch, 0)).toBeUndefined()
   expect(readRecords(batch, 0)[0]?.offset).toBe(2 ** 52)
 })
 
@@ -47,14 +48,14 @@ test('any flipped bit in the range that the CRC covers is detected', () => {
   for (let bit = header.crcFrom * 8; bit < batch.length * 8; bit++) {
     const broken = batch.slice()
     broken[bit >> 3] = (broken[bit >> 3] ?? 0) ^ (1 << (bit & 7))
-    expect(header.verifyBatch(broken, 0)).toBeDefined()
+    expect(verifyBatch(broken, 0)).toBeDefined()
   }
 })
 
 test('a truncated batch is detected at every length', () => {
   const batch = batchOf(['hello', 'you'])
   for (let length = 0; length < batch.length; length++) {
-    expect(header.verifyBatch(batch.slice(0, length), 0)).toBeDefined()
+    expect(verifyBatch(batch.slice(0, length), 0)).toBeDefined()
     expect(header.completeBatchBytes(batch.slice(0, length), 0)).toBeUndefined()
   }
 })
@@ -72,7 +73,7 @@ test('a writer never writes outside its region', () => {
   const value = new Uint8Array(40)
   while (writer.fits(recordBytesMax(undefined, value))) writer.append(undefined, value, nowMs)
   const length = writer.seal()
-  expect(header.verifyBatch(bytes.subarray(50, 50 + length), 0)).toBeUndefined()
+  expect(verifyBatch(bytes.subarray(50, 50 + length), 0)).toBeUndefined()
   expect(bytes.subarray(0, 50).every((byte) => byte === 0xaa)).toBe(true)
   expect(bytes.subarray(250).every((byte) => byte === 0xaa)).toBe(true)
 })
@@ -107,19 +108,19 @@ test('a cursor rejects trailing bytes after the last record', () => {
 
 test('each kind of invalid produced batch is rejected with its error code', () => {
   const valid = batchOf(['a', 'b'], 0)
-  expect(validateBatches(valid, 1000)).toBeUndefined()
-  expect(validateBatches(new Uint8Array(0), 1000)).toMatchObject({
+  expect(validateBatches(parseProduced(valid), 1000)).toBeUndefined()
+  expect(validateBatches(parseProduced(new Uint8Array(0)), 1000)).toMatchObject({
     code: 'INVALID_RECORD',
   })
-  expect(validateBatches(valid, valid.length - 1)).toMatchObject({
+  expect(validateBatches(parseProduced(valid), valid.length - 1)).toMatchObject({
     code: 'MESSAGE_TOO_LARGE',
   })
-  expect(validateBatches(valid.slice(0, -1), 1000)).toMatchObject({
+  expect(validateBatches(parseProduced(valid.slice(0, -1)), 1000)).toMatchObject({
     code: 'CORRUPT_MESSAGE',
   })
   const unknown = valid.slice()
   unknown[22] = 7
-  expect(validateBatches(unknown, 1000)).toMatchObject({
+  expect(validateBatches(parseProduced(unknown), 1000)).toMatchObject({
     code: 'UNSUPPORTED_COMPRESSION_TYPE',
   })
   const control = encodeBatch({
@@ -128,14 +129,14 @@ test('each kind of invalid produced batch is rejected with its error code', () =
     isControl: true,
     records: [{ timestampMs: 0 }],
   })
-  expect(validateBatches(control, 1000)).toMatchObject({ code: 'INVALID_RECORD' })
+  expect(validateBatches(parseProduced(control), 1000)).toMatchObject({ code: 'INVALID_RECORD' })
 })
 
 test('batches after the first are validated too', () => {
   const second = batchOf(['b'])
   second[second.length - 1] = 1
   const run = new Uint8Array([...batchOf(['a']), ...second])
-  expect(validateBatches(run, 1000)).toMatchObject({
+  expect(validateBatches(parseProduced(run), 1000)).toMatchObject({
     code: 'CORRUPT_MESSAGE',
     message: expect.stringMatching(/^batch 2 \(at byte \d+\) .*wrong CRC; /) as unknown,
   })

@@ -9,6 +9,8 @@ import {
   RecordValidator,
   validateUncompressed,
 } from '../../../../src/core/record/record-validator.ts'
+import { parseBatches } from '../../../../src/core/record/parsed-batches.ts'
+import { verifyBatch } from '../../../../src/core/record/verify-batch.ts'
 
 const batch = encodeBatch({
   records: [5, 7, 6].map((timestampMs) => ({
@@ -60,7 +62,7 @@ test('overlapping offsets within a batch are rejected', () => {
 test.each([-1, 6, 99])('a max timestamp of %d is replaced by that of the records', (declaredMs) => {
   const bytes = batch.slice()
   header.setMaxTimestamp(bytes, 0, declaredMs)
-  expect(validateUncompressed(bytes, rules)).toBeUndefined()
+  expect(validateUncompressed(parseBatches(bytes), rules)).toBeUndefined()
   expect(bytes).toEqual(batch)
 })
 
@@ -68,7 +70,11 @@ test('timestamps outside the topic’s range are rejected, and -1 is accepted', 
   const verdictAt = (times: readonly number[]): unknown => {
     const records = times.map((timestampMs) => ({ timestampMs }))
     const bytes = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
-    return validateUncompressed(bytes, { ...rules, timestampMinMs: 100, timestampMaxMs: 200 })
+    return validateUncompressed(parseBatches(bytes), {
+      ...rules,
+      timestampMinMs: 100,
+      timestampMaxMs: 200,
+    })
   }
   for (const times of [[200], [100, 150], [-1]]) expect(verdictAt(times)).toBeUndefined()
   for (const times of [[201], [150, 900], [99], [150, 50, 150]])
@@ -92,7 +98,7 @@ test('corrupt records are either rejected or readable', () => {
 test('recompression changes only the codec, length and CRC of the header', () => {
   const records = utf8('packed')
   const recompressed = header.withCompressedRecords(batch, 0, { codec: 'lz4', records })
-  expect(header.verifyBatch(recompressed, 0)).toBeUndefined()
+  expect(verifyBatch(recompressed, 0)).toBeUndefined()
   expect(header.compression(recompressed, 0)).toBe('lz4')
   expect(recompressed.subarray(header.batchHeaderBytes)).toEqual(records)
   expect(header.withCompressedRecords(recompressed, 0, { codec: 'none', records: plain })).toEqual(
@@ -132,9 +138,9 @@ function padded(byte: number, length: number): readonly number[] {
 
 test('too many headers are rejected by their count, without walking them', () => {
   const count = [0x80, 0x80, 0x80, 0x20] // 2^25
-  expect(validateUncompressed(batchWith([0, 0, 0, 1, 1, ...count]), rules)?.message).toContain(
-    `more than ${headerCountMax} headers`,
-  )
+  expect(
+    validateUncompressed(parseBatches(batchWith([0, 0, 0, 1, 1, ...count])), rules)?.message,
+  ).toContain(`more than ${headerCountMax} headers`)
 })
 
 test('an endless varint is not followed to the end of the batch', () => {
@@ -163,8 +169,10 @@ test.each([
       [0, 0, 0, 1, 1, 2, 0, 1].flatMap((byte, at) => padded(byte, at === index ? length : 1)),
       index === -1 ? length : 1,
     )
-  expect(validateUncompressed(withLength(5), rules)).toBeUndefined()
-  expect(validateUncompressed(withLength(6), rules)).toMatchObject({ code: 'INVALID_RECORD' })
+  expect(validateUncompressed(parseBatches(withLength(5)), rules)).toBeUndefined()
+  expect(validateUncompressed(parseBatches(withLength(6)), rules)).toMatchObject({
+    code: 'INVALID_RECORD',
+  })
   // Earlier releases stored such records.
   expect(readRecords(withLength(6), 0)[0]?.headers()).toHaveLength(1)
 })

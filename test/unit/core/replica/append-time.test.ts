@@ -5,9 +5,9 @@ import { concatBytes, utf8 } from '../../../../src/base/bytes.ts'
 import {
   hasLogAppendTime,
   maxTimestampMs,
-  verifyBatch,
   batchBytes,
 } from '../../../../src/core/record/batch-header.ts'
+import { verifyBatch } from '../../../../src/core/record/verify-batch.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { stampAppendTime } from '../../../../src/core/replica/append-time.ts'
 

@@ -12,7 +12,7 @@ import {
   type SharePartitionFetched,
   type ShareFetchRequest,
 } from '../../../../../src/core/api/share-groups.ts'
-import { verifyBatch } from '../../../../../src/core/record/batch-header.ts'
+import { verifyBatch } from '../../../../../src/core/record/verify-batch.ts'
 import { readRecords } from '../../../../../src/core/record/batch-reader.ts'
 import { ShareMember } from '../../../../../src/engine/client/queue/share-member.ts'
 import { startCluster, warningsTo } from '../../client/start-cluster.ts'
