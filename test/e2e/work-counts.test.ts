@@ -8,11 +8,11 @@ import { operations } from '../bench/counts/operations.ts'
 import { WorkCounter } from '../bench/counts/work-counter.ts'
 
 const expected: Record<keyof typeof operations, Readonly<Record<string, number>>> = {
-  produce: { callCount: 3330, functionCount: 730, promiseCount: 10, heapKiB: 92 },
-  'produce and tail fetch': { callCount: 4030, functionCount: 830, promiseCount: 11, heapKiB: 116 },
-  'offset commit': { callCount: 3500, functionCount: 810, promiseCount: 22, heapKiB: 102 },
-  transaction: { callCount: 11_900, functionCount: 1100, promiseCount: 160, heapKiB: 370 },
-  'queue job': { callCount: 13_600, functionCount: 1160, promiseCount: 190, heapKiB: 380 },
+  produce: { callCount: 2750, functionCount: 680, promiseCount: 10, heapKiB: 86 },
+  'produce and tail fetch': { callCount: 3400, functionCount: 780, promiseCount: 11, heapKiB: 106 },
+  'offset commit': { callCount: 2900, functionCount: 760, promiseCount: 19, heapKiB: 92 },
+  transaction: { callCount: 10_200, functionCount: 1050, promiseCount: 160, heapKiB: 345 },
+  'queue job': { callCount: 11_700, functionCount: 1160, promiseCount: 190, heapKiB: 380 },
 }
 const growthMax = 1.2
 
