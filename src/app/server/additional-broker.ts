@@ -3,7 +3,7 @@
  * receives its settings from the parent node over IPC, reports its status to it, and never outlives it.
  */
 import { type ClusterId, nodeId } from '../../base/id.ts'
-import { allowReadsIntoMessages } from '../../edge/system/streams/direct-reads.ts'
+import { allowReadsIntoMessages } from '../../edge/system/sockets/direct-reads.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { processMetrics } from '../../edge/http/prometheus.ts'
 import { formatNode } from '../../engine/node/format-node.ts'

@@ -4,7 +4,7 @@
  */
 import { parseArgs } from 'node:util'
 import { planMemory, sizedSettings } from '../../core/config/memory-plan.ts'
-import { allowReadsIntoMessages } from '../../edge/system/streams/direct-reads.ts'
+import { allowReadsIntoMessages } from '../../edge/system/sockets/direct-reads.ts'
 import { memoryLimits } from '../../edge/system/memory/memory-limits.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { type Node, type NodeStatus } from '../../engine/node/node.ts'

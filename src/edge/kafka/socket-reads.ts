@@ -2,8 +2,8 @@
 import type { Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import { TLSSocket } from 'node:tls'
-import { readDirectly, type ReadTarget } from '../system/streams/direct-reads.ts'
-import { skipReadQueue } from '../system/streams/skip-read-queue.ts'
+import { readDirectly, type ReadTarget } from '../system/sockets/direct-reads.ts'
+import { skipReadQueue } from '../system/sockets/skip-read-queue.ts'
 
 /** Limits the uncounted copy that is queued if the socket is paused before the read. */
 const directReadBytesMax = 256 * 1024

@@ -3,8 +3,8 @@
  * call still pauses the HTTP/2 stream.
  */
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js'
-import { readDirectly, type ReadTarget } from '../../system/streams/direct-reads.ts'
-import { watchFlow } from '../../system/streams/skip-read-queue.ts'
+import { readDirectly, type ReadTarget } from '../../system/sockets/direct-reads.ts'
+import { watchFlow } from '../../system/sockets/skip-read-queue.ts'
 import type { WireMessage } from '../codec/wire-message.ts'
 import { http2StreamOf, interceptData } from '../http2-internals.ts'
 import { isTestedGrpc } from './grpc-version.ts'

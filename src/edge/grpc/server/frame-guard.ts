@@ -10,7 +10,7 @@
 import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type { ConnectionMemory } from '../../listener/memory-pool.ts'
-import { skipReadQueue } from '../../system/streams/skip-read-queue.ts'
+import { skipReadQueue } from '../../system/sockets/skip-read-queue.ts'
 import { limitReadAhead } from '../http2-internals.ts'
 import { prefixBytes } from '../fast-path/message-reader.ts'
 

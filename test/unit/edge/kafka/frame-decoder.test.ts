@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
 import { FrameDecoder, type FrameDecoderOptions } from '../../../../src/edge/kafka/frame-decoder.ts'
 import { readInto } from '../../../../src/edge/kafka/socket-reads.ts'
-import { allowReadsIntoMessages } from '../../../../src/edge/system/streams/direct-reads.ts'
+import { allowReadsIntoMessages } from '../../../../src/edge/system/sockets/direct-reads.ts'
 import { deferred } from '../grpc/fixture.ts'
 
 const mib = 1024 * 1024

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, test } from 'vitest'
-import { skipReadQueue } from '../../../../src/edge/system/streams/skip-read-queue.ts'
+import { skipReadQueue } from '../../../../src/edge/system/sockets/skip-read-queue.ts'
 
 test('a socket that is paused now and then delivers every byte in order, and none while paused', async () => {
   const sent = randomBytes(8 * 1024 * 1024)

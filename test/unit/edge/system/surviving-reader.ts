@@ -1,7 +1,7 @@
 /** A program that survives an uncaught exception between two reads, and prints the bytes that it has received. */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { readDirectly } from '../../../../src/edge/system/streams/direct-reads.ts'
+import { readDirectly } from '../../../../src/edge/system/sockets/direct-reads.ts'
 
 const server = createServer().listen(0, '127.0.0.1')
 await once(server, 'listening')

@@ -8,7 +8,7 @@ import { EncodedMessage } from '../../../../../src/edge/grpc/codec/wire-message.
 import { fastPathOptions, openCall } from '../../../../../src/edge/grpc/fast-path/client-call.ts'
 import { useFastPath } from '../../../../../src/edge/grpc/fast-path/server-call.ts'
 import { clientWindowOptions, http2StreamOf } from '../../../../../src/edge/grpc/http2-internals.ts'
-import { allowReadsIntoMessages } from '../../../../../src/edge/system/streams/direct-reads.ts'
+import { allowReadsIntoMessages } from '../../../../../src/edge/system/sockets/direct-reads.ts'
 import { asIs } from '../../../../bench/floor/bare-grpc.ts'
 import { deferred, waitTimeoutMs } from '../fixture.ts'
 import { bytesPath, serveBytes } from './byte-server.ts'
