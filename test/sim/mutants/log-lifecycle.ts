@@ -49,8 +49,9 @@ export const logLifecycleMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a future log replaces the current log before it is durable',
     file: 'src/engine/partitions/log-move.ts',
-    find: 'await Promise.all(planned.runs.map(async (run) => future.appendFetched(run)))',
-    replacement: 'for (const run of planned.runs) future.appendFetched(run).catch(() => undefined)',
+    find: 'await Promise.all(planned.runs.map(async (run) => future.appendFetched(run.bytes)))',
+    replacement:
+      'for (const run of planned.runs) future.appendFetched(run.bytes).catch(() => undefined)',
     stagedIn: 'test/integration/engine/partitions/log-move.test.ts',
   },
   {
