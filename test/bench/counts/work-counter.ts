@@ -38,6 +38,9 @@ const warmUpCount = 60
 const windowCount = 3
 const operationsPerWindow = 100
 const idleMs = 1000
+/** An idle cluster makes up to 35,000 calls in that time. A window with far more contains part of a status poll. */
+const idleCallCountMax = 70_000
+const idleAttemptCountMax = 30
 const reportLimitMs = 60_000
 
 export class WorkCounter implements AsyncDisposable {
@@ -71,12 +74,7 @@ export class WorkCounter implements AsyncDisposable {
       for (let index = 0; index < operationsPerWindow; index++) await operation()
       busy.push(await this.#endWindow())
     }
-    const idle: Window[] = []
-    for (let window = 0; window < 2; window++) {
-      await pause(idleMs)
-      idle.push(await this.#endWindow())
-    }
-    const [quietest] = idle.sort((left, right) => callCountOf(left) - callCountOf(right))
+    const quietest = await this.#quietestIdleWindow()
     const works = busy.map((window) => this.#workOf(window, quietest))
     const [least] = works.sort((left, right) => left.callCount - right.callCount)
     return {
@@ -89,6 +87,19 @@ export class WorkCounter implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.running[Symbol.asyncDispose]()
     await rm(this.#directory, { recursive: true, force: true })
+  }
+
+  /** Skips the windows with a burst of work, which would be subtracted as if it continued all the time. */
+  async #quietestIdleWindow(): Promise<Window> {
+    const idle: Window[] = []
+    for (let attempt = 0; idle.length < 2; attempt++) {
+      if (attempt === idleAttemptCountMax)
+        throw new Error(`The idle cluster keeps making over ${idleCallCountMax} calls per second.`)
+      await pause(idleMs)
+      const window = await this.#endWindow()
+      if (callCountOf(window) <= idleCallCountMax) idle.push(window)
+    }
+    return idle.sort((left, right) => callCountOf(left) - callCountOf(right))[0]
   }
 
   async #endWindow(): Promise<Window> {
