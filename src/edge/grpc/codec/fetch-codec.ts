@@ -42,7 +42,7 @@ export function readFetchRequest(bytes: Buffer): FetchRequest {
   const partitions: PartitionFetch[] = []
   let rack: string | undefined
   for (let field; (field = reader.next(ints)) !== 0;) {
-    if (field === 5) partitions.push(readPartitionFetch(reader.message()))
+    if (field === 5) partitions.push(reader.message(readPartitionFetch))
     else if (field === 6) rack = reader.text()
   }
   const isolation = isolations[ints[4] ?? 0]
@@ -108,7 +108,7 @@ function readPartitionFetched(reader: ProtobufReader): PartitionFetched {
   let records: Buffer | undefined
   for (let field; (field = reader.next(ints)) !== 0;) {
     if (field === 1) id = reader.topicId()
-    else if (field === 3) error = readItemError(reader.message())
+    else if (field === 3) error = reader.message(readItemError)
     else if (field === 7) records = reader.bytes()
   }
   const fetched: Writable<PartitionFetched> = {

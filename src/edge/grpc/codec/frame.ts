@@ -74,7 +74,7 @@ export function cancelFrame(correlationId: number): WireMessage {
 
 /** Decodes a client frame. Throws `MalformedBytesError` only if the envelope itself is invalid. */
 export function readCallFrame(file: ServiceFile, bytes: Buffer): CallFrame {
-  const reader = new ProtobufReader(bytes, 0, bytes.length, frameFieldCountMax)
+  const reader = new ProtobufReader(bytes, frameFieldCountMax)
   const ints = intFieldsUpTo(field.timeoutMs)
   let bodyField = 0
   let body: Buffer | undefined
@@ -121,12 +121,12 @@ export function readResponseFrame<A extends ApiName>(
     if (number === field.hello) {
       body = { type: 'hello', hello: readHelloResponse(mapping.file, reader.bytes()) }
     } else if (number === field.content) {
-      const value = mapping.readResponse(reader.bytes())
+      const value = reader.message(mapping.readResponse)
       if (mapping.storedSlicesOf !== undefined && isTrackable(bytes))
         trackBuffer(bytes.buffer, mapping.storedSlicesOf(value))
       body = { type: 'outcome', outcome: { ok: true, value } }
     } else if (number === field.ending) {
-      body = { type: 'outcome', outcome: readRejection(reader.message()) }
+      body = { type: 'outcome', outcome: reader.message(readRejection) }
     }
   }
   if (body === undefined) throw new MalformedBytesError('a frame without content')
@@ -153,8 +153,8 @@ export function readOutcome<A extends ApiName>(
   const ints = intFieldsUpTo(0)
   let outcome: Outcome<Apis[A]['response']> | undefined
   for (let number; (number = reader.next(ints)) !== 0;) {
-    if (number === 1) outcome = { ok: true, value: mapping.readResponse(reader.bytes()) }
-    else if (number === 2) outcome = readRejection(reader.message())
+    if (number === 1) outcome = { ok: true, value: reader.message(mapping.readResponse) }
+    else if (number === 2) outcome = reader.message(readRejection)
   }
   if (outcome === undefined) throw new MalformedBytesError('a response without content')
   return outcome

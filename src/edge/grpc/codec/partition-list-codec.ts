@@ -1,5 +1,5 @@
 /** The responses to Produce, Fetch and ReplicaFetch consist of one entry per partition, in field 1. */
-import { intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
+import { intFieldsUpTo, type ReadFields } from './protobuf-reader.ts'
 import { type WriteFields } from './protobuf-writer.ts'
 
 export interface PartitionList<P> {
@@ -16,14 +16,11 @@ export function partitionListWriter<P>(writeEntry: WriteFields<P>): WriteFields<
 }
 
 /** Returns the reader of such a response, given the reader of an entry. */
-export function partitionListReader<P>(
-  readEntry: (reader: ProtobufReader) => P,
-): (bytes: Buffer) => PartitionList<P> {
-  return (bytes) => {
-    const reader = new ProtobufReader(bytes)
+export function partitionListReader<P>(readEntry: ReadFields<P>): ReadFields<PartitionList<P>> {
+  return (reader) => {
     const partitions: P[] = []
     for (let field; (field = reader.next(noInts)) !== 0;)
-      if (field === 1) partitions.push(readEntry(reader.message()))
+      if (field === 1) partitions.push(reader.message(readEntry))
     return { partitions }
   }
 }

@@ -36,7 +36,7 @@ export function readProduceRequest(bytes: Buffer): ProduceRequest {
   const partitions: PartitionProduce[] = []
   let transactionalId = '' // The protobuf default, which means no transaction.
   for (let field; (field = reader.next(ints)) !== 0;) {
-    if (field === 2) partitions.push(readEntry(reader.message()))
+    if (field === 2) partitions.push(reader.message(readEntry))
     else if (field === 3) transactionalId = reader.text()
   }
   const acks = acksOf[ints[1] ?? 0]
@@ -87,7 +87,7 @@ function readResult(reader: ProtobufReader): PartitionProduced {
   let error: ItemError | undefined
   for (let field; (field = reader.next(ints)) !== 0;) {
     if (field === 1) id = reader.topicId()
-    else if (field === 3) error = readItemError(reader.message())
+    else if (field === 3) error = reader.message(readItemError)
   }
   const result: Writable<PartitionProduced> = {
     topicId: id ?? missingTopicId(),

@@ -9,6 +9,9 @@ import { readTopicId } from './branded-values.ts'
 /** The integer fields of a message by field number: from 0 to 2^53 − 1, or undefined if absent. */
 export type IntFields = (number | undefined)[]
 
+/** Reads the fields of a message of type `T`. */
+export type ReadFields<T> = (reader: ProtobufReader) => T
+
 /** Returns space for the integers of a message. Those with a higher field number are skipped, whatever their value. */
 export function intFieldsUpTo(fieldMax: number): IntFields {
   return new Array<number | undefined>(fieldMax + 1)
@@ -22,17 +25,17 @@ const recentTopicIds = Array.from<TopicId | undefined>({ length: 256 })
 
 export class ProtobufReader {
   readonly #bytes: Buffer
-  readonly #end: number
+  /** The end of the innermost message that is being read. */
+  #end: number
   /** The content of the current length-delimited field begins at `#from` and ends at `#at`. */
   #from = 0
-  #at: number
+  #at = 0
   #fieldsLeft: number
 
   /** A field takes at least two bytes, so by default their number is not limited. */
-  constructor(bytes: Buffer, at = 0, end = bytes.length, fieldCountMax = end) {
+  constructor(bytes: Buffer, fieldCountMax = bytes.length) {
     this.#bytes = bytes
-    this.#at = at
-    this.#end = end
+    this.#end = bytes.length
     this.#fieldsLeft = fieldCountMax
   }
 
@@ -86,6 +89,11 @@ export class ProtobufReader {
     return this.#bytes.subarray(this.#from, this.#at)
   }
 
+  /** Returns the unread fields of the message as a view, for another decoder. */
+  rest(): Buffer {
+    return this.#bytes.subarray(this.#at, this.#end)
+  }
+
   /** Like `bytes`, as a plain `Uint8Array`, which costs half as much as a Buffer. */
   records(): Uint8Array {
     const { buffer, byteOffset } = this.#bytes
@@ -113,9 +121,15 @@ export class ProtobufReader {
     return this.#bytes.toString('utf8', this.#from, this.#at)
   }
 
-  /** Returns a reader for the current field as a nested message. */
-  message(): ProtobufReader {
-    return new ProtobufReader(this.#bytes, this.#from, this.#at)
+  /** Decodes the current field as a nested message. After an exception, the reader is unusable. */
+  message<T>(read: ReadFields<T>): T {
+    const outerEnd = this.#end
+    this.#end = this.#at
+    this.#at = this.#from
+    const value = read(this)
+    this.#at = this.#end
+    this.#end = outerEnd
+    return value
   }
 }
 

@@ -58,8 +58,8 @@ export function readReplicaFetchRequest(bytes: Buffer): ReplicaFetchRequest {
   const positions: ReplicaPosition[] = []
   const forgotten: Forgotten[] = []
   for (let field; (field = reader.next(ints)) !== 0;) {
-    if (field === 7) positions.push(readPosition(reader.message()))
-    else if (field === 8) forgotten.push(readForgotten(reader.message()))
+    if (field === 7) positions.push(reader.message(readPosition))
+    else if (field === 8) forgotten.push(reader.message(readForgotten))
   }
   return {
     replicaId: readNodeId(ints[1]),
@@ -150,8 +150,8 @@ function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
   let records: Uint8Array | undefined
   for (let field; (field = reader.next(ints)) !== 0;) {
     if (field === 1) id = reader.topicId()
-    else if (field === 3) error = readItemError(reader.message())
-    else if (field === 4) diverging = readDiverging(reader.message())
+    else if (field === 3) error = reader.message(readItemError)
+    else if (field === 4) diverging = reader.message(readDiverging)
     else if (field === 7) records = reader.records()
   }
   const fetched: Writable<ReplicaFetched> = {

@@ -19,6 +19,7 @@ export interface MessageReaderOptions<M> {
    */
   readonly trustsLength: boolean
   readonly decode: (bytes: Buffer) => M
+  /** Must not throw, because the rest of the chunk would be lost. */
   readonly deliver: (message: M) => void
   /** Passes data to grpc-js, beginning with the prefix of a message. */
   readonly fallBack: (chunk: Buffer) => void

@@ -5,6 +5,7 @@
 import { type ApiName, type Apis, apis } from '../../../core/api/apis.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { type Kind } from '../../../core/api/shape.ts'
+import { type ReadFields } from '../codec/protobuf-reader.ts'
 import { type WriteFields } from '../codec/protobuf-writer.ts'
 import { fileOf, type ServiceFile } from '../proto.ts'
 import { type CountItems, itemCounterOf } from '../server/request-items.ts'
@@ -15,7 +16,7 @@ export interface Mapping<A extends ApiName> extends ServiceMethod {
   readonly writeRequest: WriteFields<Apis[A]['request']>
   readonly readRequest: (bytes: Buffer) => Apis[A]['request']
   readonly writeResponse: WriteFields<Apis[A]['response']>
-  readonly readResponse: (bytes: Buffer) => Apis[A]['response']
+  readonly readResponse: ReadFields<Apis[A]['response']>
   /** Returns every view into a response, if the receiver appends them to logs, which later release them. */
   readonly storedSlicesOf?: (response: Apis[A]['response']) => readonly Uint8Array[]
 }
@@ -75,7 +76,7 @@ export function mapShapes<A extends ApiName>(api: A, overrides: Partial<Method> 
     writeResponse: (writer, value) => {
       writer.encoded(responses().write(value))
     },
-    readResponse: (bytes) => responses().read(bytes),
+    readResponse: (reader) => responses().read(reader.rest()),
   }
 }
 

@@ -138,6 +138,9 @@ test.each([
   ['field number 0', [2, 0]],
 ])('the reader rejects %s', (_, input) => {
   // The bytes after the end would complete the field.
-  const reader = new ProtobufReader(Buffer.from([...input, 1, 1, 1]), 0, input.length)
-  expect(() => reader.next(intFieldsUpTo(2))).toThrow(MalformedBytesError)
+  const reader = new ProtobufReader(Buffer.from([10, input.length, ...input, 1, 1, 1]))
+  expect(reader.next([])).toBe(1)
+  expect(() => reader.message((nested) => nested.next(intFieldsUpTo(2)))).toThrow(
+    MalformedBytesError,
+  )
 })

@@ -7,6 +7,7 @@ import { concatBytes } from '../../../../../src/base/bytes.ts'
 import { errorCodes, outcomeOf } from '../../../../../src/core/api/error-code.ts'
 import { errorNumbers } from '../../../../../src/edge/grpc/codec/error-codec.ts'
 import { helloBytes, readHello } from '../../../../../src/edge/grpc/codec/frame.ts'
+import { ProtobufReader } from '../../../../../src/edge/grpc/codec/protobuf-reader.ts'
 import {
   encodeMessage,
   type WriteFields,
@@ -138,7 +139,9 @@ test('records sent as several slices arrive concatenated', () => {
       arbitraries.fetch.response,
       (slices, { partitions }) => {
         const sliced = partitions.map((fetched) => ({ ...fetched, records: slices }))
-        const read = readResponse(bytesOf(writeResponse, { partitions: sliced }))
+        const read = readResponse(
+          new ProtobufReader(bytesOf(writeResponse, { partitions: sliced })),
+        )
         for (const { records } of read.partitions) {
           expect(concatBytes(records)).toEqual(concatBytes(slices))
         }
@@ -154,7 +157,7 @@ test('the records of a fetch response are Buffers, like the header values that t
     .sample(arbitraries.fetch.response, { numRuns: 10, seed: 1 })
     .flatMap((response) => response.partitions)
     .map((fetched) => ({ ...fetched, records: [Uint8Array.of(1)] }))
-  const read = readResponse(bytesOf(writeResponse, { partitions }))
+  const read = readResponse(new ProtobufReader(bytesOf(writeResponse, { partitions })))
   const slices = read.partitions.flatMap(({ records }) => records)
   expect(new Set(slices.map((slice) => Buffer.isBuffer(slice)))).toEqual(new Set([true]))
 })
@@ -211,7 +214,10 @@ function expectRoundTrip<A extends ApiName>(api: A): void {
   )
   fc.assert(
     fc.property(response, (value) => {
-      expectSame(mapping.readResponse(bytesOf(mapping.writeResponse, value)), value)
+      expectSame(
+        mapping.readResponse(new ProtobufReader(bytesOf(mapping.writeResponse, value))),
+        value,
+      )
     }),
     runs,
   )
@@ -231,7 +237,10 @@ function compare<A extends ApiName, S extends 'request' | 'response'>(
 ): void {
   const mapping: Mapping<A> = mappings[api]
   const write = side === 'request' ? mapping.writeRequest : mapping.writeResponse
-  const read = side === 'request' ? mapping.readRequest : mapping.readResponse
+  const read =
+    side === 'request'
+      ? mapping.readRequest
+      : (bytes: Buffer) => mapping.readResponse(new ProtobufReader(bytes))
   const values = arbitraries[api][side] as fc.Arbitrary<Apis[A][S]>
   fc.assert(
     fc.property(values, (value) => {
