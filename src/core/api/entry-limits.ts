@@ -25,9 +25,9 @@ export const repeatedEntryCountMax = 100
  */
 export const protocolCountMax = 100
 
-type Check<A extends ApiName> = (request: Apis[A]['request']) => Rejection | undefined
+export type RequestCheck<A extends ApiName> = (request: Apis[A]['request']) => Rejection | undefined
 
-const checks: { readonly [A in ApiName]?: Check<A> } = {
+const checks: { readonly [A in ApiName]?: RequestCheck<A> } = {
   'create-topics': ({ topics }) => rejectCount(topics.length, 'topics'),
   'create-partitions': ({ topics }) => rejectCount(topics.length, 'topics'),
   'alter-configs': ({ resources }) => rejectCount(resources.length, 'resources'),
@@ -60,13 +60,9 @@ const checks: { readonly [A in ApiName]?: Check<A> } = {
     partitions === 'all' ? undefined : rejectRepeats(partitions, partitionKeyOf),
 }
 
-/** Returns an error if the request has too many expensive entries. */
-export function rejectEntries<A extends ApiName>(
-  api: A,
-  request: Apis[A]['request'],
-): Rejection | undefined {
-  const check: Check<A> | undefined = checks[api]
-  return check?.(request)
+/** Returns the check that rejects a request with too many expensive entries, if the operation has such entries. */
+export function entryCheckOf<A extends ApiName>(api: A): RequestCheck<A> | undefined {
+  return checks[api]
 }
 
 /** Returns an error if a describe request has too many IDs or too many duplicates. */

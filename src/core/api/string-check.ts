@@ -6,8 +6,9 @@
  * Reads and deletions accept any string, so that overlong names stored by earlier versions can be inspected and
  * deleted.
  */
-import { type ApiName, type Apis, apis } from './apis.ts'
+import { type ApiName, apis } from './apis.ts'
 import { type AlterConfigsRequest } from './cluster-admin.ts'
+import { type RequestCheck } from './entry-limits.ts'
 import { type Rejection, reject } from './error-code.ts'
 import { operationOf } from './operations.ts'
 import { fitsKafkaString, stringBytesMax } from './request-limits.ts'
@@ -39,18 +40,26 @@ const checkedByHandler: { readonly [A in ApiName]?: string } = {
   'alter-users': 'name',
 }
 
-const finders = new Map<ApiName, FindInvalidString>()
+/**
+ * Builds the check that returns an error for the first string in a request that Kafka's protocol cannot carry. Returns
+ * undefined if the operation has no string to check.
+ */
+export function stringCheckOf<A extends ApiName>(api: A): RequestCheck<A> | undefined {
+  const { service, isRead } = operationOf(api)
+  // Schemas and the certificates of a mirror are long, and no Kafka response contains them.
+  const isExempt =
+    isRead === true || deletions.includes(api) || service === 'Schemas' || service === 'Mirrors'
+  const find = isExempt ? undefined : compile(apis[api].request, '', checkedByHandler[api])
+  if (find === undefined) return undefined
+  return (request) => {
+    const invalid = find(
+      api === 'alter-configs' ? withoutRemovals(request as AlterConfigsRequest) : request,
+    )
+    return invalid && rejectString(api, invalid)
+  }
+}
 
-/** Returns an error for the first string in the request that Kafka's protocol cannot carry, if there is one. */
-export function rejectStrings<A extends ApiName>(
-  api: A,
-  request: Apis[A]['request'],
-): Rejection | undefined {
-  const checked =
-    api === 'alter-configs' ? withoutRemovals(request as AlterConfigsRequest) : request
-  const invalid = finderOf(api)(checked)
-  if (invalid === undefined) return undefined
-  const { field, text } = invalid
+function rejectString(api: ApiName, { field, text }: InvalidString): Rejection {
   const problem = text.isWellFormed()
     ? `is longer than ${stringBytesMax} bytes, the limit of Kafka's protocol: use a shorter one`
     : 'contains a lone surrogate, which UTF-8 cannot encode: use valid Unicode'
@@ -64,20 +73,6 @@ function withoutRemovals(request: AlterConfigsRequest): AlterConfigsRequest {
     changes.some(({ value }) => value !== undefined),
   )
   return { ...request, resources }
-}
-
-function finderOf(api: ApiName): FindInvalidString {
-  let finder = finders.get(api)
-  if (finder === undefined) {
-    const { service, isRead } = operationOf(api)
-    // Schemas and the certificates of a mirror are long, and no Kafka response contains them.
-    const isExempt =
-      isRead === true || deletions.includes(api) || service === 'Schemas' || service === 'Mirrors'
-    const compiled = isExempt ? undefined : compile(apis[api].request, '', checkedByHandler[api])
-    finder = compiled ?? (() => undefined)
-    finders.set(api, finder)
-  }
-  return finder
 }
 
 /** Returns undefined for a kind without strings, so that partition lists are never traversed. */
@@ -107,7 +102,7 @@ function compile(
         return inner === undefined ? undefined : find(inner)
       })
     }
-  return parts.length === 0 ? undefined : (value) => firstOf(parts, (find) => find(value))
+  return parts.length <= 1 ? parts[0] : (value) => firstOf(parts, (find) => find(value))
 }
 
 function checkString(field: string, text: unknown): InvalidString | undefined {

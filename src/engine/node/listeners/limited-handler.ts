@@ -2,11 +2,9 @@
  * Enforces limits on a decoded request from any protocol, before it is authorized or handled: the length of its
  * strings, the number of its expensive entries, and the number of items inside a classic group's opaque bytes.
  */
-import { type ApiName, type Apis } from '../../../core/api/apis.ts'
-import { type JoinGroupRequest, type SyncGroupRequest } from '../../../core/api/classic-groups.ts'
-import { rejectEntries } from '../../../core/api/entry-limits.ts'
-import { type Rejection } from '../../../core/api/error-code.ts'
-import { rejectStrings } from '../../../core/api/string-check.ts'
+import { type ApiName } from '../../../core/api/apis.ts'
+import { entryCheckOf, type RequestCheck } from '../../../core/api/entry-limits.ts'
+import { stringCheckOf } from '../../../core/api/string-check.ts'
 import { rejectEmbeddedItems } from '../../../core/coordinator/group/classic/embedded-items.ts'
 import {
   consumerAssignment,
@@ -14,27 +12,41 @@ import {
 } from '../../../core/wire/schemas/consumer-protocol.ts'
 import { type RequestHandler } from '../../ports/request-handler.ts'
 
+const embeddedChecks: { readonly [A in ApiName]?: RequestCheck<A> } = {
+  'join-group': ({ protocols }) =>
+    rejectEmbeddedItems(
+      consumerSubscription,
+      protocols.map(({ metadata }) => metadata),
+    ),
+  'sync-group': ({ assignments }) =>
+    rejectEmbeddedItems(
+      consumerAssignment,
+      assignments.map(({ assignment }) => assignment),
+    ),
+}
+
+const checksByApi = new Map<ApiName, unknown>()
+
 export function withRequestLimits(handler: RequestHandler): RequestHandler {
   return {
     handle: (api, request, context) => {
-      const rejection =
-        rejectEntries(api, request) ?? rejectStrings(api, request) ?? rejectEmbedded(api, request)
-      return rejection === undefined
-        ? handler.handle(api, request, context)
-        : Promise.resolve(rejection)
+      for (const check of checksOf(api)) {
+        const rejection = check(request)
+        if (rejection !== undefined) return Promise.resolve(rejection)
+      }
+      return handler.handle(api, request, context)
     },
   }
 }
 
-function rejectEmbedded<A extends ApiName>(
-  api: A,
-  request: Apis[A]['request'],
-): Rejection | undefined {
-  if (api === 'join-group') {
-    const encoded = (request as JoinGroupRequest).protocols.map(({ metadata }) => metadata)
-    return rejectEmbeddedItems(consumerSubscription, encoded)
+/** The checks that apply to an operation are selected at its first request. */
+function checksOf<A extends ApiName>(api: A): readonly RequestCheck<A>[] {
+  // The map holds the checks of each API under its name, which TypeScript cannot express.
+  let checks = checksByApi.get(api) as readonly RequestCheck<A>[] | undefined
+  if (checks === undefined) {
+    const embedded: RequestCheck<A> | undefined = embeddedChecks[api]
+    checks = [entryCheckOf(api), stringCheckOf(api), embedded].filter((each) => each !== undefined)
+    checksByApi.set(api, checks)
   }
-  if (api !== 'sync-group') return undefined
-  const encoded = (request as SyncGroupRequest).assignments.map(({ assignment }) => assignment)
-  return rejectEmbeddedItems(consumerAssignment, encoded)
+  return checks
 }

@@ -4,7 +4,7 @@ import { concatBytes } from '../../../../src/base/bytes.ts'
 import { partitionIndex } from '../../../../src/base/id.ts'
 import { type ApiName, apis } from '../../../../src/core/api/apis.ts'
 import { apisOfBrokers, operationOf } from '../../../../src/core/api/operations.ts'
-import { rejectStrings } from '../../../../src/core/api/string-check.ts'
+import { stringCheckOf } from '../../../../src/core/api/string-check.ts'
 import { shapePaths, shapeValue } from '../../../limits/large-requests.ts'
 import { withBrokers } from '../broker/broker-fixture.ts'
 
@@ -48,9 +48,9 @@ const withOwnError = [
 test.each(strings.filter(({ name }) => !withOwnError.includes(name)))(
   '$name accepts at most 32,767 bytes of valid Unicode',
   ({ api, requestWith }) => {
-    expect(rejectStrings(api, requestWith(longest))).toBeUndefined()
-    expect(rejectStrings(api, requestWith(tooLong))?.message).toContain('longer than 32767 bytes')
-    expect(rejectStrings(api, requestWith('a\ud800'))?.message).toContain('lone surrogate')
+    expect(stringCheckOf(api)?.(requestWith(longest))).toBeUndefined()
+    expect(stringCheckOf(api)?.(requestWith(tooLong))?.message).toContain('longer than 32767 bytes')
+    expect(stringCheckOf(api)?.(requestWith('a\ud800'))?.message).toContain('lone surrogate')
   },
 )
 
