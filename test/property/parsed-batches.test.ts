@@ -2,8 +2,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { int64At, viewInt64At } from '../../src/base/big-endian.ts'
+import { epoch, offset } from '../../src/base/id.ts'
 import * as fields from '../../src/core/record/batch-header.ts'
-import { parseBatches } from '../../src/core/record/parsed-batches.ts'
+import { encodeBatch } from '../../src/core/record/batch-writer.ts'
+import { parseBatches, stampBatches } from '../../src/core/record/parsed-batches.ts'
 
 test('both readers of 64-bit integers are exact, also around the limits of 32 bits', () => {
   const base = fc.constantFrom(0, 2 ** 31, -(2 ** 31), 2 ** 32, -(2 ** 32))
@@ -37,6 +39,27 @@ test('parsing yields the fields of each complete batch, and stops at a partial o
       for (const [name, value] of Object.entries(named))
         expect(value, name).toBe(fields[name as keyof typeof named](bytes, at))
     }
+  })
+  fc.assert(property)
+})
+
+test('stamping all batches equals stamping each one, and returns their new headers', () => {
+  const counts = fc.array(fc.integer({ min: 1, max: 5 }))
+  const property = fc.property(counts, fc.nat(2 ** 40), fc.nat(), (recordCounts, first, number) => {
+    const batchOf = (length: number, baseOffset = offset(0), leaderEpoch = epoch(0)): Uint8Array =>
+      encodeBatch({
+        records: Array.from({ length }, () => ({ timestampMs: 1 })),
+        baseOffset,
+        leaderEpoch,
+      })
+    let next = first
+    const expected = recordCounts.map((count) =>
+      batchOf(count, offset((next += count) - count), epoch(number)),
+    )
+    const bytes = Buffer.concat(recordCounts.map((count) => batchOf(count)))
+    expect(stampBatches(bytes, offset(first), epoch(number))).toEqual(
+      parseBatches(Buffer.concat(expected)),
+    )
   })
   fc.assert(property)
 })

@@ -16,6 +16,7 @@ import {
   recordCount,
 } from './batch-header.ts'
 import { type RecordHeader } from './batch-writer.ts'
+import { type ParsedHeader } from './parsed-batches.ts'
 
 const noBytes = new Uint8Array(0)
 const varintBytesMax = 10
@@ -24,6 +25,18 @@ export const int32VarintBytesMax = 5
 
 /** The most headers that a broker decodes for one record. A hostile batch could declare one for every two bytes. */
 export const headerCountMax = 100_000
+
+/** The header fields that the records of a batch depend on. */
+type CursorHeader = Pick<
+  ParsedHeader,
+  | 'at'
+  | 'length'
+  | 'recordCount'
+  | 'baseOffset'
+  | 'baseTimestampMs'
+  | 'maxTimestampMs'
+  | 'hasLogAppendTime'
+>
 
 /** A reusable iterator over the records of a batch. Its public fields describe the current record. */
 export class RecordCursor {
@@ -58,30 +71,23 @@ export class RecordCursor {
   /** Positions the cursor before the first record of the verified, uncompressed batch at `at`. */
   open(bytes: Uint8Array, at: number): this {
     if (compression(bytes, at) !== 'none') throw new MalformedBytesError('the batch is compressed')
-    return this.#start(bytes, at, {
-      bytes,
-      from: at + batchHeaderBytes,
-      to: at + batchBytes(bytes, at),
-    })
+    return this.openParsed(bytes, cursorHeaderAt(bytes, at))
   }
 
   /** Like `open`, for a batch whose records section was decompressed into `plain`. */
   openInflated(bytes: Uint8Array, at: number, plain: Uint8Array): this {
-    return this.#start(bytes, at, { bytes: plain, from: 0, to: plain.length })
+    return this.openParsed(bytes, cursorHeaderAt(bytes, at), plain)
   }
 
-  #start(
-    header: Uint8Array,
-    at: number,
-    records: { readonly bytes: Uint8Array; readonly from: number; readonly to: number },
-  ): this {
-    this.bytes = records.bytes
-    this.#at = records.from
-    this.#end = records.to
-    this.#remainingCount = recordCount(header, at)
-    this.#baseOffset = baseOffset(header, at)
-    this.#baseTimestampMs = baseTimestampMs(header, at)
-    this.#appendTimeMs = hasLogAppendTime(header, at) ? maxTimestampMs(header, at) : -1
+  /** Like `open`, for a header that is already parsed. A compressed batch requires `plain`. */
+  openParsed(bytes: Uint8Array, header: CursorHeader, plain?: Uint8Array): this {
+    this.bytes = plain ?? bytes
+    this.#at = plain === undefined ? header.at + batchHeaderBytes : 0
+    this.#end = plain?.length ?? header.at + header.length
+    this.#remainingCount = header.recordCount
+    this.#baseOffset = header.baseOffset
+    this.#baseTimestampMs = header.baseTimestampMs
+    this.#appendTimeMs = header.hasLogAppendTime ? header.maxTimestampMs : -1
     return this
   }
 
@@ -146,6 +152,18 @@ export class RecordCursor {
   /** A view of the current record that outlives the cursor. It is valid until the batch's buffer is reused. */
   view(): RecordView {
     return new RecordView(this)
+  }
+}
+
+function cursorHeaderAt(bytes: Uint8Array, at: number): CursorHeader {
+  return {
+    at,
+    length: batchBytes(bytes, at),
+    recordCount: recordCount(bytes, at),
+    baseOffset: baseOffset(bytes, at),
+    baseTimestampMs: baseTimestampMs(bytes, at),
+    maxTimestampMs: maxTimestampMs(bytes, at),
+    hasLogAppendTime: hasLogAppendTime(bytes, at),
   }
 }
 

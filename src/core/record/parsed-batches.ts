@@ -3,7 +3,9 @@
  * `batch-header.ts` documents the layout, and reads single fields. A parsed header does not follow later changes to its
  * bytes.
  */
-import { viewInt64At } from '../../base/big-endian.ts'
+import { assert } from '../../base/assert.ts'
+import { viewInt64At, setViewInt64 } from '../../base/big-endian.ts'
+import { type Epoch, type Offset } from '../../base/id.ts'
 import { attributeBits, batchHeaderBytes, lengthFrom } from './batch-header.ts'
 import { compressionNames, type CompressionName } from './compression.ts'
 
@@ -54,6 +56,30 @@ export function parseBatches(bytes: Uint8Array, countMax = Infinity): ParsedBatc
     if (header.length < batchHeaderBytes || header.length > bytes.length - end) break
     headers.push(header)
     end += header.length
+  }
+  return { bytes, headers, end }
+}
+
+/**
+ * Assigns consecutive offsets and a leader epoch to complete batches, in place. The CRC does not cover those fields.
+ * Returns the batches with their new headers.
+ */
+export function stampBatches(
+  bytes: Uint8Array,
+  baseOffset: Offset,
+  leaderEpoch: Epoch,
+): ParsedBatches {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const headers: ParsedHeader[] = []
+  let end = 0
+  for (let next: number = baseOffset; end < bytes.length;) {
+    setViewInt64(view, end, next)
+    view.setInt32(end + 12, leaderEpoch)
+    const header = parseHeader(view, end)
+    end += header.length
+    assert(header.length >= batchHeaderBytes && end <= bytes.length, 'a partial batch was stamped')
+    headers.push(header)
+    next = header.nextOffset
   }
   return { bytes, headers, end }
 }

@@ -4,7 +4,7 @@
  * records and must not block the event loop.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
-import { baseOffset, maxTimestampMs, setMaxTimestamp } from './batch-header.ts'
+import { setMaxTimestamp } from './batch-header.ts'
 import {
   headerCountMax,
   int32VarintBytesMax,
@@ -45,12 +45,12 @@ export function validateUncompressed(
   rules: RecordRules,
 ): BatchRejection | undefined {
   let number = 0
-  for (const { at, compression } of headers) {
+  for (const header of headers) {
     number += 1
-    if (compression !== 'none') continue
-    const verdict = new RecordValidator(bytes, at, rules).step(Infinity)
+    if (header.compression !== 'none') continue
+    const verdict = new RecordValidator(bytes, header, rules).step(Infinity)
     if (typeof verdict !== 'string')
-      return { ...verdict, message: `${batchName(number, at)} ${verdict.message}` }
+      return { ...verdict, message: `${batchName(number, header.at)} ${verdict.message}` }
   }
   return undefined
 }
@@ -58,23 +58,20 @@ export function validateUncompressed(
 /** The validation of one batch. Call `step` until it no longer returns `more`. */
 export class RecordValidator {
   readonly #bytes: Uint8Array
-  readonly #at: number
+  readonly #header: ParsedHeader
   readonly #cursor = new RecordCursor(int32VarintBytesMax)
-  readonly #baseOffset: number
   readonly #rules: RecordRules
   /** The indexes of the first records without a key, if the topic requires keys. */
   readonly #keylessIndexes: number[] = []
   #recordIndex = 0
   #maxMs = -1
 
-  /** The batch at `at` must be verified. If it is compressed, `plain` is its decompressed records section. */
-  constructor(bytes: Uint8Array, at: number, rules: RecordRules, plain?: Uint8Array) {
-    if (plain === undefined) this.#cursor.open(bytes, at)
-    else this.#cursor.openInflated(bytes, at, plain)
+  /** The batch must be verified. If it is compressed, `plain` is its decompressed records section. */
+  constructor(bytes: Uint8Array, header: ParsedHeader, rules: RecordRules, plain?: Uint8Array) {
+    this.#cursor.openParsed(bytes, header, plain)
     this.#bytes = bytes
-    this.#at = at
+    this.#header = header
     this.#rules = rules
-    this.#baseOffset = baseOffset(bytes, at)
   }
 
   /**
@@ -85,7 +82,7 @@ export class RecordValidator {
     const cursor = this.#cursor
     const { needsKeys, timestampMinMs, timestampMaxMs } = this.#rules
     // Local variables, because this loop runs for every produced record.
-    const firstOffset = this.#baseOffset
+    const firstOffset = this.#header.baseOffset
     let index = this.#recordIndex
     let maxMs = this.#maxMs
     try {
@@ -116,7 +113,7 @@ export class RecordValidator {
   }
 
   #wrongOffset(index: number): BatchRejection {
-    const found = `record ${index} has offset delta ${this.#cursor.offset - this.#baseOffset}`
+    const found = `record ${index} has offset delta ${this.#cursor.offset - this.#header.baseOffset}`
     return rejectBatch('INVALID_RECORD', `has invalid record offsets, ${found}: number them from 0`)
   }
 
@@ -135,8 +132,7 @@ export class RecordValidator {
       const message = `has no key in record ${first}: a compacted topic requires a key`
       return { ...rejectBatch('INVALID_RECORD', message), wrongRecords: this.#keylessIndexes }
     }
-    if (maxMs !== maxTimestampMs(this.#bytes, this.#at))
-      setMaxTimestamp(this.#bytes, this.#at, maxMs)
+    if (maxMs !== this.#header.maxTimestampMs) setMaxTimestamp(this.#bytes, this.#header.at, maxMs)
     return 'sound'
   }
 }

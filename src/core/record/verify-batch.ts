@@ -3,11 +3,19 @@
  * problem, or undefined if the batch is valid.
  */
 import { crc32c } from '../../base/crc32c.ts'
+import { type Epoch, type Offset } from '../../base/id.ts'
 import { batchHeaderBytes, crcFrom } from './batch-header.ts'
 import { type ParsedHeader, parseHeader } from './parsed-batches.ts'
 
 /** The problem of a batch whose header is valid except for the codec ID. */
 export const unknownCodec = 'unknown codec'
+
+/** A header whose offsets and leader epoch are in range. */
+interface StampedHeader extends ParsedHeader {
+  readonly baseOffset: Offset
+  readonly nextOffset: Offset
+  readonly leaderEpoch: Epoch
+}
 
 export function verifyBatch(bytes: Uint8Array, at: number): string | undefined {
   const header = completeHeaderAt(bytes, at)
@@ -29,7 +37,7 @@ export function verifyHeader(bytes: Uint8Array, at: number): string | undefined 
 }
 
 /** Sanity-checks the base offset and leader epoch. The CRC does not cover them, so it cannot detect their corruption. */
-export function hasValidOffsetAndEpoch(header: ParsedHeader): boolean {
+export function hasValidOffsetAndEpoch(header: ParsedHeader): header is StampedHeader {
   return hasValidOffsets(header) && header.leaderEpoch >= 0
 }
 

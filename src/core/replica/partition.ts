@@ -130,7 +130,8 @@ export class Partition {
   /** Applies the high watermark of a fetch response, after its records were appended. Returns true if it advanced. */
   updateFollowerHighWatermark(highWatermark: Offset): boolean {
     if (this.#leader !== undefined) return false
-    const known = offset(Math.min(highWatermark, this.#log.endOffset()))
+    const end = this.#log.endOffset()
+    const known = highWatermark < end ? highWatermark : end
     if (known <= this.#highWatermark) return false
     this.#highWatermark = known
     return true

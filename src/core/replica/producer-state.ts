@@ -16,18 +16,11 @@
 import { assert } from '../../base/assert.ts'
 import { type Offset, offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../api/describe-producers.ts'
-import {
-  baseSequence,
-  batchBytes,
-  isTransactional,
-  producerEpoch,
-  producerId,
-  recordCount,
-} from '../record/batch-header.ts'
+import { RecordCursor } from '../record/batch-reader.ts'
 import { parseBatches, type ParsedBatches, type ParsedHeader } from '../record/parsed-batches.ts'
 import { isProducerReset } from '../record/producer-reset.ts'
 import { sequenceDistance, sequencePlus } from '../record/sequence.ts'
-import { markerCoordinatorEpoch, markerKind } from '../record/transaction-marker.ts'
+import { readMarker } from '../record/transaction-marker.ts'
 import { Transactions } from './transactions.ts'
 
 /** The producer and sequence numbers of one or more consecutive batches. */
@@ -298,15 +291,13 @@ export class ProducerState {
   /** A marker ends the open transaction. A marker with a higher epoch also fences the producer's old epoch. */
   #replayMarker(bytes: Uint8Array, header: ParsedHeader, nowMs: number): void {
     const { at, producerId: id, producerEpoch: epoch } = header
-    const kind = markerKind(bytes, at)
-    if (kind === undefined) return
-    const isCommit = kind === 'commit'
+    if (!header.isTransactional) return
+    const marker = readMarker(new RecordCursor().open(bytes, at))
+    if (marker === undefined) return
+    const isCommit = marker.kind === 'commit'
     this.transactions.applyMarker({ producerId: id, last: offset(header.baseOffset), isCommit })
     const known = this.#producers.get(id)
-    const coordinatorEpoch = Math.max(
-      known?.coordinatorEpoch ?? 0,
-      markerCoordinatorEpoch(bytes, at),
-    )
+    const coordinatorEpoch = Math.max(known?.coordinatorEpoch ?? 0, marker.coordinatorEpoch)
     const kept =
       known === undefined || epoch > known.epoch
         ? { epoch, isSequenceUnknown: false, ranges: [] }
@@ -359,18 +350,20 @@ export class ProducerState {
  * Extracts the producer and sequence numbers of verified batches. Returns `none` if they have no producer ID, and
  * undefined if they are not consecutive batches of one producer.
  */
-export function producerAppendOf(bytes: Uint8Array): ProducerAppend | 'none' | undefined {
-  const id = producerId(bytes, 0)
-  const epoch = producerEpoch(bytes, 0)
-  const firstSequence = baseSequence(bytes, 0)
+export function producerAppendOf(
+  headers: readonly ParsedHeader[],
+): ProducerAppend | 'none' | undefined {
+  const first = headers[0]
+  if (first === undefined) return 'none'
+  const { producerId: id, producerEpoch: epoch, baseSequence: firstSequence } = first
   let count = 0
-  for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
-    if (producerId(bytes, at) !== id) return undefined
+  for (const header of headers) {
+    if (header.producerId !== id) return undefined
     if (id < 0) continue // Ignore epoch and sequence: JavaScript clients leave them at 0.
-    if (producerEpoch(bytes, at) !== epoch) return undefined
-    if (isTransactional(bytes, at) !== isTransactional(bytes, 0)) return undefined
-    if (baseSequence(bytes, at) !== sequencePlus(firstSequence, count)) return undefined
-    count += recordCount(bytes, at)
+    if (header.producerEpoch !== epoch) return undefined
+    if (header.isTransactional !== first.isTransactional) return undefined
+    if (header.baseSequence !== sequencePlus(firstSequence, count)) return undefined
+    count += header.recordCount
   }
   if (id < 0) return 'none'
   if (epoch < 0 || firstSequence < 0) return undefined

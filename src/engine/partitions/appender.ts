@@ -3,16 +3,16 @@
  * batches imported from another cluster. Offsets are assigned synchronously, and the write becomes durable later.
  */
 import { concatBytes } from '../../base/bytes.ts'
-import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
+import { type Epoch, type NodeId, type Offset, offset } from '../../base/id.ts'
 import { reject, type Rejection } from '../../core/api/error-code.ts'
 import {
   baseOffset as offsetOf,
-  batchBytes,
   forEachBatch,
   nextOffset,
   stampBatch,
 } from '../../core/record/batch-header.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
+import { parseBatches, stampBatches } from '../../core/record/parsed-batches.ts'
 import { encodeProducerReset } from '../../core/record/producer-reset.ts'
 import { encodeMarker } from '../../core/record/transaction-marker.ts'
 import { type Leader } from '../../core/replica/leader.ts'
@@ -92,12 +92,9 @@ export class Appender {
     const { clock } = this.#deps
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()
-    let endOffset = baseOffset
-    for (let at = 0; at < records.length; at += batchBytes(records, at)) {
-      stampBatch(records, at, { baseOffset: endOffset, leaderEpoch })
-      endOffset = nextOffset(records, at)
-    }
-    hosted.appendAsLeader(records, clock.nowMs(), this.#onDurable.bind(this, hosted))
+    const batches = stampBatches(records, baseOffset, leaderEpoch)
+    const endOffset = offset(batches.headers.at(-1)?.nextOffset ?? baseOffset)
+    hosted.appendAsLeader(batches, clock.nowMs(), this.#onDurable.bind(this, hosted))
     return { leaderEpoch, baseOffset, endOffset }
   }
 
@@ -114,7 +111,8 @@ export class Appender {
       stampBatch(batches, at, { baseOffset: offsetOf(batches, at), leaderEpoch })
       endOffset = nextOffset(batches, at)
     })
-    hosted.appendAsLeader(batches, clock.nowMs(), this.#onDurable.bind(this, hosted), true)
+    const parsed = parseBatches(batches)
+    hosted.appendAsLeader(parsed, clock.nowMs(), this.#onDurable.bind(this, hosted), true)
     return { leaderEpoch, baseOffset, endOffset }
   }
 

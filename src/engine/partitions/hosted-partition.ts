@@ -24,7 +24,7 @@ import { type Writable } from '../../base/writable.ts'
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/settings/topic-settings.ts'
-import { parseBatches, type ParsedBatches } from '../../core/record/parsed-batches.ts'
+import { type ParsedBatches } from '../../core/record/parsed-batches.ts'
 import { Partition, type PartitionUpdate } from '../../core/replica/partition.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -238,7 +238,7 @@ export class HostedPartition {
 
   /** Appends stamped batches as the leader. */
   appendAsLeader(
-    bytes: Uint8Array,
+    batches: ParsedBatches,
     nowMs: number,
     listener: AppendListener,
     mayHaveGaps = false,
@@ -249,11 +249,10 @@ export class HostedPartition {
     const endBefore = this.log.endOffset()
     this.log.setRarelyRead(false)
     this.log.cacheUntilCommitted(this.state)
-    const batches = parseBatches(bytes)
     this.log.submit(batches, mayHaveGaps, listener)
     this.producers.appended(batches)
     this.counts.records += this.log.endOffset() - endBefore
-    this.counts.bytes += bytes.length
+    this.counts.bytes += batches.end
     leader.appended(endBefore, nowMs)
   }
 
@@ -363,7 +362,8 @@ export class HostedPartition {
       partition,
       leaderEpoch,
       fetchOffset: log.endOffset(),
-      durableOffset: offset(Math.min(durableOffset, corruptFrom ?? durableOffset)),
+      durableOffset:
+        corruptFrom === undefined ? durableOffset : offset(Math.min(durableOffset, corruptFrom)),
       highWatermark: this.state.highWatermark(),
       logStartOffset: log.startOffset(),
     }

@@ -27,7 +27,7 @@ import {
   type BatchRejection,
 } from '../../core/record/batch-validator.ts'
 import { inflatedBytesMax } from '../../core/record/compression.ts'
-import { type ParsedHeader } from '../../core/record/parsed-batches.ts'
+import { type ParsedHeader, type ParsedBatches } from '../../core/record/parsed-batches.ts'
 import {
   hasPlausibleMaxTimestamp,
   RecordValidator,
@@ -95,21 +95,25 @@ export class LogValidator {
   }
 
   /**
-   * Validates an entry in this turn. Returns undefined if it can be appended now, and `enqueue` if it must go through
-   * that method instead.
+   * Validates an entry in this turn. Returns its batches if they can be appended now, and `enqueue` if it must go
+   * through that method instead.
    */
   validateNow(
     key: string,
     records: Uint8Array,
     policy: WritePolicy,
-  ): BatchRejection | 'enqueue' | undefined {
+  ): ParsedBatches | BatchRejection | 'enqueue' {
     const mustWait = policy.validate !== undefined || policy.awaitCapacity !== undefined
     if (mustWait || this.#queues.has(key)) return 'enqueue'
     const rules = this.#rulesOf(policy)
     const batches = parseProduced(records)
     for (const header of batches.headers)
       if (this.#needsCodec(records, header, policy, rules)) return 'enqueue'
-    return validateBatches(batches, policy.batchBytesMax) ?? validateUncompressed(batches, rules)
+    return (
+      validateBatches(batches, policy.batchBytesMax) ??
+      validateUncompressed(batches, rules) ??
+      batches
+    )
   }
 
   /**
@@ -176,7 +180,9 @@ export class LogValidator {
     const batch = records.subarray(header.at, header.at + header.length)
     const isCompressed = header.compression !== 'none'
     if (isCompressed && !this.#needsCodec(records, header, policy, rules)) return batch
-    const done = await this.#semaphore.run(async () => this.#decode(batch, validation))
+    const done = await this.#semaphore.run(async () =>
+      this.#decode(batch, { ...header, at: 0 }, validation),
+    )
     if ('ok' in done) return done
     const { stored, plain } = done
     if (stored.length > policy.batchBytesMax) return tooLarge(stored, policy)
@@ -191,6 +197,7 @@ export class LogValidator {
   /** Decompresses a batch, validates its records and converts it to the topic's codec. */
   async #decode(
     batch: Uint8Array,
+    header: ParsedHeader,
     validation: Validation,
   ): Promise<{ readonly stored: Uint8Array; readonly plain: Uint8Array } | BatchRejection> {
     const { policy, rules } = validation
@@ -209,7 +216,7 @@ export class LogValidator {
       validation.turnBytes = 0
       await sleep(this.#clock, 0)
     }
-    const check = new RecordValidator(batch, 0, rules, plain)
+    const check = new RecordValidator(batch, header, rules, plain)
     let verdict = check.step(recordsPerTurn)
     for (; verdict === 'more'; verdict = check.step(recordsPerTurn)) await sleep(this.#clock, 0)
     if (verdict !== 'sound') return verdict

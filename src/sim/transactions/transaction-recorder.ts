@@ -2,6 +2,7 @@
 import { present } from '../../base/assert.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type ProduceRequest, type ProduceResponse } from '../../core/api/produce.ts'
+import { parseBatches } from '../../core/record/parsed-batches.ts'
 import { producerAppendOf } from '../../core/replica/producer-state.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Transport } from '../../engine/ports/transport.ts'
@@ -59,7 +60,7 @@ function writeReaderOf({
   partitions,
 }: ProduceRequest): (response: unknown) => readonly Acceptance[] {
   if (transactionalId === undefined) return () => []
-  const claims = partitions.map(({ records }) => producerAppendOf(records))
+  const claims = partitions.map(({ records }) => producerAppendOf(parseBatches(records).headers))
   return (response) =>
     (response as ProduceResponse).partitions.flatMap((entry, index) => {
       const claim = present(claims[index], 'the claim of an entry')

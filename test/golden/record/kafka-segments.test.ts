@@ -14,6 +14,7 @@ import {
 } from '../../../src/core/record/batch-reader.ts'
 import { BatchWriter, recordBytesMax } from '../../../src/core/record/batch-writer.ts'
 import { decodeControlRecord } from '../../../src/core/record/control-record.ts'
+import { parseBatches } from '../../../src/core/record/parsed-batches.ts'
 import { RecordValidator } from '../../../src/core/record/record-validator.ts'
 import { verifyBatch } from '../../../src/core/record/verify-batch.ts'
 import { stampAppendTime } from '../../../src/core/replica/append-time.ts'
@@ -148,7 +149,9 @@ test.each(segments)(
       }
       const rules = { needsKeys: false, timestampMinMs: 0, timestampMaxMs: Infinity }
       const validated = Uint8Array.from(batch)
-      expect(new RecordValidator(validated, 0, rules, plain).step(1000)).toBe('sound')
+      expect(
+        new RecordValidator(validated, parseBatches(validated).headers[0], rules, plain).step(1000),
+      ).toBe('sound')
       expect(validated).toEqual(Uint8Array.from(batch))
     }
   },

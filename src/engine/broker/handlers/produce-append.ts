@@ -8,7 +8,7 @@ import { offset } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type Acks } from '../../../core/api/produce.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { batchBytes, isTransactional, recordCount } from '../../../core/record/batch-header.ts'
+import { type ParsedBatches } from '../../../core/record/parsed-batches.ts'
 import { stampAppendTime } from '../../../core/replica/append-time.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { producerAppendOf } from '../../../core/replica/producer-state.ts'
@@ -21,7 +21,8 @@ export interface Appended extends AppendInfo {
 }
 
 export interface ValidBatches {
-  readonly records: Uint8Array
+  /** Validation may have changed their max timestamps and CRCs since they were parsed. */
+  readonly batches: ParsedBatches
   readonly acks: Acks
   readonly caller: RequestContext
 }
@@ -30,23 +31,23 @@ export interface ValidBatches {
 export function appendProduced(
   deps: BrokerDeps,
   hosted: HostedPartition,
-  { records, acks, caller }: ValidBatches,
+  { batches, acks, caller }: ValidBatches,
 ): Appended | ItemError {
   const policy = deps.writePolicies.of(hosted)
   const rejected = policy.reserved ?? deps.appender.checkImport(hosted) ?? policy.readOnly
   if (rejected !== undefined) return rejected
   const leader = present(hosted.state.leader(), 'the leader of a writable partition')
-  if (!hasOffsetsFor(hosted, records)) {
+  if (!hasOffsetsFor(hosted, batches)) {
     const message = 'there are no offsets left: use another topic'
     return partitionError(hosted, { code: 'INVALID_RECORD', message })
   }
-  const duplicateOrError = checkSequence(deps, hosted, leader, records)
+  const duplicateOrError = checkSequence(deps, hosted, leader, batches)
   if (duplicateOrError !== 'new') return duplicateOrError
   const unsafe = checkDurability(hosted, leader, acks)
   if (unsafe !== undefined) return unsafe
-  const transformed = policy.transform?.(records, caller)
+  const transformed = policy.transform?.(batches.bytes, caller)
   if (transformed?.ok === false) return transformed
-  const stored = transformed?.value ?? records
+  const stored = transformed?.value ?? batches.bytes
   const logAppendTimeMs = policy.isLogAppendTime ? deps.ports.clock.wallMs() : undefined
   if (logAppendTimeMs !== undefined) stampAppendTime(stored, logAppendTimeMs)
   const { leaderEpoch, baseOffset, endOffset } = deps.appender.append(hosted, leader, stored)
@@ -59,10 +60,9 @@ export function partitionError(hosted: HostedPartition, { code, message }: ItemE
   return { code, message: `${nameOf(hosted)}: ${message}` }
 }
 
-function hasOffsetsFor(hosted: HostedPartition, records: Uint8Array): boolean {
+function hasOffsetsFor(hosted: HostedPartition, { headers }: ParsedBatches): boolean {
   let endOffset: number = hosted.log.endOffset()
-  for (let at = 0; at < records.length; at += batchBytes(records, at))
-    endOffset += recordCount(records, at)
+  for (const { recordCount } of headers) endOffset += recordCount
   return endOffset <= Number.MAX_SAFE_INTEGER
 }
 
@@ -84,9 +84,9 @@ function checkSequence(
   { verifier }: BrokerDeps,
   hosted: HostedPartition,
   leader: Leader,
-  records: Uint8Array,
+  { headers }: ParsedBatches,
 ): Appended | ItemError | 'new' {
-  const producerAppend = producerAppendOf(records)
+  const producerAppend = producerAppendOf(headers)
   if (producerAppend === 'none') return 'new'
   if (producerAppend === undefined) {
     const message = 'the batches of a producer have non-consecutive sequence numbers'
@@ -95,7 +95,7 @@ function checkSequence(
   // Non-transactional records need no transactional ID. They would consume the sequence numbers of the producer's
   // current or next transaction, whose real records would then be treated as duplicates.
   if (
-    !isTransactional(records, 0) &&
+    headers[0]?.isTransactional === false &&
     verifier.isTransactionalProducer(hosted, producerAppend.producerId)
   ) {
     const message = `producer ${producerAppend.producerId} has a transactional ID, but these records are outside of a transaction: use a non-transactional producer`

@@ -13,6 +13,7 @@ import {
   type ProduceResponse,
 } from '../../../core/api/produce.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
+import { parseBatches, type ParsedBatches } from '../../../core/record/parsed-batches.ts'
 import { appendTimeoutCode } from '../../../core/replica/delayed-operations.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { validatedBytesPerTurn } from '../../partitions/log-validator.ts'
@@ -121,7 +122,7 @@ class ProduceCall {
         ? 'enqueue'
         : logValidator.validateNow(hosted.key, records, policy)
     if (verdict === 'enqueue') return this.#validateQueued(entry, hosted)
-    this.#append(entry, hosted, verdict ?? records)
+    this.#append(entry, hosted, verdict)
     return undefined
   }
 
@@ -133,7 +134,11 @@ class ProduceCall {
     const policy = writePolicies.of.bind(writePolicies, hosted)
     const guard = verifier.guard(hosted, records)
     const isInTime = await logValidator.enqueue({ ...produced, policy }, (validated) => {
-      this.#append(entry, hosted, guard() ?? validated)
+      this.#append(
+        entry,
+        hosted,
+        guard() ?? ('ok' in validated ? validated : parseBatches(validated)),
+      )
       announcer.flush()
       return true
     })
@@ -143,7 +148,11 @@ class ProduceCall {
   }
 
   /** Appends, wakes followers and consumers, and waits according to `acks`. The caller flushes the `Announcer`. */
-  #append(entry: Entry, hosted: HostedPartition, validated: Uint8Array | RecordsRejection): void {
+  #append(
+    entry: Entry,
+    hosted: HostedPartition,
+    validated: ParsedBatches | RecordsRejection,
+  ): void {
     if ('ok' in validated) {
       this.#reject(entry, partitionError(hosted, validated), validated.wrongRecords)
       return
@@ -153,7 +162,7 @@ class ProduceCall {
     const caller = this.#caller
     const appended = hosted.isDropped()
       ? notHosted(this.#deps, entry)
-      : appendProduced(this.#deps, hosted, { records: validated, acks, caller })
+      : appendProduced(this.#deps, hosted, { batches: validated, acks, caller })
     if ('code' in appended) {
       this.#reject(entry, appended)
       return

@@ -33,6 +33,8 @@ const magic = 0x534c4a47
 const formatNumber = 1
 const headerBytes = 64
 const entryBytes = 64
+/** Up to this size, a native CRC call costs more than it saves. */
+const portableHeadBytesMax = groupHeadBytes(4)
 const heads = new Slab()
 const kinds = ['held', 'extent', 'truncate', 'restart', 'drop', 'start'] as const
 
@@ -175,7 +177,7 @@ export function decodeGroup(bytes: Uint8Array, at: number, seed: number): Decode
 /** Computes the CRC of the header and entries, excluding the CRC field. */
 function groupCrc(head: Uint8Array, seed: number): number {
   const ofHeader = portableCrc32c(head, seed, 0, headerBytes - 4)
-  if (head.length <= groupHeadBytes(4)) return portableCrc32c(head, ofHeader, headerBytes)
+  if (head.length <= portableHeadBytesMax) return portableCrc32c(head, ofHeader, headerBytes)
   return crc32c(head.subarray(headerBytes), ofHeader)
 }
 

@@ -8,7 +8,7 @@
  */
 import { assert } from '../../../base/assert.ts'
 import { portableCrc32c } from '../../../base/crc32c.ts'
-import { epoch, type Epoch, offset, type Offset } from '../../../base/id.ts'
+import { type Epoch, type Offset } from '../../../base/id.ts'
 import {
   batchBytes,
   batchHeaderBytes,
@@ -68,9 +68,9 @@ function summarize(
   slices: readonly ParsedBatches[],
   coveredFrom: Offset | undefined,
 ): RunSummary | undefined {
-  let first: number | undefined = coveredFrom
-  let next: number | undefined = coveredFrom
-  let runEpoch: number | undefined
+  let first = coveredFrom
+  let next = coveredFrom
+  let runEpoch: Epoch | undefined
   let batchCount = 0
   let maxTimestampMs = -1
   let headersCrc = 0
@@ -80,35 +80,30 @@ function summarize(
     length += end
     batchCount += headers.length
     for (const header of headers) {
+      if (!hasValidOffsetAndEpoch(header)) return undefined
       const { at, baseOffset, leaderEpoch } = header
       first ??= baseOffset
       next ??= baseOffset
       runEpoch ??= leaderEpoch
       const isNext = coveredFrom === undefined ? baseOffset === next : baseOffset >= next
-      if (!isNext || leaderEpoch !== runEpoch || !hasValidOffsetAndEpoch(header)) return undefined
+      if (!isNext || leaderEpoch !== runEpoch) return undefined
       next = header.nextOffset
       maxTimestampMs = Math.max(maxTimestampMs, header.maxTimestampMs)
       headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
     }
   }
   if (first === undefined || next === undefined || runEpoch === undefined) return undefined
-  return {
-    first: offset(first),
-    next: offset(next),
-    epoch: epoch(runEpoch),
-    batchCount,
-    maxTimestampMs,
-    headersCrc,
-    length,
-  }
+  return { first, next, epoch: runEpoch, batchCount, maxTimestampMs, headersCrc, length }
 }
 
 /** Returns the summary of `first` followed by `run`, whose batches are `bytes`. It reads only their headers, for the CRC. */
 export function joinRuns(first: RunSummary, run: RunSummary, bytes: Uint8Array): RunSummary {
   assert(run.first === first.next && run.epoch === first.epoch, 'joined runs are not consecutive')
   let { headersCrc } = first
-  for (let at = 0, count = 0; count < run.batchCount; count++, at += batchBytes(bytes, at))
+  for (let at = 0, count = 0; count < run.batchCount; count++) {
+    if (count > 0) at += batchBytes(bytes, at)
     headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
+  }
   return {
     first: first.first,
     next: run.next,

@@ -199,6 +199,6 @@ test('a failed or expired entry is skipped, and the entries behind it are append
     expect(ends.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled'])
     expect([appended, callCount]).toEqual([['next'], 2])
     const gzip = await compressedWith('gzip', batchOf(['a']))
-    expect(validator.validateNow('t-0', gzip, policy)).toBeUndefined()
+    expect(validator.validateNow('t-0', gzip, policy)).toMatchObject({ bytes: gzip })
   })
 })

@@ -7,6 +7,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { epoch, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { parseBatches } from '../../../../src/core/record/parsed-batches.ts'
 import { withBrokers, type BrokerFixture } from './broker-fixture.ts'
 
 const transactionalId = 'transfers'
@@ -218,7 +219,7 @@ test('a hanging transaction is aborted in its partition once all coordinators ha
       const stray = { id: 777, epoch: 0 }
       const leader = present(fixture.replica(1, 't'), 'the leader')
       await new Promise((resolve) => {
-        leader.appendAsLeader(batchOf(stray, 0), fixture.nowMs(), resolve)
+        leader.appendAsLeader(parseBatches(batchOf(stray, 0)), fixture.nowMs(), resolve)
       })
       await fixture.produce(1, topicId)
       fixture.cluster.stop(fixture.node(3), 'kill')

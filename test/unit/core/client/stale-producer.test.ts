@@ -10,6 +10,7 @@ import { Accumulator, type Frame } from '../../../../src/core/client/accumulator
 import { type RecordInput } from '../../../../src/core/client/partition-queue.ts'
 import { stampBatch } from '../../../../src/core/record/batch-header.ts'
 import { recordBytesMax } from '../../../../src/core/record/batch-writer.ts'
+import { parseBatches } from '../../../../src/core/record/parsed-batches.ts'
 import { producerAppendOf, ProducerState } from '../../../../src/core/replica/producer-state.ts'
 
 const leader = nodeId(1)
@@ -45,7 +46,7 @@ test('records keep their order after a pause in which the broker expired the pro
   }
   const arrive = (frame: Frame<string>, hasEnoughInSync = true): void => {
     const run = present(frame.runs[0], 'a run')
-    const verdict = state.check(producerAppendOf(run.bytes) as never)
+    const verdict = state.check(producerAppendOf(parseBatches(run.bytes).headers) as never)
     client.finishFrame(frame)
     if (verdict.type === 'refuse') client.outOfOrder(run, nowMs)
     else if (!hasEnoughInSync) client.reenqueue(run, { atMs: nowMs, mayHaveHappened: false })

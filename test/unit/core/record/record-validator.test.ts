@@ -27,7 +27,7 @@ const rules = { needsKeys: false, timestampMinMs: -Infinity, timestampMaxMs: Inf
 
 /** Validates these records against the header of `bytes`. */
 function verdictOn(records: Uint8Array, bytes = batch, perStep = 100): unknown {
-  const check = new RecordValidator(bytes.slice(), 0, rules, records)
+  const check = new RecordValidator(bytes.slice(), parseBatches(bytes).headers[0], rules, records)
   let verdict = check.step(perStep)
   while (verdict === 'more') verdict = check.step(perStep)
   return verdict
@@ -38,7 +38,7 @@ test('valid records pass with any step size', () => {
 })
 
 test('a step validates no more records than its limit', () => {
-  const check = new RecordValidator(batch, 0, rules)
+  const check = new RecordValidator(batch, parseBatches(batch).headers[0], rules)
   expect([check.step(2), check.step(1), check.step(1)]).toEqual(['more', 'more', 'sound'])
 })
 

@@ -4,6 +4,7 @@ import { epoch, offset } from '../../../../src/base/id.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { stampBatch } from '../../../../src/core/record/batch-header.ts'
 import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
+import { parseBatches } from '../../../../src/core/record/parsed-batches.ts'
 import { decodeProducers, encodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
 import { producerAppendOf, ProducerState } from '../../../../src/core/replica/producer-state.ts'
 
@@ -120,8 +121,10 @@ test('consecutive batches of a producer form one append', () => {
     batch({ id: 7, epoch: 2, baseSequence: lastSequence }, 2),
     batch({ id: 7, epoch: 2, baseSequence: 1 }, 3),
   ])
-  expect(producerAppendOf(run)).toEqual(appendOf(lastSequence, 5, 2))
-  expect(producerAppendOf(concatBytes([batch(undefined, 1), batch(undefined, 2)]))).toBe('none')
+  expect(producerAppendOf(parseBatches(run).headers)).toEqual(appendOf(lastSequence, 5, 2))
+  expect(
+    producerAppendOf(parseBatches(concatBytes([batch(undefined, 1), batch(undefined, 2)])).headers),
+  ).toBe('none')
 })
 
 test('batches with different producers or epochs, or with a sequence gap, do not form an append', () => {
@@ -132,12 +135,16 @@ test('batches with different producers or epochs, or with a sequence gap, do not
     batch({ id: 7, epoch: 0, baseSequence: 3 }, 1),
     batch(undefined, 1),
   ])
-    expect(producerAppendOf(concatBytes([first, next]))).toBeUndefined()
-  expect(producerAppendOf(batch({ id: 7, epoch: -1, baseSequence: 0 }, 1))).toBeUndefined()
+    expect(producerAppendOf(parseBatches(concatBytes([first, next])).headers)).toBeUndefined()
+  expect(
+    producerAppendOf(parseBatches(batch({ id: 7, epoch: -1, baseSequence: 0 }, 1)).headers),
+  ).toBeUndefined()
 })
 
 test('epoch and sequence are ignored without a producer ID', () => {
-  expect(producerAppendOf(batch({ id: -1, epoch: 0, baseSequence: 0 }, 1))).toBe('none')
+  expect(
+    producerAppendOf(parseBatches(batch({ id: -1, epoch: 0, baseSequence: 0 }, 1)).headers),
+  ).toBe('none')
 })
 
 test('after a skipped range, an unknown producer may use any sequence number', () => {

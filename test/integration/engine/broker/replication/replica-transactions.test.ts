@@ -4,6 +4,7 @@ import { present } from '../../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex, type TopicId } from '../../../../../src/base/id.ts'
 import { stampBatch } from '../../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
+import { parseBatches } from '../../../../../src/core/record/parsed-batches.ts'
 import { encodeMarker } from '../../../../../src/core/record/transaction-marker.ts'
 import { decodeProducers } from '../../../../../src/core/replica/producer-snapshot.ts'
 import { withBrokers, type BrokerFixture } from '../broker-fixture.ts'
@@ -28,7 +29,7 @@ async function write(
         })
   stampBatch(bytes, 0, { baseOffset: hosted.log.endOffset(), leaderEpoch })
   await new Promise((resolve) => {
-    hosted.appendAsLeader(bytes, fixture.nowMs(), resolve)
+    hosted.appendAsLeader(parseBatches(bytes), fixture.nowMs(), resolve)
   })
   expect(await fixture.produce(leaderId, hosted.topicId)).not.toHaveProperty('error')
 }

@@ -5,6 +5,7 @@ import { utf8 } from '../../../../../src/base/bytes.ts'
 import { epoch, offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { stampBatch } from '../../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
+import { parseBatches } from '../../../../../src/core/record/parsed-batches.ts'
 import { encodeMarker } from '../../../../../src/core/record/transaction-marker.ts'
 import { manifestAt, prefixOf } from '../../../../../src/sim/tiered/stored-batches.ts'
 import { storeSettings } from '../../tiered/tiered-fixture.ts'
@@ -34,7 +35,7 @@ async function appendEach(fixture: BrokerFixture, batches: readonly Uint8Array[]
   for (const bytes of batches) {
     stampBatch(bytes, 0, { baseOffset: hosted.log.endOffset(), leaderEpoch })
     await new Promise((resolve) => {
-      hosted.appendAsLeader(bytes, fixture.nowMs(), resolve)
+      hosted.appendAsLeader(parseBatches(bytes), fixture.nowMs(), resolve)
     })
     hosted.log.checkpointSoon()
     await fixture.sleep(500)

@@ -8,6 +8,7 @@ import { ByteWriter, concatBytes, utf8 } from '../../../../../src/base/bytes.ts'
 import { nodeId } from '../../../../../src/base/id.ts'
 import { offsetsTopic, transactionsTopic } from '../../../../../src/core/api/internal-topics.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
+import { parseBatches } from '../../../../../src/core/record/parsed-batches.ts'
 import { listGroups } from '../../../../../src/core/wire/apis/group-admin.ts'
 import { withTieredCluster, type TieredFixture } from '../../tiered/tiered-fixture.ts'
 
@@ -34,7 +35,7 @@ async function store(
     leaderEpoch: present(replica.state.leader(), 'a leader').registration().leaderEpoch,
   })
   await new Promise((resolve) => {
-    replica.appendAsLeader(batch, fixture.on.nowMs(), resolve)
+    replica.appendAsLeader(parseBatches(batch), fixture.on.nowMs(), resolve)
   })
 }
 
