@@ -1,6 +1,9 @@
 /** The rule by which principals share a bounded table, so that none can fill it for the others. */
 import { assert } from './assert.ts'
 
+/** This many principals stay listed without slots, because a small `Map` reallocates its table on each deletion. */
+const idleCountMax = 4
+
 /**
  * Whether a principal that holds `ownCount` of the `usedCount` slots in use may take another. It must hold fewer than
  * are free, so the first principal can take half of the table, the second half of the rest, and so on.
@@ -34,7 +37,7 @@ export class FairShare {
   release(principal: string, count = 1): void {
     const ownCount = (this.#counts.get(principal) ?? 0) - count
     assert(ownCount >= 0, 'a principal released more slots than it holds')
-    if (ownCount === 0) this.#counts.delete(principal)
+    if (ownCount === 0 && this.#counts.size > idleCountMax) this.#counts.delete(principal)
     else this.#counts.set(principal, ownCount)
     this.#usedCount -= count
   }

@@ -22,6 +22,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   connections: ['max.connections', 'max.connections.per.ip', 'max.connections.per.ip.overrides'],
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
+    'base/fair-share.ts#idleCountMax',
     'core/access/authorizer.ts#topicCountMax',
     'core/backup/series.ts#pointCountMax',
     'core/mirror/history.ts#epochRangeCountMax',

@@ -16,12 +16,18 @@ import { type Decision, type KeyedRecord } from '../../core/state-machine/state-
 import { type Clock, type Timer } from '../ports/clock.ts'
 import { TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 import { type LeaderLog } from './leader-log.ts'
+import { TermRequest } from './term-request.ts'
 
 /** The limit on pending requests, of which one principal gets half. Further ones are rejected with THROTTLED. */
 const waitingCountMax = 32_768
 /** A batch is closed once it reaches this size. */
 const batchBytesMin = 256 * 1024
 const wheelSlotMs = 10
+const endOfTick = Promise.resolve()
+const throttled = reject(
+  'THROTTLED',
+  'Too many changes are waiting to be committed: try again shortly.',
+)
 
 export interface LeaderTermOptions<R> {
   readonly log: LeaderLog
@@ -41,24 +47,13 @@ export interface LeaderTermOptions<R> {
   readonly endedError: () => Rejection
 }
 
-/** A request whose `decide` has not been called yet. */
-interface PendingDecision<R> {
-  readonly decide: () => DecidedRecords<R>
-  readonly reject: (rejection: Rejection) => void
-  readonly fail: (cause: unknown) => void
-  readonly deadlineAtMs: number
-}
-
-interface DecidedRecords<R> {
-  readonly records: readonly R[]
-  readonly respond: (baseOffset: Offset) => void
-}
+type PendingDecision<R> = Omit<TermRequest<R, unknown>, 'outcome'>
 
 /** A request that waits for the commit of a batch. */
 interface WaitingRequest {
-  readonly respond: () => void
-  readonly reject: (rejection: Rejection) => void
-  readonly isRead: boolean
+  readonly request: PendingDecision<unknown>
+  /** The offset of its first record. Undefined if it appended nothing. */
+  readonly baseOffset: Offset | undefined
   readonly timer: WheelEntry | undefined
 }
 
@@ -114,55 +109,29 @@ export class LeaderTerm<R> {
    * result is REQUEST_TIMED_OUT, and the records may or may not be committed. A decision without records also waits for
    * the followers to confirm leadership, unless `allowsStale` is set.
    */
-  async execute<T>(
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
+  execute<T>(
     decide: () => Decision<R, T>,
     deadlineAtMs = Infinity,
     allowsStale = false,
     principal = localNodePrincipal,
   ): Promise<Outcome<T>> {
-    if (!this.isActive()) return this.#options.endedError()
-    if (!this.#waiting.admits(principal))
-      return reject('THROTTLED', 'Too many changes are waiting to be committed: try again shortly.')
-    this.#waiting.take(principal)
-    const { confirmLeadership } = this.#options.log
-    const observed = { isRead: false }
-    try {
-      const responded = new Promise<Outcome<T>>((resolve, reject) => {
-        this.#requests.push({
-          decide: () => {
-            const decision = decide()
-            observed.isRead = revealsState(decision)
-            if (!decision.ok)
-              return {
-                records: [],
-                respond: () => {
-                  resolve(decision)
-                },
-              }
-            const { records, reply } = decision
-            return {
-              records,
-              respond: (at) => {
-                resolve({ ok: true, value: reply(at) })
-              },
-            }
-          },
-          reject: resolve,
-          fail: reject,
-          deadlineAtMs,
-        })
-      })
-      if (this.#options.lingerMs > 0) await Promise.resolve()
-      this.#runSoon()
-      const outcome = await responded
-      if (!observed.isRead || allowsStale || confirmLeadership === undefined) return outcome
-      return (await confirmLeadership(deadlineAtMs)) ?? outcome
-    } finally {
-      this.#waiting.release(principal)
-    }
+    if (!this.isActive()) return Promise.resolve(this.#options.endedError())
+    if (!this.#waiting.admits(principal)) return Promise.resolve(throttled)
+    const confirm = allowsStale ? undefined : this.#options.log.confirmLeadership
+    const request = new TermRequest(decide, {
+      deadlineAtMs,
+      confirm,
+      principal,
+      slots: this.#waiting,
+    })
+    this.#requests.push(request)
+    if (this.#options.lingerMs === 0) this.#runSoon()
+    else if (this.#requests.length === 1) endOfTick.then(this.#runSoon, this.#runSoon)
+    return request.outcome
   }
 
-  #runSoon(): void {
+  readonly #runSoon = (): void => {
     if (this.#lingerTimer !== undefined || this.#requests.length === 0) return
     const { clock, lingerMs } = this.#options
     const dueInMs = this.#appendedAtMs + lingerMs - clock.nowMs()
@@ -197,9 +166,9 @@ export class LeaderTerm<R> {
     let rejection = log.rejection()
     let batch: Batch | undefined
     for (const request of requests) {
-      const { records, respond } = request.decide()
+      const records = request.decide()
       if (records.length === 0) {
-        this.#completeRead(request, respond)
+        this.#completeRead(request)
         continue
       }
       if (rejection !== undefined) {
@@ -207,7 +176,7 @@ export class LeaderTerm<R> {
         continue
       }
       batch ??= this.#newBatch()
-      this.#add(batch, { request, records, respond })
+      this.#add(batch, request, records)
       if (batch.bytes < batchBytesMin) continue
       this.#append(batch)
       batch = undefined
@@ -220,12 +189,9 @@ export class LeaderTerm<R> {
    * Completes a request that appended nothing. It may have read the effects of any appended batch, so it waits until
    * all are committed.
    */
-  #completeRead(request: PendingDecision<R>, respond: (baseOffset: Offset) => void): void {
-    const read = (): void => {
-      respond(offset(0))
-    }
-    if (this.#newest === undefined) read()
-    else this.#newest.waiting.push(this.#createWaiter(request, read, true))
+  #completeRead(request: PendingDecision<R>): void {
+    if (this.#newest === undefined) request.respond(offset(0))
+    else this.#newest.waiting.push(this.#createWaiter(request, undefined))
   }
 
   #newBatch(): Batch {
@@ -235,8 +201,7 @@ export class LeaderTerm<R> {
     return batch
   }
 
-  #add(batch: Batch, what: DecidedRecords<R> & { readonly request: PendingDecision<R> }): void {
-    const { request, records, respond } = what
+  #add(batch: Batch, request: PendingDecision<R>, records: readonly R[]): void {
     const { encode, replay } = this.#options
     const baseOffset = this.#endOffset
     for (const record of records) {
@@ -246,26 +211,18 @@ export class LeaderTerm<R> {
     }
     this.#endOffset = offset(baseOffset + records.length)
     replay(records, baseOffset)
-    batch.waiting.push(
-      this.#createWaiter(
-        request,
-        () => {
-          respond(baseOffset)
-        },
-        false,
-      ),
-    )
+    batch.waiting.push(this.#createWaiter(request, baseOffset))
   }
 
-  #createWaiter(request: PendingDecision<R>, respond: () => void, isRead: boolean): WaitingRequest {
-    const { deadlineAtMs, reject: rejectRequest } = request
+  #createWaiter(request: PendingDecision<R>, baseOffset: Offset | undefined): WaitingRequest {
+    const { deadlineAtMs } = request
     const onTimeout = (): void => {
-      rejectRequest(
+      request.reject(
         reject('REQUEST_TIMED_OUT', 'The commit timed out: the change may still be applied.'),
       )
     }
     const timer = deadlineAtMs === Infinity ? undefined : this.#wheel.at(deadlineAtMs, onTimeout)
-    return { respond, reject: rejectRequest, isRead, timer }
+    return { request, baseOffset, timer }
   }
 
   #append(batch: Batch): void {
@@ -286,23 +243,14 @@ export class LeaderTerm<R> {
 
   #completeBatch(batch: Batch, isCommitted: boolean): void {
     if (this.#newest === batch) this.#newest = undefined
-    for (const { respond, reject: rejectRequest, isRead, timer } of batch.waiting) {
+    for (const { request, baseOffset, timer } of batch.waiting) {
       timer?.cancel()
-      if (isCommitted) respond()
-      else rejectRequest(isRead ? this.#options.endedError() : unknownOutcome())
+      if (isCommitted) request.respond(baseOffset ?? offset(0))
+      else request.reject(baseOffset === undefined ? this.#options.endedError() : unknownOutcome())
     }
     if (!isCommitted) this.end()
     else if (this.#lingerTimer !== undefined && this.#newest === undefined) this.#run()
   }
-}
-
-/**
- * Whether a decision is a read, whose result a deposed leader must not return. CONCURRENT_TRANSACTIONS only asks the
- * caller to retry. Nearly every transaction gets it while the previous one's markers are written, so confirming it
- * would add a replication round trip to each.
- */
-function revealsState<R, T>(decision: Decision<R, T>): boolean {
-  return decision.ok ? decision.records.length === 0 : decision.code !== 'CONCURRENT_TRANSACTIONS'
 }
 
 function unknownOutcome(): Rejection {

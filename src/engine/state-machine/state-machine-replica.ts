@@ -25,7 +25,7 @@ import { LeaderTerm } from './leader-term.ts'
 const lingerMs = 5
 const readRetryMs = 200
 /** No request waits for a follower's state, so it replays in batches instead of competing with each append. */
-const followerReplayDelayMs = 100
+const followerReplayDelayMs = 500
 
 export interface StateMachineReplicaOptions<M extends StateMachine<R>, R> {
   readonly plan: StateMachineSpec<M, R>
@@ -199,6 +199,7 @@ export class StateMachineReplica<M extends StateMachine<R>, R> {
 function keyedRecordOf(view: RecordView): KeyedRecord {
   const key = view.key()
   const value = view.value()
+  if (key && value) return { key, value }
   return { ...(key && { key }), ...(value && { value }) }
 }
 

@@ -11,8 +11,8 @@ export const termMutants: readonly Mutant[] = [
     inGate: true,
     firstSeed: 17,
     file: 'src/engine/state-machine/leader-term.ts',
-    find: 'if (this.#newest === undefined) read()',
-    replacement: 'if (this.#newest === undefined || this.#newest.bytes >= 0) read()',
+    find: 'if (this.#newest === undefined) request.respond(',
+    replacement: 'if (this.#newest === undefined || this.#newest.bytes >= 0) request.respond(',
     scenario: 'counters',
     seedCountMax: 5,
   },
@@ -36,9 +36,8 @@ export const termMutants: readonly Mutant[] = [
   {
     name: 'a leader serves reads without confirmation from its followers',
     file: 'src/engine/state-machine/leader-term.ts',
-    find: 'if (!observed.isRead || allowsStale || confirmLeadership === undefined) return outcome',
-    replacement:
-      'if (!observed.isRead || !allowsStale || confirmLeadership === undefined) return outcome',
+    find: 'allowsStale ? undefined : this.#options.log.confirmLeadership',
+    replacement: 'allowsStale ? this.#options.log.confirmLeadership : undefined',
     scenario: 'counters',
     seedCountMax: 1,
     stagedIn: 'test/integration/engine/state-machine/linearizable-reads.test.ts',

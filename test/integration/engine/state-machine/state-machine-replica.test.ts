@@ -146,7 +146,7 @@ test('a follower replays many commits with one read, and a new leader does not w
     const running = replica.run(stop.signal)
     await sleep(clock, 1)
     for (let index = 0; index < 20; index++) await commit()
-    await sleep(clock, 200)
+    await sleep(clock, 600)
     expect(log.reads).toEqual([[0, 20]])
     await commit()
     log.lead()
