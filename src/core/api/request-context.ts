@@ -29,7 +29,10 @@ export interface RequestContext {
   readonly peer: string
   /** On the node's monotonic clock. After this time the caller no longer waits for the response. */
   readonly deadlineAtMs: number
-  /** Aborted by a Cancel message or a disconnect. Absent if the request cannot be canceled. */
+  /**
+   * Aborted by a Cancel message or a disconnect. Absent if the request cannot be canceled. It may be a getter, which
+   * `{ ...context }` does not copy.
+   */
   readonly signal?: AbortSignal
   /** Aborts together with `signal`. A handler that uses only this saves the server from creating an `AbortSignal`. */
   readonly abortSource?: AbortSource

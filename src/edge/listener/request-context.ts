@@ -2,6 +2,7 @@
  * The server-side context of one request: the caller's identity, the deadline and cancellation. The abort signal is
  * created on first access, because an AbortController costs as much as decoding a small request.
  */
+import { AbortFlag } from '../../core/api/abort-flag.ts'
 import { type BrokerHello, type Hello } from '../../core/api/hello.ts'
 import { type AbortSource, anonymous, type RequestContext } from '../../core/api/request-context.ts'
 
@@ -16,26 +17,6 @@ export interface CallerInfo {
   /** The connection's memory account, whose signal aborts when the connection closes. */
   readonly memory?: { readonly closedSignal: AbortSignal }
   readonly pause?: (ms: number) => void
-}
-
-/** An abort flag with listeners, without the event objects and option checks of an `AbortSignal`. */
-class AbortFlag implements AbortSource {
-  aborted = false
-  #listeners: readonly (() => void)[] | undefined
-
-  addEventListener(_: 'abort', listener: () => void): void {
-    this.#listeners = this.#listeners?.concat(listener) ?? [listener]
-  }
-
-  removeEventListener(_: 'abort', listener: () => void): void {
-    this.#listeners = this.#listeners?.filter((other) => other !== listener)
-  }
-
-  abort(): void {
-    if (this.aborted) return
-    this.aborted = true
-    for (const listener of this.#listeners ?? []) listener()
-  }
 }
 
 /** The context that a handler receives. */

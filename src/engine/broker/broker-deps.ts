@@ -4,6 +4,7 @@
 import { FairShare } from '../../base/fair-share.ts'
 import { type Offset } from '../../base/id.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
+import { type Hello } from '../../core/api/hello.ts'
 import { type JobLocation } from '../../core/schedule/repeating.ts'
 import { dynamicSetting, type NodeConfigContext } from '../../core/config/effective-config.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
@@ -170,8 +171,7 @@ export function createBrokerDeps(
   const { adminConnection, registrationState } = base
   const schemas = createSchemaRegistry({ ...base, ...leaderDeps })
   const controllerChanged = quorum.leadershipChanged
-  const addPartitions: AddPartitionsToTransaction = async (request, deadlineAtMs) =>
-    addPartitionsToTransaction(base, request, deadlineAtMs)
+  const addPartitions: AddPartitionsToTransaction = addPartitionsToTransaction.bind(undefined, base)
   const replicationDeps = createReplicationDeps(options, base, leaderDeps)
   const deps: Omit<BrokerDeps, 'schedules'> = {
     ...base,
@@ -221,7 +221,7 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     new NodeConnection({
       transport,
       target: () => quorum.leadership().leaderEndpoint,
-      hello: () => helloOf({ identity, registrationState, directories }),
+      hello: currentHello({ identity, registrationState, directories }),
     })
   const peers = new Peers({
     metadata,
@@ -233,7 +233,7 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     peers,
     clock,
     localId: identity.nodeId,
-    hello: () => helloOf({ identity, registrationState, directories }),
+    hello: currentHello({ identity, registrationState, directories }),
   })
   const background = new Lifecycle(telemetry, options.onFailure)
   const nodeConfig = { nodeId: identity.nodeId, settings }
@@ -254,8 +254,9 @@ function createBaseDeps(options: BrokerOptions): BaseDeps {
     throttle: new ReplicationQuotaManager({
       clock,
       nodeConfig,
+      metadata,
       localId: identity.nodeId,
-      layers: () => metadata.current(),
+      closing: background.signal,
     }),
     background,
     peerConnections,
@@ -368,7 +369,7 @@ function createReplicationDeps(
     purgatory: base.purgatory,
     throttle: base.throttle,
     localId: identity.nodeId,
-    hello: () => helloOf(base),
+    hello: currentHello(base),
     waitMsMax: settings['replica.fetch.wait.max.ms'],
     bytesMax: settings['replica.fetch.response.max.bytes'],
   })
@@ -408,9 +409,16 @@ function createReplicationDeps(
   return { fetchers, moves, tiers, replicas }
 }
 
-function helloOf(
+/** Every request to another node needs the Hello, so it is rebuilt only when the broker epoch changes. */
+function currentHello(
   from: Pick<BaseDeps, 'identity' | 'registrationState' | 'directories'>,
-): ReturnType<typeof brokerHello> {
-  const ids = from.directories.all().map(({ directoryId }) => directoryId)
-  return brokerHello(from.identity, from.registrationState, ids)
+): () => Hello {
+  const { identity, registrationState, directories } = from
+  const ids = directories.all().map(({ directoryId }) => directoryId)
+  let hello = brokerHello(identity, registrationState, ids)
+  return () => {
+    if (hello.broker?.brokerEpoch !== registrationState.brokerEpoch())
+      hello = brokerHello(identity, registrationState, ids)
+    return hello
+  }
 }

@@ -16,9 +16,15 @@ export interface NodeConnectionDeps {
   readonly hello: () => Hello
 }
 
+interface OpenChannel {
+  readonly endpoint: Endpoint
+  readonly hello: Hello
+  readonly channel: Channel
+}
+
 export class NodeConnection {
   readonly #deps: NodeConnectionDeps
-  #open: { readonly key: string; readonly channel: Channel } | undefined
+  #open: OpenChannel | undefined
   #closing: Promise<void> = Promise.resolve()
   #isClosed = false
 
@@ -35,13 +41,13 @@ export class NodeConnection {
     const endpoint = this.#deps.target()
     if (this.#isClosed) throw new TransportFault('closed', 'the connection to the node is closed')
     if (endpoint === undefined) return reject('NOT_CONTROLLER', 'no active controller is known')
-    return this.#channel(endpoint).request(api, request, options)
+    return await this.#channel(endpoint).request(api, request, options)
   }
 
   /** Whether the target is known, and is not the one that the last request went to. */
   hasNewTarget(): boolean {
     const endpoint = this.#deps.target()
-    return endpoint !== undefined && this.#open?.key !== keyOf(endpoint, this.#deps.hello())
+    return endpoint !== undefined && !isOpenTo(this.#open, endpoint, this.#deps.hello())
   }
 
   /** Closes the connection. Concurrent calls all wait until it is closed. */
@@ -53,11 +59,10 @@ export class NodeConnection {
 
   #channel(endpoint: Endpoint): Channel {
     const hello = this.#deps.hello()
-    const key = keyOf(endpoint, hello)
-    if (this.#open?.key === key) return this.#open.channel
+    if (this.#open !== undefined && isOpenTo(this.#open, endpoint, hello)) return this.#open.channel
     this.#drop()
     const channel = this.#deps.transport.connect({ ...endpoint, hello, role: 'broker' })
-    this.#open = { key, channel }
+    this.#open = { endpoint, hello, channel }
     return channel
   }
 
@@ -69,6 +74,7 @@ export class NodeConnection {
   }
 }
 
-function keyOf({ host, port }: Endpoint, hello: Hello): string {
-  return `${host}:${port}/${hello.broker?.brokerEpoch ?? ''}`
+function isOpenTo(open: OpenChannel | undefined, { host, port }: Endpoint, hello: Hello): boolean {
+  if (open?.endpoint.host !== host || open.endpoint.port !== port) return false
+  return open.hello.broker?.brokerEpoch === hello.broker?.brokerEpoch
 }

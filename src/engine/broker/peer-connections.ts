@@ -3,10 +3,15 @@
  * in process, which covers a third of the transaction traffic in a three-broker cluster.
  */
 import { type NodeId } from '../../base/id.ts'
+import { AbortFlag, signalOf } from '../../core/api/abort-flag.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Hello } from '../../core/api/hello.ts'
+import { type Hello, type BrokerHello } from '../../core/api/hello.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
-import { localNodePrincipal, type RequestContext } from '../../core/api/request-context.ts'
+import {
+  localNodePrincipal,
+  type RequestContext,
+  type AbortSource,
+} from '../../core/api/request-context.ts'
 import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type RequestOptions, type Transport } from '../ports/transport.ts'
@@ -26,6 +31,35 @@ export interface PeerConnectionsDeps {
   readonly transport: Transport
   readonly peers: Peers
   readonly hello: () => Hello
+}
+
+/** The context of a request to this broker itself. Few handlers need an `AbortSignal`, so it is created on first access. */
+class LocalContext implements RequestContext {
+  readonly principal = localNodePrincipal
+  readonly listener = ''
+  readonly clientId: string
+  readonly peer: string
+  readonly deadlineAtMs: number
+  readonly abortSource: AbortSource
+  declare readonly broker?: BrokerHello
+  #signal: AbortSignal | undefined
+
+  constructor(
+    peer: string,
+    hello: Hello,
+    deadlineAtMs: number,
+    source: AbortSource = new AbortFlag(),
+  ) {
+    this.clientId = hello.clientId
+    this.peer = peer
+    this.deadlineAtMs = deadlineAtMs
+    this.abortSource = source
+    if (hello.broker !== undefined) this.broker = hello.broker
+  }
+
+  get signal(): AbortSignal {
+    return (this.#signal ??= signalOf(this.abortSource))
+  }
 }
 
 export class PeerConnections {
@@ -50,7 +84,9 @@ export class PeerConnections {
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']> | undefined> {
     if (to === this.#deps.localId && this.#localHandler !== undefined)
-      return this.#untilClosed(this.#localHandler(call.api, call.request, this.#context(options)))
+      return await this.#untilClosed(
+        this.#localHandler(call.api, call.request, this.#context(options)),
+      )
     try {
       return await this.#connectionTo(to).request(call.api, call.request, options)
     } catch (cause) {
@@ -75,16 +111,7 @@ export class PeerConnections {
 
   #context({ timeoutMs, signal }: RequestOptions): RequestContext {
     const { localId, hello, clock } = this.#deps
-    const { clientId, broker } = hello()
-    return {
-      principal: localNodePrincipal,
-      listener: '',
-      clientId,
-      peer: `broker ${localId}`,
-      deadlineAtMs: clock.nowMs() + timeoutMs,
-      ...(signal && { signal }),
-      ...(broker && { broker }),
-    }
+    return new LocalContext(`broker ${localId}`, hello(), clock.nowMs() + timeoutMs, signal)
   }
 
   /** Resolves with the response, or with undefined if `close` is called first. */

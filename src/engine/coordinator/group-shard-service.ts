@@ -387,9 +387,16 @@ export class GroupShardService {
 
   #view(groups: GroupStateMachine): GroupsView {
     const { ports, settings, topics, configOf } = this.#deps
-    const time = { nowMs: ports.clock.nowMs(), timeMs: ports.clock.wallMs() }
-    const inMemory = { classic: this.#classic.active, storeReports: this.#heartbeats.storeReports }
-    return { groups, ...inMemory, topics: topics(), settings, configOf, ...time }
+    return {
+      groups,
+      classic: this.#classic.active,
+      storeReports: this.#heartbeats.storeReports,
+      topics: topics(),
+      settings,
+      configOf,
+      nowMs: ports.clock.nowMs(),
+      timeMs: ports.clock.wallMs(),
+    }
   }
 
   #callerOf({ clientId, peer, principal }: RequestContext): Caller {

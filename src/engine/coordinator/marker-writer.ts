@@ -4,13 +4,14 @@
  * deleted topics need no marker.
  */
 import { type NodeId, type PartitionIndex } from '../../base/id.ts'
+import { type Writable } from '../../base/writable.ts'
 import { type ItemError, type Outcome } from '../../core/api/error-code.ts'
 import {
   type WriteTransactionMarkersRequest,
   type WriteTransactionMarkersResponse,
 } from '../../core/api/transactions.ts'
 import { type EndingTransaction } from '../../core/coordinator/transaction/transaction-state-machine.ts'
-import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { type MetadataImage, type PartitionRegistration } from '../../core/metadata/image/image.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { RejectionMonitor } from '../runtime/rejection-monitor.ts'
@@ -65,7 +66,8 @@ export class MarkerWriter {
     try {
       return await this.#write(ending, coordinator)
     } finally {
-      this.#remaining.delete(keyOf(ending, coordinator.coordinatorEpoch))
+      if (this.#remaining.size > 0)
+        this.#remaining.delete(keyOf(ending, coordinator.coordinatorEpoch))
     }
   }
 
@@ -82,19 +84,18 @@ export class MarkerWriter {
     coordinator: Parameters<MarkerWriter['write']>[1],
   ): Promise<MarkerWriteResult> {
     let result: MarkerWriteResult = 'written'
-    let remaining: readonly MarkedPartition[] = ending.topics.flatMap(({ topic, partitions }) =>
-      partitions.map((partition) => ({ topic, partition })),
-    )
+    let remaining: MarkedPartition[] = []
+    for (const { topic, partitions } of ending.topics)
+      for (const partition of partitions) remaining.push({ topic, partition })
     const leaders = (): string => [...this.#byLeader(remaining).keys()].join()
     const retries = this.#deps.leaderCalls.retries(leaders, coordinator)
     while (!coordinator.signal.aborted) {
-      const byLeader = this.#byLeader(remaining)
-      const failed = [...byLeader].map(async ([leader, partitions]) =>
-        leader === undefined
-          ? partitions
-          : this.#writeAt(leader, partitions, { ending, ...coordinator }),
-      )
-      const results = (await Promise.all(failed)).flat()
+      const results: MarkedPartition[] = []
+      const { coordinatorEpoch } = coordinator
+      const writes: Promise<void>[] = []
+      for (const [leader, partitions] of this.#byLeader(remaining))
+        writes.push(this.#writeAt(leader, partitions, { ending, coordinatorEpoch }, results))
+      await (writes.length === 1 ? writes[0] : Promise.all(writes))
       remaining = results.filter(({ error }) => error?.code !== 'CONCURRENT_TRANSACTIONS')
       if (remaining.length < results.length) result = 'followed'
       if (remaining.length === 0) {
@@ -109,68 +110,81 @@ export class MarkerWriter {
     return 'stopped'
   }
 
-  /** Returns the partitions that still need a marker, and those where the next transaction has begun. */
+  /** Adds to `results` the partitions that still need a marker, and those where the next transaction has begun. */
   async #writeAt(
-    leader: NodeId,
+    leader: NodeId | undefined,
     partitions: readonly MarkedPartition[],
     context: {
       readonly ending: EndingTransaction
       readonly coordinatorEpoch: number
     },
-  ): Promise<readonly MarkedPartition[]> {
+    results: MarkedPartition[],
+  ): Promise<void> {
     const { producerId, producerEpoch, isCommit, hasNewEpoch } = context.ending
     const topics = partitions.map(({ topic, partition }) => ({ topic, partitions: [partition] }))
     const { coordinatorEpoch } = context
-    const outcome = await this.#send(leader, {
+    const marker: Writable<MarkerToWrite> = {
       producerId,
       producerEpoch,
       isCommit,
       coordinatorEpoch,
       topics,
-      ...(hasNewEpoch && { hasNewEpoch }),
-    })
+    }
+    if (hasNewEpoch) marker.hasNewEpoch = true
+    const outcome = leader === undefined ? undefined : await this.#enqueue(leader, marker).outcome
     if (outcome?.ok === false) this.#rejections.recordRejection(outcome, producerId)
-    if (outcome?.ok !== true) return partitions
-    return outcome.value.failed.filter((failed) => failed.producerId === producerId)
+    const failed =
+      outcome?.ok === true
+        ? outcome.value.failed.filter((each) => each.producerId === producerId)
+        : partitions
+    for (const each of failed) results.push(each)
   }
 
-  /** Markers for the same leader that are submitted in the same turn of the event loop share one request. */
-  async #send(to: NodeId, marker: MarkerToWrite): Promise<Awaited<PendingRequest['outcome']>> {
-    const pending = this.#pending.get(to)
-    if (pending !== undefined) {
-      pending.markers.push(marker)
-      return pending.outcome
+  /** Markers for the same leader that are submitted before the next microtask share one request. */
+  #enqueue(to: NodeId, marker: MarkerToWrite): PendingRequest {
+    let pending = this.#pending.get(to)
+    if (pending === undefined) {
+      const markers: MarkerToWrite[] = []
+      pending = { markers, outcome: this.#sendSoon(to, markers) }
+      this.#pending.set(to, pending)
     }
-    const markers = [marker]
-    const outcome = Promise.resolve().then(async () => {
-      this.#pending.delete(to)
-      // A broker that still leads one of the partitions is alive, and reports the others in its response.
-      const leader: LeaderLookup = () => (this.#leadsAny(to, markers) ? to : undefined)
-      const call = { api: 'write-transaction-markers', request: { markers } } as const
-      return this.#deps.leaderCalls.attempt(leader, call, { timeoutMs })
-    })
-    this.#pending.set(to, { markers, outcome })
-    return outcome
+    pending.markers.push(marker)
+    return pending
+  }
+
+  async #sendSoon(to: NodeId, markers: readonly MarkerToWrite[]): PendingRequest['outcome'] {
+    await Promise.resolve()
+    this.#pending.delete(to)
+    // A broker that still leads one of the partitions is alive, and reports the others in its response.
+    const leader: LeaderLookup = () => (this.#leadsAny(to, markers) ? to : undefined)
+    const call = { api: 'write-transaction-markers', request: { markers } } as const
+    return await this.#deps.leaderCalls.attempt(leader, call, { timeoutMs })
   }
 
   #leadsAny(broker: NodeId, markers: readonly MarkerToWrite[]): boolean {
     return markers.some(({ topics }) =>
       topics.some(({ topic, partitions }) =>
-        this.#byLeader(partitions.map((partition) => ({ topic, partition }))).has(broker),
+        partitions.some(
+          (partition) => this.#registrationOf({ topic, partition })?.leader === broker,
+        ),
       ),
     )
+  }
+
+  /** Undefined if the topic was deleted. */
+  #registrationOf({ topic, partition }: MarkedPartition): PartitionRegistration | undefined {
+    const { topicIds, topics } = this.#deps.image()
+    const topicId = topicIds.get(topic)
+    return topicId === undefined ? undefined : topics.get(topicId)?.partitions[partition]
   }
 
   #byLeader(
     partitions: readonly MarkedPartition[],
   ): ReadonlyMap<NodeId | undefined, readonly MarkedPartition[]> {
-    const { topicIds, topics } = this.#deps.image()
     const byLeader = new Map<NodeId | undefined, MarkedPartition[]>()
     for (const marked of partitions) {
-      const topicId = topicIds.get(marked.topic)
-      const partition =
-        topicId === undefined ? undefined : topics.get(topicId)?.partitions[marked.partition]
-      if (partition === undefined) continue // The topic was deleted.
+      const partition = this.#registrationOf(marked)
+      if (partition === undefined) continue
       const known = byLeader.get(partition.leader)
       if (known === undefined) byLeader.set(partition.leader, [marked])
       else known.push(marked)

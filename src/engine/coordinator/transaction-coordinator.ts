@@ -372,7 +372,11 @@ export class TransactionCoordinator {
     if (this.#completing.has(key)) return
     this.#completing.add(key)
     this.#options.background.spawn('end-transaction', async () => {
-      await this.#complete(shard, ending, atMs).finally(() => this.#completing.delete(key))
+      try {
+        await this.#complete(shard, ending, atMs)
+      } finally {
+        this.#completing.delete(key)
+      }
     })
   }
 
@@ -429,7 +433,7 @@ export class TransactionCoordinator {
   ): Promise<void> {
     const { ports } = this.#options
     const { transactionalId } = ending
-    await new Promise<void>((resolve) => {
+    await new Promise<unknown>((resolve, reject) => {
       let begun: Exclude<NextTransaction, 'unknown'> | undefined
       const isPending = (): boolean => this.#pendingCompletions.get(transactionalId) === pending
       const flush = (): void => {
@@ -440,7 +444,7 @@ export class TransactionCoordinator {
           (machine) => machine.decideComplete(ending, nowMs, begun),
           this.#backgroundOptions(),
         )
-        resolve(completed.then(() => undefined))
+        completed.then(resolve, reject)
       }
       const begin: PendingCompletion['begin'] = async (request, { deadlineAtMs }) => {
         if (!canBeginWithoutWrite(ending, request)) return false

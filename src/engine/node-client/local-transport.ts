@@ -4,6 +4,7 @@
  * the same name.
  */
 import { findListener } from '../../base/listener-name.ts'
+import { signalOf } from '../../core/api/abort-flag.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
@@ -102,7 +103,7 @@ function contextOf(
     ...caller,
     listener: endpoint.listener,
     deadlineAtMs: clock.nowMs() + timeoutMs,
-    ...(signal && { signal }),
+    ...(signal && { signal: signalOf(signal) }),
   }
 }
 

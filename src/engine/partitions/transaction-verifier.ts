@@ -13,7 +13,11 @@ import { partitionIndex } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { transactionalProducerIdMin } from '../../core/api/producer-ids.ts'
-import { type TopicWithPartitions, type TransactionIdentity } from '../../core/api/transactions.ts'
+import {
+  type TopicWithPartitions,
+  type TransactionIdentity,
+  type AddPartitionsToTransactionRequest,
+} from '../../core/api/transactions.ts'
 import {
   isTransactional,
   producerEpoch,
@@ -83,8 +87,9 @@ export class TransactionVerifier {
     if (!startsTransactional(records)) return false
     if (transactionalId === undefined) return true
     const [id, epoch] = [producerId(records, 0), producerEpoch(records, 0)]
-    if (this.#queues.has(queueKey(hosted, id))) return true
-    return !hosted.producers.hasTransaction(id, epoch) || !this.#isOwner(transactionalId, id)
+    if (!hosted.producers.hasTransaction(id, epoch) || !this.#isOwner(transactionalId, id))
+      return true
+    return this.#queues.has(queueKey(hosted, id))
   }
 
   /**
@@ -141,13 +146,17 @@ export class TransactionVerifier {
     const token = { key }
     this.#inFlight.add(token)
     try {
-      const { appended } = await turn.finally(() => {
-        if (this.#queues.get(key) === turn) this.#queues.delete(key)
-      })
+      const { appended } = await turn
+      this.#dequeue(key, turn)
       return await appended
     } finally {
+      this.#dequeue(key, turn)
       this.#inFlight.delete(token)
     }
+  }
+
+  #dequeue(key: string, turn: Promise<unknown>): void {
+    if (this.#queues.get(key) === turn) this.#queues.delete(key)
   }
 
   async #verify(
@@ -192,15 +201,22 @@ export class TransactionVerifier {
     const pending = this.#pendingAdds.get(key)
     if (pending !== undefined) {
       pending.topics.push(added)
-      return pending.outcome
+      return await pending.outcome
     }
     const topics = [added]
-    const outcome = Promise.resolve().then(async () => {
-      this.#pendingAdds.delete(key)
-      return this.#addPartitions({ ...producer, topics }, deadlineAtMs)
-    })
+    const outcome = this.#addSoon(key, { ...producer, topics }, deadlineAtMs)
     this.#pendingAdds.set(key, { topics, outcome })
-    return outcome
+    return await outcome
+  }
+
+  async #addSoon(
+    key: string,
+    request: AddPartitionsToTransactionRequest,
+    deadlineAtMs: number,
+  ): Promise<Outcome<unknown>> {
+    await Promise.resolve()
+    this.#pendingAdds.delete(key)
+    return await this.#addPartitions(request, deadlineAtMs)
   }
 }
 

@@ -7,7 +7,7 @@ import { type Outcome } from '../../core/api/error-code.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Hello, type HelloAnswer } from '../../core/api/hello.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
-import { type RequestContext } from '../../core/api/request-context.ts'
+import { type RequestContext, type AbortSource } from '../../core/api/request-context.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ConnectionLimits } from '../../core/config/connection-limits.ts'
 import { type SecurityProtocol } from '../../core/config/security-protocol.ts'
@@ -33,7 +33,7 @@ export interface RequestOptions {
   /** After this time the request rejects with `TransportFault('timeout')`. It may still have taken effect. */
   readonly timeoutMs: number
   /** Aborting sends Cancel and rejects with `TransportFault('cancelled')`. */
-  readonly signal?: AbortSignal
+  readonly signal?: AbortSource
   /** The client on whose behalf a node sends a request to itself. It is never sent to other nodes. */
   readonly caller?: Pick<RequestContext, 'principal' | 'clientId' | 'peer'>
 }

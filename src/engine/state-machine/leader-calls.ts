@@ -4,6 +4,7 @@
  * (`core/api/error-code.ts`) defines which error codes are transient.
  */
 import { type NodeId } from '../../base/id.ts'
+import { AbortFlag } from '../../core/api/abort-flag.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -86,12 +87,12 @@ export class LeaderCalls {
   async attempt<A extends ApiName>(
     leader: LeaderLookup,
     call: ApiCall<A>,
-    { timeoutMs, signal }: RequestOptions,
+    { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal?: AbortSignal },
   ): Promise<CallResult<A>> {
     const to = leader()
     if (to === undefined || this.#isAborted(signal)) return undefined
-    const request = new AbortController()
-    const response = this.#deps.send(to, call, { timeoutMs, signal: request.signal })
+    const request = new AbortFlag()
+    const response = this.#deps.send(to, call, { timeoutMs, signal: request })
     const result = await this.#unlessChanged(response, () => leader() !== to, signal)
     if (result !== 'abandoned') return result
     request.abort()
@@ -105,11 +106,12 @@ export class LeaderCalls {
   retries(leader: () => NodeId | string | undefined, limits: RetryLimits): Retries {
     const { clock, entropy } = this.#deps.ports
     const { deadlineAtMs = Infinity, signal } = limits
-    const backoff = new Backoff(backoffShape, entropy)
+    let backoff: Backoff | undefined
     let known = leader()
     const hasChanged = (): boolean => leader() !== known
     return {
       backOff: async () => {
+        backoff ??= new Backoff(backoffShape, entropy)
         const delayMs = Math.min(backoff.nextMs(), deadlineAtMs - clock.nowMs())
         if (delayMs <= 0) return false
         const delay = new AbortController()

@@ -200,7 +200,7 @@ export class SimConnection {
         },
         reject: fail,
       })
-      options.signal?.addEventListener('abort', cancel, { once: true })
+      options.signal?.addEventListener('abort', cancel)
       if (this.#state === 'open') this.#pending.get(id)?.send()
     })
   }

@@ -198,10 +198,11 @@ export class TransactionStateMachine implements StateMachine<TransactionRecord> 
    * this ID. `next` is the producer's next transaction, if that has or may have begun.
    */
   decideComplete(
-    { transactionalId, ...ended }: TransactionIdentity,
+    ended: TransactionIdentity,
     nowMs: number,
     next?: NextTransaction,
   ): TransactionDecision<boolean> {
+    const { transactionalId } = ended
     const known = this.#transactions.get(transactionalId)
     if (known === undefined || !isEnding(known) || !isSameProducer(ended, known))
       return decided([], false)

@@ -10,6 +10,7 @@ import { status, type StatusObject } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { reject } from '../../../core/api/error-code.ts'
 import { type HelloAnswer } from '../../../core/api/hello.ts'
+import { type AbortSource } from '../../../core/api/request-context.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import { TransportFault } from '../../../engine/ports/fault.ts'
 import type { RequestOptions, ResponseListener } from '../../../engine/ports/transport.ts'
@@ -101,11 +102,11 @@ export class ClientStream<A extends ApiName> {
   /** Cancels the request when `signal` aborts, until the returned listener is called. */
   #abortable<R>(
     id: number,
-    signal: AbortSignal,
+    signal: AbortSource,
     listener: ResponseListener<R>,
   ): ResponseListener<R> {
     const abort = this.#abort.bind(this, id)
-    signal.addEventListener('abort', abort, { once: true })
+    signal.addEventListener('abort', abort)
     return {
       onOutcome: (outcome) => {
         signal.removeEventListener('abort', abort)

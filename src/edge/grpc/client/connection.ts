@@ -347,7 +347,7 @@ export class Connection {
       call.on('metadata', (response: Metadata) => {
         pendingFault ??= this.#readHelloMetadata(mapping, response)
       })
-      signal?.addEventListener('abort', abort, { once: true })
+      signal?.addEventListener('abort', abort)
     })
   }
 

@@ -41,10 +41,13 @@ const addressed: { readonly [A in HeldApi]: Addressed<A> | undefined } = {
   'describe-producers': listed,
   'share-fetch': listed,
   'restore-records': (request) => [request],
-  'write-transaction-markers': ({ markers }, image) =>
-    markers.flatMap(({ topics }) =>
-      topics.flatMap(({ topic, partitions }) => partitionsOf(image, topic, partitions)),
-    ),
+  'write-transaction-markers': ({ markers }, image) => {
+    const ids: PartitionId[] = [] // V8 does not optimize `flatMap`.
+    for (const { topics } of markers)
+      for (const { topic, partitions } of topics)
+        for (const id of partitionsOf(image, topic, partitions)) ids.push(id)
+    return ids
+  },
   'list-scheduled': scheduled,
   'describe-scheduled': scheduled,
   'change-scheduled': scheduled,

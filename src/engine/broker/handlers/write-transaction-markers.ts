@@ -27,6 +27,15 @@ const waitShare = 0.9
 
 type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
 
+interface MarkerWrite {
+  readonly marker: MarkerToWrite
+  readonly topic: string
+  readonly partition: PartitionIndex
+  readonly deadlineAtMs: number
+  /** False for an operator's abort, which has no valid coordinator epoch. */
+  readonly isFromCoordinator: boolean
+}
+
 /**
  * Responds with the partitions that did not get their marker, and with those where the producer's next transaction has
  * already begun or is about to.
@@ -41,34 +50,28 @@ export async function writeTransactionMarkers(
   // The response must arrive in time, or one stuck partition would look like a failure of all.
   const nowMs = deps.ports.clock.nowMs()
   const deadlineAtMs = nowMs + (requestDeadlineAtMs - nowMs) * waitShare
-  const written = markers.flatMap((marker) =>
-    marker.topics.flatMap(({ topic, partitions }) =>
-      partitions.map(async (partition) => {
-        const write = { marker, topic, partition, deadlineAtMs }
-        const error =
-          broker === undefined
-            ? await abortByOperator(deps, write, async () => writeOne(deps, write))
-            : await writeOne(deps, { ...write, isFromCoordinator: true })
-        const { producerId } = marker
-        return error === undefined ? [] : [{ producerId, topic, partition, error }]
-      }),
-    ),
-  )
+  const isFromCoordinator = broker !== undefined
+  const writes: MarkerWrite[] = []
+  for (const marker of markers)
+    for (const { topic, partitions } of marker.topics)
+      for (const partition of partitions)
+        writes.push({ marker, topic, partition, deadlineAtMs, isFromCoordinator })
+  const written = writes.map((isFromCoordinator ? writeOne : abortOne).bind(undefined, deps))
   deps.announcer.flush() // Flush once, so that each follower gets all markers in one response.
-  return { ok: true, value: { failed: (await Promise.all(written)).flat() } }
+  const errors = await Promise.all(written)
+  const failed = []
+  for (const [index, { marker, topic, partition }] of writes.entries()) {
+    const error = errors[index]
+    if (error !== undefined) failed.push({ producerId: marker.producerId, topic, partition, error })
+  }
+  return { ok: true, value: { failed } }
 }
 
-async function writeOne(
-  deps: MarkerDeps,
-  write: {
-    readonly marker: MarkerToWrite
-    readonly topic: string
-    readonly partition: PartitionIndex
-    readonly deadlineAtMs: number
-    /** Unset for an operator's abort, which has no valid coordinator epoch. */
-    readonly isFromCoordinator?: true
-  },
-): Promise<ItemError | undefined> {
+async function abortOne(deps: MarkerDeps, write: MarkerWrite): Promise<ItemError | undefined> {
+  return abortByOperator(deps, write, async () => writeOne(deps, write))
+}
+
+async function writeOne(deps: MarkerDeps, write: MarkerWrite): Promise<ItemError | undefined> {
   const { marker, topic, partition, deadlineAtMs } = write
   if (topic === offsetsTopic) {
     const outcome = await deps.groups.endTransaction(partition, marker, deadlineAtMs)
@@ -87,7 +90,9 @@ async function writeOne(
   const rejected = appender.checkAppend(hosted)
   if (rejected !== undefined) return rejected
   if (hosted.producers.isStaleMarker(marker)) return nextTransactionStarted
-  const seen = write.isFromCoordinator && hosted.producers.lastCoordinator(marker.producerId)
+  const seen = write.isFromCoordinator
+    ? hosted.producers.lastCoordinator(marker.producerId)
+    : undefined
   const stale = seen && rejectStaleMarker(marker, seen, deps.transactionTimeoutMsMax)
   if (stale !== undefined) return stale
   const { producerId, producerEpoch, hasNewEpoch } = marker
@@ -103,7 +108,7 @@ async function writeOne(
   const done =
     isWritten && verifier.hasPendingWrite(hosted, producerId) ? nextTransactionStarted : undefined
   const { leaderEpoch } = leader.registration()
-  return new Promise((resolve) => {
+  return await new Promise((resolve) => {
     purgatory.delayProduce(hosted, {
       leaderEpoch,
       endOffset,

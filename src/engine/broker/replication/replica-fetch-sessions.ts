@@ -454,7 +454,8 @@ export class ReplicaFetchSessions {
 
 /** Completes the session's delayed fetch, if it has one, without updates. */
 function respondEmpty(state: SessionState): void {
-  state.delayed?.response.respond({ ok: true, value: { partitions: [] } })
+  if (state.delayed === undefined) return
+  state.delayed.response.respond({ ok: true, value: { partitions: [] } })
   state.delayed = undefined
   state.expiryTimer.set(Infinity)
 }

@@ -55,6 +55,12 @@ interface OpenChannel {
   readonly channel: Channel
 }
 
+interface FetchedPartition {
+  readonly hosted: HostedPartition
+  /** The position that the leader has. While it is undefined, the partition is ignored in responses. */
+  sent: ReplicaPosition | undefined
+}
+
 /** Why the fetch cycle stopped. `idle` means that there is no partition to fetch, or no leader to fetch from. */
 type CycleEnd = 'idle' | 'failed' | 'interrupted'
 
@@ -69,8 +75,7 @@ export class ReplicaFetcher {
   readonly #deps: ReplicaFetcherDeps
   readonly #id: FetcherId
   readonly #session: FollowerSession
-  readonly #partitions = new PartitionMap<HostedPartition>()
-  readonly #sent = new PartitionMap<ReplicaPosition>()
+  readonly #partitions = new PartitionMap<FetchedPartition>()
   readonly #changed = new Notifier()
   readonly #rejections: RejectionMonitor
   readonly #backoff: Backoff
@@ -120,16 +125,14 @@ export class ReplicaFetcher {
    * may still be in flight.
    */
   has(hosted: HostedPartition): boolean {
-    return this.#partitions.get(hosted) === hosted
+    return this.#partitions.get(hosted)?.hosted === hosted
   }
 
   /** Starts fetching a partition in its current leader epoch. */
   add(hosted: HostedPartition): void {
-    const isSent = this.#sent.get(hosted)?.leaderEpoch === hosted.followedEpoch()
+    const isSent = this.#partitions.get(hosted)?.sent?.leaderEpoch === hosted.followedEpoch()
     if (this.has(hosted) && isSent && !hosted.onlyConfirms()) return
-    this.#partitions.set(hosted, hosted)
-    // Ignore this partition in the response that is in flight.
-    this.#sent.delete(hosted)
+    this.#setUnsent(hosted)
     this.#session.add(hosted)
     this.#wakeLeader()
     this.#changed.notify()
@@ -138,7 +141,7 @@ export class ReplicaFetcher {
   /** Sends the leader a new position immediately, after an outside change to the log or its directory. */
   refresh(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
-    if (!hosted.isWritable()) this.#sent.delete(hosted)
+    if (!hosted.isWritable()) this.#setUnsent(hosted)
     if (hosted.isWritable() || hosted.onlyConfirms()) this.#session.add(hosted)
     else this.#session.remove(hosted)
     this.#interrupt()
@@ -147,7 +150,6 @@ export class ReplicaFetcher {
   remove(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
     this.#partitions.delete(hosted)
-    this.#sent.delete(hosted)
     this.#session.remove(hosted)
   }
 
@@ -180,6 +182,10 @@ export class ReplicaFetcher {
         await this.#changed.wait({ signal, timeout: { clock, ms } })
     }
     await this.#open?.channel.close()
+  }
+
+  #setUnsent(hosted: HostedPartition): void {
+    this.#partitions.set(hosted, { hosted, sent: undefined })
   }
 
   #fetch(): void {
@@ -215,12 +221,12 @@ export class ReplicaFetcher {
   }
 
   readonly #positionOf = (id: PartitionId): ReplicaPosition | undefined => {
-    const hosted = this.#partitions.get(id)
-    const position = hosted?.position()
+    const entry = this.#partitions.get(id)
+    const position = entry?.hosted.position()
     if (position?.isFull === true) return position
-    if (hosted === undefined || position === undefined || this.#writer.resetIfUnsafe(hosted))
+    if (entry === undefined || position === undefined || this.#writer.resetIfUnsafe(entry.hosted))
       return undefined
-    this.#sent.set(hosted, position)
+    entry.sent = position
     return position
   }
 
@@ -252,13 +258,13 @@ export class ReplicaFetcher {
     this.#backoff.reset()
     this.#applyingCount = 1 // Holds back the next fetch until every update has started.
     for (const fetched of partitions) {
-      const hosted = this.#partitions.get(fetched)
-      if (hosted === undefined) continue
+      const entry = this.#partitions.get(fetched)
+      if (entry === undefined) continue
+      const { hosted, sent } = entry
       this.#session.touch(hosted)
       const followedEpoch = hosted.followedEpoch()
       // Back off, because a leader of an older release would resend the same update immediately.
       if (followedEpoch === undefined && hosted.onlyConfirms()) this.#retryLater(hosted)
-      const sent = this.#sent.get(hosted)
       // Ignore the response if the leader epoch has changed since the request.
       if (sent === undefined || followedEpoch !== sent.leaderEpoch) continue
       this.#applyingCount += 1
@@ -327,7 +333,7 @@ export class ReplicaFetcher {
   #retryLater(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
     this.#session.remove(hosted)
-    this.#sent.delete(hosted)
+    this.#setUnsent(hosted)
     this.#deps.wheel.at(this.#deps.ports.clock.nowMs() + retryMs, () => {
       if (this.has(hosted)) this.add(hosted)
     })

@@ -19,34 +19,57 @@ import {
 } from '../../../core/replica/replication-quota.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type Clock } from '../../ports/clock.ts'
+import { type MetadataPublisher } from '../../quorum/metadata-publisher.ts'
 
 interface ReplicationQuotaManagerDeps {
   readonly clock: Clock
   readonly localId: NodeId
   readonly nodeConfig: NodeConfigContext
-  /** Called for each request, because the rates are dynamic. */
-  readonly layers: () => ConfigLayers
+  readonly metadata: Pick<MetadataPublisher, 'current' | 'published'>
+  /** Aborted when the broker stops. */
+  readonly closing: AbortSignal
 }
 
 export class ReplicationQuotaManager {
   readonly #deps: ReplicationQuotaManagerDeps
   readonly #budgets = { leader: replicationBudget(), follower: replicationBudget() }
+  /** The budgets that have a rate. */
+  readonly #limited: Record<ThrottleSide, RateLimiter | undefined> = {
+    leader: undefined,
+    follower: undefined,
+  }
   /** The configuration from which the current rates were read. */
   #configs: ConfigLayers['configs'] | undefined
 
   constructor(deps: ReplicationQuotaManagerDeps) {
     this.#deps = deps
+    this.#onImage()
+  }
+
+  /** The rates are dynamic, so they are read again whenever an image changes the configuration. */
+  readonly #onImage = (): void => {
+    const { metadata, closing } = this.#deps
+    if (!closing.aborted) metadata.published.once(this.#onImage)
+    const layers = metadata.current()
+    if (layers.configs === this.#configs) return
+    this.#configs = layers.configs
+    for (const side of ['leader', 'follower'] as const) {
+      const name = `${side}.replication.throttled.rate` as const
+      const rate = dynamicSetting(layers, this.#deps.nodeConfig, name)
+      const budget = this.#budgets[side]
+      budget.setRate(rate < 0 ? undefined : rate)
+      this.#limited[side] = budget.isLimited() ? budget : undefined
+    }
   }
 
   /** How long this broker, as a follower, must wait before it accepts more throttled records. */
   fetchAfterMs(): number {
-    const budget = this.#budget('follower')
-    return budget.isLimited() ? budget.waitMs(this.#deps.clock.nowMs()) : 0
+    return this.#limited.follower?.waitMs(this.#deps.clock.nowMs()) ?? 0
   }
 
   /** Whether this broker limits the records that it sends to followers. */
   limitsLeader(): boolean {
-    return this.#budget('leader').isLimited()
+    return this.#limited.leader !== undefined
   }
 
   /**
@@ -61,9 +84,8 @@ export class ReplicationQuotaManager {
       readonly acceptsAtMs: number
     },
   ): number {
-    const budget = this.#budget('leader')
     const nowMs = this.#deps.clock.nowMs()
-    const sendMs = budget.waitMs(nowMs)
+    const sendMs = this.#budgets.leader.waitMs(nowMs)
     const acceptMs = to.acceptsAtMs - nowMs
     if (sendMs <= 0 && acceptMs <= 0) return 0
     const { followerId, position } = to
@@ -75,17 +97,14 @@ export class ReplicationQuotaManager {
     )
   }
 
-  /**
-   * Charges bytes that were sent (`leader`) or received (`follower`) to the quota, if the replica is throttled. The rate
-   * is the one that was read for the fetch.
-   */
+  /** Charges bytes that were sent (`leader`) or received (`follower`) to the quota, if the replica is throttled. */
   count(
     side: ThrottleSide,
     hosted: HostedPartition,
     transfer: { readonly followerId: NodeId; readonly bytes: number },
   ): void {
-    const budget = this.#budgets[side]
-    if (!budget.isLimited() || !this.#appliesTo(side, hosted, transfer.followerId)) return
+    const budget = this.#limited[side]
+    if (budget === undefined || !this.#appliesTo(side, hosted, transfer.followerId)) return
     budget.spend(transfer.bytes, this.#deps.clock.nowMs())
   }
 
@@ -99,18 +118,5 @@ export class ReplicationQuotaManager {
       brokerId: side === 'leader' ? this.#deps.localId : followerId,
       throttledReplicas: hosted.config()[`${side}.replication.throttled.replicas` as const],
     })
-  }
-
-  #budget(side: ThrottleSide): RateLimiter {
-    const { layers, nodeConfig } = this.#deps
-    const now = layers()
-    if (now.configs !== this.#configs) {
-      this.#configs = now.configs
-      for (const each of ['leader', 'follower'] as const) {
-        const rate = dynamicSetting(now, nodeConfig, `${each}.replication.throttled.rate` as const)
-        this.#budgets[each].setRate(rate < 0 ? undefined : rate)
-      }
-    }
-    return this.#budgets[side]
   }
 }

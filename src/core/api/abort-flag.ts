@@ -1,0 +1,34 @@
+/** An abort flag with listeners, without the event objects and option checks of an `AbortSignal`. */
+import { type AbortSource } from './request-context.ts'
+
+export class AbortFlag implements AbortSource {
+  aborted = false
+  #listeners: readonly (() => void)[] | undefined
+
+  addEventListener(_: 'abort', listener: () => void): void {
+    this.#listeners = this.#listeners?.concat(listener) ?? [listener]
+  }
+
+  removeEventListener(_: 'abort', listener: () => void): void {
+    this.#listeners = this.#listeners?.filter((other) => other !== listener)
+  }
+
+  abort(): void {
+    if (this.aborted) return
+    this.aborted = true
+    for (const listener of this.#listeners ?? []) listener()
+  }
+}
+
+/** Converts a source to a real signal. Do not use it on a long-lived flag, which would keep each result alive. */
+export function signalOf(source: AbortSource): AbortSignal {
+  if (isSignal(source)) return source
+  const controller = new AbortController()
+  if (source.aborted) controller.abort()
+  else source.addEventListener('abort', controller.abort.bind(controller))
+  return controller.signal
+}
+
+function isSignal(source: AbortSource): source is AbortSignal {
+  return 'throwIfAborted' in source
+}
