@@ -12,6 +12,9 @@ import { type Work, type WorkCounter } from './work-counter.ts'
 
 type Operation = (counter: WorkCounter) => Promise<Work>
 
+/** Followers learn of a coordinator's last commit and replay its records within this time. */
+const replayMs = 800
+
 export const operations = {
   /** 48 records of 1 KiB from a Kafka client, with `acks=all`. */
   produce: async (counter) => {
@@ -42,7 +45,7 @@ export const operations = {
     await using leader = await connectToLeader(counter, 'commit')
     const port = present(leader.socket.remotePort, 'a port')
     await using committer = await connectCommitter(port, 'commit')
-    return await counter.measure(committer.commit)
+    return await counter.measure(committer.commit, replayMs)
   },
   /** The SDK commits 100 records of 1 KiB. */
   transaction: async (counter) => {
@@ -52,7 +55,7 @@ export const operations = {
     const records = Array.from({ length: 100 }, () => ({ value: new Uint8Array(1024) }))
     return await counter.measure(async () => {
       await producer.transaction(async (tx) => tx.sendMany('transactions', records))
-    })
+    }, replayMs)
   },
   /** The SDK sends a job of 100 bytes, and a waiting worker receives and acknowledges it. */
   'queue job': async (counter) => {
@@ -72,7 +75,7 @@ export const operations = {
         const isHandled = handled.wait()
         await producer.send('jobs', { value: 'x'.repeat(100) })
         await Promise.race([isHandled, worker])
-      })
+      }, replayMs)
     } finally {
       stop.abort()
       await worker

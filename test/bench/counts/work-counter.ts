@@ -64,14 +64,17 @@ export class WorkCounter implements AsyncDisposable {
 
   /**
    * Runs the operation one at a time, and subtracts what the cluster does while idle. Other work, such as a status
-   * poll, only ever adds to the counts, so each count is the lowest of several windows.
+   * poll, only ever adds to the counts, so each count is the lowest of several windows. Each window stays open for
+   * `deferredMs` after its last operation.
    */
-  async measure(operation: () => Promise<void>): Promise<Work> {
+  async measure(operation: () => Promise<void>, deferredMs = 0): Promise<Work> {
     for (let index = 0; index < warmUpCount; index++) await operation()
+    await pause(deferredMs)
     await this.#endWindow()
     const busy: Window[] = []
     for (let window = 0; window < windowCount; window++) {
       for (let index = 0; index < operationsPerWindow; index++) await operation()
+      await pause(deferredMs)
       busy.push(await this.#endWindow())
     }
     const quietest = await this.#quietestIdleWindow()
