@@ -9,6 +9,7 @@ export const clusterMutants: readonly Mutant[] = [
     find: 'const { durableOffset, logStartOffset, highWatermark } = position',
     replacement: 'const { fetchOffset: durableOffset, logStartOffset, highWatermark } = position',
     scenario: 'cluster',
-    seedCountMax: 60,
+    seedCountMax: 1,
+    stagedIn: 'test/integration/engine/broker/replication/replication.test.ts',
   },
 ]

@@ -90,6 +90,7 @@ export const transactionMutants: readonly Mutant[] = [
     file: offsets,
     find: 'if (!isCommit || value === undefined) return [tombstone]',
     replacement: 'if (value === undefined) return [tombstone]',
+    stagedIn: 'test/unit/core/coordinator/pending-offsets.test.ts',
   },
   {
     ...defaults,

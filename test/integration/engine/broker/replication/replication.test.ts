@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { type Endpoint } from '../../../../../src/core/api/endpoint.ts'
 import { concatBytes } from '../../../../../src/base/bytes.ts'
 import { nodeId, type Offset } from '../../../../../src/base/id.ts'
+import { type ReplicaFetchRequest } from '../../../../../src/core/api/replica-fetch.ts'
 import { type HostedPartition } from '../../../../../src/engine/partitions/hosted-partition.ts'
 import { type Interceptor, interceptedTransport } from '../../client/start-cluster.ts'
 import { alter, offsetsOf, withBrokers, type BrokerFixture } from '../broker-fixture.ts'
@@ -265,3 +266,28 @@ test.each([
     )
   },
 )
+
+test('a record that a follower has fetched is not committed until the follower reports it as durable', async () => {
+  let isSyncing = true
+  const between: Interceptor = async (api, forward, request) => {
+    if (api === 'replica-fetch' && isSyncing)
+      for (const position of (request as ReplicaFetchRequest).positions)
+        Object.assign(position, { durableOffset: 0 })
+    return forward()
+  }
+  await withBrokers(
+    2,
+    async (fixture) => {
+      const id = await fixture.topic('t', [1, 2])
+      await fixture.produce(1, id, { acks: 1 })
+      await fixture.sleep(100)
+      expect(fixture.replica(2, 't')?.log.endOffset()).toBe(1)
+      expect(fixture.replica(1, 't')?.state.highWatermark()).toBe(0)
+      isSyncing = false
+      await fixture.produce(1, id)
+      expect(fixture.replica(1, 't')?.state.highWatermark()).toBe(2)
+    },
+    {},
+    (_, __, ports) => ({ ...ports, transport: interceptedTransport(ports.transport, between) }),
+  )
+})
