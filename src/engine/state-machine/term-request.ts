@@ -84,8 +84,8 @@ export class TermRequest<R, T> {
 }
 
 /**
- * Whether a decision is a read, whose result a deposed leader must not return. CONCURRENT_TRANSACTIONS only asks the
- * caller to retry. Nearly every transaction gets it while the previous one's markers are written, so confirming it
+ * Whether a decision is a read, whose result a deposed leader must not return. CONCURRENT_TRANSACTIONS only makes the
+ * caller retry. Nearly every transaction gets it while the previous one's markers are written, so confirming it
  * would add a replication round trip to each.
  */
 function revealsState<R, T>(decision: Decision<R, T>): boolean {
