@@ -3,14 +3,16 @@ import { type AbortSource } from './request-context.ts'
 
 export class AbortFlag implements AbortSource {
   aborted = false
-  #listeners: readonly (() => void)[] | undefined
+  /** A request may add one for each of its partitions. */
+  #listeners: Set<() => void> | undefined
 
   addEventListener(_: 'abort', listener: () => void): void {
-    this.#listeners = this.#listeners?.concat(listener) ?? [listener]
+    this.#listeners ??= new Set()
+    this.#listeners.add(listener)
   }
 
   removeEventListener(_: 'abort', listener: () => void): void {
-    this.#listeners = this.#listeners?.filter((other) => other !== listener)
+    this.#listeners?.delete(listener)
   }
 
   abort(): void {

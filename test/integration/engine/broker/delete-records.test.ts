@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { type DeletedRecords, type DeletionBound } from '../../../../src/core/api/delete-records.ts'
+import { ServerRequestContext } from '../../../../src/edge/listener/request-context.ts'
 import { offsetsOf, withBrokers, type BrokerFixture } from './broker-fixture.ts'
 
 async function deleted(
@@ -82,6 +83,29 @@ test('DeleteRecords does not complete while an ELR member still has the records'
     for (const restartedId of [2, 3]) fixture.cluster.start(fixture.node(restartedId))
     expect(await deleted(fixture, id, { before, waitMsMax: 20_000 })).toMatchObject({
       lowWatermark: 3,
+    })
+  })
+})
+
+test('a cancelled DeleteRecords stops waiting for the followers', async () => {
+  await withBrokers(3, async (fixture) => {
+    const topicId = await fixture.topic('t', [1, 2, 3])
+    await fixture.produce(1, topicId)
+    fixture.cluster.stop(fixture.node(3), 'kill')
+    // The simulated network passes plain objects, whose signal is an own property.
+    const context = new ServerRequestContext({ listener: '', peer: '', hello: undefined }, Infinity)
+    const request = {
+      partitions: [{ topicId, partition: partitionIndex(0), before: offset(1) }],
+      waitMsMax: 60_000,
+    }
+    const deleting = fixture
+      .node(1)
+      .node?.internals()
+      .broker()
+      ?.handle('delete-records', request, context)
+    context.abort()
+    expect(await deleting).toMatchObject({
+      value: { partitions: [{ error: { code: 'REQUEST_TIMED_OUT' } }] },
     })
   })
 })

@@ -9,7 +9,8 @@ import {
   type DeleteRecordsResponse,
 } from '../../../../core/api/delete-records.ts'
 import { type ErrorCode, type Outcome } from '../../../../core/api/error-code.ts'
-import { type RequestContext } from '../../../../core/api/request-context.ts'
+import { abortSourceOf, type RequestContext } from '../../../../core/api/request-context.ts'
+import { type DelayedOperation } from '../../../partitions/purgatory.ts'
 import { StorageFault } from '../../../ports/fault.ts'
 import { type BrokerDeps } from '../../broker-deps.ts'
 import { type HostedPartition } from '../../../partitions/hosted-partition.ts'
@@ -18,6 +19,7 @@ import { notHosted } from '../not-hosted.ts'
 
 type DeletionEntry = DeleteRecordsRequest['partitions'][number]
 type DeletionError = NonNullable<DeletedRecords['error']>
+type WaitLimit = Pick<DelayedOperation, 'deadlineAtMs' | 'signal'>
 
 export async function deleteRecords(
   deps: BrokerDeps,
@@ -35,7 +37,7 @@ export async function deleteRecords(
           ? notHosted(deps, entry)
           : await deleteFrom(deps, hosted, {
               requested: entry,
-              until: { ...context, deadlineAtMs },
+              until: { deadlineAtMs, signal: abortSourceOf(context) },
             })
       const replicasLow = hosted?.state.leader()?.lowWatermark() ?? 0
       const lowWatermark = offset(Math.min(replicasLow, hosted?.firstOffset() ?? 0))
@@ -48,7 +50,7 @@ export async function deleteRecords(
 async function deleteFrom(
   deps: BrokerDeps,
   hosted: HostedPartition,
-  call: { readonly requested: DeletionEntry; readonly until: RequestContext },
+  call: { readonly requested: DeletionEntry; readonly until: WaitLimit },
 ): Promise<DeletionError | undefined> {
   const rejected = validate(deps, hosted, call.requested)
   if (rejected !== undefined) return rejected
@@ -61,7 +63,7 @@ async function deleteFrom(
 export async function advanceLogStart(
   deps: BrokerDeps,
   hosted: HostedPartition,
-  { start, until }: { readonly start: Offset; readonly until: RequestContext },
+  { start, until }: { readonly start: Offset; readonly until: WaitLimit },
 ): Promise<DeletionError | undefined> {
   const remote = hosted.remote()
   const leader = hosted.state.leader()
@@ -123,7 +125,7 @@ function validate(
 async function awaitLowWatermark(
   { purgatory }: BrokerDeps,
   hosted: HostedPartition,
-  { start, until }: { readonly start: Offset; readonly until: RequestContext },
+  { start, until }: { readonly start: Offset; readonly until: WaitLimit },
 ): Promise<DeletionError | undefined> {
   const currentError = (): DeletionError | undefined => {
     const leader = hosted.state.leader()
@@ -141,7 +143,7 @@ async function awaitLowWatermark(
     purgatory.delay({
       partitions: [hosted],
       deadlineAtMs: until.deadlineAtMs,
-      ...(until.signal !== undefined && { signal: until.signal }),
+      signal: until.signal,
       tryComplete: () => {
         if (!isComplete()) return false
         resolve(currentError())
