@@ -66,7 +66,7 @@ export function runAdditionalBroker(): void {
   process.on('SIGINT', () => undefined) // Ctrl-C also reaches the node, which decides when to stop
   process.on('disconnect', () => process.exit(failedStatus)) // the node was killed, and its next start needs the directories
   if (!process.connected) process.exit(failedStatus)
-  process.on('uncaughtException', fail)
+  process.on('uncaughtException', crash)
   allowReadsIntoMessages()
 }
 
@@ -115,8 +115,11 @@ function report(message: BrokerReport, sent: () => void = () => undefined): void
 function fail(cause: unknown): void {
   if (cause instanceof StartFailure) {
     report({ type: 'refused', code: cause.code, message: cause.message }, () => process.exit(1))
-    return
-  }
+  } else crash(cause)
+}
+
+/** Exits before the next read of a socket, as `allowReadsIntoMessages` requires. */
+function crash(cause: unknown): never {
   process.stderr.write(`${cause instanceof Error ? (cause.stack ?? '') : String(cause)}\n`)
   process.exit(failedStatus)
 }
