@@ -60,6 +60,6 @@ export function setInt64(bytes: Uint8Array, at: number, value: number): void {
 
 /** Like `setInt64`, for a structure that has enough fields to be worth a view. */
 export function setViewInt64(view: DataView, at: number, value: number): void {
-  view.setInt32(at, Math.floor(value / two32))
+  view.setInt32(at, value >= 0 && value < two32 ? 0 : Math.floor(value / two32))
   view.setUint32(at + 4, value >>> 0)
 }

@@ -5,11 +5,12 @@ const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789
 /** Maps a character code to its 6-bit value, or to -1 if it is not in the alphabet. */
 const values = new Int8Array(128).fill(-1)
 for (let value = 0; value < 64; value++) values[alphabet.charCodeAt(value)] = value
+/** Scratch space for `uuidFromBytes`. Appending to a string would create a rope of 22 parts. */
+const codes = Array.from({ length: 22 }, () => 0)
 
 export function uuidFromBytes(bytes: Uint8Array): string {
   if (bytes.length !== 16) assert(false, `an ID must have 16 bytes, not ${bytes.length}`)
-  // Appending to a string would create a rope of 22 parts.
-  const codes: number[] = []
+  let count = 0
   let bits = 0
   let bitCount = 0
   for (let at = 0; at < 16; at++) {
@@ -17,11 +18,11 @@ export function uuidFromBytes(bytes: Uint8Array): string {
     bitCount += 8
     while (bitCount >= 6) {
       bitCount -= 6
-      codes.push(alphabet.charCodeAt((bits >> bitCount) & 63))
+      codes[count++] = alphabet.charCodeAt((bits >> bitCount) & 63)
     }
     bits &= (1 << bitCount) - 1
   }
-  codes.push(alphabet.charCodeAt((bits << (6 - bitCount)) & 63))
+  codes[count] = alphabet.charCodeAt((bits << (6 - bitCount)) & 63)
   return String.fromCharCode(...codes)
 }
 

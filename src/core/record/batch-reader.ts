@@ -40,12 +40,19 @@ type CursorHeader = Pick<
 
 /** A reusable iterator over the records of a batch. Its public fields describe the current record. */
 export class RecordCursor {
+  /**
+   * Keeps the hidden classes alive. If a garbage collection discards them before V8 has fixed the size of the instances,
+   * all later cursors store their fields in a hash table.
+   */
+  static readonly sample = new RecordCursor()
   /** The buffer that the positions refer to. */
   bytes: Uint8Array = noBytes
-  // Fields that can exceed 32 bits start as NaN. V8 would otherwise change the layout of all cursors at the first such
-  // value, and then keep accessing their private fields on a slow path.
-  offset = NaN
-  timestampMs = NaN
+  /** Relative to the batch's base offset. */
+  offsetDelta: number
+  /** Relative to `baseTimestampMs`. */
+  timestampDeltaMs: number
+  /** With LogAppendTime, this is the timestamp of every record. */
+  baseTimestampMs: number
   keyAt = 0
   /** -1 for a null key. */
   keyBytes = -1
@@ -58,14 +65,27 @@ export class RecordCursor {
   #at = 0
   #end = 0
   #remainingCount = 0
-  #baseOffset = NaN
-  #baseTimestampMs = NaN
-  #appendTimeMs = NaN
+  #baseOffset: number
+  #hasAppendTime = false
   readonly #intBytesMax: number
 
   /** `intBytesMax` limits the varints other than timestamps. Stored records may exceed Java's limit. */
   constructor(intBytesMax = varintBytesMax) {
     this.#intBytesMax = intBytesMax
+    // These fields can exceed 32 bits, so they have no initializers. V8 would otherwise change the layout of all cursors
+    // at the first such value, and then keep accessing their private fields on a slow path.
+    this.offsetDelta = 0
+    this.timestampDeltaMs = 0
+    this.baseTimestampMs = 0
+    this.#baseOffset = 0
+  }
+
+  get offset(): number {
+    return this.#baseOffset + this.offsetDelta
+  }
+
+  get timestampMs(): number {
+    return this.baseTimestampMs + this.timestampDeltaMs
   }
 
   /** Positions the cursor before the first record of the verified, uncompressed batch at `at`. */
@@ -86,8 +106,8 @@ export class RecordCursor {
     this.#end = plain?.length ?? header.at + header.length
     this.#remainingCount = header.recordCount
     this.#baseOffset = header.baseOffset
-    this.#baseTimestampMs = header.baseTimestampMs
-    this.#appendTimeMs = header.hasLogAppendTime ? header.maxTimestampMs : -1
+    this.#hasAppendTime = header.hasLogAppendTime && header.maxTimestampMs >= 0
+    this.baseTimestampMs = this.#hasAppendTime ? header.maxTimestampMs : header.baseTimestampMs
     return this
   }
 
@@ -102,9 +122,9 @@ export class RecordCursor {
     const length = this.#varint(intBytesMax)
     const recordEnd = this.#at + length
     this.#at += 1 // The attributes byte is unused.
-    let timestampMs = this.#appendTimeMs
-    if (timestampMs < 0) timestampMs = this.#baseTimestampMs + this.#varint(varintBytesMax)
-    else this.#at = afterVarint(this.bytes, this.#at)
+    let timestampDeltaMs = 0
+    if (this.#hasAppendTime) this.#at = afterVarint(this.bytes, this.#at)
+    else timestampDeltaMs = this.#varint(varintBytesMax)
     const offsetDelta = this.#varint(intBytesMax)
     const keyBytes = this.#varint(intBytesMax)
     const keyAt = this.#at
@@ -118,8 +138,8 @@ export class RecordCursor {
       throw new MalformedBytesError('a field extends past the end of its record')
     if (offsetDelta < 0 || keyBytes < -1 || valueBytes < -1)
       throw new MalformedBytesError('a negative offset delta or length')
-    this.offset = this.#baseOffset + offsetDelta
-    this.timestampMs = timestampMs
+    this.offsetDelta = offsetDelta
+    this.timestampDeltaMs = timestampDeltaMs
     this.keyAt = keyAt
     this.keyBytes = keyBytes
     this.valueAt = valueAt

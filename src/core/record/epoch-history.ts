@@ -81,6 +81,10 @@ export class EpochHistory {
    */
   endOffsetFor(epoch: Epoch, endOffset: Offset): EpochEnd | undefined {
     if (epoch === this.lastEpoch()) return { epoch, endOffset }
+    return this.#searchEnd(epoch, endOffset)
+  }
+
+  #searchEnd(epoch: Epoch, endOffset: Offset): EpochEnd | undefined {
     const index = this.#entries.findLastIndex((entry) => entry.epoch <= epoch)
     const found = this.#entries[index]
     if (found === undefined) return undefined

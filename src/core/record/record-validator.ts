@@ -44,13 +44,11 @@ export function validateUncompressed(
   { bytes, headers }: ParsedBatches,
   rules: RecordRules,
 ): BatchRejection | undefined {
-  let number = 0
-  for (const header of headers) {
-    number += 1
+  for (let index = 0, header; (header = headers[index]) !== undefined; index++) {
     if (header.compression !== 'none') continue
     const verdict = new RecordValidator(bytes, header, rules).step(Infinity)
     if (typeof verdict !== 'string')
-      return { ...verdict, message: `${batchName(number, header.at)} ${verdict.message}` }
+      return { ...verdict, message: `${batchName(index + 1, header.at)} ${verdict.message}` }
   }
   return undefined
 }
@@ -64,7 +62,7 @@ export class RecordValidator {
   /** The indexes of the first records without a key, if the topic requires keys. */
   readonly #keylessIndexes: number[] = []
   #recordIndex = 0
-  #maxMs = -1
+  #highestDeltaMs = -Infinity
 
   /** The batch must be verified. If it is compressed, `plain` is its decompressed records section. */
   constructor(bytes: Uint8Array, header: ParsedHeader, rules: RecordRules, plain?: Uint8Array) {
@@ -81,17 +79,19 @@ export class RecordValidator {
   step(countMax: number): 'more' | 'sound' | BatchRejection {
     const cursor = this.#cursor
     const { needsKeys, timestampMinMs, timestampMaxMs } = this.#rules
-    // Local variables, because this loop runs for every produced record.
-    const firstOffset = this.#header.baseOffset
+    // This loop runs for every produced record, so it uses local variables, and compares deltas as they are stored.
+    const deltaMinMs = timestampMinMs - cursor.baseTimestampMs
+    const deltaMaxMs = timestampMaxMs - cursor.baseTimestampMs
     let index = this.#recordIndex
-    let maxMs = this.#maxMs
+    let highestDeltaMs = this.#highestDeltaMs
     try {
       for (let workCount = 0; workCount < countMax; workCount++, index++) {
-        if (!cursor.next()) return this.#finish(maxMs)
-        const { bytes, timestampMs, headersAt, recordEnd } = cursor
-        if (cursor.offset !== firstOffset + index) return this.#wrongOffset(index)
-        const isInRange = timestampMs >= timestampMinMs && timestampMs <= timestampMaxMs
-        if (!isInRange && timestampMs !== -1) return this.#wrongTimestamp(index)
+        if (!cursor.next())
+          return this.#finish(Math.max(-1, cursor.baseTimestampMs + highestDeltaMs))
+        const { bytes, timestampDeltaMs, headersAt, recordEnd } = cursor
+        if (cursor.offsetDelta !== index) return this.#wrongOffset(index)
+        const isInRange = timestampDeltaMs >= deltaMinMs && timestampDeltaMs <= deltaMaxMs
+        if (!isInRange && cursor.timestampMs !== -1) return this.#wrongTimestamp(index)
         const hasHeaders = bytes[headersAt] !== 0 || headersAt + 1 !== recordEnd
         const headerCount = hasHeaders ? varintAt(bytes, headersAt) : 0
         // The count comes first, because one record is validated in one step however many headers it has.
@@ -100,7 +100,7 @@ export class RecordValidator {
         workCount += Math.floor(headerCount / headersPerRecord)
         if (needsKeys && cursor.keyBytes < 0 && this.#keylessIndexes.length < reportedCountMax)
           this.#keylessIndexes.push(index)
-        if (timestampMs > maxMs) maxMs = timestampMs
+        if (timestampDeltaMs > highestDeltaMs) highestDeltaMs = timestampDeltaMs
       }
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
@@ -108,12 +108,12 @@ export class RecordValidator {
       return rejectBatch('INVALID_RECORD', `${message}; re-encode it`)
     }
     this.#recordIndex = index
-    this.#maxMs = maxMs
+    this.#highestDeltaMs = highestDeltaMs
     return 'more'
   }
 
   #wrongOffset(index: number): BatchRejection {
-    const found = `record ${index} has offset delta ${this.#cursor.offset - this.#header.baseOffset}`
+    const found = `record ${index} has offset delta ${this.#cursor.offsetDelta}`
     return rejectBatch('INVALID_RECORD', `has invalid record offsets, ${found}: number them from 0`)
   }
 

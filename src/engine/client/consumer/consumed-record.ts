@@ -85,8 +85,8 @@ export class ConsumedRecord<K, V> {
   static copyOf<K, V>(record: ConsumedRecord<K, V>): ConsumedRecord<K, V> {
     const bytes = record.#bytes.view(record.#keyAt, record.#recordEnd - record.#keyAt).slice()
     const cursor = new RecordCursor()
-    cursor.offset = record.offset
-    cursor.timestampMs = record.timestampMs
+    cursor.offsetDelta = record.offset
+    cursor.baseTimestampMs = record.timestampMs
     cursor.keyBytes = record.#keyBytes
     cursor.valueBytes = record.#valueBytes
     cursor.recordEnd = bytes.length
