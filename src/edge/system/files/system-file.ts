@@ -88,7 +88,7 @@ export class SystemFile implements File {
     })
   }
 
-  submit({ position, slices, cacheMode }: FileWrite, listener: WriteListener): void {
+  submit(write: FileWrite, listener: WriteListener): void {
     const { isDurable, syncsWrites, syncLatency } = this.#options
     const latency = isDurable ? syncLatency : undefined
     const startMs = latency === undefined ? 0 : monotonicMs()
@@ -96,7 +96,7 @@ export class SystemFile implements File {
       if (cause === undefined) latency?.record(monotonicMs() - startMs)
       listener(cause === undefined ? undefined : toStorageFault(cause, `write ${this.#path}`))
     }
-    this.#writeAll(position, slices, cacheMode, syncsWrites ? this.#thenSync(onDone) : onDone)
+    this.#writeAll(write, syncsWrites ? this.#thenSync(onDone) : onDone)
   }
 
   #thenSync(onDone: WriteListener): (cause?: Error) => void {
@@ -135,7 +135,7 @@ export class SystemFile implements File {
       const slices: Uint8Array[] = []
       for (let at = size; at < length; at += zeroBytes) slices.push(zeros.subarray(0, length - at))
       await new Promise<void>((resolve, reject) => {
-        this.#writeAll(size, slices, 'cached', (cause) => {
+        this.#writeAll({ position: size, slices, cacheMode: 'cached' }, (cause) => {
           if (cause === undefined) resolve()
           else reject(cause)
         })
@@ -158,15 +158,12 @@ export class SystemFile implements File {
   }
 
   /** Makes system calls until all slices are written, then calls `onDone`. */
-  #writeAll(
-    position: number,
-    slices: readonly Uint8Array[],
-    cacheMode: CacheMode | undefined,
-    onDone: (cause?: Error) => void,
-  ): void {
+  #writeAll(write: FileWrite, onDone: (cause?: Error) => void): void {
+    const { position, slices, cacheMode } = write
     const { canWrite, directIo } = this.#options
     let totalBytes = 0
-    for (const { length } of slices) totalBytes += length
+    for (let index = 0, slice; (slice = slices[index]) !== undefined; index++)
+      totalBytes += slice.length
     if (this.#isClosed || !canWrite || totalBytes === 0) {
       process.nextTick(onDone, this.#isClosed ? this.#closedFault('write') : this.#readOnlyFault())
       return
@@ -180,12 +177,11 @@ export class SystemFile implements File {
       if (direct !== undefined && cause !== null && systemCodeOf(cause) === 'EINVAL') {
         // The file system needs a larger alignment, and has written nothing.
         directIo?.disable()
-        this.#writeAll(position, slices, 'cached', onDone)
+        this.#writeAll({ ...write, cacheMode: 'cached' }, onDone)
       } else if (cause !== null || writtenBytes === 0)
         onDone(cause ?? new StorageFault('io', `write ${this.#path}: nothing written`))
       else if (writtenBytes === totalBytes) onDone()
-      else
-        this.#writeAll(position + writtenBytes, skipBytes(slices, writtenBytes), cacheMode, onDone)
+      else this.#writeAll(remainderOf(write, writtenBytes), onDone)
     })
     this.#callCount += 1
   }
@@ -223,7 +219,7 @@ function firstWriteOf(slices: readonly Uint8Array[]): readonly Uint8Array[] {
   return slices
 }
 
-function skipBytes(slices: readonly Uint8Array[], bytes: number): Uint8Array[] {
+function remainderOf({ position, slices, cacheMode }: FileWrite, bytes: number): FileWrite {
   let skip = bytes
   const remaining: Uint8Array[] = []
   for (const slice of slices) {
@@ -233,7 +229,7 @@ function skipBytes(slices: readonly Uint8Array[], bytes: number): Uint8Array[] {
       skip = 0
     }
   }
-  return remaining
+  return { position: position + bytes, slices: remaining, cacheMode }
 }
 
 /**

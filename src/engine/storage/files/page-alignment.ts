@@ -8,7 +8,7 @@ const zeros = new Uint8Array(pageBytes)
 
 /** Rounds up to the next page boundary. */
 export function aligned(bytes: number): number {
-  return Math.ceil(bytes / pageBytes) * pageBytes
+  return bytes + ((pageBytes - (bytes % pageBytes)) % pageBytes)
 }
 
 /** Returns the zeros that extend this many bytes to the next page boundary. */
@@ -16,8 +16,12 @@ export function paddingOf(bytes: number): Uint8Array {
   return zeros.subarray(0, aligned(bytes) - bytes)
 }
 
-/** Returns the slices of a segment write, with padding if it is uncached. */
-export function padded(slices: readonly Uint8Array[], cacheMode: CacheMode): readonly Uint8Array[] {
+/** Returns the slices of a segment write of this size, with padding if it is uncached. */
+export function padded(
+  slices: readonly Uint8Array[],
+  bytes: number,
+  cacheMode: CacheMode,
+): readonly Uint8Array[] {
   if (cacheMode === 'cached') return slices
-  return [...slices, paddingOf(slices.reduce((sum, { length }) => sum + length, 0))]
+  return [...slices, paddingOf(bytes)]
 }

@@ -55,7 +55,7 @@ export class SharedWriter implements SharedAllocator {
       await this.#preparing.run()
     const { handle, position } = reservation
     await this.#deps.guard.run(async () => {
-      await handle.file.write(position, padded(slices, cacheMode), cacheMode)
+      await handle.file.write(position, padded(slices, bytes, cacheMode), cacheMode)
       if (isDurable) await handle.file.sync()
     })
     return reservation

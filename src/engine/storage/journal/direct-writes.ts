@@ -18,6 +18,7 @@ interface SegmentWrite {
   readonly position: number
   readonly cacheMode: CacheMode
   readonly slices: Uint8Array[]
+  bytes: number
 }
 
 interface FileWrites {
@@ -43,10 +44,13 @@ export function writeDirect(
     byFile.set(file, planned)
     let write = planned.writes.at(-1)
     if (write?.cacheMode !== cacheMode) {
-      write = { position: first.position, cacheMode, slices: [] }
+      write = { position: first.position, cacheMode, slices: [], bytes: 0 }
       planned.writes.push(write)
     }
-    for (const { bytes } of entries) write.slices.push(bytes)
+    for (const { bytes } of entries) {
+      write.slices.push(bytes)
+      write.bytes += bytes.length
+    }
   }
   for (const planned of byFile.values()) writeFile(planned, listener)
   return byFile.size
@@ -57,8 +61,12 @@ function writeFile({ file, needsSync, writes }: FileWrites, listener: WriteListe
     const write = writes.shift()
     if (failure !== undefined) listener(failure)
     else if (write !== undefined) {
-      const { position, slices, cacheMode } = write
-      submitWrite(file, { position, slices: padded(slices, cacheMode), cacheMode }, writeNext)
+      const { position, slices, bytes, cacheMode } = write
+      submitWrite(
+        file,
+        { position, slices: padded(slices, bytes, cacheMode), cacheMode },
+        writeNext,
+      )
     } else if (needsSync) file.sync().then(listener, listener)
     else listener()
   }

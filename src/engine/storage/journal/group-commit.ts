@@ -147,17 +147,18 @@ export class GroupCommit {
 
   #write(group: WriteGroup): void {
     this.#inFlight = group
-    const { location, direct, journaled, slices } = group
+    const { head, direct, journaled, slices } = group
     this.#firstFailure = undefined
     this.#pendingCount = 1
     if (direct.length > 0)
       this.#pendingCount += writeDirect(direct, this.ring.mode, this.#onPartWritten)
     // Only recovery reads the journal, but `flush=interval` must not wait for the disk.
     const cacheMode = this.ring.mode === 'ack' ? 'uncached' : 'cached'
-    const { file } = location.generation.file
-    submitWrite(file, { position: location.position, slices, cacheMode }, this.#onPartWritten)
+    const { file } = head.generation.file
+    submitWrite(file, { position: head.position, slices, cacheMode }, this.#onPartWritten)
     // While the disk is busy, copy small appends out of the large network frames that they arrived in.
-    for (const { entry } of journaled) {
+    for (let index = 0, write; (write = journaled[index]) !== undefined; index++) {
+      const { entry } = write
       const detached = entry?.tail.detach(entry)
       if (detached !== undefined) this.#detached.push(detached)
     }
@@ -166,7 +167,7 @@ export class GroupCommit {
   /** Writes the commit mark. The acknowledgements of the metadata log wait for this. */
   async #writeMark(group: WriteGroup): Promise<void> {
     const { mark } = this.#deps
-    mark.recordAcknowledged('ack', group.location.header.number)
+    mark.recordAcknowledged('ack', group.head.number)
     const last = writesOf(group).findLast(({ entry }) => entry !== undefined)?.entry
     if (last === undefined) return
     const end = { epoch: last.run.epoch, endOffset: last.run.next }
@@ -177,13 +178,12 @@ export class GroupCommit {
 
   #complete(group: WriteGroup): void {
     const { clock, checkpointer, interval, disk, mark } = this.#deps
-    const { location, journaled, direct, slices } = group
-    const { generation } = location
-    const done: CommittedGroup = { number: location.header.number, generation }
+    const { head: done, journaled, direct } = group
+    const { generation } = done
     const atMs = longTermOf(clock).nowMs()
     if (this.ring.mode === 'ack') mark.recordAcknowledged('ack', done.number)
     let heldBytes = 0
-    for (const item of journaled) {
+    for (let index = 0, item; (item = journaled[index]) !== undefined; index++) {
       const { log, entry, truncation } = item
       this.ring.hold(generation)
       if (truncation?.kind === 'start') {
@@ -195,24 +195,25 @@ export class GroupCommit {
       heldBytes += bytes
       advanceDurable(item)
     }
-    for (const each of direct) heldBytes -= this.#completeDirect(each, done, atMs)
+    for (let index = 0, each; (each = direct[index]) !== undefined; index++)
+      heldBytes -= this.#completeDirect(each, done, atMs)
     checkpointer.addHeldBytes(heldBytes)
     if (this.ring.mode === 'interval') interval.recordGroup(done)
-    let writtenBytes = 0
-    for (const slice of slices) writtenBytes += slice.length
-    disk.recordWrite(writtenBytes)
+    disk.recordWrite(group.bytes)
     for (let slice; (slice = this.#detached.pop()) !== undefined;) releaseSlice(slice)
     // Schedule checkpoints only after the entire group is recorded, because the table tracks their progress by group.
     checkpointer.checkpointEventually(journaled)
     const writes = writesOf(group)
     let appendedBytes = 0
-    for (const { log, entry } of writes) {
+    for (let index = 0, write; (write = writes[index]) !== undefined; index++) {
+      const { log, entry } = write
       log.endOperation()
       appendedBytes += entry?.run.length ?? 0
     }
     this.#batcher.recordStep(appendedBytes, !this.#planner.isEmpty)
     // The listeners come last, because they may read the logs and append to them.
-    for (const { onDone } of writes) onDone(undefined, done)
+    for (let index = 0, write; (write = writes[index]) !== undefined; index++)
+      write.onDone(undefined, done)
   }
 
   /**

@@ -13,10 +13,12 @@
  * - The appends and truncations of a log are written in call order.
  * - Each of them is in exactly one group. If one does not fit, it waits, and so does every later write of its log.
  */
+import { present } from '../../../base/assert.ts'
 import { type CacheMode } from '../../ports/file-store.ts'
 import { paddingOf } from '../files/page-alignment.ts'
 import { type Reservation, type SegmentHandle } from '../files/segment-files.ts'
-import { type HeldEntry, type LogState } from '../log/log-state.ts'
+import { type HeldEntry } from '../log/held-entries.ts'
+import { type LogState } from '../log/log-state.ts'
 import { extentBytesMax, extentsOf, maxTimestampOf } from '../log/placement.ts'
 import { type TailEntry } from '../log/tail.ts'
 import { type Checkpointer } from '../maintenance/checkpointer.ts'
@@ -24,7 +26,7 @@ import { type Extent } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type IntervalFlush } from './interval-flush.ts'
 import { groupHeadBytes, type JournalEntry, type TruncationEntry } from './journal-group.ts'
-import { type CommittedGroup, type GroupLocation, type JournalRing } from './journal-ring.ts'
+import { type CommittedGroup, type GroupHead, type JournalRing } from './journal-ring.ts'
 
 /** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
 const checkpointAllFraction = 0.6
@@ -57,8 +59,10 @@ interface SegmentReservation extends Reservation {
 export interface WriteGroup {
   readonly journaled: readonly WaitingWrite[]
   readonly direct: readonly DirectWrite[]
-  readonly location: GroupLocation
+  readonly head: GroupHead
   readonly slices: readonly Uint8Array[]
+  /** The size of the journal write. */
+  readonly bytes: number
 }
 
 export interface GroupPlannerDeps extends TableDeps {
@@ -69,21 +73,16 @@ export interface GroupPlannerDeps extends TableDeps {
 /** The waiting writes of one log. */
 interface LogQueue {
   readonly log: LogState
-  readonly slot: QueueSlot
-  readonly writes: WaitingWrite[]
+  /** Empty unless the queue is waiting for a group. */
+  writes: WaitingWrite[]
   /** The number and size of the appends that precede the first truncation entry. */
   appendCount: number
   appendBytes: number
 }
 
-/** Holds a log's queue while it has one. */
-interface QueueSlot {
-  queue: LogQueue | undefined
-}
-
 /** The writes that a group has taken so far. */
 interface Selection {
-  readonly journaled: WaitingWrite[]
+  journaled: WaitingWrite[]
   readonly direct: DirectWrite[]
   entryCount: number
   bodiesBytes: number
@@ -97,8 +96,8 @@ export class GroupPlanner {
   readonly #deps: GroupPlannerDeps
   /** The queues that have writes, in the order of their first write. */
   #waiting: LogQueue[] = []
-  /** The same queues by log. A log keeps its slot, so that the table does not change for each group. */
-  readonly #slots = new WeakMap<LogState, QueueSlot>()
+  /** A log keeps its queue, so that the table does not change for each group. */
+  readonly #queues = new WeakMap<LogState, LogQueue>()
 
   constructor(ring: JournalRing, deps: GroupPlannerDeps) {
     this.#ring = ring
@@ -111,62 +110,61 @@ export class GroupPlanner {
 
   add(write: WaitingWrite): void {
     const { log, entry } = write
-    const slot = this.#slots.get(log) ?? this.#addSlot(log)
-    if (slot.queue === undefined) {
-      slot.queue = { log, slot, writes: [], appendCount: 0, appendBytes: 0 }
-      this.#waiting.push(slot.queue)
-    }
-    const { queue } = slot
+    const queue = this.#queues.get(log) ?? this.#addQueue(log)
     if (entry !== undefined && queue.appendCount === queue.writes.length) {
       queue.appendCount += 1
       queue.appendBytes += entry.bytes.length
     }
-    queue.writes.push(write)
+    if (queue.writes.length > 0) queue.writes.push(write)
+    else {
+      queue.writes = [write]
+      if (this.#waiting.length > 0) this.#waiting.push(queue)
+      else this.#waiting = [queue]
+    }
   }
 
-  #addSlot(log: LogState): QueueSlot {
-    const slot = { queue: undefined }
-    this.#slots.set(log, slot)
-    return slot
+  #addQueue(log: LogState): LogQueue {
+    const queue = { log, writes: [], appendCount: 0, appendBytes: 0 }
+    this.#queues.set(log, queue)
+    return queue
   }
 
   /** Removes and returns all waiting writes. */
   takeAll(): readonly WaitingWrite[] {
-    return this.#takeQueues().flatMap(({ writes }) => writes)
-  }
-
-  #takeQueues(): readonly LogQueue[] {
-    const queues = this.#waiting
-    this.#waiting = []
-    for (const { slot } of queues) slot.queue = undefined
-    return queues
+    return this.#waiting.splice(0).flatMap(drain)
   }
 
   /** Forms the next group from the waiting writes that fit. Returns undefined if none can start now. */
   next(): WriteGroup | undefined {
     const { journaled, direct } = this.#select(this.#isThrottled())
     if (journaled.length === 0 && direct.length === 0) return undefined
-    const entries: JournalEntry[] = []
-    for (const { log, extents } of direct)
-      for (const run of extents) {
-        const { position, fileId, segmentId } = run
-        entries.push({ kind: 'extent', logId: log.logId, run, position, fileId, segmentId })
-      }
-    const slices: Uint8Array[] = [noBytes] // The head goes first, once its entries are known.
+    let entries = new Array<JournalEntry>(journaled.length)
+    // The head, one body for each write, and the padding.
+    const slices = new Array<Uint8Array>(journaled.length + 2)
     let bodiesBytes = 0
-    for (const { log, entry, truncation } of journaled) {
-      if (truncation !== undefined) entries.push({ ...truncation, logId: log.logId })
-      if (entry === undefined) continue
-      entries.push({ kind: 'held', logId: log.logId, run: entry.run, position: bodiesBytes })
-      slices.push(entry.bytes)
-      bodiesBytes += entry.bytes.length
+    for (let index = 0, write; (write = journaled[index]) !== undefined; index++) {
+      const { log, entry, truncation } = write
+      const body = entry?.bytes ?? noBytes
+      entries[index] =
+        entry === undefined
+          ? {
+              ...present(truncation, 'the truncation of a write without batches'),
+              logId: log.logId,
+            }
+          : { kind: 'held', logId: log.logId, run: entry.run, position: bodiesBytes }
+      slices[index + 1] = body
+      bodiesBytes += body.length
     }
-    const { bytes, location, isNewGeneration } = this.#ring.encode(entries, bodiesBytes)
+    if (direct.length > 0) entries = extentEntriesOf(direct).concat(entries)
+    const head = this.#ring.encode(entries, bodiesBytes)
     // Checkpoint every log that keeps a journal file other than the newest two in use.
-    if (isNewGeneration) this.#deps.checkpointer.checkpointAllSoon(this.#ring.staleGenerations())
-    slices[0] = bytes
-    slices.push(paddingOf(bytes.length + bodiesBytes))
-    return { journaled, direct, location, slices }
+    if (head.position === 0)
+      this.#deps.checkpointer.checkpointAllSoon(this.#ring.staleGenerations())
+    const bytes = head.bytes.length + bodiesBytes
+    const padding = paddingOf(bytes)
+    slices[0] = head.bytes
+    slices[journaled.length + 1] = padding
+    return { journaled, direct, head, slices, bytes: bytes + padding.length }
   }
 
   /** True while appends must wait for journal capacity. Also triggers the checkpoints that free it. */
@@ -190,7 +188,8 @@ export class GroupPlanner {
    * not delay truncations, or the appends that a truncation is waiting for.
    */
   #select(isThrottled: boolean): Selection {
-    const queues = this.#takeQueues()
+    const queues = this.#waiting
+    this.#waiting = []
     const bodiesBytesMax = this.#ring.bodiesBytesMax()
     const group: Selection = {
       journaled: [],
@@ -202,13 +201,15 @@ export class GroupPlanner {
     }
     const directBytesMin = this.#directBytesMin(queues, bodiesBytesMax)
     const isDirect = this.#ring.mode === 'ack' && directBytesMin !== Infinity
-    for (const queue of isDirect ? uncachedFirst(queues) : queues) {
-      const { log, writes, appendCount } = queue
+    const ordered = isDirect ? uncachedFirst(queues) : queues
+    for (let index = 0, queue; (queue = ordered[index]) !== undefined; index++) {
+      const { log, appendCount } = queue
       log.setWritesDirectly(queue.appendBytes >= directBytesMin)
       const count = countWithinSegment(queue)
       if (count === 0) this.#deps.checkpointer.checkpointSoon(log)
       const mustWait = count === 0 || (isThrottled && appendCount > 0 && log.phase === 'open')
       const takenCount = mustWait ? 0 : this.#take(queue, count, group)
+      const writes = drain(queue)
       if (takenCount < writes.length) for (const write of writes.slice(takenCount)) this.add(write)
     }
     return group
@@ -219,8 +220,8 @@ export class GroupPlanner {
     const { directBytesMin, directSyncBytesMin } = this.#deps.settings
     if (this.#ring.mode !== 'ack') return directBytesMin
     let directBytes = 0
-    for (const { appendBytes } of queues)
-      if (appendBytes >= directBytesMin) directBytes += appendBytes
+    for (let index = 0, queue; (queue = queues[index]) !== undefined; index++)
+      if (queue.appendBytes >= directBytesMin) directBytes += queue.appendBytes
     // With `ack`, direct writes cost an extra fsync. For a small amount that is slower than writing it twice, to the
     // journal now and to a segment file later. Data that is too large for the journal must still be written directly.
     return directBytes >= Math.min(directSyncBytesMin, bodiesBytesMax) ? directBytesMin : Infinity
@@ -241,10 +242,8 @@ export class GroupPlanner {
       }
     }
     let takenCount = 0
-    for (const write of writes) {
-      if (takenCount === count || !this.#addToJournal(write, group)) break
-      takenCount += 1
-    }
+    for (let write; takenCount < count && (write = writes[takenCount]) !== undefined; takenCount++)
+      if (!this.#addToJournal(write, group)) break
     return takenCount
   }
 
@@ -258,7 +257,8 @@ export class GroupPlanner {
     if (!this.#ring.hasSpace(groupHeadBytes(group.entryCount + 1) + bodiesBytes)) return false
     group.entryCount += 1
     group.bodiesBytes = bodiesBytes
-    group.journaled.push(write)
+    if (group.journaled.length > 0) group.journaled.push(write)
+    else group.journaled = [write]
     return true
   }
 
@@ -323,6 +323,25 @@ export class GroupPlanner {
     writer.fill(request)
     return { ...location, segmentId }
   }
+}
+
+/** Empties a queue, and returns its writes. */
+function drain(queue: LogQueue): readonly WaitingWrite[] {
+  const { writes } = queue
+  queue.writes = []
+  queue.appendCount = 0
+  queue.appendBytes = 0
+  return writes
+}
+
+function extentEntriesOf(direct: readonly DirectWrite[]): JournalEntry[] {
+  const entries: JournalEntry[] = []
+  for (const { log, extents } of direct)
+    for (const run of extents) {
+      const { position, fileId, segmentId } = run
+      entries.push({ kind: 'extent', logId: log.logId, run, position, fileId, segmentId })
+    }
+  return entries
 }
 
 /** Orders the logs so that a shared file needs at most two writes, one for each cache mode. */

@@ -122,11 +122,8 @@ export function encodeGroup(
   view.setUint32(48, entries.length)
   view.setUint32(52, options.bodiesBytes)
   view.setUint32(56, header.previousCrc)
-  let at = headerBytes
-  for (const entry of entries) {
-    encodeEntry(view, at, entry)
-    at += entryBytes
-  }
+  for (let index = 0, entry; (entry = entries[index]) !== undefined; index++)
+    encodeEntry(view, headerBytes + index * entryBytes, entry)
   const crc = groupCrc(bytes, options.seed)
   view.setUint32(60, crc)
   return { bytes, crc }

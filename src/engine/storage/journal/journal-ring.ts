@@ -70,11 +70,10 @@ export interface RecoveredRing {
   readonly fileCount: number
 }
 
-/** Where a group is to be written. */
-export interface GroupLocation {
-  readonly generation: JournalGeneration
+/** The header and entries of a group, and where the group is to be written. */
+export interface GroupHead extends CommittedGroup {
   readonly position: number
-  readonly header: GroupHeader
+  readonly bytes: Uint8Array
 }
 
 const freeCountMax = 3
@@ -95,6 +94,8 @@ export class JournalRing {
   #keptThrough: number
   #previousCrc: number
   #isPreparing = false
+  /** Undefined after a change of the newest generation or of `#free`. */
+  #bodiesBytesMax: number | undefined
   /** False until recovery has replayed the existing generations. */
   #mayRetire = false
   /** The generation that this process writes to. Recovered generations are read-only. */
@@ -138,9 +139,9 @@ export class JournalRing {
     for (const file of spare) await this.#addFree(file)
     // Start small, because opening the directory waits for this file. Larger files follow on demand.
     if (this.#free.length === 0) await this.#prepare(this.#deps.settings.journalFirstBytes)
-    const { bytes, location } = this.encode([], 0)
-    await location.generation.file.file.write(location.position, [bytes])
-    await location.generation.file.file.sync()
+    const { bytes, generation, position } = this.encode([], 0)
+    await generation.file.file.write(position, [bytes])
+    await generation.file.file.sync()
   }
 
   /** False for a file that is too short, because its allocation ran out of space or it was truncated externally. */
@@ -168,15 +169,14 @@ export class JournalRing {
    * again.
    */
   bodiesBytesMax(): number {
-    let smallest = this.#newest().file.capacity
-    for (const { capacity } of this.#free) smallest = Math.min(smallest, capacity)
-    return Math.min(groupBytesMax, Math.floor(smallest / 3))
+    this.#bodiesBytesMax ??= bodiesBytesMaxOf([this.#newest().file, ...this.#free])
+    return this.#bodiesBytesMax
   }
 
   /** True if a group of this size fits now. Starts preparing a new file once the current one is half full. */
   hasSpace(bytes: number): boolean {
     const newest = this.#newest()
-    const isHalfFull = newest.position + bytes > newest.file.capacity / 2
+    const isHalfFull = 2 * (newest.position + bytes) > newest.file.capacity
     if (isHalfFull && this.#free.length === 0 && !this.#isPreparing) {
       this.#isPreparing = true
       this.#deps.lifecycle.spawn('prepare-journal', async () =>
@@ -189,17 +189,9 @@ export class JournalRing {
   }
 
   /** Assigns a group its position and encodes its header and entries. The caller must have checked `hasSpace`. */
-  encode(
-    entries: readonly JournalEntry[],
-    bodiesBytes: number,
-  ): {
-    readonly bytes: Uint8Array
-    readonly location: GroupLocation
-    readonly isNewGeneration: boolean
-  } {
+  encode(entries: readonly JournalEntry[], bodiesBytes: number): GroupHead {
     const number = this.#nextGroup
     const length = aligned(groupHeadBytes(entries.length) + bodiesBytes)
-    const generationCount = this.#generations.length
     const generation = this.#generationFor(length, number)
     const header: GroupHeader = {
       generation: generation.generation,
@@ -215,8 +207,7 @@ export class JournalRing {
     this.#keptThrough = number
     this.#nextGroup += 1
     this.#previousCrc = crc
-    const isNewGeneration = this.#generations.length > generationCount
-    return { bytes, location: { generation, position, header }, isNewGeneration }
+    return { number, generation, position, bytes }
   }
 
   /** Counts an entry against its generation, which stays in use until the table covers the entry. */
@@ -269,6 +260,7 @@ export class JournalRing {
     this.#previousGeneration = current?.generation ?? this.#previousGeneration
     this.#current = newGeneration(this, { generation: file.generation, file, firstGroup: number })
     this.#generations.push(this.#current)
+    this.#bodiesBytesMax = undefined
     this.#retireSoon()
     return this.#current
   }
@@ -338,6 +330,7 @@ export class JournalRing {
   async #addFree(file: RingFile): Promise<void> {
     const generation = await this.#deps.mark.allocateId('generation')
     this.#free.push({ ...file, generation })
+    this.#bodiesBytesMax = undefined
   }
 
   async #discard(file: RingFile): Promise<void> {
@@ -351,6 +344,10 @@ export interface OpenRingOptions {
   /** Part of the CRC seed of the ring's groups. */
   readonly directoryId: DirectoryId
   readonly recovered: RecoveredRing
+}
+
+function bodiesBytesMaxOf(files: readonly RingFile[]): number {
+  return Math.min(groupBytesMax, ...files.map(({ capacity }) => Math.floor(capacity / 3)))
 }
 
 function newGeneration(

@@ -23,13 +23,13 @@ import { type CacheMode } from '../../ports/file-store.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { SegmentWriter, type SegmentFill, type SharedAllocator } from '../files/segment-writer.ts'
-import { type JournalGeneration } from '../journal/journal-ring.ts'
 import { type LogPolicy, sizeOnlyPolicy } from '../log-policy.ts'
 import { type ProducersSnapshot, type SegmentView } from '../log-query.ts'
 import { extentIndex, type Extent } from '../table/extent.ts'
 import { addToSegment, type LogTable, type Rewrite } from '../table/log-table.ts'
 import { ProducersSnapshots } from '../table/producers-snapshots.ts'
 import { emptySegment, type LogRow, type TableSegment } from '../table/rows.ts'
+import { type HeldEntry, firstLateIndex } from './held-entries.ts'
 import { maxOffset, minOffset, runOfParsed, type RunSummary } from './run.ts'
 import { type ChunkPool, LogTail, type TailEntry } from './tail.ts'
 
@@ -54,18 +54,6 @@ const directCheckpointFactor = 16
  * - `dropped`: all records are gone, and appends are rejected.
  */
 export type LogPhase = 'replaying' | 'open' | 'draining' | 'exclusive' | 'dropped'
-
-/** A journal entry that no table batch covers yet. */
-export interface HeldEntry {
-  readonly generation: JournalGeneration
-  readonly group: number
-  /** Undefined for a truncation or restart. */
-  readonly entry: TailEntry | undefined
-  /** The bytes that the journal holds for the entry, regardless of later truncations. */
-  readonly bytes: number
-  /** When its group was written, by the long-term clock. Absent for an entry that recovery replayed. */
-  readonly atMs?: number
-}
 
 export interface LogDeps {
   readonly row: LogRow
@@ -339,11 +327,7 @@ class MutableLogState {
    */
   takeHeld(withinMs = Infinity): readonly HeldEntry[] {
     const all = this.#held
-    const firstAtMs = all[0]?.atMs ?? Infinity
-    const lastTruncation = all.findLast(({ entry }) => entry?.isGone !== false)
-    const late = all.findIndex(
-      ({ atMs = 0, group }) => atMs - firstAtMs > withinMs && group > (lastTruncation?.group ?? -1),
-    )
+    const late = firstLateIndex(all, withinMs)
     const held = late < 0 ? all : all.slice(0, late)
     this.#held = late < 0 ? [] : all.slice(late)
     this.heldBytes = this.#held.reduce((sum, { bytes }) => sum + bytes, 0)

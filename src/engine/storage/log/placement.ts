@@ -2,8 +2,9 @@
  * Groups the appends that are written to a segment file into extents. An extent combines consecutive appends of one
  * leader epoch, up to 1 MiB.
  */
+import { type Writable } from '../../../base/writable.ts'
 import { type Extent } from '../table/extent.ts'
-import { joinRuns, type RunSummary } from './run.ts'
+import { extendRun } from './run.ts'
 import { type TailEntry } from './tail.ts'
 
 /** The limit on a single read of adjacent extents. A larger extent would have no benefit. */
@@ -14,18 +15,16 @@ export function extentsOf(
   entries: readonly TailEntry[],
   { segmentId, fileId, position }: Pick<Extent, 'segmentId' | 'fileId' | 'position'>,
 ): readonly Extent[] {
-  const runs: RunSummary[] = []
-  for (const { run, bytes } of entries) {
-    const last = runs.at(-1)
-    if (last?.epoch !== run.epoch || last.length + run.length > extentBytesMax) runs.push(run)
-    else runs[runs.length - 1] = joinRuns(last, run, bytes)
-  }
+  const extents: Writable<Extent>[] = []
   let nextPosition = position
-  return runs.map((run) => {
-    const extent = { ...run, segmentId, fileId, position: nextPosition }
+  for (const { run, bytes } of entries) {
+    const last = extents.at(-1)
+    if (last?.epoch !== run.epoch || last.length + run.length > extentBytesMax)
+      extents.push({ ...run, segmentId, fileId, position: nextPosition })
+    else extendRun(last, run, bytes)
     nextPosition += run.length
-    return extent
-  })
+  }
+  return extents
 }
 
 /** Returns the maximum timestamp of the entries, or -1 if there is none. */

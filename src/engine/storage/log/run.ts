@@ -9,6 +9,7 @@
 import { assert } from '../../../base/assert.ts'
 import { portableCrc32c } from '../../../base/crc32c.ts'
 import { type Epoch, type Offset } from '../../../base/id.ts'
+import { type Writable } from '../../../base/writable.ts'
 import {
   batchBytes,
   batchHeaderBytes,
@@ -75,11 +76,16 @@ function summarize(
   let maxTimestampMs = -1
   let headersCrc = 0
   let length = 0
-  for (const { bytes, headers, end } of slices) {
+  for (let index = 0, slice; (slice = slices[index]) !== undefined; index++) {
+    const { bytes, headers, end } = slice
     if (end < bytes.length) return undefined
     length += end
     batchCount += headers.length
-    for (const header of headers) {
+    for (
+      let headerIndex = 0, header;
+      (header = headers[headerIndex]) !== undefined;
+      headerIndex++
+    ) {
       if (!hasValidOffsetAndEpoch(header)) return undefined
       const { at, baseOffset, leaderEpoch } = header
       first ??= baseOffset
@@ -96,23 +102,17 @@ function summarize(
   return { first, next, epoch: runEpoch, batchCount, maxTimestampMs, headersCrc, length }
 }
 
-/** Returns the summary of `first` followed by `run`, whose batches are `bytes`. It reads only their headers, for the CRC. */
-export function joinRuns(first: RunSummary, run: RunSummary, bytes: Uint8Array): RunSummary {
-  assert(run.first === first.next && run.epoch === first.epoch, 'joined runs are not consecutive')
-  let { headersCrc } = first
+/** Extends `joined` by the next run, whose batches are `bytes`. It reads only their headers, for the CRC. */
+export function extendRun(joined: Writable<RunSummary>, run: RunSummary, bytes: Uint8Array): void {
+  assert(run.first === joined.next && run.epoch === joined.epoch, 'joined runs are not consecutive')
   for (let at = 0, count = 0; count < run.batchCount; count++) {
     if (count > 0) at += batchBytes(bytes, at)
-    headersCrc = portableCrc32c(bytes, headersCrc, at, at + batchHeaderBytes)
+    joined.headersCrc = portableCrc32c(bytes, joined.headersCrc, at, at + batchHeaderBytes)
   }
-  return {
-    first: first.first,
-    next: run.next,
-    epoch: first.epoch,
-    batchCount: first.batchCount + run.batchCount,
-    maxTimestampMs: Math.max(first.maxTimestampMs, run.maxTimestampMs),
-    headersCrc,
-    length: first.length + run.length,
-  }
+  joined.next = run.next
+  joined.batchCount += run.batchCount
+  joined.maxTimestampMs = Math.max(joined.maxTimestampMs, run.maxTimestampMs)
+  joined.length += run.length
 }
 
 /** True if every batch passes its CRC check. */

@@ -160,7 +160,7 @@ export class LogTail {
   read(query: LogQuery, upTo: Offset): LogRead | undefined {
     let index = this.#indexOf(query.from)
     if (index < 0) return undefined
-    const slices: Uint8Array[] = []
+    let slices: Uint8Array[] = []
     let bytes = 0
     let next = query.from
     for (; index < this.#entries.length; index++) {
@@ -171,11 +171,11 @@ export class LogTail {
       if (part === undefined) break
       if (entry.chunk !== undefined) entry.chunk.isShared = true
       bytes += part.slice.length
-      joinOrPush(slices, part.slice)
+      slices = withView(slices, part.slice)
       next = part.next
       if (next < entry.run.next) break
     }
-    for (const slice of slices) retainSlice(slice)
+    for (let at = 0, slice; (slice = slices[at]) !== undefined; at++) retainSlice(slice)
     return { slices, nextOffset: next, bytes }
   }
 
@@ -333,9 +333,11 @@ function sliceEntry(entry: TailEntry, from: Offset, limit: SliceLimit): BatchSli
 }
 
 /** Appends a new view of a slice, or extends the previous view if they are adjacent in the same buffer. */
-function joinOrPush(slices: Uint8Array[], { buffer, byteOffset, length }: Uint8Array): void {
+function withView(slices: Uint8Array[], { buffer, byteOffset, length }: Uint8Array): Uint8Array[] {
   const last = slices.at(-1)
-  if (last?.buffer === buffer && last.byteOffset + last.length === byteOffset)
+  if (last === undefined) return [new Uint8Array(buffer, byteOffset, length)]
+  if (last.buffer === buffer && last.byteOffset + last.length === byteOffset)
     slices[slices.length - 1] = new Uint8Array(buffer, last.byteOffset, last.length + length)
   else slices.push(new Uint8Array(buffer, byteOffset, length))
+  return slices
 }

@@ -9,7 +9,8 @@ import { Notifier } from '../../runtime/notifier.ts'
 import { type SharedWriter } from '../files/shared-writer.ts'
 import { type IntervalFlush, type PlacedExtents } from '../journal/interval-flush.ts'
 import { type JournalGeneration } from '../journal/journal-ring.ts'
-import { type HeldEntry, type LogState } from '../log/log-state.ts'
+import { type HeldEntry } from '../log/held-entries.ts'
+import { type LogState } from '../log/log-state.ts'
 import { extentsOf, maxTimestampOf } from '../log/placement.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
 import { type Extent } from '../table/extent.ts'
@@ -107,7 +108,8 @@ export class Checkpointer {
     const { checkpointBytes, checkpointRoundFactor } = this.#deps.settings
     const mayFillRound = this.#uncheckpointedBytes >= checkpointRoundFactor * checkpointBytes
     let mustWake = false
-    for (const { log } of written) {
+    for (let index = 0, write; (write = written[index]) !== undefined; index++) {
+      const { log } = write
       if (!log.isCheckpointDue(checkpointBytes)) continue
       const isQueued = this.#queue.has(log)
       mustWake ||= !isQueued || mayFillRound || holdsQuarterSegment(log)

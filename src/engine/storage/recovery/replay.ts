@@ -3,10 +3,11 @@
  * the table as if they had just been committed.
  */
 import { type Telemetry } from '../../ports/telemetry.ts'
+import { type HeldEntry } from '../log/held-entries.ts'
 import { type Extent, isShared } from '../table/extent.ts'
 import { type JournalEntry } from '../journal/journal-group.ts'
 import { type JournalGeneration, type JournalRing } from '../journal/journal-ring.ts'
-import { type HeldEntry, type LogState, logName } from '../log/log-state.ts'
+import { type LogState, logName } from '../log/log-state.ts'
 import { type OpenLog } from '../log/open-log.ts'
 import { heldRun, type RingImage } from './read-journal.ts'
 import { BodyReader, type ScannedGroup } from './scan-journal.ts'
