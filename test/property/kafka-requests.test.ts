@@ -89,7 +89,7 @@ function respondTo(
     },
     sessions: new FetchSessions(),
     shareSessions: new ShareSessions(),
-    responseBytesMax: 1 << 20,
+    responseBytesMax: () => 1 << 20,
     digests: systemPasswords,
     wallMs: () => 0,
     served: [],

@@ -3,6 +3,7 @@
  * interprets the tables. `codecs.ts` caches the results.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
+import { withItem } from '../../base/short-list.ts'
 import { type FieldLayout, fieldReader, fieldWriter, type Struct } from './field-access.ts'
 import { type WireReader } from './reader.ts'
 import {
@@ -67,7 +68,7 @@ export function compile(fields: Fields, options: CompileOptions): Codec<Struct> 
       const struct = readFields(from)
       if (options.isFlexible) readTagged(from, tagged, struct)
       if (items !== undefined && items.elementCount > elementCount)
-        for (const name of strings)
+        for (let index = 0, name; (name = strings[index]) !== undefined; index++)
           items.addRepeatedName((struct[name] as string | null)?.length ?? 0, elementCount)
       return struct
     },
@@ -119,8 +120,9 @@ function listCodec<T>(
       const count = readLength(from, isCompact)
       if (count < 0) return nullOr(isNullable)
       from.checkCount(count, item.bytesMin)
-      const list: T[] = []
-      for (let index = 0; index < count; index++) list.push(item.read(from))
+      if (count === 0) return []
+      const list = [item.read(from)]
+      for (let index = 1; index < count; index++) list.push(item.read(from))
       return list
     },
     write(to, list) {
@@ -169,15 +171,16 @@ function readTagged(from: WireReader, members: readonly TaggedMember[], struct: 
 }
 
 function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: Struct): void {
-  if (members.length === 0) {
-    to.int8(0)
-    return
-  }
-  const present: TaggedMember[] = []
-  for (const member of members)
-    if (!isDefault(struct[member.name], member.codec.defaultValue)) present.push(member)
+  let present: TaggedMember[] | undefined
+  for (let index = 0, member; (member = members[index]) !== undefined; index++)
+    if (!isDefault(struct[member.name], member.codec.defaultValue))
+      present = withItem(present, member)
+  if (present === undefined) to.int8(0)
+  else writePresent(to, present, struct)
+}
+
+function writePresent(to: WireWriter, present: readonly TaggedMember[], struct: Struct): void {
   to.uvarint(present.length)
-  if (present.length === 0) return
   const nullStruct = present.find(({ name, isStruct }) => isStruct && struct[name] === null)
   for (const { tag, name, codec } of present) {
     if (tag === nullStruct?.tag) continue

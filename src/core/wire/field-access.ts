@@ -27,16 +27,42 @@ export function fieldReader(layout: readonly FieldLayout[]): (from: WireReader) 
   return generate(layout, `(from) => ({ ${properties.join(', ')} })`) as () => Struct
 }
 
-/** Writes the default for a field that is undefined. */
+/** Writes the default for a field that is undefined. Consecutive integers share one reservation. */
 export function fieldWriter(
   layout: readonly FieldLayout[],
 ): (to: WireWriter, struct: Struct) => void {
-  const statements = layout.flatMap(({ name, codec }, index) => {
-    if (codec === undefined) return []
-    const write = `codec${index}.write(to, value === undefined ? default${index} : value)`
-    return [`value = struct[${JSON.stringify(name)}]`, write]
-  })
-  return generate(layout, `(to, struct) => { let value; ${statements.join('; ')} }`) as () => void
+  const statements: string[] = []
+  let filledBytes = 0
+  for (const [index, { name, codec }] of layout.entries()) {
+    if (codec === undefined) continue
+    const value = `value === undefined ? default${index} : value`
+    statements.push(`value = struct[${JSON.stringify(name)}]`)
+    if (codec.put === undefined) {
+      statements.push(`codec${index}.write(to, ${value})`)
+      filledBytes = 0
+      continue
+    }
+    if (filledBytes === 0)
+      statements.push(
+        `at = to.reserve(${leadingIntegerBytes(layout.slice(index))})`,
+        'bytes = to.buffer',
+      )
+    statements.push(`codec${index}.put(bytes, at + ${filledBytes}, ${value})`)
+    filledBytes += codec.bytesMin
+  }
+  return generate(
+    layout,
+    `(to, struct) => { let value, at, bytes; ${statements.join('; ')} }`,
+  ) as () => void
+}
+
+function leadingIntegerBytes(layout: readonly FieldLayout[]): number {
+  let bytes = 0
+  for (const { codec } of layout) {
+    if (codec !== undefined && codec.put === undefined) break
+    bytes += codec?.bytesMin ?? 0
+  }
+  return bytes
 }
 
 /** Evaluates an expression in which `codecN` and `defaultN` refer to the field with index N. */

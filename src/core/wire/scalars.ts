@@ -2,6 +2,7 @@
  * Codecs for the primitive types of Kafka's protocol. These are either fixed-size or length-prefixed, and a length
  * prefix has a classic and a compact encoding.
  */
+import { setInt16, setInt32, setInt64 } from '../../base/big-endian.ts'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
 import { type WireReader } from './reader.ts'
@@ -12,6 +13,8 @@ import { type WireWriter } from './writer.ts'
 export interface Codec<T> {
   read(from: WireReader): T
   write(to: WireWriter, value: T): void
+  /** For an integer: writes its `bytesMin` bytes into space that is already reserved. */
+  readonly put?: (bytes: Uint8Array, at: number, value: number) => void
   /** Minimum encoded size, used to validate array counts. */
   readonly bytesMin: number
   /** The value of an absent field. */
@@ -121,6 +124,7 @@ export const scalarCodecs: ScalarCodecs = {
     defaultValue: 0,
     bytesMin: 2,
     read: (from) => from.int16(),
+    put: setInt16,
     write: (to, value: number) => {
       to.int16(value)
     },
@@ -137,6 +141,7 @@ export const scalarCodecs: ScalarCodecs = {
     defaultValue: 0,
     bytesMin: 4,
     read: (from) => from.int32(),
+    put: setInt32,
     write: (to, value: number) => {
       to.int32(value)
     },
@@ -145,6 +150,7 @@ export const scalarCodecs: ScalarCodecs = {
     defaultValue: 0,
     bytesMin: 8,
     read: (from) => from.int64(),
+    put: setInt64,
     write: (to, value: number) => {
       to.int64(value)
     },

@@ -3,6 +3,7 @@
  * be copied: the writer closes its current part, appends the batches by reference and starts a new part.
  */
 import { utf8 } from '../../base/bytes.ts'
+import { withItem } from '../../base/short-list.ts'
 import { fitsKafkaString, stringBytesMax, truncateUtf8 } from '../api/request-limits.ts'
 import { setInt16, setInt32, setInt64 } from '../../base/big-endian.ts'
 import { Slab } from '../../base/slab.ts'
@@ -23,7 +24,7 @@ export class WireWriter {
   #bytes: Uint8Array
   #length = 0
   #partStart = 0
-  readonly #parts: Uint8Array[] = []
+  #parts: Uint8Array[] = []
   #partsBytes = 0
 
   /** Takes ownership of `firstBuffer`, and replaces it when it is full. */
@@ -45,23 +46,28 @@ export class WireWriter {
     return this.#partsBytes + this.#length - this.#partStart
   }
 
+  /** Valid until the next write. */
+  get buffer(): Uint8Array {
+    return this.#bytes
+  }
+
   int8(value: number): void {
-    const at = this.#grow(1)
+    const at = this.reserve(1)
     this.#bytes[at] = value
   }
 
   int16(value: number): void {
-    const at = this.#grow(2)
+    const at = this.reserve(2)
     setInt16(this.#bytes, at, value)
   }
 
   int32(value: number): void {
-    const at = this.#grow(4)
+    const at = this.reserve(4)
     setInt32(this.#bytes, at, value)
   }
 
   int64(value: number): void {
-    const at = this.#grow(8)
+    const at = this.reserve(8)
     setInt64(this.#bytes, at, value)
   }
 
@@ -81,7 +87,7 @@ export class WireWriter {
   }
 
   bytes(bytes: Uint8Array): void {
-    const at = this.#grow(bytes.length)
+    const at = this.reserve(bytes.length)
     this.#bytes.set(bytes, at)
   }
 
@@ -104,7 +110,7 @@ export class WireWriter {
     const text = isKept ? original : `${truncateUtf8(original, stringBytesMax - 3)}...`
     const from = this.#length
     this.#textLength(text.length, isCompact)
-    const at = this.#grow(text.length)
+    const at = this.reserve(text.length)
     for (let index = 0; index < text.length; index++) {
       const code = text.charCodeAt(index)
       if (code > 127) {
@@ -127,7 +133,7 @@ export class WireWriter {
   #closePart(): void {
     if (this.#length === this.#partStart) return
     const part = this.#bytes.subarray(this.#partStart, this.#length)
-    this.#parts.push(part)
+    this.#parts = withItem(this.#parts, part)
     this.#partsBytes += part.length
     this.#partStart = this.#length
   }
@@ -137,7 +143,8 @@ export class WireWriter {
     else this.int16(length)
   }
 
-  #grow(length: number): number {
+  /** Adds `length` bytes, which the caller must fill, and returns their position in `buffer`. */
+  reserve(length: number): number {
     const from = this.#length
     const needed = from + length
     if (needed > this.#bytes.length) {

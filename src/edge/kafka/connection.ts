@@ -272,7 +272,7 @@ export class KafkaConnection {
         served: served.versions,
         sessions: this.#sessions,
         shareSessions: this.#shareSessions,
-        responseBytesMax: this.#fetchBytesMax(),
+        responseBytesMax: this.#fetchBytesMax,
         wallMs: service.clock.wallMs,
         digests: systemPasswords,
       }),
@@ -322,7 +322,7 @@ export class KafkaConnection {
     )
   }
 
-  #fetchBytesMax(): number {
+  readonly #fetchBytesMax = (): number => {
     const { alone, amongMany } = fetchResponseBytesMax
     return Math.max(amongMany, Math.min(alone, this.#options.memory.fairBytes()))
   }

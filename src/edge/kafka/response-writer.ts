@@ -29,10 +29,9 @@ export class ResponseWriter {
     let sentBytes = mayBeFollowed ? 0 : this.#tryWrite(parts)
     if (sentBytes > 0) this.#onProgress()
     let sentCount = 0
-    for (const part of parts) {
+    for (let part; (part = parts[sentCount]) !== undefined; sentCount++) {
       if (sentBytes < part.length) break
       sentBytes -= part.length
-      sentCount += 1
       releaseSlice(part)
     }
     if (sentCount === parts.length || !this.#socket.writable) return

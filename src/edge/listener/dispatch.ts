@@ -69,7 +69,8 @@ export function dispatch<A extends ApiName>(
 /** The reference of the frame itself keeps the request readable until its response has been built. */
 function trackRecords(frame: Uint8Array, { partitions }: ProduceRequest): void {
   trackBuffer(frame.buffer, [frame])
-  for (const { records } of partitions) retainSlice(records)
+  for (let index = 0, entry; (entry = partitions[index]) !== undefined; index++)
+    retainSlice(entry.records)
 }
 
 /** Logs an exception of this node and converts it to a rejection. A `Defect` also terminates the process. */

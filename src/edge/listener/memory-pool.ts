@@ -47,6 +47,7 @@ export class MemoryPool {
   readonly #partialFrames = new Set<PartialFrame>()
   /** The part of the pool that is reserved for fair shares. */
   readonly #reservedBytes: number
+  readonly #unreservedBytes: number
   #connectionCount = 0
   #bytes = 0
   /** The part of `#bytes` that unauthenticated connections hold. */
@@ -58,6 +59,7 @@ export class MemoryPool {
   constructor(options: MemoryPoolOptions) {
     this.#options = options
     this.#reservedBytes = options.bytesMax / 3
+    this.#unreservedBytes = 2 * this.#reservedBytes
   }
 
   /** The limit for all connections together. */
@@ -117,7 +119,7 @@ export class MemoryPool {
   }
 
   #hasCapacity(held: number, bytes: number): boolean {
-    const unreservedBytes = 2 * this.#reservedBytes
+    const unreservedBytes = this.#unreservedBytes
     // A frame that can never fit in the unreserved part may also use the reserved part, as long as the total stays
     // within the limit.
     if (bytes > unreservedBytes) return this.#bytes + bytes <= this.bytesMax
@@ -200,13 +202,17 @@ export class ConnectionMemory {
   isFull(): boolean {
     if (this.#bytes + this.#expectedBytes >= this.#bytesMax) return true
     if (this.#pool.hasCapacity(this.#bytes, 0)) return false
+    this.#awaitCapacity()
+    return true
+  }
+
+  #awaitCapacity(): void {
     this.#stopWaiting ??= this.#pool.wait(() => {
       if (!this.#pool.hasCapacity(this.#bytes, 0)) return false
       this.#stopWaiting = undefined
       this.#notify()
       return true
     })
-    return true
   }
 
   /** Whether the connection's next request should wait for its earlier ones. See `pipelineLimits`. */
@@ -216,7 +222,7 @@ export class ConnectionMemory {
 
   /** Counts bytes that are already in memory, regardless of the limits. A negative value releases bytes. */
   add(bytes: number): void {
-    if (this.#isClosed) return
+    if (this.#isClosed || bytes === 0) return
     this.#bytes += bytes
     this.#pool.add(bytes)
     if (bytes < 0) this.#notify()
@@ -227,7 +233,7 @@ export class ConnectionMemory {
    * connection does not release them.
    */
   holdForHandler(bytes: number): () => void {
-    if (this.#isClosed) return () => undefined
+    if (this.#isClosed || bytes === 0) return () => undefined
     this.add(bytes)
     this.#handlerBytes += bytes
     this.#pool.addHandlerBytes(bytes)
@@ -246,6 +252,7 @@ export class ConnectionMemory {
 
   /** Counts the maximum size of an expected response. Pass the negated value once the response exists. */
   expect(bytes: number): void {
+    if (bytes === 0) return // A negated 0 would turn the counter into a floating-point number.
     this.#expectedBytes += bytes
     if (bytes < 0) this.#notify()
   }

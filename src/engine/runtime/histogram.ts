@@ -7,12 +7,12 @@ const defaultBoundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 1
 export class Histogram {
   readonly #boundsMs: readonly number[]
   /** The count of each bucket, not cumulative. The last one counts the durations above the highest bound. */
-  readonly #counts: Float64Array
+  readonly #counts: number[]
   #totalMs = 0
 
   constructor(boundsMs: readonly number[] = defaultBoundsMs) {
     this.#boundsMs = boundsMs
-    this.#counts = new Float64Array(boundsMs.length + 1)
+    this.#counts = Array.from({ length: boundsMs.length + 1 }, () => 0)
   }
 
   record(ms: number): void {

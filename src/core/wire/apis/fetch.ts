@@ -85,7 +85,7 @@ function read(call: FetchCall, planned: readonly PartitionResult[]): Step<KafkaF
     request: {
       waitMsMax: hasErrors ? 0 : Math.max(0, request.maxWaitMs),
       bytesMin: request.minBytes,
-      bytesMax: Math.min(Math.max(0, request.maxBytes), context.responseBytesMax),
+      bytesMax: Math.min(Math.max(0, request.maxBytes), context.responseBytesMax()),
       isolation: request.isolationLevel === readCommitted ? 'committed' : 'uncommitted',
       skipsAborted: true,
       partitions: entries,

@@ -3,6 +3,7 @@
  * the request's structure. An invalid or unknown partition gets its error immediately and is left out of the operation.
  */
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
+import { withItem } from '../../../base/short-list.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { type TopicNames } from '../../api/topic-names.ts'
 import { noTopicId, toPartitionIndex, topLevelErrorOf, topicIdOf } from './plan.ts'
@@ -50,7 +51,7 @@ export function mapPartitions<T extends NamedTopic, E extends object>(
   entryOf: (id: TopicId, index: PartitionIndex, partition: PartitionOf<T>) => E,
   indexOf: (partition: PartitionOf<T>) => number,
 ): PartitionMapping<T, Exclude<E, ItemError>> {
-  const entries: Exclude<E, ItemError>[] = []
+  let entries: Exclude<E, ItemError>[] = []
   const slotFor = (
     topic: T,
     id: TopicId | undefined,
@@ -62,8 +63,9 @@ export function mapPartitions<T extends NamedTopic, E extends object>(
       return { partition, indexOrError: unknownTopic(names, { name, topicId: topic.topicId }) }
     }
     const entry = entryOf(id, index, partition)
-    if (isEntry(entry)) return { partition, indexOrError: entries.push(entry) - 1 }
-    return { partition, indexOrError: entry as unknown as ItemError }
+    if (!isEntry(entry)) return { partition, indexOrError: entry as unknown as ItemError }
+    entries = withItem(entries, entry)
+    return { partition, indexOrError: entries.length - 1 }
   }
   const slotsByTopic = topics.map((topic) => {
     const id = topicIdOf(names, topic)

@@ -30,7 +30,7 @@ export interface PlanContext {
   /** The share sessions of this connection. */
   readonly shareSessions: ShareSessions
   /** Maximum bytes of records in one response on this connection. */
-  readonly responseBytesMax: number
+  readonly responseBytesMax: () => number
   /** Returns the wall-clock time in ms since the Unix epoch. */
   readonly wallMs: () => number
   /** Hash functions for deriving SCRAM credentials from salted passwords. */

@@ -1,4 +1,5 @@
 /** Produce. Record batches are passed to the log as the bytes that arrived. */
+import { withItem } from '../../../base/short-list.ts'
 import { type Writable } from '../../../base/writable.ts'
 import { type ErrorCode, type ItemError } from '../../api/error-code.ts'
 import {
@@ -119,14 +120,21 @@ function partitionResponseOf(
   }
 }
 
-function topicsOf({ topicData }: Read<typeof produceApi.request>, version: number) {
-  return topicData
-    .filter(({ partitionData }) => partitionData.length > 0)
-    .map(({ name, topicId, partitionData: partitions }) => ({
-      name: version < topicIdsFrom ? name : null,
-      topicId,
-      partitions,
-    }))
+interface ProducedTopic {
+  readonly name: string | null
+  readonly topicId: string
+  readonly partitions: Read<typeof produceApi.request>['topicData'][number]['partitionData']
+}
+
+function topicsOf(
+  { topicData }: Read<typeof produceApi.request>,
+  version: number,
+): readonly ProducedTopic[] {
+  let topics: ProducedTopic[] | undefined
+  for (const { name, topicId, partitionData: partitions } of topicData)
+    if (partitions.length > 0)
+      topics = withItem(topics, { name: version < topicIdsFrom ? name : null, topicId, partitions })
+  return topics ?? []
 }
 
 function isAppendError(result: PartitionProduced | undefined): boolean {

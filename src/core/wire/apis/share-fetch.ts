@@ -56,7 +56,7 @@ export const shareFetch = kafkaApi(shareFetchApi, {
   plan: (request, context) => {
     const limits = {
       waitMsMax: Math.max(0, request.maxWaitMs),
-      bytesMax: Math.min(Math.max(0, request.maxBytes), context.responseBytesMax),
+      bytesMax: Math.min(Math.max(0, request.maxBytes), context.responseBytesMax()),
       recordCountMax:
         request.isRenewAck || request.maxBytes === 0 ? 0 : Math.max(0, request.maxRecords),
       ...(request.shareAcquireMode !== recordLimitMode && { takesWholeBatches: true as const }),

@@ -12,7 +12,7 @@ import type { Mapping } from '../mapping/mapping.ts'
 import { shapeCodec } from '../mapping/shape-codec.ts'
 import { type ServiceFile } from '../proto.ts'
 import { readRejection, writeRejection } from './error-codec.ts'
-import { intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
+import { cleared, intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
 import { startMessage } from './protobuf-writer.ts'
 import { type WireMessage } from './wire-message.ts'
 
@@ -46,6 +46,8 @@ export interface ResponseFrame<A extends ApiName> {
 const field = { correlationId: 1, timeoutMs: 2, hello: 3, content: 4, ending: 5 } as const
 /** A frame has three fields. The rest of the limit is for fields of newer versions. */
 const frameFieldCountMax = 64
+const callInts = intFieldsUpTo(field.timeoutMs)
+const responseInts = intFieldsUpTo(field.correlationId)
 
 /** Encodes the frame that opens a stream. */
 export function helloFrame(file: ServiceFile, hello: Hello): WireMessage {
@@ -75,7 +77,7 @@ export function cancelFrame(correlationId: number): WireMessage {
 /** Decodes a client frame. Throws `MalformedBytesError` only if the envelope itself is invalid. */
 export function readCallFrame(file: ServiceFile, bytes: Buffer): CallFrame {
   const reader = new ProtobufReader(bytes, frameFieldCountMax)
-  const ints = intFieldsUpTo(field.timeoutMs)
+  const ints = cleared(callInts)
   let bodyField = 0
   let body: Buffer | undefined
   for (let number; (number = reader.next(ints)) !== 0;) {
@@ -115,7 +117,7 @@ export function readResponseFrame<A extends ApiName>(
   bytes: Buffer,
 ): ResponseFrame<A> {
   const reader = new ProtobufReader(bytes)
-  const ints = intFieldsUpTo(field.correlationId)
+  const ints = cleared(responseInts)
   let body: ResponseBody<A> | undefined
   for (let number; (number = reader.next(ints)) !== 0;) {
     if (number === field.hello) {

@@ -17,8 +17,15 @@ export function intFieldsUpTo(fieldMax: number): IntFields {
   return new Array<number | undefined>(fieldMax + 1)
 }
 
+/** Resets such a space for the next message of its type, which must not be recursive. `fill` would be a native call. */
+export function cleared(ints: IntFields): IntFields {
+  for (let field = 0; field < ints.length; field++) ints[field] = undefined
+  return ints
+}
+
 const wireTypes = { varint: 0, fixed64: 1, lengthDelimited: 2, fixed32: 5 } as const
 const varintBytesMax = 10
+const valueMax = Number.MAX_SAFE_INTEGER
 
 /** The topic IDs that were read last, in a slot that their first characters choose. */
 const recentTopicIds = Array.from<TopicId | undefined>({ length: 256 })
@@ -62,20 +69,19 @@ export class ProtobufReader {
         if (--this.#fieldsLeft < 0) throw new MalformedBytesError('a frame of too many fields')
         const type = value % 8
         const hasVarint = type === wireTypes.varint || type === wireTypes.lengthDelimited
-        if (value < 8 || value > Number.MAX_SAFE_INTEGER) throw invalidTag()
+        if (value < 8 || value > valueMax) throw invalidTag()
         if (hasVarint) tag = value
         else at = after(at, fixedBytesOf(type), end)
         continue
       }
-      const field = Math.floor(tag / 8)
+      const field = (tag - (tag % 8)) / 8
       if (tag % 8 === wireTypes.lengthDelimited) {
         this.#from = at
         this.#at = after(at, value, end)
         return field
       }
       if (field < ints.length) {
-        if (value > Number.MAX_SAFE_INTEGER)
-          throw new MalformedBytesError('a number below 0 or beyond 2^53')
+        if (value > valueMax) throw new MalformedBytesError('a number below 0 or beyond 2^53')
         ints[field] = value
       }
       tag = 0

@@ -3,6 +3,7 @@
  * record bytes.
  */
 import { type TopicId } from '../../../base/id.ts'
+import { withItem } from '../../../base/short-list.ts'
 import type {
   ReplicaFetched,
   ReplicaFetchRequest,
@@ -21,7 +22,7 @@ import {
   missingTopicId,
 } from './branded-values.ts'
 import { partitionListReader, partitionListWriter, slicesOf } from './partition-list-codec.ts'
-import { intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
+import { cleared, intFieldsUpTo, ProtobufReader } from './protobuf-reader.ts'
 import { type ProtobufWriter } from './protobuf-writer.ts'
 
 type Forgotten = ReplicaFetchRequest['forgotten'][number]
@@ -30,6 +31,9 @@ type Diverging = NonNullable<ReplicaFetched['diverging']>
 /** The decoder stops at the first entry without a valid topic ID, and an entry with one takes this many bytes. */
 const entryBytesMin = 26
 const shortRequestBytesMax = 1024
+const requestInts = intFieldsUpTo(10)
+const positionInts = intFieldsUpTo(10)
+const fetchedInts = intFieldsUpTo(8)
 
 export function writeReplicaFetchRequest(
   writer: ProtobufWriter,
@@ -41,8 +45,10 @@ export function writeReplicaFetchRequest(
   writer.int(4, request.sequence)
   writer.int(5, request.waitMsMax)
   writer.int(6, request.bytesMax)
-  for (const position of request.positions) writer.message(7, writePosition, position)
-  for (const entry of request.forgotten) writer.message(8, writeForgotten, entry)
+  for (let index = 0, position; (position = request.positions[index]) !== undefined; index++)
+    writer.message(7, writePosition, position)
+  for (let index = 0, entry; (entry = request.forgotten[index]) !== undefined; index++)
+    writer.message(8, writeForgotten, entry)
   writer.int(9, request.sessionEpoch)
   writer.int(10, request.copyAfterMs)
 }
@@ -54,11 +60,11 @@ export function shortRequestItemCount({ length }: Uint8Array): number | undefine
 
 export function readReplicaFetchRequest(bytes: Buffer): ReplicaFetchRequest {
   const reader = new ProtobufReader(bytes)
-  const ints = intFieldsUpTo(10)
-  const positions: ReplicaPosition[] = []
+  const ints = cleared(requestInts)
+  let positions: ReplicaPosition[] | undefined
   const forgotten: Forgotten[] = []
   for (let field; (field = reader.next(ints)) !== 0;) {
-    if (field === 7) positions.push(reader.message(readPosition))
+    if (field === 7) positions = withItem(positions, reader.message(readPosition))
     else if (field === 8) forgotten.push(reader.message(readForgotten))
   }
   return {
@@ -70,7 +76,7 @@ export function readReplicaFetchRequest(bytes: Buffer): ReplicaFetchRequest {
     waitMsMax: ints[5] ?? 0,
     bytesMax: ints[6] ?? 0,
     copyAfterMs: ints[10] ?? 0,
-    positions,
+    positions: positions ?? [],
     forgotten,
   }
 }
@@ -82,6 +88,7 @@ export const readReplicaFetchResponse = partitionListReader(readReplicaFetched)
 
 /** Returns the records of all partitions. V8 does not optimize `flatMap`. */
 export function replicatedSlicesOf({ partitions }: ReplicaFetchResponse): readonly Uint8Array[] {
+  if (partitions.length <= 1) return partitions[0]?.records ?? []
   const slices: Uint8Array[] = []
   for (const { records } of partitions) for (const slice of records) slices.push(slice)
   return slices
@@ -101,7 +108,7 @@ function writePosition(writer: ProtobufWriter, position: ReplicaPosition): void 
 }
 
 function readPosition(reader: ProtobufReader): ReplicaPosition {
-  const ints = intFieldsUpTo(10)
+  const ints = cleared(positionInts)
   let id: TopicId | undefined
   for (let field; (field = reader.next(ints)) !== 0;) if (field === 1) id = reader.topicId()
   const position: Writable<ReplicaPosition> = {
@@ -143,7 +150,7 @@ function writeReplicaFetched(writer: ProtobufWriter, fetched: ReplicaFetched): v
 }
 
 function readReplicaFetched(reader: ProtobufReader): ReplicaFetched {
-  const ints = intFieldsUpTo(8)
+  const ints = cleared(fetchedInts)
   let id: TopicId | undefined
   let error: ItemError | undefined
   let diverging: Diverging | undefined

@@ -3,6 +3,7 @@
  * copied at most once: into the outgoing frame.
  */
 import { releaseSlice } from '../../../base/buffer-refcount.ts'
+import { withItem } from '../../../base/short-list.ts'
 
 /**
  * The only members that grpc-js 1.14 uses on a serialized message: `length` on the client, `byteLength` on the server,
@@ -51,7 +52,7 @@ export interface EncodedParts {
 export class EncodedMessage implements WireMessage {
   readonly length: number
   readonly byteLength: number
-  /** The part of `length` that `copy` leaves out if it gets a list of references. */
+  /** The part of `length` that `copy` can leave out. */
   readonly referableBytes: number
   #parts: EncodedParts
 
@@ -68,8 +69,13 @@ export class EncodedMessage implements WireMessage {
     this.#parts = { ...this.#parts, slab: slab.slice(from, to), from: 0, to: to - from }
   }
 
-  /** With `references`, large stored records are listed there instead of being copied, and the caller releases them. */
-  copy(out: Uint8Array, start: number, references?: ReferencedSlice[]): void {
+  /** With `skipsReferable`, large stored records are returned instead of being copied, and the caller releases them. */
+  copy(
+    out: Uint8Array,
+    start: number,
+    skipsReferable = false,
+  ): readonly ReferencedSlice[] | undefined {
+    let references: ReferencedSlice[] | undefined
     const { slab, from, to, attachments } = this.#parts
     let next = from
     let at = start
@@ -81,14 +87,15 @@ export class EncodedMessage implements WireMessage {
         at += end - next
         next = end
       } else while (next < end) out[at++] = slab[next++] ?? 0
-      if (attachment === undefined) return
+      if (attachment === undefined) break
       const { bytes, isReferable, isStored } = attachment
-      if (isReferable && references !== undefined) references.push({ at, slice: bytes })
+      if (isReferable && skipsReferable) references = withItem(references, { at, slice: bytes })
       else {
         out.set(bytes, at)
         at += bytes.length
         if (isStored) releaseSlice(bytes)
       }
     }
+    return references
   }
 }

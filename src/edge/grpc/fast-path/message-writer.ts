@@ -52,34 +52,38 @@ export function writeDirectly(call: Writable, stream: Http2Stream): SendMessage 
 
 /** Returns false if the message cannot be copied. */
 function tryWrite(writer: Http2Writer, message: WireMessage, onSent: () => void): boolean {
-  const references: ReferencedSlice[] = []
-  const frame = frameOf(message, references)
-  if (frame === undefined) return false
-  const parts = references.length === 0 ? [frame] : partsOf(frame, references)
+  const isEncoded = message instanceof EncodedMessage
+  let frame: Uint8Array
+  let references: readonly ReferencedSlice[] | undefined
+  try {
+    frame = newFrame(message.length, isEncoded ? message.referableBytes : 0)
+    if (isEncoded) references = message.copy(frame, prefixBytes, true)
+    else message.copy(frame, prefixBytes)
+  } catch {
+    return false
+  }
+  const parts = references === undefined ? [frame] : partsOf(frame, references)
   writer.write(parts, prefixBytes + message.length, () => {
     pool.release(frame)
-    for (const { slice } of references) releaseSlice(slice)
+    for (let index = 0, reference; (reference = references?.[index]) !== undefined; index++)
+      releaseSlice(reference.slice)
     onSent()
   })
   return true
 }
 
-/** Copies a message after its prefix, except for the slices that it adds to `references`. Undefined on failure. */
-function frameOf(message: WireMessage, references: ReferencedSlice[]): Uint8Array | undefined {
-  try {
-    const isEncoded = message instanceof EncodedMessage
-    const frame = pool.take(prefixBytes + message.length - (isEncoded ? message.referableBytes : 0))
-    frame[0] = 0
-    setInt32(frame, 1, message.length)
-    if (isEncoded) message.copy(frame, prefixBytes, references)
-    else message.copy(frame, prefixBytes)
-    return frame
-  } catch {
-    return undefined
-  }
+/** Returns a buffer with the prefix of a message, and space for the bytes that are not sent by reference. */
+function newFrame(messageBytes: number, referencedBytes: number): Uint8Array {
+  const frame = pool.take(prefixBytes + messageBytes - referencedBytes)
+  frame[0] = 0
+  setInt32(frame, 1, messageBytes)
+  return frame
 }
 
 function partsOf(frame: Uint8Array, references: readonly ReferencedSlice[]): readonly Uint8Array[] {
+  // Records usually end their message.
+  const only = references.length === 1 ? references[0] : undefined
+  if (only?.at === frame.length) return [frame, only.slice]
   const parts: Uint8Array[] = []
   let from = 0
   for (const { at, slice } of references) {

@@ -34,7 +34,7 @@ import {
 import type { ConnectionMemory } from '../../listener/memory-pool.ts'
 import type { AuthenticationFailure } from '../auth/sasl-sessions.ts'
 import type { Mapping } from '../mapping/mapping.ts'
-import { ServerRequestContext } from '../../listener/request-context.ts'
+import { type CallerInfo, ServerRequestContext } from '../../listener/request-context.ts'
 import { sessionExpiredStatus } from '../status.ts'
 import { limitReadAhead, resetStream } from '../http2-internals.ts'
 
@@ -65,7 +65,8 @@ export class ServerStream<A extends ApiName> {
   #unwatch: (() => void) | undefined
   /** Releases the stream's large flow control window. */
   #releaseWindow: (() => void) | undefined
-  #hello: Hello | undefined
+  /** Undefined until the Hello is accepted. The principal of a connection or a SASL session never changes. */
+  #caller: CallerInfo | undefined
   #requestBytes = 0
   #unsentBytes = 0
   /** When the socket last took a response, or when a response was queued with none pending. */
@@ -108,13 +109,14 @@ export class ServerStream<A extends ApiName> {
     this.#endWhenIdle()
   }
 
-  #receive({ correlationId, timeoutMs, body, frame }: CallFrame): void {
+  #receive(call: CallFrame): void {
+    const { correlationId, body } = call
     if (this.#isDraining || this.#isFinished) return
     if (body.type === 'hello') {
       this.#onHello(body.hello)
     } else if (body.type === 'cancel') {
       this.#cancel(correlationId)
-    } else if (this.#hello === undefined) {
+    } else if (this.#caller === undefined) {
       this.#rejectAndDrain(
         reject('INVALID_REQUEST', 'The first frame of a stream must be a Hello.'),
       )
@@ -126,14 +128,13 @@ export class ServerStream<A extends ApiName> {
       this.#respond(correlationId, reject('INVALID_REQUEST', `Not a request: ${body.message}.`))
       this.#updateBackpressure()
     } else {
-      const call = { correlationId, timeoutMs, bytes: body.bytes, frame }
-      this.#run(this.#hello, call)
+      this.#run(this.#caller, call, body.bytes)
     }
   }
 
   #onHello(hello: Hello): void {
     const { service, mapping, api, call } = this.#options
-    if (this.#hello !== undefined) {
+    if (this.#caller !== undefined) {
       this.#rejectAndDrain(reject('INVALID_REQUEST', 'A stream accepts only one Hello.'))
       return
     }
@@ -144,29 +145,24 @@ export class ServerStream<A extends ApiName> {
     else if (rejection !== undefined) this.#rejectAndDrain(rejection)
     else if (!identity.ok) this.#rejectUnauthenticated(identity)
     if (!response.ok || !identity.ok || rejection !== undefined) return
-    this.#hello = hello
+    const { listener } = service.listen.endpoint
+    const { principal } = identity
+    this.#caller = { listener, peer: this.#peer, principal, hello, memory: this.#memory }
     this.#write(helloResponseFrame(mapping.file, response.value))
   }
 
-  #run(
-    hello: Hello,
-    call: {
-      readonly correlationId: number
-      readonly timeoutMs: number
-      readonly bytes: Buffer
-      readonly frame: Buffer
-    },
-  ): void {
+  #run(caller: CallerInfo, call: CallFrame, bytes: Buffer): void {
     const { service, api, mapping, call: stream } = this.#options
-    const { correlationId, bytes, frame } = call
+    const { correlationId, frame } = call
     const frameBytes = frame.length
     const timeoutMs = call.timeoutMs === 0 ? defaultTimeoutMs : call.timeoutMs
     const startMs = service.clock.nowMs()
     const deadlineAtMs = startMs + timeoutMs
     const peer = this.#peer
     // Checked for every request, because the SASL session may have expired.
-    const identity = service.saslSessions.identify(peer, stream.metadata)
-    if (!identity.ok) {
+    const identity =
+      service.listen.authenticator && service.saslSessions.identify(peer, stream.metadata)
+    if (identity?.ok === false) {
       this.#rejectUnauthenticated(identity)
       return
     }
@@ -177,8 +173,6 @@ export class ServerStream<A extends ApiName> {
       return
     }
     const { request, release } = admitted.value
-    const { listener } = service.listen.endpoint
-    const caller = { listener, peer, principal: identity.principal, hello, memory: this.#memory }
     const context = new ServerRequestContext(caller, deadlineAtMs)
     const responseBytes = responseBytesOf(request)
     this.#running.add(correlationId, { context, deadlineAtMs, frameBytes, responseBytes })

@@ -56,10 +56,26 @@ export function authorized(
   }
 }
 
+/** Remembers the IDs of existing topics until the set of topics changes, because the image hashes a name in JavaScript. */
+function topicIdLookup(images: MetadataPublisher): TopicNames['idOf'] {
+  const known = new Map<string, TopicId>()
+  let source: unknown
+  return (name) => {
+    const { topicIds } = images.current()
+    if (topicIds !== source) known.clear()
+    source = topicIds
+    const remembered = known.get(name)
+    if (remembered !== undefined) return remembered
+    const id = topicIds.get(name)
+    if (id !== undefined) known.set(name, id)
+    return id
+  }
+}
+
 /** Looks up topics in the latest metadata image, for the clients of a listener. */
 export function topicNamesOf(images: MetadataPublisher, listener: string): TopicNames {
   return {
-    idOf: (name) => images.current().topicIds.get(name),
+    idOf: topicIdLookup(images),
     nameOf: (id) => images.current().topics.get(id as TopicId)?.name,
     partitionCountOf: (name) => {
       const { topicIds, topics } = images.current()

@@ -30,7 +30,8 @@ const checksByApi = new Map<ApiName, unknown>()
 export function withRequestLimits(handler: RequestHandler): RequestHandler {
   return {
     handle: (api, request, context) => {
-      for (const check of checksOf(api)) {
+      const checks = checksOf(api)
+      for (let index = 0, check; (check = checks[index]) !== undefined; index++) {
         const rejection = check(request)
         if (rejection !== undefined) return Promise.resolve(rejection)
       }

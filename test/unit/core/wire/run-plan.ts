@@ -30,7 +30,7 @@ export function runPlan(
     sessions: new FetchSessions(),
     shareSessions: new ShareSessions(),
     wallMs: () => 0,
-    responseBytesMax: 0,
+    responseBytesMax: () => 0,
     served: [],
     digests: systemPasswords,
     topics: { idOf: () => undefined, nameOf: () => undefined, partitionCountOf: () => 1 },

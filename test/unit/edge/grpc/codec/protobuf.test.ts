@@ -12,10 +12,7 @@ import {
   type ProtobufWriter,
   startMessage,
 } from '../../../../../src/edge/grpc/codec/protobuf-writer.ts'
-import {
-  type EncodedMessage,
-  type ReferencedSlice,
-} from '../../../../../src/edge/grpc/codec/wire-message.ts'
+import { type EncodedMessage } from '../../../../../src/edge/grpc/codec/wire-message.ts'
 
 type Field =
   | { readonly int: number }
@@ -74,8 +71,7 @@ function copied(message: EncodedMessage): Buffer {
 
 function joinedWithReferences(message: EncodedMessage): Buffer {
   const out = Buffer.alloc(message.length - message.referableBytes)
-  const references: ReferencedSlice[] = []
-  message.copy(out, 0, references)
+  const references = message.copy(out, 0, true) ?? []
   const parts = references.flatMap(({ at, slice }, index) => [
     out.subarray(references[index - 1]?.at ?? 0, at),
     slice,
