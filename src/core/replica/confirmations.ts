@@ -8,6 +8,8 @@
  */
 import { type NodeId } from '../../base/id.ts'
 
+const nobody: readonly NodeId[] = []
+
 export class Confirmations {
   readonly #followers: () => readonly NodeId[]
   /** The latest round that each follower has confirmed. */
@@ -47,8 +49,8 @@ export class Confirmations {
 
   /** The followers that have had a confirmation pending since before `atMs`. */
   overdueSince(atMs: number): readonly NodeId[] {
+    if (this.#requestedAtMs.size === 0) return nobody
     const overdue: NodeId[] = []
-    if (this.#requestedAtMs.size === 0) return overdue
     for (const [id, requestedAtMs] of this.#requestedAtMs)
       if (requestedAtMs < atMs) overdue.push(id)
     return overdue

@@ -33,6 +33,8 @@ interface FollowerRequest {
   readonly fetcher: Fetcher
 }
 
+const serve: FetchVerdict = { type: 'serve' }
+
 /** Validates a follower's position against the leader's log. Has no side effects. */
 export function checkReplicaFetch(
   partition: Partition,
@@ -54,6 +56,21 @@ export function checkReplicaFetch(
   return checkPosition(log, fetch, leader)
 }
 
+/**
+ * Whether a position that the leader has acknowledged can be served without validating it again. A leader never
+ * truncates, and it discards a follower's progress with the leader epoch, the broker epoch or the replica. Only the log
+ * start offset can therefore invalidate the position.
+ */
+export function isStillAccepted(
+  partition: Partition,
+  log: LogView,
+  replicaId: NodeId,
+  position: ReplicaPosition,
+): boolean {
+  const accepted = partition.leader()?.follower(replicaId)?.accepted
+  return accepted === position && position.fetchOffset > log.startOffset()
+}
+
 function checkPosition(
   log: LogView,
   { position, fetcher }: FollowerRequest,
@@ -66,17 +83,17 @@ function checkPosition(
   if (fetchOffset === start) {
     // The records before the log start offset are deleted, so only the epoch at that offset can reveal a divergence.
     const epoch = log.epochs().epochAt(start)
-    if (lastFetchedEpoch === undefined || lastFetchedEpoch === epoch) return { type: 'serve' }
+    if (lastFetchedEpoch === undefined || lastFetchedEpoch === epoch) return serve
     if (epoch !== undefined && epoch < lastFetchedEpoch)
       return reject('OFFSET_OUT_OF_RANGE', `the log continues in epoch ${epoch} at that offset`)
-    return rejectUnverifiable(start, { position, fetcher }, leader) ?? { type: 'serve' }
+    return rejectUnverifiable(start, { position, fetcher }, leader) ?? serve
   }
   if (lastFetchedEpoch === undefined) {
     if (fetchOffset > end) return reject('OFFSET_OUT_OF_RANGE', `the log ends at ${end}`)
     // An empty log has no epoch to compare, so after an unclean election it could hide a gap. A position that was
     // accepted once stays valid, because the leader may be about to add the replica to the ISR on that basis.
     const wasAccepted = leader.follower(fetcher.replicaId)?.durableOffset === fetchOffset
-    if (wasAccepted || leader.isElectable(fetcher.replicaId)) return { type: 'serve' }
+    if (wasAccepted || leader.isElectable(fetcher.replicaId)) return serve
     return reject(
       'OFFSET_OUT_OF_RANGE',
       `an empty replica must start at the log start offset, ${start}`,
@@ -87,7 +104,7 @@ function checkPosition(
     const diverging = { type: 'diverging', epoch: lastFetchedEpoch, endOffset: start } as const
     return rejectUnverifiable(start, { position, fetcher }, leader) ?? diverging
   }
-  if (common.epoch === lastFetchedEpoch && fetchOffset <= common.endOffset) return { type: 'serve' }
+  if (common.epoch === lastFetchedEpoch && fetchOffset <= common.endOffset) return serve
   return { type: 'diverging', ...common }
 }
 

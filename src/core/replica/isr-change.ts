@@ -3,6 +3,7 @@
  * `leader.ts` tracks.
  */
 import { type BrokerEpoch, type DirectoryId, type NodeId, type Offset } from '../../base/id.ts'
+import { type ReplicaPosition } from '../api/replica-fetch.ts'
 
 /** The leader's view of one follower in the current leader epoch. */
 export interface FollowerProgress {
@@ -14,6 +15,8 @@ export interface FollowerProgress {
   readonly logStartOffset: Offset
   /** The follower's own high watermark, or 0 until it fetches in this leader epoch. */
   readonly highWatermark: Offset
+  /** The position that these offsets came from. */
+  readonly accepted?: ReplicaPosition | undefined
   /** When the follower was last caught up with the leader's log end offset. */
   readonly caughtUpAtMs: number
   /** The time of the last fetch, and the leader's log end offset at that time. */

@@ -20,6 +20,7 @@ import {
   type PartitionEpoch,
 } from '../../base/id.ts'
 import { type Writable } from '../../base/writable.ts'
+import { type ReplicaPosition } from '../api/replica-fetch.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { Confirmations } from './confirmations.ts'
 import {
@@ -51,6 +52,8 @@ export interface FollowerFetch {
   readonly logStartOffset: Offset
   readonly highWatermark: Offset
   readonly nowMs: number
+  /** Lets `isStillAccepted` recognize the position. */
+  readonly position?: ReplicaPosition
 }
 
 /** An ISR change for AlterPartition. The epochs identify the state that it is based on. */
@@ -205,6 +208,7 @@ export class Leader {
     follower.durableOffset = fetch.durableOffset
     follower.logStartOffset = fetch.logStartOffset
     follower.highWatermark = fetch.highWatermark
+    follower.accepted = fetch.position
     follower.caughtUpAtMs = Math.max(caughtUpAtMs, follower.caughtUpAtMs)
     follower.fetchedAtMs = fetch.nowMs
     follower.endAtFetch = end
@@ -247,7 +251,8 @@ export class Leader {
   advanceHighWatermark(): boolean {
     if (!this.hasEnoughInSync()) return false
     let durable = this.#log.durableOffset()
-    for (const id of this.maximalIsr()) {
+    const isr = this.maximalIsr()
+    for (let index = 0, id; (id = isr[index]) !== undefined; index++) {
       if (id === this.#localId) continue
       const acknowledged = this.#followers.get(id)?.durableOffset
       if (acknowledged === undefined) return false
@@ -261,8 +266,8 @@ export class Leader {
   /** Starts and returns an ISR change. Returns undefined if none is needed or one is already pending. */
   decideIsr(inputs: IsrInputs): IsrProposal | undefined {
     // A fully caught-up follower never counts as lagging, but it blocks reads if it stops confirming them.
-    for (const id of this.confirmations.overdueSince(inputs.nowMs - inputs.lagMsMax))
-      this.suspect(id)
+    const overdue = this.confirmations.overdueSince(inputs.nowMs - inputs.lagMsMax)
+    for (let index = 0, id; (id = overdue[index]) !== undefined; index++) this.suspect(id)
     if (this.#proposal !== undefined || this.#isFullyInSync(inputs)) return undefined
     const lacking = this.#findIncompleteReplica()
     const planned = planIsr({
@@ -347,7 +352,8 @@ export class Leader {
       nowMs,
       lagMsMax,
     }
-    for (const follower of this.#followers.values()) if (mustLeave(follower, context)) return false
+    for (let index = 0, id; (id = replicas[index]) !== undefined; index++)
+      if (id !== this.#localId && mustLeave(this.#followers.get(id), context)) return false
     return true
   }
 
@@ -395,6 +401,7 @@ export class Leader {
       durableOffset: undefined,
       logStartOffset: offset(0),
       highWatermark: offset(0),
+      accepted: undefined,
       caughtUpAtMs: nowMs,
       fetchedAtMs: nowMs,
       endAtFetch: this.#log.endOffset(),

@@ -338,7 +338,7 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
     throttle: base.throttle,
     hasFollowerReads: hasFollowerReads(base.nodeConfig.settings),
   })
-  announcer.addFollowers(sessions)
+  announcer.setFollowers(sessions)
   return { isr, storage, producerMaintenance, appender, sessions }
 }
 
@@ -373,7 +373,7 @@ function createReplicationDeps(
     waitMsMax: settings['replica.fetch.wait.max.ms'],
     bytesMax: settings['replica.fetch.response.max.bytes'],
   })
-  announcer.addLeaders(fetchers)
+  announcer.setLeaders(fetchers)
   const tiers = storeCheck && createTiers({ ...base, storage }, storeCheck)
   const remote = tiers ?? new MissingStore(() => base.metadata.current(), nodeConfig)
   const replicas = new ReplicaManager({

@@ -6,12 +6,16 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type BrokerInfo } from '../../core/replica/isr-change.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 
+interface Peer extends BrokerInfo {
+  readonly endpoint: Endpoint | undefined
+}
+
 export class Peers {
   readonly #metadata: Pick<MetadataPublisher, 'current'>
   readonly #listener: string
   readonly #localId: NodeId
-  /** Every follower fetch needs an endpoint, so each is looked up once for these registrations. */
-  readonly #endpoints = new Map<NodeId, Endpoint>()
+  /** Both sides of every follower fetch need a registration, so each is looked up once until they change. */
+  readonly #known = new Map<NodeId, Peer>()
   #brokers: MetadataImage['brokers'] | undefined
 
   constructor(options: {
@@ -26,22 +30,25 @@ export class Peers {
   }
 
   /** The state that determines a broker's ISR eligibility. Also works for this broker. */
-  info(id: NodeId): BrokerInfo | undefined {
-    const broker = this.#metadata.current().brokers.get(id)
-    if (broker === undefined) return undefined
-    const { epoch, isFenced, inControlledShutdown, directoryIds } = broker
-    return { epoch, isActive: !isFenced && !inControlledShutdown, directoryIds }
+  info(id: NodeId): Peer | undefined {
+    const { brokers } = this.#metadata.current()
+    if (brokers !== this.#brokers) this.#known.clear()
+    this.#brokers = brokers
+    return this.#known.get(id) ?? this.#lookUp(id)
   }
 
   endpoint(id: NodeId): Endpoint | undefined {
-    const { brokers } = this.#metadata.current()
-    if (brokers !== this.#brokers) this.#endpoints.clear()
-    this.#brokers = brokers
-    const known = this.#endpoints.get(id)
-    if (known !== undefined) return known
-    const endpoint = findListener(brokers.get(id)?.endpoints ?? [], this.#listener)
-    if (endpoint !== undefined) this.#endpoints.set(id, endpoint)
-    return endpoint
+    return this.info(id)?.endpoint
+  }
+
+  #lookUp(id: NodeId): Peer | undefined {
+    const broker = this.#brokers?.get(id)
+    if (broker === undefined) return undefined
+    const { epoch, isFenced, inControlledShutdown, directoryIds, endpoints } = broker
+    const endpoint = findListener(endpoints, this.#listener)
+    const peer = { epoch, isActive: !isFenced && !inControlledShutdown, directoryIds, endpoint }
+    this.#known.set(id, peer)
+    return peer
   }
 
   /** The IDs of all other brokers. */

@@ -21,42 +21,42 @@ export interface FollowedLeaders {
 
 export class Announcer {
   readonly #purgatory: Purgatory
-  readonly #followers: WaitingFollowers[] = []
-  readonly #leaders: FollowedLeaders[] = []
+  #followers: WaitingFollowers | undefined
+  #leaders: FollowedLeaders | undefined
 
   constructor(purgatory: Purgatory) {
     this.#purgatory = purgatory
   }
 
-  addFollowers(followers: WaitingFollowers): void {
-    this.#followers.push(followers)
+  setFollowers(followers: WaitingFollowers): void {
+    this.#followers = followers
   }
 
-  addLeaders(leaders: FollowedLeaders): void {
-    this.#leaders.push(leaders)
+  setLeaders(leaders: FollowedLeaders): void {
+    this.#leaders = leaders
   }
 
   /** Reports a change of the log end offset, durable offset, high watermark, role or epoch. */
   partitionChanged(hosted: HostedPartition): void {
     this.#purgatory.checkAndComplete(hosted)
-    for (const followers of this.#followers) followers.mark(hosted)
+    this.#followers?.mark(hosted)
   }
 
   /** Prompts the followers to confirm the leader epoch, because a read is waiting for that. */
   requestConfirmations(hosted: HostedPartition): void {
-    for (const followers of this.#followers) followers.mark(hosted)
+    this.#followers?.mark(hosted)
     this.flush()
   }
 
   /** Completes the follower fetches that have updates. */
   flush(): void {
-    for (const followers of this.#followers) followers.flush()
+    this.#followers?.flush()
   }
 
   /**
    * Sends the leader a new position immediately, after the log changed outside its fetcher or became writable again.
    */
   refresh(hosted: HostedPartition): void {
-    for (const leaders of this.#leaders) leaders.refresh(hosted)
+    this.#leaders?.refresh(hosted)
   }
 }

@@ -37,13 +37,13 @@ export function planFollowerAppends(
   const fetched = parseBatches(bytes)
   const partial = fetched.end < bytes.length ? verifyBatch(bytes, fetched.end) : undefined
   if (partial !== undefined) return notABatch(partial)
-  const runs: ParsedBatches[] = []
+  let runs: ParsedBatches[] = []
   let end = follower.endOffset
   let restartsAt: Offset | undefined
   let runFrom = 0
   let runEpoch: number | undefined
   let epochMin: number = follower.lastEpoch ?? 0
-  for (const header of fetched.headers) {
+  for (let index = 0, header; (header = fetched.headers[index]) !== undefined; index++) {
     const problem = verifyParsed(bytes, header)
     if (problem !== undefined) return notABatch(problem)
     const { at, baseOffset: base, nextOffset: next, leaderEpoch: epoch } = header
@@ -68,8 +68,8 @@ export function planFollowerAppends(
     runEpoch = epoch
     end = offset(next)
   }
-  if (runEpoch !== undefined)
-    runs.push(runFrom === 0 ? fetched : parseBatches(bytes.subarray(runFrom)))
+  if (runEpoch !== undefined && runFrom === 0) runs = [fetched]
+  else if (runEpoch !== undefined) runs.push(parseBatches(bytes.subarray(runFrom)))
   if (restartsAt === undefined) return { ok: true, runs, endOffset: end }
   return { ok: true, runs, endOffset: end, restartsAt }
 }

@@ -242,10 +242,7 @@ export class ProducerStateManager {
    */
   #isSkipObsolete(state = this.#state): boolean {
     if (state === undefined || state.skipped().length === 0) return false
-    return this.#skipsInLog(state).some((skip) => {
-      const ranges = this.#log.corruptRanges()
-      return !ranges.some(({ first, next }) => first < skip.next && skip.next <= next)
-    })
+    return !areListedAsCorrupt(this.#skipsInLog(state), this.#log)
   }
 
   /** Gives up if the log keeps being truncated. The next append triggers another load. */
@@ -312,4 +309,13 @@ function hasCorruptMarker(bytes: Uint8Array): boolean {
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at))
     if (isControl(bytes, at) && verifyBatch(bytes, at) !== undefined) return true
   return false
+}
+
+function areListedAsCorrupt(
+  skips: readonly SkippedRange[],
+  log: Pick<PartitionLog, 'corruptRanges'>,
+): boolean {
+  return skips.every((skip) =>
+    log.corruptRanges().some(({ first, next }) => first < skip.next && skip.next <= next),
+  )
 }

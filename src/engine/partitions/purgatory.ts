@@ -54,6 +54,8 @@ interface WatchList {
   readonly committed: ProduceEntry[]
   readonly durable: ProduceEntry[]
   readonly watchers: Set<Watcher>
+  /** A copy of `watchers` to iterate over, because they may unsubscribe. Undefined after a change. */
+  snapshot: readonly Watcher[] | undefined
   /** Due no later than the earliest deadline of the produces. While it is set, the list is kept even if it is empty. */
   readonly timer: DeadlineTimer
 }
@@ -123,12 +125,12 @@ export class Purgatory {
     }
     const timer = this.#wheel.at(operation.deadlineAtMs, expire)
     operation.signal?.addEventListener('abort', expire)
-    for (const { key } of partitions) this.#watchListOf(key).watchers.add(watcher)
+    for (const { key } of partitions) this.#watch(key, watcher)
   }
 
   /** Calls `watcher` whenever the partition changes. Returns a function that unsubscribes. */
   watch(hosted: HostedPartition, watcher: (hosted: HostedPartition) => void): () => void {
-    this.#watchListOf(hosted.key).watchers.add(watcher)
+    this.#watch(hosted.key, watcher)
     return () => {
       this.#unwatch(hosted.key, watcher)
     }
@@ -140,7 +142,8 @@ export class Purgatory {
     if (list === undefined) return
     if (list.durable.length > 0) this.#completePrefix(hosted, list, list.durable)
     if (list.committed.length > 0) this.#completePrefix(hosted, list, list.committed)
-    if (list.watchers.size > 0) for (const watcher of [...list.watchers]) watcher(hosted)
+    if (list.watchers.size > 0)
+      for (const watcher of (list.snapshot ??= [...list.watchers])) watcher(hosted)
     this.#forgetIfEmpty(hosted.key, list)
   }
 
@@ -155,7 +158,7 @@ export class Purgatory {
   #completePrefix(hosted: HostedPartition, list: WatchList, entries: ProduceEntry[]): void {
     let completedCount = 0
     let isUnsure = false
-    for (const entry of entries) {
+    for (let index = 0, entry; (entry = entries[index]) !== undefined; index++) {
       const status = entry.isComplete ? 'done' : statusOf(hosted, entry.operation)
       if (status === 'wait') break
       if (status === 'unsure') {
@@ -206,15 +209,28 @@ export class Purgatory {
     const timer = new DeadlineTimer(this.#wheel, () => {
       this.#expireProduces(key, list)
     })
-    const list: WatchList = { committed: [], durable: [], watchers: new Set(), timer }
+    const list: WatchList = {
+      committed: [],
+      durable: [],
+      watchers: new Set(),
+      snapshot: undefined,
+      timer,
+    }
     this.#watchLists.set(key, list)
     return list
+  }
+
+  #watch(key: string, watcher: Watcher): void {
+    const list = this.#watchListOf(key)
+    list.watchers.add(watcher)
+    list.snapshot = undefined
   }
 
   #unwatch(key: string, watcher: Watcher): void {
     const list = this.#watchLists.get(key)
     if (list === undefined) return
     list.watchers.delete(watcher)
+    list.snapshot = undefined
     this.#forgetIfEmpty(key, list)
   }
 

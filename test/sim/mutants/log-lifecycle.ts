@@ -17,7 +17,7 @@ export const logLifecycleMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a follower keeps records that its leader deleted, so failover restores them',
     file: 'src/engine/broker/replication/follower-writer.ts',
-    find: 'await hosted.startAt(offset(start))',
+    find: 'await update.hosted.startAt(start)',
     replacement: '',
   },
   {

@@ -12,8 +12,8 @@ export const replicaMutants: readonly Mutant[] = [
     // it is correct by accident. This mutant instead counts the records that the leader has sent.
     name: 'the leader counts records sent to a follower as durable there',
     file: 'src/engine/broker/replication/replica-fetch-sessions.ts',
-    find: 'updates.push(update)',
-    replacement: `updates.push(update)
+    find: 'updates = withItem(updates, update)',
+    replacement: `updates = withItem(updates, update)
       hosted?.state.leader()?.followerFetched({
         brokerId: state.session.replicaId,
         brokerEpoch: state.session.brokerEpoch,
@@ -22,6 +22,15 @@ export const replicaMutants: readonly Mutant[] = [
         highWatermark: position.highWatermark,
         nowMs: this.#deps.clock.nowMs(),
       })`,
+    scenario: 'cluster',
+    seedCountMax: 60,
+  },
+  {
+    name: 'an accepted position stays valid after the log start offset has passed it',
+    file: 'src/core/replica/fetch-check.ts',
+    find: 'accepted === position && position.fetchOffset > log.startOffset()',
+    replacement: 'accepted === position',
+    stagedIn: 'test/unit/core/replica/fetch-check.test.ts',
     scenario: 'cluster',
     seedCountMax: 60,
   },

@@ -62,7 +62,8 @@ export function partitionError(hosted: HostedPartition, { code, message }: ItemE
 
 function hasOffsetsFor(hosted: HostedPartition, { headers }: ParsedBatches): boolean {
   let endOffset: number = hosted.log.endOffset()
-  for (const { recordCount } of headers) endOffset += recordCount
+  for (let index = 0, header; (header = headers[index]) !== undefined; index++)
+    endOffset += header.recordCount
   return endOffset <= Number.MAX_SAFE_INTEGER
 }
 

@@ -44,7 +44,7 @@ class ProduceCall {
   readonly #request: ProduceRequest
   readonly #caller: RequestContext
   readonly #pending = new PendingResponse<ProduceResponse>()
-  readonly #responses: PartitionProduced[] = []
+  readonly #responses: PartitionProduced[]
   /** The entries without a response, plus one until all have started. */
   #pendingCount: number
   #validatedBytes = 0
@@ -53,14 +53,16 @@ class ProduceCall {
     this.#deps = deps
     this.#request = request
     this.#caller = caller
+    this.#responses = new Array<PartitionProduced>(request.partitions.length)
     this.#pendingCount = request.partitions.length + 1
   }
 
   start(): PendingResponse<ProduceResponse> {
     const { newLeaders, announcer } = this.#deps
-    let index = 0
-    for (const { topicId, partition, records } of this.#request.partitions) {
-      const entry = { topicId, partition, records, index: index++ }
+    const { partitions } = this.#request
+    for (let index = 0, produced; (produced = partitions[index]) !== undefined; index++) {
+      const { topicId, partition, records } = produced
+      const entry = { topicId, partition, records, index }
       if (newLeaders.mustDelayWrite(entry)) this.#awaitLeadership(entry)
       else this.#verify(entry)
     }

@@ -22,7 +22,7 @@ export function replicaFetch(
   }
   // An epoch above the registered one means that this image is behind. The follower can join the ISR once the image has
   // that epoch.
-  const known = deps.metadata.current().brokers.get(replicaId)
+  const known = deps.peers.info(replicaId)
   if (known !== undefined && brokerEpoch < known.epoch) {
     return reject(
       'STALE_BROKER_EPOCH',

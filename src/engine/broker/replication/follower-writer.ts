@@ -87,6 +87,11 @@ export class FollowerWriter {
       hosted.uncleanElectionsChecked = count
       return false
     }
+    this.#reset(hosted, count)
+    return true
+  }
+
+  #reset(hosted: HostedPartition, count: number): void {
     const restart = async (log: PartitionLog): Promise<void> => {
       await log.restartAt(log.startOffset())
       hosted.uncleanElectionsChecked = count
@@ -94,14 +99,14 @@ export class FollowerWriter {
     this.#deps.background.spawn('reset-log', async () => {
       await this.#orRetry(hosted, this.#truncate(hosted, restart))
     })
-    return true
   }
 
   #validate(update: Update): void {
     const { hosted, fetched, sent } = update
     const { log } = hosted
     let bytes = 0
-    for (const slice of fetched.records) bytes += slice.length
+    for (let index = 0, slice; (slice = fetched.records[index]) !== undefined; index++)
+      bytes += slice.length
     this.#deps.throttle.count('follower', hosted, { followerId: this.#deps.localId, bytes })
     const planned = planFollowerAppends(fetched.records, {
       startOffset: log.startOffset(),
@@ -148,7 +153,8 @@ export class FollowerWriter {
       pendingCount -= 1
       if (pendingCount === 0) this.#onDurable(update, isBehind, firstFailure)
     }
-    for (const run of runs) hosted.appendAsFollower(run, onDurable)
+    for (let index = 0, run; (run = runs[index]) !== undefined; index++)
+      hosted.appendAsFollower(run, onDurable)
     // This may commit records that this broker appended when it was the leader.
     if (state.updateFollowerHighWatermark(fetched.highWatermark))
       this.#deps.purgatory.checkAndComplete(hosted)
@@ -173,11 +179,7 @@ export class FollowerWriter {
       // The log start offset is capped at the log end offset. If the leader's start is beyond that, the leader rejects
       // the next fetch as out of range.
       const start = Math.min(fetched.logStartOffset, log.endOffset())
-      if (start > log.startOffset())
-        this.#finishWith(hosted, async () => {
-          await hosted.startAt(offset(start))
-          this.#report(update, isBehind)
-        })
+      if (start > log.startOffset()) this.#advanceStart(update, offset(start), isBehind)
       else {
         this.#report(update, isBehind)
         this.#owner.onApplied()
@@ -185,6 +187,13 @@ export class FollowerWriter {
     } catch (cause) {
       background.fail('follower-append', cause)
     }
+  }
+
+  #advanceStart(update: Update, start: Offset, isBehind: boolean): void {
+    this.#finishWith(update.hosted, async () => {
+      await update.hosted.startAt(start)
+      this.#report(update, isBehind)
+    })
   }
 
   #report({ hosted, sent }: Update, isBehind: boolean): void {

@@ -1,4 +1,5 @@
 /** Builds the part of a follower's fetch response that concerns one partition. */
+import { unreachable } from '../../../base/assert.ts'
 import { type NodeId } from '../../../base/id.ts'
 import { type ReplicaFetched, type ReplicaPosition } from '../../../core/api/replica-fetch.ts'
 import { type FetchVerdict } from '../../../core/replica/fetch-check.ts'
@@ -73,6 +74,28 @@ function readError(deps: UpdateDeps, hosted: HostedPartition, cause: unknown): R
   if (!(cause instanceof StorageFault)) throw cause
   deps.storage.readFailed(hosted, cause)
   return fetchedOf(hosted, { error: { code: 'KAFKA_STORAGE_ERROR', message: cause.message } })
+}
+
+/** Returns the update for an invalid position, or undefined if it waits for newer metadata. */
+export function notServed(
+  hosted: HostedPartition,
+  replicaId: NodeId,
+  position: ReplicaPosition,
+  verdict: Exclude<FetchVerdict, { readonly type: 'serve' }>,
+): ReplicaFetched | undefined {
+  switch (verdict.type) {
+    case 'later':
+      return undefined
+    case 'refuse':
+      return fetchedOf(hosted, { error: { code: verdict.code, message: verdict.message } })
+    case 'diverging':
+      return fetchedOf(hosted, {
+        diverging: { epoch: verdict.epoch, endOffset: verdict.endOffset },
+        ...(mayRebuild(hosted, replicaId, position) && { mayRebuild: true }),
+      })
+    default:
+      return unreachable(verdict)
+  }
 }
 
 /** Whether the follower's high watermark or log start offset is behind the leader's. */

@@ -10,8 +10,8 @@
  * - A position confirms only a round that began before the session's last response was sent, because the follower sent
  *   the position after that response.
  */
-import { unreachable } from '../../../base/assert.ts'
 import { partitionKey, type NodeId } from '../../../base/id.ts'
+import { withItem } from '../../../base/short-list.ts'
 import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import {
   type ReplicaFetched,
@@ -21,7 +21,7 @@ import {
 } from '../../../core/api/replica-fetch.ts'
 import { abortSourceOf, type RequestContext } from '../../../core/api/request-context.ts'
 import { type Confirmations } from '../../../core/replica/confirmations.ts'
-import { checkReplicaFetch } from '../../../core/replica/fetch-check.ts'
+import { checkReplicaFetch, isStillAccepted } from '../../../core/replica/fetch-check.ts'
 import { LeaderSession } from '../../../core/replica/fetch-session.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { PendingResponse } from '../../ports/pending-response.ts'
@@ -41,6 +41,7 @@ import {
   isUrgentFor,
   lacksOffsets,
   mayRebuild,
+  notServed,
   readUpdate,
   type UpdateDeps,
 } from './partition-update.ts'
@@ -76,7 +77,7 @@ interface CollectedUpdates {
   readonly reading?: Promise<ReplicaFetched>
   /** False if there are no updates, or if they have only offsets and nothing waits for them. */
   readonly isDue: boolean
-  readonly pendingRounds: readonly (readonly [string, PendingRound])[]
+  readonly pendingRounds: readonly (readonly [string, PendingRound])[] | undefined
 }
 
 interface SessionState {
@@ -148,7 +149,7 @@ export class ReplicaFetchSessions {
     state.expiryTimer.set(Math.min(context.deadlineAtMs, nowMs + request.waitMsMax))
     // The first request of a session does not follow a response, so it may predate the pending rounds.
     if (request.sequence === 0) state.pendingRounds.clear()
-    for (const position of request.positions) {
+    for (let index = 0, position; (position = request.positions[index]) !== undefined; index++) {
       // Confirm first, because a follower with an overdue confirmation may not join the ISR.
       if (state.pendingRounds.size > 0) this.#confirm(state, position)
       const hosted = this.#acknowledge(state, position, nowMs)
@@ -166,7 +167,7 @@ export class ReplicaFetchSessions {
 
   /** Marks a partition as changed. `flush` completes the fetches that wait for it. */
   mark(hosted: HostedPartition): void {
-    for (const state of this.#sessions)
+    for (let index = 0, state; (state = this.#sessions[index]) !== undefined; index++)
       if (state.session.mark(hosted) && state.delayed !== undefined) this.#markReady(state)
   }
 
@@ -212,7 +213,7 @@ export class ReplicaFetchSessions {
 
   #completeReady(): void {
     this.#hasReady = false
-    for (const state of this.#sessions) {
+    for (let index = 0, state; (state = this.#sessions[index]) !== undefined; index++) {
       if (!state.isReady) continue
       state.isReady = false
       this.#tryComplete(state)
@@ -226,7 +227,7 @@ export class ReplicaFetchSessions {
 
   #sessionOf(request: ReplicaFetchRequest): SessionState | undefined {
     const { replicaId, sessionId } = request
-    for (const known of this.#sessions)
+    for (let index = 0, known; (known = this.#sessions[index]) !== undefined; index++)
       if (known.session.replicaId === replicaId && known.session.sessionId === sessionId)
         return known
     return request.sequence === 0 ? this.#openSession(request) : undefined
@@ -284,6 +285,7 @@ export class ReplicaFetchSessions {
       logStartOffset,
       highWatermark,
       nowMs,
+      position,
     }
     const hasMoved = verdict.type === 'serve' && leader.followerFetched(fetch)
     if (isCorruptBeforeDivergence(verdict, position)) leader.followerReportedCorruption(fetch)
@@ -291,7 +293,9 @@ export class ReplicaFetchSessions {
     this.#deps.isr.maybeUpdateIsr(hosted, nowMs)
     if (hasMoved) {
       this.#deps.purgatory.checkAndComplete(hosted)
-      for (const each of this.#sessions) this.#defer(each, hosted, nowMs)
+      // The caller checks what this session lacks.
+      for (let index = 0, each; (each = this.#sessions[index]) !== undefined; index++)
+        if (each !== state) this.#defer(each, hosted, nowMs)
     }
     return verdict.type === 'serve' ? hosted : undefined
   }
@@ -335,23 +339,31 @@ export class ReplicaFetchSessions {
     // The updates are no longer marked in the session, so this fetch must not expire without them.
     state.delayed = undefined
     state.expiryTimer.set(Infinity)
-    for (const [key, round] of pending) state.pendingRounds.set(key, round)
+    if (pending !== undefined)
+      for (const [key, round] of pending) state.pendingRounds.set(key, round)
     if (!session.hasDeferred()) {
       state.watermarkTimer.set(Infinity)
       state.isWatermarkOverdue = false
     }
     if (reading === undefined)
       delayed.response.respond({ ok: true, value: { partitions: updates } })
-    else
-      this.#deps.background.spawn('replica-read', async () => {
-        delayed.response.respond({ ok: true, value: { partitions: [...updates, await reading] } })
-      })
+    else this.#respondAfterRead(delayed, updates, reading)
+  }
+
+  #respondAfterRead(
+    { response }: DelayedFetch,
+    updates: readonly ReplicaFetched[],
+    reading: Promise<ReplicaFetched>,
+  ): void {
+    this.#deps.background.spawn('replica-read', async () => {
+      response.respond({ ok: true, value: { partitions: [...updates, await reading] } })
+    })
   }
 
   /** Collects the updates for a response. Stops at the first disk read, because its size is not known yet. */
   #collect(state: SessionState, { bytesMax, acceptsAtMs }: DelayedFetch): CollectedUpdates {
-    const updates: ReplicaFetched[] = []
-    const pending: [string, PendingRound][] = []
+    let updates: ReplicaFetched[] = []
+    let pending: [string, PendingRound][] | undefined
     let isDue = false
     const mayThrottle = acceptsAtMs !== 0 || this.#deps.throttle.limitsLeader()
     while (state.sentBytes < bytesMax) {
@@ -366,19 +378,21 @@ export class ReplicaFetchSessions {
       const update =
         isThrottled || hosted === undefined
           ? undefined
-          : this.#fetchPartition(state, hosted, { position, bytesMax: bytesMax - state.sentBytes })
+          : this.#fetchPartition(state, hosted, position, bytesMax - state.sentBytes)
       state.session.unmark(position)
       if (update === undefined || hosted === undefined) continue
       const confirmations = hosted.state.leader()?.confirmations
       const round = confirmations?.pendingRound(state.session.replicaId)
-      if (confirmations && round !== undefined) pending.push([hosted.key, { confirmations, round }])
+      if (confirmations && round !== undefined)
+        pending = withItem(pending, [hosted.key, { confirmations, round }])
       if (update instanceof Promise)
         return { updates, reading: update, isDue: true, pendingRounds: pending }
-      updates.push(update)
+      updates = withItem(updates, update)
       if (round === undefined && hasOnlyOffsets(update)) continue
       isDue = true
       if (this.#isWatermarkNearlyDue(state)) state.session.markDeferred()
-      for (const slice of update.records) state.sentBytes += slice.length
+      for (let index = 0, slice; (slice = update.records[index]) !== undefined; index++)
+        state.sentBytes += slice.length
     }
     return { updates, isDue, pendingRounds: pending }
   }
@@ -412,31 +426,20 @@ export class ReplicaFetchSessions {
   #fetchPartition(
     state: SessionState,
     hosted: HostedPartition,
-    query: { readonly position: ReplicaPosition; readonly bytesMax: number },
+    position: ReplicaPosition,
+    bytesMax: number,
   ): ReplicaFetched | Promise<ReplicaFetched> | undefined {
-    const { position, bytesMax } = query
     const fetcher = state.session
     const { replicaId } = fetcher
     if (position.isFull === true)
       return hasPendingRound(hosted, replicaId) ? fetchedOf(hosted, {}) : undefined
-    const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
-    switch (verdict.type) {
-      case 'later':
-        return undefined
-      case 'refuse':
-        return fetchedOf(hosted, { error: { code: verdict.code, message: verdict.message } })
-      case 'diverging':
-        return fetchedOf(hosted, {
-          diverging: { epoch: verdict.epoch, endOffset: verdict.endOffset },
-          ...(mayRebuild(hosted, replicaId, position) && { mayRebuild: true }),
-        })
-      case 'serve':
-        this.#acknowledgeEarlyPosition(state, position, hosted)
-        if (mayRebuild(hosted, replicaId, position)) return fetchedOf(hosted, { mayRebuild: true })
-        return readUpdate(this.#deps, hosted, { position, bytesMax, followerId: replicaId })
-      default:
-        return unreachable(verdict)
+    if (!isStillAccepted(hosted.state, hosted.log, replicaId, position)) {
+      const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
+      if (verdict.type !== 'serve') return notServed(hosted, replicaId, position, verdict)
+      this.#acknowledgeEarlyPosition(state, position, hosted)
     }
+    if (mayRebuild(hosted, replicaId, position)) return fetchedOf(hosted, { mayRebuild: true })
+    return readUpdate(this.#deps, hosted, { position, bytesMax, followerId: replicaId })
   }
 
   /** Records a position that arrived before this broker became the leader. */

@@ -7,6 +7,7 @@
  * `run` takes over when the fetcher has to wait, back off or start a new session.
  */
 import { type BrokerEpoch, type NodeId } from '../../../base/id.ts'
+import { type Endpoint } from '../../../core/api/endpoint.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { type Hello } from '../../../core/api/hello.ts'
 import {
@@ -19,7 +20,7 @@ import { PartitionMap } from '../../../core/replica/partition-map.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
-import { type Channel, submitRequest } from '../../ports/transport.ts'
+import { type Channel, type ResponseListener, submitRequest } from '../../ports/transport.ts'
 import { Backoff } from '../../runtime/backoff.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { onAbort } from '../../runtime/on-abort.ts'
@@ -82,7 +83,11 @@ export class ReplicaFetcher {
   readonly #writer: FollowerWriter
   /** Hands control back to `run`. Undefined while the cycle is stopped. */
   #endCycle: ((end: CycleEnd) => void) | undefined
-  /** The fetch whose response is awaited. The response to any other is ignored. */
+  /** The cycles that have stopped. A response to one of them is ignored. */
+  #cycleCount = 0
+  /** Shared by the fetches of the current cycle. */
+  #listener: ResponseListener<ReplicaFetchResponse> | undefined
+  /** The fetch whose response is awaited. */
   #inFlight: ReplicaFetchRequest | undefined
   /** Whether an empty request was already sent to make the leader complete that fetch. */
   #isLeaderWoken = false
@@ -213,11 +218,16 @@ export class ReplicaFetcher {
     submitRequest(
       open.channel,
       { api: 'replica-fetch', request, timeoutMs: waitMsMax + responseGraceMs },
-      {
-        onOutcome: this.#onResponse.bind(this, request),
-        onFault: this.#onFault.bind(this, request),
-      },
+      (this.#listener ??= this.#newListener()),
     )
+  }
+
+  #newListener(): ResponseListener<ReplicaFetchResponse> {
+    const cycle = this.#cycleCount
+    return {
+      onOutcome: this.#onResponse.bind(this, cycle),
+      onFault: this.#onFault.bind(this, cycle),
+    }
   }
 
   readonly #positionOf = (id: PartitionId): ReplicaPosition | undefined => {
@@ -230,8 +240,8 @@ export class ReplicaFetcher {
     return position
   }
 
-  #onResponse(request: ReplicaFetchRequest, outcome: Outcome<ReplicaFetchResponse>): void {
-    if (request !== this.#inFlight) return
+  #onResponse(cycle: number, outcome: Outcome<ReplicaFetchResponse>): void {
+    if (cycle !== this.#cycleCount) return
     this.#inFlight = undefined
     try {
       if (outcome.ok) this.#apply(outcome.value)
@@ -245,9 +255,9 @@ export class ReplicaFetcher {
     }
   }
 
-  #onFault(request: ReplicaFetchRequest, cause: unknown): void {
+  #onFault(cycle: number, cause: unknown): void {
     if (!(cause instanceof TransportFault)) this.#deps.background.fail('replica-fetch', cause)
-    else if (request === this.#inFlight) {
+    else if (cycle === this.#cycleCount) {
       this.#log('replica-fetch-failed', { code: cause.code, message: cause.message })
       this.#stop('failed')
     }
@@ -257,7 +267,7 @@ export class ReplicaFetcher {
     this.#rejections.recordSuccess(this.#id.leaderId)
     this.#backoff.reset()
     this.#applyingCount = 1 // Holds back the next fetch until every update has started.
-    for (const fetched of partitions) {
+    for (let index = 0, fetched; (fetched = partitions[index]) !== undefined; index++) {
       const entry = this.#partitions.get(fetched)
       if (entry === undefined) continue
       const { hosted, sent } = entry
@@ -281,6 +291,8 @@ export class ReplicaFetcher {
   #stop(end: CycleEnd): void {
     this.#endCycle?.(end)
     this.#endCycle = undefined
+    this.#cycleCount += 1
+    this.#listener = undefined
     this.#inFlight = undefined
   }
 
@@ -320,6 +332,12 @@ export class ReplicaFetcher {
     const { host, port } = endpoint
     const open = this.#open
     if (open?.host === host && open.port === port && open.brokerEpoch === brokerEpoch) return open
+    return this.#connect(endpoint, brokerEpoch)
+  }
+
+  #connect(endpoint: Endpoint, brokerEpoch: BrokerEpoch): OpenChannel {
+    const { host, port } = endpoint
+    const open = this.#open
     const hello = this.#deps.hello()
     const channel = this.#deps.ports.transport.connect({ ...endpoint, hello, role: 'broker' })
     this.#open = { host, port, brokerEpoch, channel }

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { brokerEpoch, epoch, nodeId, offset } from '../../../../src/base/id.ts'
 import {
   checkReplicaFetch,
+  isStillAccepted,
   planTruncation,
   type FetchVerdict,
 } from '../../../../src/core/replica/fetch-check.ts'
@@ -147,4 +148,44 @@ test('an empty log must start at the leader’s log start offset, unless the rep
   expect(check(fixture, { fetchOffset: 0, lastFetchedEpoch: 4 })).toMatchObject({
     code: 'OFFSET_OUT_OF_RANGE',
   })
+})
+
+test('a position that is still accepted would pass validation again, after any change of the leader’s state', () => {
+  const changes: Record<string, (fixture: PartitionFixture) => unknown> = {
+    append: (fixture) => {
+      fixture.append(10)
+    },
+    'start below the position': ({ log }) => {
+      log.startAt(119)
+    },
+    'smaller ISR': (fixture) => fixture.image({ leaderEpoch: 7, partitionEpoch: 2, isr: [1, 3] }),
+    'start at the position': ({ log }) => {
+      log.startAt(120)
+    },
+    'start above the position': ({ log }) => {
+      log.startAt(121)
+    },
+    'new leader epoch': (fixture) => fixture.image({ leaderEpoch: 8, partitionEpoch: 2 }),
+    'new leader': (fixture) => fixture.image({ leaderEpoch: 8, partitionEpoch: 2, leader: 3 }),
+    'replica removed': (fixture) =>
+      fixture.image({ leaderEpoch: 7, partitionEpoch: 2, replicas: [1, 3] }),
+    'new broker epoch': (fixture) => {
+      fixture.leader().brokerRegistered(nodeId(2), brokerEpoch(200), 0)
+    },
+    'later fetch': (fixture) => fixture.acknowledge(2, 130),
+    'failed write': ({ partition }) => {
+      partition.storageFailed()
+    },
+  }
+  const kept = Object.entries(changes).filter(([, change]) => {
+    const fixture = leading()
+    const position = positionOf({ leaderEpoch: 7, fetchOffset: 120, lastFetchedEpoch: 5 })
+    const follower = { brokerId: nodeId(2), brokerEpoch: firstBrokerEpoch(2) }
+    fixture.leader().followerFetched({ ...position, ...follower, position, nowMs: 0 })
+    change(fixture)
+    const isAccepted = isStillAccepted(fixture.partition, fixture.log, nodeId(2), position)
+    if (isAccepted) expect(check(fixture, position)).toEqual({ type: 'serve' })
+    return isAccepted
+  })
+  expect(kept.map(([name]) => name)).toEqual(['append', 'start below the position', 'smaller ISR'])
 })
