@@ -7,12 +7,12 @@ import { operations } from '../bench/counts/operations.ts'
 import { WorkCounter } from '../bench/counts/work-counter.ts'
 
 const expected: Record<keyof typeof operations, Readonly<Record<string, number>>> = {
-  produce: { callCount: 2550, functionCount: 660, promiseCount: 4, heapKiB: 85 },
-  'produce and tail fetch': { callCount: 3200, functionCount: 750, promiseCount: 5, heapKiB: 104 },
-  'offset commit': { callCount: 2850, functionCount: 760, promiseCount: 12, heapKiB: 90 },
+  produce: { callCount: 2460, functionCount: 640, promiseCount: 4, heapKiB: 48 },
+  'produce and tail fetch': { callCount: 3070, functionCount: 735, promiseCount: 5, heapKiB: 68 },
+  'offset commit': { callCount: 2700, functionCount: 740, promiseCount: 12, heapKiB: 60 },
   // This is for a coordinator on another broker than the partition's leader, which adds two requests.
-  transaction: { callCount: 10_200, functionCount: 1050, promiseCount: 135, heapKiB: 345 },
-  'queue job': { callCount: 11_000, functionCount: 1160, promiseCount: 165, heapKiB: 370 },
+  transaction: { callCount: 10_200, functionCount: 1050, promiseCount: 135, heapKiB: 250 },
+  'queue job': { callCount: 11_000, functionCount: 1160, promiseCount: 165, heapKiB: 310 },
 }
 const growthMax = 1.2
 /** Checkpoints and other periodic work add up to this many promises to each request on a slow host. */
