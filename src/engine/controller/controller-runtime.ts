@@ -95,7 +95,7 @@ export class ControllerRuntime {
     const outcome = await active.term.handle(api, request)
     if (outcome.ok) updateSession(active, request, outcome.value, this.#nowMs())
     if (outcome.ok && 'isCaughtUp' in outcome.value && 'waitMsMax' in request) {
-      await this.#delayHeartbeat(active, request, { ...context, response: outcome.value })
+      await this.#delayHeartbeat(active, request, outcome.value, context)
     }
     return outcome
   }
@@ -129,11 +129,9 @@ export class ControllerRuntime {
   async #delayHeartbeat(
     { term, heartbeats }: ActiveTerm,
     request: BrokerHeartbeatRequest,
-    until: Pick<RequestContext, 'deadlineAtMs' | 'signal'> & {
-      readonly response: BrokerHeartbeatResponse
-    },
+    response: BrokerHeartbeatResponse,
+    { deadlineAtMs, signal }: Pick<RequestContext, 'deadlineAtMs' | 'signal'>,
   ): Promise<void> {
-    const { response, deadlineAtMs, signal } = until
     const nowMs = this.#nowMs()
     const holdMs = Math.min(request.waitMsMax, deadlineAtMs - nowMs - responseMarginMs)
     const hasUpdate = response.isFenced || response.mayShutdown || !response.isCaughtUp

@@ -282,6 +282,11 @@ export class SimConnection {
       connection: this.#serverEnd.signal,
       ...(hello.broker && { broker: hello.broker }),
     }
+    // A real context creates these on first access, so a spread does not copy them.
+    Object.defineProperties(context, {
+      signal: { enumerable: false },
+      connection: { enumerable: false },
+    })
     const isServed = server.options.apis.includes(api)
     const outcome: PromiseLike<Outcome<unknown>> = isServed
       ? server.options.handler.handle(api, message.request, context)

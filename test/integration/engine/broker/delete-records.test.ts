@@ -92,7 +92,6 @@ test('a cancelled DeleteRecords stops waiting for the followers', async () => {
     const topicId = await fixture.topic('t', [1, 2, 3])
     await fixture.produce(1, topicId)
     fixture.cluster.stop(fixture.node(3), 'kill')
-    // The simulated network passes plain objects, whose signal is an own property.
     const context = new ServerRequestContext({ listener: '', peer: '', hello: undefined }, Infinity)
     const request = {
       partitions: [{ topicId, partition: partitionIndex(0), before: offset(1) }],
