@@ -3,7 +3,7 @@ import { type AbortSource } from './request-context.ts'
 
 export class AbortFlag implements AbortSource {
   aborted = false
-  /** A request may add one for each of its partitions. */
+  /** A request may add one listener for each of its partitions. */
   #listeners: Set<() => void> | undefined
 
   addEventListener(_: 'abort', listener: () => void): void {

@@ -72,8 +72,8 @@ export class RecordCursor {
   /** `intBytesMax` limits the varints other than timestamps. Stored records may exceed Java's limit. */
   constructor(intBytesMax = varintBytesMax) {
     this.#intBytesMax = intBytesMax
-    // These fields can exceed 32 bits, so they have no initializers. V8 would otherwise change the layout of all cursors
-    // at the first such value, and then keep accessing their private fields on a slow path.
+    // These fields start as undefined, so V8 lets them hold any value. A field that starts as 0 would change the layout
+    // of all cursors at its first value beyond 32 bits, after which their private fields stay on a slow path.
     this.offsetDelta = 0
     this.timestampDeltaMs = 0
     this.baseTimestampMs = 0

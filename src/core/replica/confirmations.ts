@@ -8,7 +8,7 @@
  */
 import { type NodeId } from '../../base/id.ts'
 
-const nobody: readonly NodeId[] = []
+const noFollowers: readonly NodeId[] = []
 
 export class Confirmations {
   readonly #followers: () => readonly NodeId[]
@@ -49,7 +49,7 @@ export class Confirmations {
 
   /** The followers that have had a confirmation pending since before `atMs`. */
   overdueSince(atMs: number): readonly NodeId[] {
-    if (this.#requestedAtMs.size === 0) return nobody
+    if (this.#requestedAtMs.size === 0) return noFollowers
     const overdue: NodeId[] = []
     for (const [id, requestedAtMs] of this.#requestedAtMs)
       if (requestedAtMs < atMs) overdue.push(id)

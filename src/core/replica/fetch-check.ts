@@ -57,9 +57,9 @@ export function checkReplicaFetch(
 }
 
 /**
- * Whether a position that the leader has acknowledged can be served without validating it again. A leader never
- * truncates, and it discards a follower's progress with the leader epoch, the broker epoch or the replica. Only the log
- * start offset can therefore invalidate the position.
+ * Whether a position that the leader has accepted can be served without validating it again. The leader discards a
+ * follower's progress with the leader epoch, the broker epoch or the replica. Its log is truncated only after a failed
+ * write, which ends its leadership. Only the log start offset can therefore invalidate the position.
  */
 export function isStillAccepted(
   partition: Partition,

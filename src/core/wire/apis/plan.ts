@@ -29,7 +29,7 @@ export interface PlanContext {
   readonly sessions: FetchSessions
   /** The share sessions of this connection. */
   readonly shareSessions: ShareSessions
-  /** Maximum bytes of records in one response on this connection. */
+  /** Returns the maximum bytes of records in one response on this connection. */
   readonly responseBytesMax: () => number
   /** Returns the wall-clock time in ms since the Unix epoch. */
   readonly wallMs: () => number

@@ -17,7 +17,7 @@ export function intFieldsUpTo(fieldMax: number): IntFields {
   return new Array<number | undefined>(fieldMax + 1)
 }
 
-/** Resets such a space for the next message of its type, which must not be recursive. `fill` would be a native call. */
+/** Clears the integers for the next message of their type, which must not be recursive. `fill` would be a native call. */
 export function cleared(ints: IntFields): IntFields {
   for (let field = 0; field < ints.length; field++) ints[field] = undefined
   return ints

@@ -293,7 +293,7 @@ export class ReplicaFetchSessions {
     this.#deps.isr.maybeUpdateIsr(hosted, nowMs)
     if (hasMoved) {
       this.#deps.purgatory.checkAndComplete(hosted)
-      // The caller checks what this session lacks.
+      // For this session, `fetch` or `readUpdate` compares the offsets next.
       for (let index = 0, each; (each = this.#sessions[index]) !== undefined; index++)
         if (each !== state) this.#defer(each, hosted, nowMs)
     }

@@ -83,7 +83,7 @@ export class ReplicaFetcher {
   readonly #writer: FollowerWriter
   /** Hands control back to `run`. Undefined while the cycle is stopped. */
   #endCycle: ((end: CycleEnd) => void) | undefined
-  /** The cycles that have stopped. A response to one of them is ignored. */
+  /** The number of cycles that have stopped. A response to one of them is ignored. */
   #cycleCount = 0
   /** Shared by the fetches of the current cycle. */
   #listener: ResponseListener<ReplicaFetchResponse> | undefined
@@ -241,7 +241,7 @@ export class ReplicaFetcher {
   }
 
   #onResponse(cycle: number, outcome: Outcome<ReplicaFetchResponse>): void {
-    if (cycle !== this.#cycleCount) return
+    if (cycle !== this.#cycleCount || this.#inFlight === undefined) return
     this.#inFlight = undefined
     try {
       if (outcome.ok) this.#apply(outcome.value)

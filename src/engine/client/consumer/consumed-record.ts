@@ -85,7 +85,7 @@ export class ConsumedRecord<K, V> {
   static copyOf<K, V>(record: ConsumedRecord<K, V>): ConsumedRecord<K, V> {
     const bytes = record.#bytes.view(record.#keyAt, record.#recordEnd - record.#keyAt).slice()
     const cursor = new RecordCursor()
-    cursor.offsetDelta = record.offset
+    cursor.offsetDelta = record.offset // The base offset of a new cursor is 0.
     cursor.baseTimestampMs = record.timestampMs
     cursor.keyBytes = record.#keyBytes
     cursor.valueBytes = record.#valueBytes

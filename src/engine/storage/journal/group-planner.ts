@@ -14,6 +14,7 @@
  * - Each of them is in exactly one group. If one does not fit, it waits, and so does every later write of its log.
  */
 import { present } from '../../../base/assert.ts'
+import { withItem } from '../../../base/short-list.ts'
 import { type CacheMode } from '../../ports/file-store.ts'
 import { paddingOf } from '../files/page-alignment.ts'
 import { type Reservation, type SegmentHandle } from '../files/segment-files.ts'
@@ -118,8 +119,7 @@ export class GroupPlanner {
     if (queue.writes.length > 0) queue.writes.push(write)
     else {
       queue.writes = [write]
-      if (this.#waiting.length > 0) this.#waiting.push(queue)
-      else this.#waiting = [queue]
+      this.#waiting = withItem(this.#waiting, queue)
     }
   }
 
@@ -157,9 +157,9 @@ export class GroupPlanner {
     }
     if (direct.length > 0) entries = extentEntriesOf(direct).concat(entries)
     const head = this.#ring.encode(entries, bodiesBytes)
+    const isNewGeneration = head.position === 0
     // Checkpoint every log that keeps a journal file other than the newest two in use.
-    if (head.position === 0)
-      this.#deps.checkpointer.checkpointAllSoon(this.#ring.staleGenerations())
+    if (isNewGeneration) this.#deps.checkpointer.checkpointAllSoon(this.#ring.staleGenerations())
     const bytes = head.bytes.length + bodiesBytes
     const padding = paddingOf(bytes)
     slices[0] = head.bytes
@@ -257,8 +257,7 @@ export class GroupPlanner {
     if (!this.#ring.hasSpace(groupHeadBytes(group.entryCount + 1) + bodiesBytes)) return false
     group.entryCount += 1
     group.bodiesBytes = bodiesBytes
-    if (group.journaled.length > 0) group.journaled.push(write)
-    else group.journaled = [write]
+    group.journaled = withItem(group.journaled, write)
     return true
   }
 
