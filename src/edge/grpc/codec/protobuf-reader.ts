@@ -25,7 +25,7 @@ export function cleared(ints: IntFields): IntFields {
 
 const wireTypes = { varint: 0, fixed64: 1, lengthDelimited: 2, fixed32: 5 } as const
 const varintBytesMax = 10
-const valueMax = Number.MAX_SAFE_INTEGER
+const largestSafeInteger = Number.MAX_SAFE_INTEGER
 
 /** The topic IDs that were read last, in a slot that their first characters choose. */
 const recentTopicIds = Array.from<TopicId | undefined>({ length: 256 })
@@ -69,7 +69,7 @@ export class ProtobufReader {
         if (--this.#fieldsLeft < 0) throw new MalformedBytesError('a frame of too many fields')
         const type = value % 8
         const hasVarint = type === wireTypes.varint || type === wireTypes.lengthDelimited
-        if (value < 8 || value > valueMax) throw invalidTag()
+        if (value < 8 || value > largestSafeInteger) throw invalidTag()
         if (hasVarint) tag = value
         else at = after(at, fixedBytesOf(type), end)
         continue
@@ -81,7 +81,8 @@ export class ProtobufReader {
         return field
       }
       if (field < ints.length) {
-        if (value > valueMax) throw new MalformedBytesError('a number below 0 or beyond 2^53')
+        if (value > largestSafeInteger)
+          throw new MalformedBytesError('a number below 0 or beyond 2^53')
         ints[field] = value
       }
       tag = 0
