@@ -4,13 +4,16 @@ import { withBrokers, type BrokerFixture } from '../broker/broker-fixture.ts'
 
 test('a killed leader is replaced before the wait of its last heartbeat would end', async () => {
   const body = async (fixture: BrokerFixture): Promise<void> => {
-    await fixture.topic('t', [4, 1, 2])
+    // A new controller would hold no heartbeat, so the controller must survive.
+    const controller = Number(fixture.node(1).node?.internals().quorum.leadership().leaderId)
+    const [victim, next] = [3, 2, 1].filter((id) => id !== controller)
+    await fixture.topic('t', [victim, next, controller])
     await fixture.sleep(2000)
-    fixture.cluster.stop(fixture.node(4), 'kill')
+    fixture.cluster.stop(fixture.node(victim), 'kill')
     await fixture.sleep(1500)
-    expect(await fixture.describe('t')).toMatchObject({ leader: 1 })
+    expect(fixture.replica(next, 't')?.state.registration()?.leader).toBe(next)
   }
-  await withBrokers(4, body, {
+  await withBrokers(3, body, {
     'broker.heartbeat.interval.ms': '10000',
     'broker.session.timeout.ms': '60000',
   })
