@@ -1,4 +1,4 @@
-/** Starts a Sluice cluster and an Apache Kafka cluster of the same size, both with default settings. */
+/** Starts a Sluice cluster and an Apache Kafka cluster of the same size, both with default durability. */
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { type KafkaServer } from './kafka/java.ts'
 import { KafkaCluster } from './kafka/kafka-cluster.ts'
@@ -16,11 +16,17 @@ export interface ClusterPair {
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }
 
+/**
+ * Kafka ignores a deleted topic's `file.delete.delay.ms`. By default it would free the files a minute later, during
+ * another round, and freeing a gigabyte stalls the fsyncs on the shared disk for about a second.
+ */
+const kafkaSettings = ['log.segment.delete.delay.ms=1000']
+
 /** Starts both clusters. The one that is not being measured stays up and idle. */
 export async function startClusterPair(
   nodeCount: number,
   startTheirs: (nodeCount: number) => Promise<RunningServer> = async (count) =>
-    KafkaCluster.start(count),
+    KafkaCluster.start(count, kafkaSettings),
 ): Promise<ClusterPair> {
   const ours = await startSluiceServer(nodeCount)
   const theirs = await startTheirs(nodeCount)
