@@ -59,6 +59,17 @@ export const tablesLevel = 6
 /** Enables keeping a topic's `flush.messages`. Older controllers would leave it behind when `flush` changes. */
 export const flushCountLevel = 6
 
+/**
+ * Enables pipelined transactions. An older leader treats a marker as committed if the next transaction's records follow
+ * it.
+ */
+const pipeliningLevel = 7
+
+/** Whether a transaction may begin before the previous one's marker is committed. */
+export function supportsPipelining(image: MetadataImage): boolean {
+  return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= pipeliningLevel
+}
+
 /** Whether the share coordinator keeps job statuses. */
 export function supportsJobStatus(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= jobStatusLevel

@@ -154,6 +154,13 @@ export class Leader {
     return this.#electableReplicas().includes(id)
   }
 
+  /** Whether an electable follower has not fetched in this epoch, and so may have records that this log lacks. */
+  mayHaveDivergentFollower(): boolean {
+    return this.#electableReplicas().some(
+      (id) => id !== this.#localId && this.#followers.get(id)?.durableOffset === undefined,
+    )
+  }
+
   /** Whether the ISR is large enough for an `acks=all` produce. */
   hasEnoughInSync(): boolean {
     return this.#registration.isr.length >= this.#minIsrCount

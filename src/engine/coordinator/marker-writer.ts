@@ -34,6 +34,13 @@ interface PendingRequest {
   readonly outcome: Promise<Outcome<WriteTransactionMarkersResponse> | undefined>
 }
 
+interface MarkerSender {
+  readonly coordinatorEpoch: number
+  readonly signal: AbortSignal
+  /** Lets the next transaction begin behind the marker. The result is `followed` if it did. */
+  readonly isPipelined?: boolean
+}
+
 interface MarkedPartition {
   readonly topic: string
   readonly partition: PartitionIndex
@@ -48,7 +55,7 @@ export type MarkerWriteResult = 'written' | 'followed' | 'stopped'
 
 export class MarkerWriter {
   readonly #deps: MarkerWriterDeps
-  readonly #pending = new Map<NodeId, PendingRequest>()
+  readonly #pending = new Map<string, PendingRequest>()
   /** The partitions that still lack a marker, for each write in progress. */
   readonly #remaining = new Map<string, readonly MarkedPartition[]>()
   readonly #rejections: RejectionMonitor
@@ -59,10 +66,7 @@ export class MarkerWriter {
   }
 
   /** Resolves once every partition has its marker, or with `stopped` if `signal` aborts first. */
-  async write(
-    ending: EndingTransaction,
-    coordinator: { readonly coordinatorEpoch: number; readonly signal: AbortSignal },
-  ): Promise<MarkerWriteResult> {
+  async write(ending: EndingTransaction, coordinator: MarkerSender): Promise<MarkerWriteResult> {
     try {
       return await this.#write(ending, coordinator)
     } finally {
@@ -79,10 +83,7 @@ export class MarkerWriter {
     return this.#remaining.get(keyOf(ending, coordinatorEpoch))
   }
 
-  async #write(
-    ending: EndingTransaction,
-    coordinator: Parameters<MarkerWriter['write']>[1],
-  ): Promise<MarkerWriteResult> {
+  async #write(ending: EndingTransaction, coordinator: MarkerSender): Promise<MarkerWriteResult> {
     let result: MarkerWriteResult = 'written'
     let remaining: MarkedPartition[] = []
     for (const { topic, partitions } of ending.topics)
@@ -91,10 +92,9 @@ export class MarkerWriter {
     const retries = this.#deps.leaderCalls.retries(leaders, coordinator)
     while (!coordinator.signal.aborted) {
       const results: MarkedPartition[] = []
-      const { coordinatorEpoch } = coordinator
       const writes: Promise<void>[] = []
       for (const [leader, partitions] of this.#byLeader(remaining))
-        writes.push(this.#writeAt(leader, partitions, { ending, coordinatorEpoch }, results))
+        writes.push(this.#writeAt(leader, partitions, { ending, coordinator }, results))
       await (writes.length === 1 ? writes[0] : Promise.all(writes))
       remaining = results.filter(({ error }) => error?.code !== 'CONCURRENT_TRANSACTIONS')
       if (remaining.length < results.length) result = 'followed'
@@ -116,13 +116,13 @@ export class MarkerWriter {
     partitions: readonly MarkedPartition[],
     context: {
       readonly ending: EndingTransaction
-      readonly coordinatorEpoch: number
+      readonly coordinator: MarkerSender
     },
     results: MarkedPartition[],
   ): Promise<void> {
     const { producerId, producerEpoch, isCommit, hasNewEpoch } = context.ending
     const topics = partitions.map(({ topic, partition }) => ({ topic, partitions: [partition] }))
-    const { coordinatorEpoch } = context
+    const { coordinatorEpoch, isPipelined = false } = context.coordinator
     const marker: Writable<MarkerToWrite> = {
       producerId,
       producerEpoch,
@@ -131,6 +131,7 @@ export class MarkerWriter {
       topics,
     }
     if (hasNewEpoch) marker.hasNewEpoch = true
+    if (isPipelined) marker.pipelinedTransactionalId = context.ending.transactionalId
     const outcome = leader === undefined ? undefined : await this.#enqueue(leader, marker).outcome
     if (outcome?.ok === false) this.#rejections.recordRejection(outcome, producerId)
     const failed =
@@ -140,21 +141,26 @@ export class MarkerWriter {
     for (const each of failed) results.push(each)
   }
 
-  /** Markers for the same leader that are submitted before the next microtask share one request. */
+  /** Markers with the same `requestKeyOf` that are submitted before the next microtask share one request. */
   #enqueue(to: NodeId, marker: MarkerToWrite): PendingRequest {
-    let pending = this.#pending.get(to)
+    const key = requestKeyOf(to, marker)
+    let pending = this.#pending.get(key)
     if (pending === undefined) {
       const markers: MarkerToWrite[] = []
-      pending = { markers, outcome: this.#sendSoon(to, markers) }
-      this.#pending.set(to, pending)
+      pending = { markers, outcome: this.#sendSoon(key, to, markers) }
+      this.#pending.set(key, pending)
     }
     pending.markers.push(marker)
     return pending
   }
 
-  async #sendSoon(to: NodeId, markers: readonly MarkerToWrite[]): PendingRequest['outcome'] {
+  async #sendSoon(
+    key: string,
+    to: NodeId,
+    markers: readonly MarkerToWrite[],
+  ): PendingRequest['outcome'] {
     await Promise.resolve()
-    this.#pending.delete(to)
+    this.#pending.delete(key)
     // A broker that still leads one of the partitions is alive, and reports the others in its response.
     const leader: LeaderLookup = () => (this.#leadsAny(to, markers) ? to : undefined)
     const call = { api: 'write-transaction-markers', request: { markers } } as const
@@ -191,6 +197,15 @@ export class MarkerWriter {
     }
     return byLeader
   }
+}
+
+/**
+ * A response waits for all partitions of its request. A pipelined marker must not wait for another partition, because
+ * the transaction behind it holds back the last stable offset until then.
+ */
+function requestKeyOf(to: NodeId, { pipelinedTransactionalId, topics }: MarkerToWrite): string {
+  const only = pipelinedTransactionalId === undefined ? undefined : topics[0]
+  return only === undefined ? String(to) : `${to}/${only.topic}/${only.partitions.join()}`
 }
 
 function keyOf({ producerId, producerEpoch }: EndingTransaction, coordinatorEpoch: number): string {

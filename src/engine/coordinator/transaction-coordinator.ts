@@ -2,7 +2,7 @@
  * A broker's transaction coordinator. It handles requests for the transactional IDs whose `__transaction_state`
  * partition this broker leads, using the decisions of `core/coordinator/transaction`. Once the log has a transaction's
  * commit or abort decision, the outcome is final: this coordinator or its successor writes a marker to each partition
- * and then records the transaction as complete.
+ * and then records the transaction as complete (`transaction-completer.ts`).
  */
 import { type PartitionIndex } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -18,29 +18,33 @@ import { coordinatorPartition } from '../../core/coordinator/coordinator-partiti
 import { transactionCodec } from '../../core/coordinator/transaction/transaction-codec.ts'
 import {
   isEnding,
-  mergeTopics,
   type TransactionRecord,
+  allowsPipelining,
 } from '../../core/coordinator/transaction/transaction.ts'
 import {
   TransactionStateMachine,
   type EndingTransaction,
   type InitTransactionsRequest,
-  type NextTransaction,
 } from '../../core/coordinator/transaction/transaction-state-machine.ts'
+import { supportsPipelining } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { decided, type Decision } from '../../core/state-machine/state-machine.ts'
 import { type Ports } from '../ports/ports.ts'
-import { Notifier } from '../runtime/notifier.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { longTermOf } from '../runtime/skipped-time.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type CoordinatorRuntime } from '../state-machine/coordinator-runtime.ts'
-import { type StateMachineSpec, type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
+import { type StateMachineSpec } from '../state-machine/coordinator-shard.ts'
 import { CommitPause } from './commit-pause.ts'
 import { type MarkerWriter } from './marker-writer.ts'
 import { PastEvents } from './past-events.ts'
 import { TransactionAges } from './transaction-ages.ts'
+import {
+  backgroundOptions,
+  TransactionCompleter,
+  type TransactionShard,
+} from './transaction-completer.ts'
 import { explainTransaction, listTransactions } from './transaction-reports.ts'
 
 /** The state machine that runs on each partition of `__transaction_state`. */
@@ -68,53 +72,19 @@ export interface TransactionCoordinatorOptions {
   readonly createOffsetsTopic: (groupId: string, context: RequestContext) => Promise<unknown>
 }
 
-type TransactionShard = CoordinatorShard<TransactionStateMachine, TransactionRecord>
 type Handler<A extends TransactionApi> = (
   request: Apis[A]['request'],
   context: RequestContext,
 ) => Promise<Outcome<Apis[A]['response']>>
 
-/** A transaction whose markers are all written, but whose `complete-…` record has not been appended yet. */
-interface PendingCompletion {
-  /** Appends the `complete-…` record, including the start of the next transaction if that has begun. */
-  readonly flush: () => void
-  /**
-   * Lets the producer's next transaction begin in partitions of this one, and resolves with whether it did. No log
-   * write is needed first: a new coordinator would find this transaction still prepared, with its list of partitions.
-   */
-  readonly begin: (
-    request: AddPartitionsToTransactionRequest,
-    context: RequestContext,
-  ) => Promise<boolean>
-}
-
 const checkIntervalMs = 1000
 const drainPollMs = 2
-const decisionTimeoutMs = 10_000
-/**
- * How long the `complete-…` record may be deferred, so that it can share an append with the next request for the same
- * ID.
- */
-const completionDelayMs = 100
-/**
- * For this long after deciding a commit or abort, a coordinator lets the next transaction begin without confirming its
- * leadership with the followers. Its successor waits equally long before it asks the partitions whether a transaction
- * has begun.
- */
-const leaseMs = 250
 /** A placeholder for the new producer ID, which is needed only when the current one's epochs are exhausted. */
 const noProducerId = { ok: true, value: -1 } as const
 
 export class TransactionCoordinator {
   readonly #options: TransactionCoordinatorOptions
-  /** Transactions whose markers are being written, keyed by transactional ID, producer ID and epoch. */
-  readonly #completing = new Set<string>()
-  /** By transactional ID. The next request for the ID flushes the completion first, so that both share one append. */
-  readonly #pendingCompletions = new Map<string, PendingCompletion>()
-  /**
-   * By transactional ID. Notified when all markers are written, for requests that wait to begin the next transaction.
-   */
-  readonly #markersWritten = new Map<string, Notifier>()
+  readonly #completer: TransactionCompleter
   readonly #ages = new WeakMap<TransactionShard, TransactionAges>()
   /** Recent aborts and their reasons, which the log does not store. */
   readonly #aborts = new PastEvents()
@@ -145,6 +115,7 @@ export class TransactionCoordinator {
       const allocated = isLastEpoch ? await this.#options.newProducerId(context) : noProducerId
       if (!allocated.ok) return allocated
       const requested = { ...request, newProducerId: allocated.value }
+      await this.#completer.waitForPipeline(request.transactionalId, context.deadlineAtMs)
       // No `await` may separate this check from the decision, which `drain` must find in the state machine.
       while (request.isCommit && this.#pause?.isActive() === true) await this.#pause.ended()
       const outcome = await this.#execute(request.transactionalId, context, (machine, nowMs) =>
@@ -168,6 +139,7 @@ export class TransactionCoordinator {
       return { ok: true, value: { transactions } }
     },
     'abort-transaction': async ({ transactionalId }, context) => {
+      await this.#completer.waitForPipeline(transactionalId, context.deadlineAtMs)
       const outcome = await this.#execute(transactionalId, context, (machine, nowMs) =>
         machine.decideAbort(transactionalId, nowMs),
       )
@@ -177,12 +149,13 @@ export class TransactionCoordinator {
     },
     'list-transactions': async (request, context) =>
       listTransactions(this.#options, request, context, () => {
-        this.#flushCompletions()
+        this.#completer.flushAll()
       }),
   }
 
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options
+    this.#completer = new TransactionCompleter(options)
   }
 
   /**
@@ -195,29 +168,19 @@ export class TransactionCoordinator {
   ): Promise<Outcome<Apis['add-offsets-to-transaction']['response']>> {
     const { clock } = this.#options.ports
     for (;;) {
-      const last = this.#pendingCompletions.get(request.transactionalId)
+      const last = this.#completer.pending(request.transactionalId)
       if ((await last?.begin(request, context)) === true) return { ok: true, value: {} }
       let ended: Promise<void> | undefined
       const outcome = await this.#execute(request.transactionalId, context, (machine, nowMs) => {
         const decision = machine.decideAdd(request, nowMs)
         const remainingMs = Math.min(checkIntervalMs, context.deadlineAtMs - clock.nowMs())
         if (!decision.ok && decision.code === 'CONCURRENT_TRANSACTIONS' && remainingMs > 0)
-          ended = this.#waitForMarkers(request.transactionalId, remainingMs)
+          ended = this.#completer.waitForMarkers(request.transactionalId, remainingMs)
         return decision
       })
       if (ended === undefined) return outcome.ok ? { ok: true, value: {} } : outcome
       await ended
     }
-  }
-
-  /** Resolves when this ID's prepared transaction has all its markers, or after `ms`. */
-  async #waitForMarkers(transactionalId: string, ms: number): Promise<void> {
-    if (this.#pendingCompletions.has(transactionalId)) return // The last marker was just written.
-    const notifier = this.#markersWritten.get(transactionalId) ?? new Notifier()
-    this.#markersWritten.set(transactionalId, notifier)
-    await notifier.wait({ timeout: { clock: this.#options.ports.clock, ms } })
-    if (notifier.waiterCount === 0 && this.#markersWritten.get(transactionalId) === notifier)
-      this.#markersWritten.delete(transactionalId)
   }
 
   /** Handles a request, provided that this broker coordinates the transactional ID. */
@@ -245,6 +208,7 @@ export class TransactionCoordinator {
     const newProducerId = await this.#options.newProducerId(context)
     if (!newProducerId.ok) return newProducerId
     const requested = { ...request, newProducerId: newProducerId.value }
+    await this.#completer.waitForPipeline(transactionalId, context.deadlineAtMs)
     const outcome = await this.#execute(transactionalId, context, (machine, nowMs) =>
       machine.decideInit(requested, nowMs),
     )
@@ -292,8 +256,8 @@ export class TransactionCoordinator {
   ): Promise<boolean> {
     const shard = this.#options.coordinator.shardFor(partition)
     while (shard.ok && pause.isActive()) {
-      this.#flushCompletions()
-      const ending = await this.#completeEnding(shard.value)
+      this.#completer.flushAll()
+      const ending = await this.#completer.startAll(shard.value)
       const isPending = (each: EndingTransaction): boolean =>
         each.isCommit &&
         this.#options.markers.remaining(each, shard.value.epoch)?.every(isSkipped) !== true
@@ -315,7 +279,7 @@ export class TransactionCoordinator {
   async #checkShard(shard: TransactionShard): Promise<void> {
     const { ports, settings, time } = this.#options
     const nowMs = ports.clock.wallMs()
-    const deadline = this.#backgroundOptions()
+    const deadline = backgroundOptions(ports.clock)
     const ages = this.#ages.get(shard) ?? new TransactionAges(checkIntervalMs)
     this.#ages.set(shard, ages)
     const openFor = ages.open.at(time.now())
@@ -341,132 +305,12 @@ export class TransactionCoordinator {
       if (expired.ok) ages.scanned(now, expired.value)
     }
     if (timedOut.ok) ages.open.sweep()
-    await this.#completeEnding(shard)
-  }
-
-  /** Starts completing a shard's prepared transactions, and returns them. Undefined if the shard cannot be read. */
-  async #completeEnding(
-    shard: TransactionShard,
-  ): Promise<readonly EndingTransaction[] | undefined> {
-    const deadline = this.#backgroundOptions()
-    const ending = await shard.execute((machine) => decided([], machine.ending()), deadline)
-    for (const each of ending.ok ? ending.value : []) this.#startCompletion(shard, each)
-    return ending.ok ? ending.value : undefined
-  }
-
-  #flushCompletions(): void {
-    for (const { flush } of [...this.#pendingCompletions.values()]) flush()
+    await this.#completer.startAll(shard)
   }
 
   #recordAbort(transactionalId: string, why: string): void {
     const atMs = this.#options.ports.clock.wallMs()
     this.#aborts.add(transactionalId, { atMs, what: 'the transaction was aborted', why })
-  }
-
-  /**
-   * Starts completing a prepared transaction. `atMs` is the time of the decision, if it was made in this coordinator
-   * epoch.
-   */
-  #startCompletion(shard: TransactionShard, ending: EndingTransaction, atMs?: number): void {
-    const key = `${ending.transactionalId}/${ending.producerId}/${ending.producerEpoch}`
-    if (this.#completing.has(key)) return
-    this.#completing.add(key)
-    this.#options.background.spawn('end-transaction', async () => {
-      try {
-        await this.#complete(shard, ending, atMs)
-      } finally {
-        this.#completing.delete(key)
-      }
-    })
-  }
-
-  /**
-   * Writes a marker to each partition and then records the transaction as complete. If the leadership ends meanwhile,
-   * the next coordinator starts over.
-   *
-   * An earlier coordinator may have let the next transaction begin. It can no longer do so once this coordinator has
-   * committed a record and `leaseMs` has passed. Resending the same marker then reveals whether any partition has seen
-   * a new transaction.
-   */
-  async #complete(
-    shard: TransactionShard,
-    ending: EndingTransaction,
-    atMs?: number,
-  ): Promise<void> {
-    const { ports, markers } = this.#options
-    const sender = { coordinatorEpoch: shard.epoch, signal: shard.signal }
-    if ((await markers.write(ending, sender)) === 'stopped') return
-    if (atMs !== undefined) {
-      await this.#deferCompletion(shard, ending, atMs)
-      return
-    }
-    const nowMs = ports.clock.wallMs()
-    const completed = await shard.execute(
-      (machine) => machine.decideComplete(ending, nowMs, 'unknown'),
-      this.#backgroundOptions(),
-    )
-    this.#markersWritten.get(ending.transactionalId)?.notify()
-    // A producer that keeps its epoch never begins a transaction without a log write, and a resent marker would end its
-    // next one.
-    if (ending.hasNewEpoch !== true) return
-    await sleep(ports.clock, leaseMs, shard.signal)
-    if (completed.ok && (await markers.write(ending, sender)) === 'written')
-      await shard.execute((machine) => machine.decideNotBegun(ending), this.#backgroundOptions())
-  }
-
-  /**
-   * Options for background decisions. They need no leadership check, because partitions reject the markers of a
-   * replaced coordinator.
-   */
-  #backgroundOptions(): { readonly deadlineAtMs: number; readonly allowsStale: true } {
-    return {
-      deadlineAtMs: this.#options.ports.clock.nowMs() + decisionTimeoutMs,
-      allowsStale: true,
-    }
-  }
-
-  /** Defers the `complete-…` record until the next request for the ID, or for at most `completionDelayMs`. */
-  async #deferCompletion(
-    shard: TransactionShard,
-    ending: EndingTransaction,
-    atMs: number,
-  ): Promise<void> {
-    const { ports } = this.#options
-    const { transactionalId } = ending
-    await new Promise<unknown>((resolve, reject) => {
-      let begun: Exclude<NextTransaction, 'unknown'> | undefined
-      const isPending = (): boolean => this.#pendingCompletions.get(transactionalId) === pending
-      const flush = (): void => {
-        timer.cancel()
-        if (isPending()) this.#pendingCompletions.delete(transactionalId)
-        const nowMs = ports.clock.wallMs()
-        const completed = shard.execute(
-          (machine) => machine.decideComplete(ending, nowMs, begun),
-          this.#backgroundOptions(),
-        )
-        completed.then(resolve, reject)
-      }
-      const begin: PendingCompletion['begin'] = async (request, { deadlineAtMs }) => {
-        if (!canBeginWithoutWrite(ending, request)) return false
-        const outcome = await shard.execute(
-          () => {
-            if (!isPending()) return decided([], false)
-            const { topics, startedAtMs } = begun ?? {
-              topics: [],
-              startedAtMs: ports.clock.wallMs(),
-            }
-            begun = { topics: mergeTopics(topics, request.topics) ?? topics, startedAtMs }
-            return decided([], true)
-          },
-          { deadlineAtMs, ...(ports.clock.nowMs() < atMs + leaseMs && { allowsStale: true }) },
-        )
-        return outcome.ok && outcome.value
-      }
-      const pending = { flush, begin }
-      const timer = ports.clock.after(completionDelayMs, flush)
-      this.#pendingCompletions.set(transactionalId, pending)
-      this.#markersWritten.get(transactionalId)?.notify()
-    })
   }
 
   /** Runs a decision on the ID's shard. If it ends a transaction, marker writing starts before the response is sent. */
@@ -479,7 +323,7 @@ export class TransactionCoordinator {
       return reject('INVALID_REQUEST', 'The transactional ID must not be empty.')
     const shard = this.#shardOf(transactionalId)
     if (!shard.ok) return shard
-    this.#pendingCompletions.get(transactionalId)?.flush()
+    this.#completer.pending(transactionalId)?.flush()
     const nowMs = this.#options.ports.clock.wallMs()
     const decideAndEnd = (machine: TransactionStateMachine): Decision<TransactionRecord, T> => {
       const decision = decide(machine, nowMs)
@@ -491,7 +335,10 @@ export class TransactionCoordinator {
       const atMs = this.#options.ports.clock.nowMs()
       const reply: typeof decision.reply = (at) => {
         const ending = machine.endingOf(transactionalId)
-        if (ending !== undefined) this.#startCompletion(shard.value, ending, atMs)
+        const isPipelined =
+          supportsPipelining(this.#options.image()) &&
+          allowsPipelining(machine.last(transactionalId))
+        if (ending !== undefined) this.#completer.start(shard.value, ending, { atMs, isPipelined })
         return decision.reply(at)
       }
       return { ...decision, reply }
@@ -511,19 +358,6 @@ export class TransactionCoordinator {
     const topicId = topicIds.get(topic)
     return topicId === undefined ? 0 : (topics.get(topicId)?.partitions.length ?? 0)
   }
-}
-
-/**
- * Whether a request belongs to the transaction after this one and names only this one's partitions. The next
- * transaction must have its own epoch, or a resent marker could end it.
- */
-function canBeginWithoutWrite(
-  { producerId, producerEpoch, hasNewEpoch, topics }: EndingTransaction,
-  request: AddPartitionsToTransactionRequest,
-): boolean {
-  const isNext = request.producerId === producerId && request.producerEpoch === producerEpoch
-  const isSubset = mergeTopics(topics, request.topics) === undefined
-  return hasNewEpoch === true && isNext && isSubset && request.verifyOnly !== true
 }
 
 function rejectUnknown(transactionalId: string): Rejection {

@@ -3,16 +3,18 @@
  * (KIP-890). Otherwise no marker would ever end the transaction in that partition. Later writes of the same producer
  * queue behind it, and other producers are unaffected.
  *
+ * A pipelined marker grants that permission in advance, until it is committed (`PipelineGrant`).
+ *
  * ACLs authorize a transactional ID, but a client can put any producer ID in its batches. With authorization enabled,
  * records therefore join an open transaction only after the coordinator has confirmed that their producer ID belongs to
  * that transactional ID.
  *
  * Invariants: a producer's records are appended in call order, and never after the marker of their transaction.
  */
-import { partitionIndex } from '../../base/id.ts'
+import { partitionIndex, type Epoch } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
-import { transactionalProducerIdMin } from '../../core/api/producer-ids.ts'
+import { transactionalProducerIdMin, type ProducerIdentity } from '../../core/api/producer-ids.ts'
 import {
   type TopicWithPartitions,
   type TransactionIdentity,
@@ -35,6 +37,19 @@ export interface TransactionalWrite {
   readonly deadlineAtMs: number
 }
 
+/** A coordinator's permission for a producer's next transaction to begin in one partition. */
+export interface PipelineGrant extends TransactionIdentity {
+  /** A later leader may report that no transaction has begun, so the grant ends with this epoch. */
+  readonly leaderEpoch: Epoch
+  isUsed: boolean
+}
+
+interface WriteInFlight {
+  readonly key: string
+  readonly epoch: number
+  readonly transactionalId: string
+}
+
 interface PendingAdd {
   readonly topics: TopicWithPartitions[]
   readonly outcome: Promise<Outcome<unknown>>
@@ -51,11 +66,17 @@ const transactionEnded = reject(
   'the transaction ended before these records could be appended',
 )
 
+const leaderChanged = reject(
+  'NOT_LEADER_OR_FOLLOWER',
+  'the leader epoch changed while these records were waiting',
+)
+
 export class TransactionVerifier {
   readonly #addPartitions: AddPartitionsToTransaction
   readonly #queues = new Map<string, Promise<unknown>>()
   /** One entry for each write in progress. */
-  readonly #inFlight = new Set<{ readonly key: string }>()
+  readonly #inFlight = new Set<WriteInFlight>()
+  readonly #grants = new Map<string, PipelineGrant>()
 
   /** Coordinator requests that collect more partitions until the end of this turn. */
   readonly #pendingAdds = new Map<string, PendingAdd>()
@@ -102,10 +123,27 @@ export class TransactionVerifier {
     return hosted.producers.hasTransaction(id) || this.#owners?.get(id) !== undefined
   }
 
-  /** Whether the producer has a write in progress here, so that its transaction is about to begin. */
-  hasPendingWrite(hosted: HostedPartition, id: number): boolean {
-    const key = queueKey(hosted, id)
-    return [...this.#inFlight].some((token) => token.key === key)
+  /**
+   * Whether a write of this producer epoch is in progress here, so that its transaction is about to begin. With an
+   * `owner`, only writes under that transactional ID count.
+   */
+  hasPendingWrite(hosted: HostedPartition, producer: ProducerIdentity, owner?: string): boolean {
+    const key = queueKey(hosted, producer.producerId)
+    return [...this.#inFlight].some(
+      (write) =>
+        write.key === key &&
+        write.epoch === producer.producerEpoch &&
+        (owner === undefined || write.transactionalId === owner),
+    )
+  }
+
+  /** Admits the granted transaction's records without a coordinator request, until `revoke` is called. */
+  grant(hosted: HostedPartition, grant: PipelineGrant): void {
+    this.#grants.set(queueKey(hosted, grant.producerId), grant)
+  }
+
+  revoke(hosted: HostedPartition, id: number): void {
+    this.#grants.delete(queueKey(hosted, id))
   }
 
   /** Records a marker that keeps the producer's epoch. Any other marker fences the late writes of its transaction. */
@@ -116,12 +154,15 @@ export class TransactionVerifier {
 
   /**
    * For records that are about to wait, like Kafka's VerificationGuard. The result rejects them if their transaction has
-   * ended since this call. They would otherwise begin a transaction that its coordinator does not know.
+   * ended since this call, or may have ended under another leader. They would otherwise begin a transaction that its
+   * coordinator does not know.
    */
   guard(hosted: HostedPartition, records: Uint8Array): () => Rejection | undefined {
     const seenCount = this.#markerCount
+    const seenEpoch = leaderEpochOf(hosted)
     return () => {
-      if (this.#markerCount === seenCount || !startsTransactional(records)) return undefined
+      if (!startsTransactional(records)) return undefined
+      if (leaderEpochOf(hosted) !== seenEpoch) return leaderChanged
       const latest = this.#recentMarkers.get(queueKey(hosted, producerId(records, 0))) ?? 0
       return latest > seenCount ? transactionEnded : undefined
     }
@@ -143,7 +184,8 @@ export class TransactionVerifier {
       return { appended: append(await this.#verify(hosted, write)) }
     })()
     this.#queues.set(key, turn)
-    const token = { key }
+    const { records, transactionalId } = write
+    const token = { key, epoch: producerEpoch(records, 0), transactionalId }
     this.#inFlight.add(token)
     try {
       const { appended } = await turn
@@ -176,6 +218,7 @@ export class TransactionVerifier {
     if (isOpen && this.#isOwner(transactionalId, identity.producerId)) return undefined
     const added = { topic: hosted.topicName, partitions: [partitionIndex(hosted.partition)] }
     const producer = { transactionalId, ...identity }
+    if (!addsPartitions && this.#useGrant(hosted, producer)) return undefined
     const outcome =
       addsPartitions || isOpen
         ? await this.#addPartitions(
@@ -185,6 +228,18 @@ export class TransactionVerifier {
         : await this.#addBatched(producer, added, deadlineAtMs)
     if (outcome.ok) this.#owners?.set(identity.producerId, transactionalId)
     return outcome.ok ? undefined : outcome
+  }
+
+  #useGrant(hosted: HostedPartition, writer: TransactionIdentity): boolean {
+    const grant = this.#grants.get(queueKey(hosted, writer.producerId))
+    if (grant?.transactionalId !== writer.transactionalId) return false
+    if (grant.producerEpoch !== writer.producerEpoch) return false
+    if (grant.leaderEpoch !== leaderEpochOf(hosted)) return false
+    // If the log rejected the marker, the records would join the previous transaction.
+    if (!hosted.producers.hasEnded(writer.producerId, writer.producerEpoch)) return false
+    grant.isUsed = true
+    this.#owners?.set(writer.producerId, writer.transactionalId)
+    return true
   }
 
   #isOwner(transactionalId: string, id: number): boolean {
@@ -222,6 +277,10 @@ export class TransactionVerifier {
 
 function startsTransactional(records: Uint8Array): boolean {
   return completeBatchBytes(records, 0) !== undefined && isTransactional(records, 0)
+}
+
+function leaderEpochOf(hosted: HostedPartition): Epoch | undefined {
+  return hosted.state.registration()?.leaderEpoch
 }
 
 function queueKey(hosted: HostedPartition, id: number): string {

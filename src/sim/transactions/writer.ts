@@ -118,7 +118,8 @@ export class Writer {
   async run(): Promise<void> {
     while (!this.#isStopped) {
       await this.#transact()
-      await sleep(this.#client.clock, this.#random.next() * 200)
+      // Half of the transactions follow at once, while the previous one's markers are being written.
+      await sleep(this.#client.clock, Math.max(0, this.#random.next() * 600 - 300))
     }
     await this.#client.close()
   }

@@ -5,6 +5,7 @@ import { controllerMutants } from './controller.ts'
 import { followerReadMutants } from './follower-reads.ts'
 import { groupMutants } from './groups.ts'
 import { idempotenceMutants } from './idempotence.ts'
+import { pipeliningMutants } from './pipelining.ts'
 import { scheduledMutants } from './scheduled.ts'
 import { logLifecycleMutants } from './log-lifecycle.ts'
 import { mirrorMutants } from './mirror.ts'
@@ -46,6 +47,7 @@ export const mutants: readonly Mutant[] = [
   ...queueMutants,
   ...queueLimitMutants,
   ...transactionMutants,
+  ...pipeliningMutants,
   ...streamsMutants,
   ...tieredMutants,
   ...backupMutants,

@@ -43,8 +43,8 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a new coordinator does not complete the commits and aborts that its predecessor prepared',
-    file: 'src/engine/coordinator/transaction-coordinator.ts',
-    find: 'for (const each of ending.ok ? ending.value : []) this.#startCompletion(shard, each)',
+    file: 'src/engine/coordinator/transaction-completer.ts',
+    find: 'for (const each of ending.ok ? ending.value : []) this.start(shard, each)',
     replacement: '',
   },
   {
@@ -104,8 +104,9 @@ export const transactionMutants: readonly Mutant[] = [
     ...defaults,
     name: 'a marker that the log rejected is acknowledged as written',
     file: 'src/engine/broker/handlers/write-transaction-markers.ts',
-    find: 'endOffset = appender.append(hosted, leader, bytes).endOffset',
-    replacement: 'appender.append(hosted, leader, bytes)\n    endOffset = hosted.log.endOffset()',
+    find: 'const { endOffset, leaderEpoch } = appender.append(hosted, leader, bytes)',
+    replacement:
+      'const { leaderEpoch } = appender.append(hosted, leader, bytes)\n  const endOffset = hosted.log.endOffset()',
     stagedIn: 'test/integration/engine/broker/storage/rejected-appends.test.ts',
   },
   {
@@ -136,7 +137,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a coordinator whose lease has expired lets the next transaction begin',
-    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    file: 'src/engine/coordinator/transaction-completer.ts',
     find: 'ports.clock.nowMs() < atMs + leaseMs',
     replacement: 'ports.clock.nowMs() >= atMs',
     stagedIn: 'test/integration/engine/coordinator/transaction-coordinator.test.ts',
@@ -160,7 +161,7 @@ export const transactionMutants: readonly Mutant[] = [
   {
     ...defaults,
     name: 'a new coordinator resends a marker for a producer that keeps its epoch',
-    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    file: 'src/engine/coordinator/transaction-completer.ts',
     find: 'if (ending.hasNewEpoch !== true) return',
     replacement: '',
     stagedIn: 'test/integration/engine/coordinator/transaction-coordinator.test.ts',
@@ -328,7 +329,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     name: "a new coordinator probes the partitions before its predecessor's lease has expired",
-    file: 'src/engine/coordinator/transaction-coordinator.ts',
+    file: 'src/engine/coordinator/transaction-completer.ts',
     find: 'await sleep(ports.clock, leaseMs, shard.signal)',
     replacement: '',
     scenario: 'transactions',

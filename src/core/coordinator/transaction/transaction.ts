@@ -2,6 +2,7 @@
  * The state of one transactional ID (Kafka's `TransactionMetadata`) and the record that persists it. Each record holds
  * the complete state, so a new coordinator needs only the latest one.
  */
+import { offsetsTopic } from '../../api/internal-topics.ts'
 import { type ProducerIdentity } from '../../api/producer-ids.ts'
 import { type TopicWithPartitions, type TransactionState } from '../../api/transactions.ts'
 
@@ -79,4 +80,15 @@ export function mergeTopics(
     merged.set(topic, [...known, ...new Set(fresh)])
   }
   return hasNew ? [...merged].map(([topic, partitions]) => ({ topic, partitions })) : undefined
+}
+
+/**
+ * Whether the producer's next transaction may be appended behind the uncommitted marker of this prepared one. With a
+ * second partition, a marker that is stuck there would keep that next transaction open beyond its timeout.
+ */
+export function allowsPipelining(prepared: Transaction | undefined): boolean {
+  // Otherwise the producer does not continue with the marker's producer ID and epoch.
+  if (prepared?.raisesEpoch !== true || prepared.nextProducerId >= 0) return false
+  const only = prepared.topics.length === 1 ? prepared.topics[0] : undefined
+  return only?.partitions.length === 1 && only.topic !== offsetsTopic
 }

@@ -3,7 +3,8 @@
  * group coordinator ends the transaction. Transaction coordinators retry until they succeed, so a marker without a
  * matching transaction has no effect. Aborts by operators go through `abort-by-operator.ts`.
  */
-import { type PartitionIndex } from '../../../base/id.ts'
+import { present } from '../../../base/assert.ts'
+import { type PartitionIndex, type Offset } from '../../../base/id.ts'
 import { type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { offsetsTopic } from '../../../core/api/internal-topics.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
@@ -13,7 +14,10 @@ import {
   type WriteTransactionMarkersResponse,
 } from '../../../core/api/transactions.ts'
 import { encodeMarker } from '../../../core/record/transaction-marker.ts'
+import { type Leader } from '../../../core/replica/leader.ts'
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
+import { type HostedPartition } from '../../partitions/hosted-partition.ts'
+import { type PipelineGrant } from '../../partitions/transaction-verifier.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { abortByOperator } from './admin/abort-by-operator.ts'
 
@@ -34,6 +38,15 @@ interface MarkerWrite {
   readonly deadlineAtMs: number
   /** False for an operator's abort, which has no valid coordinator epoch. */
   readonly isFromCoordinator: boolean
+}
+
+/** A marker that is in the leader's log. */
+interface PlacedMarker {
+  /** The response waits until the log is committed up to here. */
+  readonly endOffset: Offset
+  /** Whether the producer's next transaction has begun, or is about to. */
+  readonly hasNext: boolean
+  readonly grant?: PipelineGrant
 }
 
 /**
@@ -78,7 +91,7 @@ async function writeOne(deps: MarkerDeps, write: MarkerWrite): Promise<ItemError
     if (!outcome.ok) return outcome
     return outcome.value.hasNext ? nextTransactionStarted : undefined
   }
-  const { metadata, partitions, appender, purgatory, announcer, verifier, ports } = deps
+  const { metadata, partitions, appender, purgatory, verifier } = deps
   const topicId = metadata.current().topicIds.get(topic)
   const hosted = topicId === undefined ? undefined : partitions.find({ topicId, partition })
   const leader = hosted?.state.leader()
@@ -89,24 +102,9 @@ async function writeOne(deps: MarkerDeps, write: MarkerWrite): Promise<ItemError
   if (appender.readOnly(hosted) !== undefined) return undefined
   const rejected = appender.checkAppend(hosted)
   if (rejected !== undefined) return rejected
-  if (hosted.producers.isStaleMarker(marker)) return nextTransactionStarted
-  const seen = write.isFromCoordinator
-    ? hosted.producers.lastCoordinator(marker.producerId)
-    : undefined
-  const stale = seen && rejectStaleMarker(marker, seen, deps.transactionTimeoutMsMax)
-  if (stale !== undefined) return stale
-  const { producerId, producerEpoch, hasNewEpoch } = marker
-  // On a retry after a lost response, the marker is not written again, but it may not be committed yet.
-  const isWritten = hasNewEpoch === true && hosted.producers.hasEnded(producerId, producerEpoch)
-  let endOffset = hosted.log.endOffset()
-  if (!isWritten) {
-    const bytes = encodeMarker(marker, ports.clock.wallMs())
-    endOffset = appender.append(hosted, leader, bytes).endOffset
-    if (hasNewEpoch !== true) verifier.markerAppended(hosted, producerId)
-    announcer.partitionChanged(hosted)
-  }
-  const done =
-    isWritten && verifier.hasPendingWrite(hosted, producerId) ? nextTransactionStarted : undefined
+  const placed = placeMarker(deps, hosted, leader, write)
+  if ('code' in placed) return placed
+  const { endOffset, hasNext, grant } = placed
   const { leaderEpoch } = leader.registration()
   return await new Promise((resolve) => {
     purgatory.delayProduce(hosted, {
@@ -115,11 +113,65 @@ async function writeOne(deps: MarkerDeps, write: MarkerWrite): Promise<ItemError
       until: 'committed',
       deadlineAtMs,
       onComplete: (end) => {
+        if (grant !== undefined) verifier.revoke(hosted, marker.producerId)
+        const done = hasNext || grant?.isUsed === true ? nextTransactionStarted : undefined
         const message = `${name} did not commit the marker in time`
         resolve(end === 'done' ? done : { code: 'REQUEST_TIMED_OUT', message })
       },
     })
   })
+}
+
+/** Appends the marker, unless this is a retry and the log already has it. */
+function placeMarker(
+  deps: MarkerDeps,
+  hosted: HostedPartition,
+  leader: Leader,
+  write: MarkerWrite,
+): PlacedMarker | ItemError {
+  const { marker } = write
+  const { producerId, producerEpoch, hasNewEpoch } = marker
+  const { producers } = hosted
+  if (producers.isStaleMarker(marker)) {
+    // A pipelined marker may be uncommitted although the next transaction follows it.
+    const next = producers.openTransactions().find((open) => open.producerId === producerId)
+    return { endOffset: present(next, 'the next transaction').first, hasNext: true }
+  }
+  const seen = write.isFromCoordinator ? producers.lastCoordinator(producerId) : undefined
+  const stale = seen && rejectStaleMarker(marker, seen, deps.transactionTimeoutMsMax)
+  if (stale !== undefined) return stale
+  const isWritten = hasNewEpoch === true && producers.hasEnded(producerId, producerEpoch)
+  if (!isWritten) return appendMarker(deps, hosted, leader, write)
+  // The coordinator no longer waits for the response that would report the use of an earlier grant.
+  deps.verifier.revoke(hosted, producerId)
+  if (leader.mayHaveDivergentFollower()) return nextTransactionUnknown
+  const hasNext = deps.verifier.hasPendingWrite(hosted, marker, marker.pipelinedTransactionalId)
+  return { endOffset: hosted.log.endOffset(), hasNext }
+}
+
+function appendMarker(
+  { appender, announcer, verifier, ports }: MarkerDeps,
+  hosted: HostedPartition,
+  leader: Leader,
+  { marker, isFromCoordinator }: MarkerWrite,
+): PlacedMarker {
+  const { producerId, producerEpoch, pipelinedTransactionalId: transactionalId } = marker
+  // A marker that ends nothing may be a delayed duplicate, for whose response no coordinator waits.
+  const mayGrant = isFromCoordinator && hosted.producers.hasTransaction(producerId)
+  const bytes = encodeMarker(marker, ports.clock.wallMs())
+  const { endOffset, leaderEpoch } = appender.append(hosted, leader, bytes)
+  if (marker.hasNewEpoch !== true) verifier.markerAppended(hosted, producerId)
+  announcer.partitionChanged(hosted)
+  if (transactionalId === undefined || !mayGrant) return { endOffset, hasNext: false }
+  const grant = { transactionalId, producerId, producerEpoch, leaderEpoch, isUsed: false }
+  verifier.grant(hosted, grant)
+  return { endOffset, hasNext: false, grant }
+}
+
+const nextTransactionUnknown: ItemError = {
+  code: 'NOT_READY',
+  message:
+    'A replica that has not fetched from this leader may have records of the next transaction.',
 }
 
 const nextTransactionStarted: ItemError = {

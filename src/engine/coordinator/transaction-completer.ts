@@ -1,0 +1,249 @@
+/**
+ * Completes prepared transactions: writes their markers, and then their `complete-…` records. In the meantime it lets the
+ * producer's next transaction begin without a log write (see `core/coordinator/README.md`).
+ */
+import { type RequestContext } from '../../core/api/request-context.ts'
+import { type AddPartitionsToTransactionRequest } from '../../core/api/transactions.ts'
+import {
+  mergeTopics,
+  type TransactionRecord,
+} from '../../core/coordinator/transaction/transaction.ts'
+import {
+  type EndingTransaction,
+  type NextTransaction,
+  type TransactionStateMachine,
+} from '../../core/coordinator/transaction/transaction-state-machine.ts'
+import { decided } from '../../core/state-machine/state-machine.ts'
+import { type Clock } from '../ports/clock.ts'
+import { type Ports } from '../ports/ports.ts'
+import { type Lifecycle } from '../runtime/lifecycle.ts'
+import { Notifier } from '../runtime/notifier.ts'
+import { sleep } from '../runtime/sleep.ts'
+import { type CoordinatorShard } from '../state-machine/coordinator-shard.ts'
+import { type MarkerWriter } from './marker-writer.ts'
+
+export type TransactionShard = CoordinatorShard<TransactionStateMachine, TransactionRecord>
+
+interface TransactionCompleterOptions {
+  readonly ports: Pick<Ports, 'clock'>
+  readonly background: Lifecycle
+  readonly markers: MarkerWriter
+}
+
+/** A commit or abort that was decided in this coordinator epoch. */
+interface OwnDecision {
+  readonly atMs: number
+  /** Whether the partition's leader may append the next transaction behind the uncommitted marker. */
+  readonly isPipelined: boolean
+}
+
+/** A transaction whose markers are all written, but whose `complete-…` record has not been appended yet. */
+interface PendingCompletion {
+  /** Appends the `complete-…` record, including the start of the next transaction if that has begun. */
+  readonly flush: () => void
+  /**
+   * Lets the producer's next transaction begin in partitions of this one, and resolves with whether it did. No log
+   * write is needed first: a new coordinator would find this transaction still prepared, with its list of partitions.
+   */
+  readonly begin: (
+    request: AddPartitionsToTransactionRequest,
+    context: RequestContext,
+  ) => Promise<boolean>
+}
+
+const decisionTimeoutMs = 10_000
+/**
+ * How long the `complete-…` record may be deferred, so that it can share an append with the next request for the same
+ * ID.
+ */
+const completionDelayMs = 100
+/**
+ * For this long after deciding a commit or abort, a coordinator lets the next transaction begin without confirming its
+ * leadership with the followers. Its successor waits equally long before it asks the partitions whether a transaction
+ * has begun.
+ */
+const leaseMs = 250
+/** How long a request waits for a pipelined marker. It then finds the transaction still prepared. */
+const pipelineWaitMs = 250
+
+export class TransactionCompleter {
+  readonly #options: TransactionCompleterOptions
+  /** Transactions whose markers are being written, keyed by transactional ID, producer ID and epoch. */
+  readonly #completing = new Set<string>()
+  /** By transactional ID. The next request for the ID flushes the completion first, so that both share one append. */
+  readonly #pendingCompletions = new Map<string, PendingCompletion>()
+  /**
+   * By transactional ID. Notified when all markers are written, for requests that wait to begin the next transaction.
+   */
+  readonly #markersWritten = new Map<string, Notifier>()
+  /** The transactional IDs that have a pipelined marker in flight. */
+  readonly #pipelined = new Set<string>()
+
+  constructor(options: TransactionCompleterOptions) {
+    this.#options = options
+  }
+
+  /** Undefined unless the ID's `complete-…` record is deferred. */
+  pending(transactionalId: string): PendingCompletion | undefined {
+    return this.#pendingCompletions.get(transactionalId)
+  }
+
+  /** Appends all deferred `complete-…` records. */
+  flushAll(): void {
+    for (const { flush } of [...this.#pendingCompletions.values()]) flush()
+  }
+
+  /** Resolves when this ID's prepared transaction has all its markers, or after `ms`. */
+  async waitForMarkers(transactionalId: string, ms: number): Promise<void> {
+    if (this.#pendingCompletions.has(transactionalId)) return // The last marker was just written.
+    const notifier = this.#markersWritten.get(transactionalId) ?? new Notifier()
+    this.#markersWritten.set(transactionalId, notifier)
+    await notifier.wait({ timeout: { clock: this.#options.ports.clock, ms } })
+    if (notifier.waiterCount === 0 && this.#markersWritten.get(transactionalId) === notifier)
+      this.#markersWritten.delete(transactionalId)
+  }
+
+  /**
+   * Waits for the response to the ID's pipelined marker, which reports whether the next transaction has begun. A busy
+   * producer nearly always has a prepared transaction, so without this wait a new instance could rarely fence it.
+   */
+  waitForPipeline(transactionalId: string, deadlineAtMs: number): Promise<void> | undefined {
+    if (!this.#pipelined.has(transactionalId)) return undefined
+    const remainingMs = Math.max(0, deadlineAtMs - this.#options.ports.clock.nowMs())
+    return this.waitForMarkers(transactionalId, Math.min(pipelineWaitMs, remainingMs / 2))
+  }
+
+  /** Starts completing a shard's prepared transactions, and returns them. Undefined if the shard cannot be read. */
+  async startAll(shard: TransactionShard): Promise<readonly EndingTransaction[] | undefined> {
+    const deadline = backgroundOptions(this.#options.ports.clock)
+    const ending = await shard.execute((machine) => decided([], machine.ending()), deadline)
+    for (const each of ending.ok ? ending.value : []) this.start(shard, each)
+    return ending.ok ? ending.value : undefined
+  }
+
+  /** Starts completing a prepared transaction. */
+  start(shard: TransactionShard, ending: EndingTransaction, own?: OwnDecision): void {
+    const key = `${ending.transactionalId}/${ending.producerId}/${ending.producerEpoch}`
+    if (this.#completing.has(key)) return
+    this.#completing.add(key)
+    this.#options.background.spawn('end-transaction', async () => {
+      try {
+        await (own === undefined
+          ? this.#completeInherited(shard, ending)
+          : this.#completeOwn(shard, ending, own))
+      } finally {
+        this.#completing.delete(key)
+      }
+    })
+  }
+
+  /** If the leadership ends meanwhile, the next coordinator starts over. */
+  async #completeOwn(
+    shard: TransactionShard,
+    ending: EndingTransaction,
+    { atMs, isPipelined }: OwnDecision,
+  ): Promise<void> {
+    const sender = { coordinatorEpoch: shard.epoch, signal: shard.signal, isPipelined }
+    if (isPipelined) this.#pipelined.add(ending.transactionalId)
+    const result = await this.#options.markers.write(ending, sender)
+    this.#pipelined.delete(ending.transactionalId)
+    if (result === 'stopped') return
+    await this.#deferCompletion(shard, ending, atMs, isPipelined && result === 'followed')
+  }
+
+  /**
+   * An earlier coordinator may have let the next transaction begin. It can no longer do so once this coordinator has
+   * committed a record and `leaseMs` has passed. Resending the same marker then reveals whether any partition has seen
+   * a new transaction.
+   */
+  async #completeInherited(shard: TransactionShard, ending: EndingTransaction): Promise<void> {
+    const { ports, markers } = this.#options
+    const sender = { coordinatorEpoch: shard.epoch, signal: shard.signal }
+    if ((await markers.write(ending, sender)) === 'stopped') return
+    const nowMs = ports.clock.wallMs()
+    const completed = await shard.execute(
+      (machine) => machine.decideComplete(ending, nowMs, 'unknown'),
+      backgroundOptions(ports.clock),
+    )
+    this.#markersWritten.get(ending.transactionalId)?.notify()
+    // A producer that keeps its epoch never begins a transaction without a log write, and a resent marker would end its
+    // next one.
+    if (ending.hasNewEpoch !== true) return
+    await sleep(ports.clock, leaseMs, shard.signal)
+    if (completed.ok && (await markers.write(ending, sender)) === 'written')
+      await shard.execute(
+        (machine) => machine.decideNotBegun(ending),
+        backgroundOptions(ports.clock),
+      )
+  }
+
+  /** Defers the `complete-…` record until the next request for the ID, or for at most `completionDelayMs`. */
+  async #deferCompletion(
+    shard: TransactionShard,
+    ending: EndingTransaction,
+    atMs: number,
+    hasNextBegun: boolean,
+  ): Promise<void> {
+    const { ports } = this.#options
+    const { transactionalId } = ending
+    await new Promise<unknown>((resolve, reject) => {
+      let begun: Exclude<NextTransaction, 'unknown'> | undefined
+      if (hasNextBegun) begun = { topics: ending.topics, startedAtMs: ports.clock.wallMs() }
+      const isPending = (): boolean => this.#pendingCompletions.get(transactionalId) === pending
+      const flush = (): void => {
+        timer.cancel()
+        if (isPending()) this.#pendingCompletions.delete(transactionalId)
+        const nowMs = ports.clock.wallMs()
+        const completed = shard.execute(
+          (machine) => machine.decideComplete(ending, nowMs, begun),
+          backgroundOptions(ports.clock),
+        )
+        completed.then(resolve, reject)
+      }
+      const begin: PendingCompletion['begin'] = async (request, { deadlineAtMs }) => {
+        if (!canBeginWithoutWrite(ending, request)) return false
+        const outcome = await shard.execute(
+          () => {
+            if (!isPending()) return decided([], false)
+            const { topics, startedAtMs } = begun ?? {
+              topics: [],
+              startedAtMs: ports.clock.wallMs(),
+            }
+            begun = { topics: mergeTopics(topics, request.topics) ?? topics, startedAtMs }
+            return decided([], true)
+          },
+          { deadlineAtMs, ...(ports.clock.nowMs() < atMs + leaseMs && { allowsStale: true }) },
+        )
+        return outcome.ok && outcome.value
+      }
+      const pending = { flush, begin }
+      const timer = ports.clock.after(completionDelayMs, flush)
+      this.#pendingCompletions.set(transactionalId, pending)
+      this.#markersWritten.get(transactionalId)?.notify()
+    })
+  }
+}
+
+/**
+ * Options for background decisions. They need no leadership check, because partitions reject the markers of a replaced
+ * coordinator.
+ */
+export function backgroundOptions(clock: Clock): {
+  readonly deadlineAtMs: number
+  readonly allowsStale: true
+} {
+  return { deadlineAtMs: clock.nowMs() + decisionTimeoutMs, allowsStale: true }
+}
+
+/**
+ * Whether a request belongs to the transaction after this one and names only this one's partitions. The next
+ * transaction must have its own epoch, or a resent marker could end it.
+ */
+function canBeginWithoutWrite(
+  { producerId, producerEpoch, hasNewEpoch, topics }: EndingTransaction,
+  request: AddPartitionsToTransactionRequest,
+): boolean {
+  const isNext = request.producerId === producerId && request.producerEpoch === producerEpoch
+  const isSubset = mergeTopics(topics, request.topics) === undefined
+  return hasNewEpoch === true && isNext && isSubset && request.verifyOnly !== true
+}
