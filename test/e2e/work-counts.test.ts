@@ -10,8 +10,8 @@ const expected: Record<keyof typeof operations, Readonly<Record<string, number>>
   produce: { callCount: 2460, functionCount: 640, promiseCount: 4, heapKiB: 48 },
   'produce and tail fetch': { callCount: 3070, functionCount: 735, promiseCount: 5, heapKiB: 68 },
   'offset commit': { callCount: 2700, functionCount: 740, promiseCount: 12, heapKiB: 60 },
-  // This is for a coordinator on another broker than the partition's leader, which adds two requests.
-  transaction: { callCount: 10_200, functionCount: 1050, promiseCount: 135, heapKiB: 250 },
+  // This is for a coordinator on another broker than the partition's leader, which adds a request.
+  transaction: { callCount: 9500, functionCount: 1020, promiseCount: 100, heapKiB: 220 },
   'queue job': { callCount: 11_000, functionCount: 1160, promiseCount: 165, heapKiB: 310 },
 }
 const growthMax = 1.2

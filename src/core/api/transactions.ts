@@ -105,8 +105,8 @@ export const writeTransactionMarkers = {
         hasNewEpoch: optional(trueOrAbsent),
         topics: list(topicWithPartitions),
         /**
-         * Until the marker is committed, this ID's next transaction may begin without AddPartitionsToTxn. The response
-         * then reports CONCURRENT_TRANSACTIONS for the partition.
+         * Until the marker is committed, this ID's next transaction may begin without AddPartitionsToTxn. If it does,
+         * the response reports CONCURRENT_TRANSACTIONS for the partition.
          */
         pipelinedTransactionalId: optional(text),
       }),

@@ -154,9 +154,9 @@ export class Leader {
     return this.#electableReplicas().includes(id)
   }
 
-  /** Whether an electable follower has not fetched in this epoch, and so may have records that this log lacks. */
+  /** Whether a follower that may be elected has not fetched in this epoch, and so may have records that this log lacks. */
   mayHaveDivergentFollower(): boolean {
-    return this.#electableReplicas().some(
+    return [...this.#electableReplicas(), ...this.#registration.lastKnownElr].some(
       (id) => id !== this.#localId && this.#followers.get(id)?.durableOffset === undefined,
     )
   }

@@ -179,6 +179,7 @@ export function createBrokerDeps(
     ...replicationDeps,
     addPartitions,
     verifier: new TransactionVerifier(addPartitions, {
+      clock: ports.clock,
       isAuthorizationEnabled: options.authorizer !== undefined,
     }),
     schemas,

@@ -39,6 +39,8 @@ interface MarkerSender {
   readonly signal: AbortSignal
   /** Lets the next transaction begin behind the marker. The result is `followed` if it did. */
   readonly isPipelined?: boolean
+  /** Gives the result `failed` instead of resending a marker. */
+  readonly isSingleAttempt?: boolean
 }
 
 interface MarkedPartition {
@@ -51,7 +53,7 @@ interface MarkedPartition {
  * The result of writing markers. `followed` means that all markers are written, and that the producer's next
  * transaction has begun or is about to begin in one of the partitions.
  */
-export type MarkerWriteResult = 'written' | 'followed' | 'stopped'
+export type MarkerWriteResult = 'written' | 'followed' | 'failed' | 'stopped'
 
 export class MarkerWriter {
   readonly #deps: MarkerWriterDeps
@@ -102,6 +104,7 @@ export class MarkerWriter {
         this.#rejections.recordSuccess(ending.producerId)
         return result
       }
+      if (coordinator.isSingleAttempt === true) return 'failed'
       this.#remaining.set(keyOf(ending, coordinator.coordinatorEpoch), remaining)
       const error = remaining.find((marked) => marked.error !== undefined)?.error
       if (error !== undefined) this.#rejections.recordRejection(error, ending.producerId)
@@ -132,7 +135,10 @@ export class MarkerWriter {
     }
     if (hasNewEpoch) marker.hasNewEpoch = true
     if (isPipelined) marker.pipelinedTransactionalId = context.ending.transactionalId
-    const outcome = leader === undefined ? undefined : await this.#enqueue(leader, marker).outcome
+    const outcome =
+      leader === undefined
+        ? undefined
+        : await this.#enqueue(leader, marker, context.coordinator).outcome
     if (outcome?.ok === false) this.#rejections.recordRejection(outcome, producerId)
     const failed =
       outcome?.ok === true
@@ -142,8 +148,8 @@ export class MarkerWriter {
   }
 
   /** Markers with the same `requestKeyOf` that are submitted before the next microtask share one request. */
-  #enqueue(to: NodeId, marker: MarkerToWrite): PendingRequest {
-    const key = requestKeyOf(to, marker)
+  #enqueue(to: NodeId, marker: MarkerToWrite, sender: MarkerSender): PendingRequest {
+    const key = requestKeyOf(to, marker, sender)
     let pending = this.#pending.get(key)
     if (pending === undefined) {
       const markers: MarkerToWrite[] = []
@@ -200,11 +206,11 @@ export class MarkerWriter {
 }
 
 /**
- * A response waits for all partitions of its request. A pipelined marker must not wait for another partition, because
- * the transaction behind it holds back the last stable offset until then.
+ * A response waits for all partitions of its request. The single attempt of a pipelined marker must not wait for another
+ * partition, because the transaction behind it holds back the last stable offset until then.
  */
-function requestKeyOf(to: NodeId, { pipelinedTransactionalId, topics }: MarkerToWrite): string {
-  const only = pipelinedTransactionalId === undefined ? undefined : topics[0]
+function requestKeyOf(to: NodeId, { topics }: MarkerToWrite, sender: MarkerSender): string {
+  const only = sender.isSingleAttempt === true ? topics[0] : undefined
   return only === undefined ? String(to) : `${to}/${only.topic}/${only.partitions.join()}`
 }
 

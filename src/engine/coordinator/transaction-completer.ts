@@ -7,12 +7,16 @@ import { type AddPartitionsToTransactionRequest } from '../../core/api/transacti
 import {
   mergeTopics,
   type TransactionRecord,
+  allowsPipelining,
+  type Transaction,
 } from '../../core/coordinator/transaction/transaction.ts'
 import {
   type EndingTransaction,
   type NextTransaction,
   type TransactionStateMachine,
 } from '../../core/coordinator/transaction/transaction-state-machine.ts'
+import { supportsPipelining } from '../../core/metadata/features.ts'
+import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { decided } from '../../core/state-machine/state-machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -28,13 +32,13 @@ interface TransactionCompleterOptions {
   readonly ports: Pick<Ports, 'clock'>
   readonly background: Lifecycle
   readonly markers: MarkerWriter
+  readonly image: () => MetadataImage
 }
 
 /** A commit or abort that was decided in this coordinator epoch. */
 interface OwnDecision {
   readonly atMs: number
-  /** Whether the partition's leader may append the next transaction behind the uncommitted marker. */
-  readonly isPipelined: boolean
+  readonly prepared: Transaction | undefined
 }
 
 /** A transaction whose markers are all written, but whose `complete-…` record has not been appended yet. */
@@ -103,6 +107,10 @@ export class TransactionCompleter {
       this.#markersWritten.delete(transactionalId)
   }
 
+  hasPipelinedMarker(transactionalId: string): boolean {
+    return this.#pipelined.has(transactionalId)
+  }
+
   /**
    * Waits for the response to the ID's pipelined marker, which reports whether the next transaction has begun. A busy
    * producer nearly always has a prepared transaction, so without this wait a new instance could rarely fence it.
@@ -129,7 +137,7 @@ export class TransactionCompleter {
     this.#options.background.spawn('end-transaction', async () => {
       try {
         await (own === undefined
-          ? this.#completeInherited(shard, ending)
+          ? this.#completeAndProbe(shard, ending)
           : this.#completeOwn(shard, ending, own))
       } finally {
         this.#completing.delete(key)
@@ -141,36 +149,48 @@ export class TransactionCompleter {
   async #completeOwn(
     shard: TransactionShard,
     ending: EndingTransaction,
-    { atMs, isPipelined }: OwnDecision,
+    { atMs, prepared }: OwnDecision,
   ): Promise<void> {
-    const sender = { coordinatorEpoch: shard.epoch, signal: shard.signal, isPipelined }
+    const isPipelined = this.#mayPipeline(prepared)
+    const sender = {
+      coordinatorEpoch: shard.epoch,
+      signal: shard.signal,
+      isPipelined,
+      isSingleAttempt: isPipelined,
+    }
     if (isPipelined) this.#pipelined.add(ending.transactionalId)
     const result = await this.#options.markers.write(ending, sender)
     this.#pipelined.delete(ending.transactionalId)
     if (result === 'stopped') return
-    await this.#deferCompletion(shard, ending, atMs, isPipelined && result === 'followed')
+    if (result === 'failed') await this.#completeAndProbe(shard, ending)
+    else await this.#deferCompletion(shard, ending, atMs, isPipelined && result === 'followed')
+  }
+
+  #mayPipeline(prepared: Transaction | undefined): boolean {
+    return supportsPipelining(this.#options.image()) && allowsPipelining(prepared)
   }
 
   /**
-   * An earlier coordinator may have let the next transaction begin. It can no longer do so once this coordinator has
-   * committed a record and `leaseMs` has passed. Resending the same marker then reveals whether any partition has seen
-   * a new transaction.
+   * The next transaction may have begun under an earlier coordinator, or with a grant whose response was lost. Neither
+   * can happen once the markers and a record of this coordinator are committed and `leaseMs` has passed. Resending the
+   * same marker then reveals whether any partition has seen a new transaction.
    */
-  async #completeInherited(shard: TransactionShard, ending: EndingTransaction): Promise<void> {
+  async #completeAndProbe(shard: TransactionShard, ending: EndingTransaction): Promise<void> {
     const { ports, markers } = this.#options
     const sender = { coordinatorEpoch: shard.epoch, signal: shard.signal }
     if ((await markers.write(ending, sender)) === 'stopped') return
+    const probe = { ...sender, isPipelined: false }
     const nowMs = ports.clock.wallMs()
-    const completed = await shard.execute(
-      (machine) => machine.decideComplete(ending, nowMs, 'unknown'),
-      backgroundOptions(ports.clock),
-    )
+    const completed = await shard.execute((machine) => {
+      probe.isPipelined = this.#mayPipeline(machine.last(ending.transactionalId))
+      return machine.decideComplete(ending, nowMs, 'unknown')
+    }, backgroundOptions(ports.clock))
     this.#markersWritten.get(ending.transactionalId)?.notify()
     // A producer that keeps its epoch never begins a transaction without a log write, and a resent marker would end its
     // next one.
     if (ending.hasNewEpoch !== true) return
     await sleep(ports.clock, leaseMs, shard.signal)
-    if (completed.ok && (await markers.write(ending, sender)) === 'written')
+    if (completed.ok && (await markers.write(ending, probe)) === 'written')
       await shard.execute(
         (machine) => machine.decideNotBegun(ending),
         backgroundOptions(ports.clock),

@@ -16,17 +16,13 @@ import { type AddPartitionsToTransactionRequest } from '../../core/api/transacti
 import { type Settings } from '../../core/config/settings.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { transactionCodec } from '../../core/coordinator/transaction/transaction-codec.ts'
-import {
-  isEnding,
-  type TransactionRecord,
-  allowsPipelining,
-} from '../../core/coordinator/transaction/transaction.ts'
+import { isEnding, type TransactionRecord } from '../../core/coordinator/transaction/transaction.ts'
 import {
   TransactionStateMachine,
   type EndingTransaction,
   type InitTransactionsRequest,
+  concurrentTransactions,
 } from '../../core/coordinator/transaction/transaction-state-machine.ts'
-import { supportsPipelining } from '../../core/metadata/features.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { decided, type Decision } from '../../core/state-machine/state-machine.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -141,7 +137,9 @@ export class TransactionCoordinator {
     'abort-transaction': async ({ transactionalId }, context) => {
       await this.#completer.waitForPipeline(transactionalId, context.deadlineAtMs)
       const outcome = await this.#execute(transactionalId, context, (machine, nowMs) =>
-        machine.decideAbort(transactionalId, nowMs),
+        this.#completer.hasPipelinedMarker(transactionalId)
+          ? concurrentTransactions(transactionalId)
+          : machine.decideAbort(transactionalId, nowMs),
       )
       if (outcome.ok && outcome.value)
         this.#recordAbort(transactionalId, `an operator (${context.clientId}) aborted it`)
@@ -335,10 +333,8 @@ export class TransactionCoordinator {
       const atMs = this.#options.ports.clock.nowMs()
       const reply: typeof decision.reply = (at) => {
         const ending = machine.endingOf(transactionalId)
-        const isPipelined =
-          supportsPipelining(this.#options.image()) &&
-          allowsPipelining(machine.last(transactionalId))
-        if (ending !== undefined) this.#completer.start(shard.value, ending, { atMs, isPipelined })
+        const prepared = machine.last(transactionalId)
+        if (ending !== undefined) this.#completer.start(shard.value, ending, { atMs, prepared })
         return decision.reply(at)
       }
       return { ...decision, reply }

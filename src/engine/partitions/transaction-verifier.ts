@@ -3,7 +3,7 @@
  * (KIP-890). Otherwise no marker would ever end the transaction in that partition. Later writes of the same producer
  * queue behind it, and other producers are unaffected.
  *
- * A pipelined marker grants that permission in advance, until it is committed (`PipelineGrant`).
+ * A pipelined marker grants that permission in advance, until it is committed (`pipeline-grants.ts`).
  *
  * ACLs authorize a transactional ID, but a client can put any producer ID in its batches. With authorization enabled,
  * records therefore join an open transaction only after the coordinator has confirmed that their producer ID belongs to
@@ -26,8 +26,10 @@ import {
   producerId,
   completeBatchBytes,
 } from '../../core/record/batch-header.ts'
+import { type Clock } from '../ports/clock.ts'
 import { type AddPartitionsToTransaction } from '../state-machine/add-partitions-to-transaction.ts'
 import { type HostedPartition } from './hosted-partition.ts'
+import { PipelineGrants } from './pipeline-grants.ts'
 
 /** The transaction that a produce request belongs to. */
 export interface TransactionalWrite {
@@ -35,13 +37,6 @@ export interface TransactionalWrite {
   /** True if the producer adds partitions itself, so the coordinator only has to verify. */
   readonly addsPartitions: boolean
   readonly deadlineAtMs: number
-}
-
-/** A coordinator's permission for a producer's next transaction to begin in one partition. */
-export interface PipelineGrant extends TransactionIdentity {
-  /** A later leader may report that no transaction has begun, so the grant ends with this epoch. */
-  readonly leaderEpoch: Epoch
-  isUsed: boolean
 }
 
 interface WriteInFlight {
@@ -72,11 +67,11 @@ const leaderChanged = reject(
 )
 
 export class TransactionVerifier {
+  readonly grants: PipelineGrants
   readonly #addPartitions: AddPartitionsToTransaction
   readonly #queues = new Map<string, Promise<unknown>>()
   /** One entry for each write in progress. */
   readonly #inFlight = new Set<WriteInFlight>()
-  readonly #grants = new Map<string, PipelineGrant>()
 
   /** Coordinator requests that collect more partitions until the end of this turn. */
   readonly #pendingAdds = new Map<string, PendingAdd>()
@@ -90,8 +85,12 @@ export class TransactionVerifier {
 
   constructor(
     addPartitions: AddPartitionsToTransaction,
-    { isAuthorizationEnabled }: { readonly isAuthorizationEnabled: boolean },
+    {
+      clock,
+      isAuthorizationEnabled,
+    }: { readonly clock: Clock; readonly isAuthorizationEnabled: boolean },
   ) {
+    this.grants = new PipelineGrants(clock)
     this.#addPartitions = addPartitions
     this.#owners = isAuthorizationEnabled ? new RecentMap(ownerCountMax) : undefined
   }
@@ -135,15 +134,6 @@ export class TransactionVerifier {
         write.epoch === producer.producerEpoch &&
         (owner === undefined || write.transactionalId === owner),
     )
-  }
-
-  /** Admits the granted transaction's records without a coordinator request, until `revoke` is called. */
-  grant(hosted: HostedPartition, grant: PipelineGrant): void {
-    this.#grants.set(queueKey(hosted, grant.producerId), grant)
-  }
-
-  revoke(hosted: HostedPartition, id: number): void {
-    this.#grants.delete(queueKey(hosted, id))
   }
 
   /** Records a marker that keeps the producer's epoch. Any other marker fences the late writes of its transaction. */
@@ -218,40 +208,31 @@ export class TransactionVerifier {
     if (isOpen && this.#isOwner(transactionalId, identity.producerId)) return undefined
     const added = { topic: hosted.topicName, partitions: [partitionIndex(hosted.partition)] }
     const producer = { transactionalId, ...identity }
-    if (!addsPartitions && this.#useGrant(hosted, producer)) return undefined
     const outcome =
       addsPartitions || isOpen
         ? await this.#addPartitions(
             { ...producer, topics: [added], verifyOnly: true },
             deadlineAtMs,
           )
-        : await this.#addBatched(producer, added, deadlineAtMs)
+        : await this.#add(hosted, producer, added, deadlineAtMs)
     if (outcome.ok) this.#owners?.set(identity.producerId, transactionalId)
     return outcome.ok ? undefined : outcome
-  }
-
-  #useGrant(hosted: HostedPartition, writer: TransactionIdentity): boolean {
-    const grant = this.#grants.get(queueKey(hosted, writer.producerId))
-    if (grant?.transactionalId !== writer.transactionalId) return false
-    if (grant.producerEpoch !== writer.producerEpoch) return false
-    if (grant.leaderEpoch !== leaderEpochOf(hosted)) return false
-    // If the log rejected the marker, the records would join the previous transaction.
-    if (!hosted.producers.hasEnded(writer.producerId, writer.producerEpoch)) return false
-    grant.isUsed = true
-    this.#owners?.set(writer.producerId, writer.transactionalId)
-    return true
   }
 
   #isOwner(transactionalId: string, id: number): boolean {
     return this.#owners === undefined || this.#owners.get(id) === transactionalId
   }
 
-  /** The partitions of one produce request arrive in the same turn, so they share one coordinator request. */
-  async #addBatched(
+  /** Without a grant, the partitions of one produce request share one coordinator request. They arrive in the same turn. */
+  async #add(
+    hosted: HostedPartition,
     producer: TransactionIdentity,
     added: TopicWithPartitions,
     deadlineAtMs: number,
   ): Promise<Outcome<unknown>> {
+    const marker = this.grants.waitForMarker(hosted, producer)
+    if (marker !== undefined) await marker
+    if (this.grants.use(hosted, producer)) return { ok: true, value: {} }
     const key = `${producer.producerId}/${producer.producerEpoch}/${deadlineAtMs}/${producer.transactionalId}`
     const pending = this.#pendingAdds.get(key)
     if (pending !== undefined) {

@@ -1,4 +1,4 @@
-/** Mutants of pipelined transactions. Each needs a fault within one marker's replication, so a test stages it. */
+/** Mutants of pipelined transactions. Most need a fault within one marker's replication, so a test stages them. */
 import { type Mutant } from './mutant.ts'
 
 const staged = {
@@ -8,6 +8,7 @@ const staged = {
 } as const
 const markers = 'src/engine/broker/handlers/write-transaction-markers.ts'
 const verifier = 'src/engine/partitions/transaction-verifier.ts'
+const grants = 'src/engine/partitions/pipeline-grants.ts'
 const completer = 'src/engine/coordinator/transaction-completer.ts'
 
 export const pipeliningMutants: readonly Mutant[] = [
@@ -22,21 +23,21 @@ export const pipeliningMutants: readonly Mutant[] = [
     ...staged,
     name: 'pipelining: a new leader reports no next transaction before its followers have truncated',
     file: markers,
-    find: 'if (leader.mayHaveDivergentFollower()) return nextTransactionUnknown',
-    replacement: '',
+    find: 'leader.mayHaveDivergentFollower()',
+    replacement: 'false',
   },
   {
     ...staged,
     name: 'pipelining: a grant outlives its marker’s commit',
     file: markers,
-    find: 'if (grant !== undefined) verifier.revoke(hosted, marker.producerId)',
+    find: 'if (grant !== undefined) verifier.grants.revoke(hosted, marker.producerId)',
     replacement: '',
   },
   {
     ...staged,
     name: 'pipelining: a grant outlives a resent marker',
     file: markers,
-    find: 'deps.verifier.revoke(hosted, producerId)',
+    find: 'deps.verifier.grants.revoke(hosted, producerId)',
     replacement: '',
   },
   {
@@ -49,16 +50,16 @@ export const pipeliningMutants: readonly Mutant[] = [
   {
     ...staged,
     name: 'pipelining: a grant admits any transactional ID',
-    file: verifier,
+    file: grants,
     find: 'grant?.transactionalId !== writer.transactionalId',
     replacement: 'grant === undefined',
   },
   {
     ...staged,
     name: 'pipelining: a grant admits an earlier epoch',
-    file: verifier,
-    find: 'grant.producerEpoch !== writer.producerEpoch',
-    replacement: 'false',
+    file: grants,
+    find: 'if (grant.producerEpoch !== writer.producerEpoch) return false',
+    replacement: '',
   },
   {
     ...staged,
@@ -68,7 +69,8 @@ export const pipeliningMutants: readonly Mutant[] = [
     replacement: 'false',
   },
   {
-    ...staged,
+    scenario: 'transactions',
+    seedCountMax: 40,
     name: 'pipelining: the coordinator ignores the use of a grant',
     file: completer,
     find: "isPipelined && result === 'followed'",
@@ -85,8 +87,8 @@ export const pipeliningMutants: readonly Mutant[] = [
     ...staged,
     name: 'pipelining: a marker shares its request with another partition',
     file: 'src/engine/coordinator/marker-writer.ts',
-    find: 'pipelinedTransactionalId === undefined',
-    replacement: 'true',
+    find: 'sender.isSingleAttempt === true',
+    replacement: 'false',
   },
   {
     ...staged,

@@ -443,7 +443,7 @@ function isPreviousProducer(from: ProducerIdentity, known: Transaction): boolean
   return known.previousProducerId === from.producerId && from.producerEpoch === producerEpochMax - 1
 }
 
-function concurrentTransactions(transactionalId: string): Rejection {
+export function concurrentTransactions(transactionalId: string): Rejection {
   const message = `The last transaction of “${transactionalId}” is still being ended: try again shortly.`
   return reject('CONCURRENT_TRANSACTIONS', message)
 }

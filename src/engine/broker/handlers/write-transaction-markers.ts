@@ -17,7 +17,7 @@ import { encodeMarker } from '../../../core/record/transaction-marker.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { type PipelineGrant } from '../../partitions/transaction-verifier.ts'
+import { type PipelineGrant } from '../../partitions/pipeline-grants.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { abortByOperator } from './admin/abort-by-operator.ts'
 
@@ -46,7 +46,7 @@ interface PlacedMarker {
   readonly endOffset: Offset
   /** Whether the producer's next transaction has begun, or is about to. */
   readonly hasNext: boolean
-  readonly grant?: PipelineGrant
+  readonly grant?: PipelineGrant | undefined
 }
 
 /**
@@ -113,7 +113,7 @@ async function writeOne(deps: MarkerDeps, write: MarkerWrite): Promise<ItemError
       until: 'committed',
       deadlineAtMs,
       onComplete: (end) => {
-        if (grant !== undefined) verifier.revoke(hosted, marker.producerId)
+        if (grant !== undefined) verifier.grants.revoke(hosted, marker.producerId)
         const done = hasNext || grant?.isUsed === true ? nextTransactionStarted : undefined
         const message = `${name} did not commit the marker in time`
         resolve(end === 'done' ? done : { code: 'REQUEST_TIMED_OUT', message })
@@ -143,8 +143,9 @@ function placeMarker(
   const isWritten = hasNewEpoch === true && producers.hasEnded(producerId, producerEpoch)
   if (!isWritten) return appendMarker(deps, hosted, leader, write)
   // The coordinator no longer waits for the response that would report the use of an earlier grant.
-  deps.verifier.revoke(hosted, producerId)
-  if (leader.mayHaveDivergentFollower()) return nextTransactionUnknown
+  deps.verifier.grants.revoke(hosted, producerId)
+  if (marker.pipelinedTransactionalId !== undefined && leader.mayHaveDivergentFollower())
+    return nextTransactionUnknown
   const hasNext = deps.verifier.hasPendingWrite(hosted, marker, marker.pipelinedTransactionalId)
   return { endOffset: hosted.log.endOffset(), hasNext }
 }
@@ -162,9 +163,11 @@ function appendMarker(
   const { endOffset, leaderEpoch } = appender.append(hosted, leader, bytes)
   if (marker.hasNewEpoch !== true) verifier.markerAppended(hosted, producerId)
   announcer.partitionChanged(hosted)
-  if (transactionalId === undefined || !mayGrant) return { endOffset, hasNext: false }
-  const grant = { transactionalId, producerId, producerEpoch, leaderEpoch, isUsed: false }
-  verifier.grant(hosted, grant)
+  const grant =
+    transactionalId !== undefined && mayGrant
+      ? { transactionalId, producerId, producerEpoch, leaderEpoch, isUsed: false }
+      : undefined
+  verifier.grants.replace(hosted, producerId, grant)
   return { endOffset, hasNext: false, grant }
 }
 

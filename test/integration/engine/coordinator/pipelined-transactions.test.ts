@@ -111,7 +111,7 @@ async function startProducer(
     return outcome.ok ? outcome.value.transactions[0]?.transaction?.state : outcome.code
   }
   expect(await write(0)).toBeUndefined()
-  return { ...cluster, write, commit, state }
+  return { ...cluster, producerId, write, commit, state }
 }
 
 type Scene = Awaited<ReturnType<typeof startProducer>>
@@ -276,6 +276,7 @@ test('the coordinator knows a transaction that begins after the marker was resen
     await scene.fixture.sleep(100)
     const written = scene.write(1)
     await scene.fixture.sleep(10)
+    expect(scene.hosted().log.endOffset()).toBe(2)
     scene.resume()
     expect(await written).toBeUndefined()
     expect(await scene.commit(1)).toBeUndefined()
@@ -335,7 +336,9 @@ test('a new leader reports no next transaction only after the former leader has 
     setLink('cut', leader, third)
     await fixture.until(() => hosted().log.endOffset() === 3)
     await scene.moveLeader('t', [third, leader, second])
-    expect(await scene.state()).toBe('prepare-commit')
+    await fixture.sleep(400)
+    // The first transaction is complete, so it delays neither the producer nor a restore point.
+    expect(await scene.state()).toBe('ongoing')
     scene.resume()
     expect(await written).toBeDefined()
     await fixture.sleep(1000)
@@ -381,12 +384,11 @@ test('a stalled partition does not delay a pipelined transaction in another part
 
 test('a resent marker does not report an unverified write under another transactional ID', async () => {
   await withStalledFollower(async (scene) => {
-    const { fixture, coordinator, leader } = scene
+    const { fixture, coordinator, leader, producerId } = scene
     await scene.commit(0)
     scene.setLink('cut', leader, coordinator)
     const written = scene.write(1, { transactionalId: 'other' })
     await fixture.sleep(10)
-    const [{ producerId }] = present(scene.hosted().producers.describe(), 'the producers')
     const marker = {
       producerId,
       producerEpoch: 1,
@@ -408,5 +410,37 @@ test('a resent marker does not report an unverified write under another transact
     ).toMatchObject({ value: { failed: [] } })
     scene.setLink('heal', leader, coordinator)
     expect(await written).toBe('INVALID_PRODUCER_ID_MAPPING')
+  })
+})
+
+test.each([
+  ['use its grant', 10, false],
+  ['are verified by the coordinator if it is late', 100, true],
+])('records that overtake a marker %s', async (_, delayMs, isVerified) => {
+  await withStalledFollower(async (scene) => {
+    const { fixture, coordinator, leader } = scene
+    scene.resume()
+    await scene.commit(0)
+    await scene.write(1)
+    const servedCount = fixture.served.length
+    scene.setLink('cut', coordinator, leader)
+    await scene.commit(1)
+    const written = scene.write(2)
+    await fixture.sleep(delayMs)
+    scene.setLink('heal', coordinator, leader)
+    expect(await written).toBeUndefined()
+    expect(await scene.commit(2)).toBeUndefined()
+    const apis = fixture.served.slice(servedCount).map(({ api }) => api)
+    expect(apis.includes('add-partitions-to-transaction')).toBe(isVerified)
+  })
+})
+
+test('an operator must retry an abort while the coordinator cannot know whether a transaction is open', async () => {
+  await withStalledFollower(async ({ fixture, coordinator, commit }) => {
+    await commit(0)
+    const { transactionalId } = init
+    expect(
+      await fixture.request(coordinator, 'abort-transaction', { transactionalId }),
+    ).toHaveProperty('code', 'CONCURRENT_TRANSACTIONS')
   })
 })
