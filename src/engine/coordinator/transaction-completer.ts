@@ -63,8 +63,8 @@ const decisionTimeoutMs = 10_000
 const completionDelayMs = 100
 /**
  * For this long after deciding a commit or abort, a coordinator lets the next transaction begin without confirming its
- * leadership with the followers. Its successor waits equally long before it asks the partitions whether a transaction
- * has begun.
+ * leadership with the followers. Its successor waits equally long before it probes the partitions for a transaction
+ * that has begun.
  */
 const leaseMs = 250
 /** How long a request waits for a pipelined marker. It then finds the transaction still prepared. */
