@@ -36,7 +36,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'engine/coordinator/past-events.ts#eventCountMax',
     'engine/storage/journal/journal-ring.ts#freeCountMax',
     'engine/storage/log/extent-cache.ts#logCountMax',
-    'engine/storage/log/prefetcher.ts#readCountMax',
+    'engine/storage/log/prefetcher.ts#windowCountMax',
     'engine/storage/log/read-cache.ts#rangeCountMax',
     'engine/storage/log/tail.ts#freeChunksMax',
     'engine/tiered/remote-reader.ts#readAheadCountMax',

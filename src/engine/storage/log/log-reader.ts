@@ -17,7 +17,7 @@ import { type LogQuery, type LogRead } from '../log-query.ts'
 import { extentBytesMax } from './placement.ts'
 import { Prefetcher } from './prefetcher.ts'
 import { ExtentCache } from './extent-cache.ts'
-import { ReadCache } from './read-cache.ts'
+import { ReadCache, type ReadRange } from './read-cache.ts'
 import { sliceRun, maxOffset, matchesRun, minOffset } from './run.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 
@@ -38,12 +38,12 @@ export class LogReader {
   readonly #readCache = new ReadCache()
   readonly #extentCache = new ExtentCache()
   readonly #reads: ReadScheduler
-  readonly #readAhead: Prefetcher
+  readonly #prefetcher: Prefetcher
 
   constructor(deps: TableDeps) {
     this.#deps = deps
     this.#reads = new ReadScheduler(deps.files)
-    this.#readAhead = new Prefetcher(deps, async (log, query) => this.#fromDisk(log, query))
+    this.#prefetcher = new Prefetcher(deps, this.#readRanges.bind(this))
   }
 
   /** Returns synchronously if the batches are in memory, and otherwise reads them from disk. */
@@ -56,17 +56,41 @@ export class LogReader {
     const fromMemory = log.tail.read(query, upTo)
     if (fromMemory !== undefined) return fromMemory
     if (query.isMemoryOnly === true) return emptyRead(query.from)
-    const readsAhead = query.readsAhead === true && query.verifiesBodies !== true
-    return readsAhead ? this.#readAndPrefetch(log, query) : this.#fromDisk(log, query)
+    if (query.verifiesBodies === true) return this.#fromDisk(log, query)
+    const prefetched = this.#prefetcher.read(log, query, upTo)
+    if (!(prefetched instanceof Promise)) return prefetched ?? this.#readAndPrefetch(log, query)
+    return prefetched.then(async (read) => read ?? this.#readAndPrefetch(log, query))
   }
 
-  /** Like `#fromDisk`, but also prefetches the next read for a lagging reader. */
+  /** Like `#fromDisk`, but also starts prefetching for a lagging reader that asks for it. */
   async #readAndPrefetch(log: LogState, query: LogQuery): Promise<LogRead> {
-    const read = (await this.#readAhead.take(log, query)) ?? (await this.#fromDisk(log, query))
+    const read = await this.#fromDisk(log, query)
     const isBehind = read.nextOffset < diskEndOf(log, query)
     const isWithinLimit = read.bytes > 0 && read.bytes <= query.bytesMax
-    if (isBehind && isWithinLimit) this.#readAhead.prefetch(log, query, read)
+    if (query.readsAhead === true && isBehind && isWithinLimit)
+      this.#prefetcher.open(log, { ...query, from: read.nextOffset })
     return read
+  }
+
+  /** Reads about `bytesMax` for the prefetcher. It stops before a span that fails, and before data that is in memory. */
+  async #readRanges(log: LogState, query: LogQuery): Promise<readonly ReadRange[]> {
+    const { layout } = log
+    const end = diskEndOf(log, query)
+    if (query.from >= end || log.isCorruptAt(query.from)) return []
+    // An extent with a single batch can be far larger than a window.
+    const extents = (await this.#extentsFor(log, query)).filter(
+      ({ first, next, length }) =>
+        next <= end && length <= extentBytesMax && log.tail.find(first) === undefined,
+    )
+    const spans = contiguousSpans(log, extents, query, Infinity)
+    const reads = await this.#readSpans(log, spans, { layout, verifiesBodies: false })
+    const ranges: ReadRange[] = []
+    for (const [index, bytes] of reads.entries()) {
+      const range = rangeOf(spans[index], bytes)
+      if (range === undefined) break
+      ranges.push(range)
+    }
+    return ranges
   }
 
   /** Performs one disk read, then fills the result up to `bytesMax` from the read cache. */
@@ -114,7 +138,7 @@ export class LogReader {
       if (bytes !== undefined) {
         const read = sliceRead(bytes, query, end)
         for (const [index, span] of [bytes, ...following].entries())
-          this.#cacheBytes(log, spans[index], { bytes: span, limit })
+          this.#cacheRange(log, rangeOf(spans[index], span), limit)
         return read
       }
       // The table may have changed since these extents were looked up.
@@ -169,17 +193,11 @@ export class LogReader {
   }
 
   /**
-   * Caches bytes for later reads unless they extend beyond `limit`. Rows beyond it await truncation, and other records
+   * Caches a range for later reads unless it extends beyond `limit`. Rows beyond it await truncation, and other records
    * will reuse their offsets.
    */
-  #cacheBytes(
-    log: LogState,
-    extents: readonly Extent[] | undefined,
-    { bytes, limit }: { readonly bytes: Uint8Array | undefined; readonly limit: Offset },
-  ): void {
-    const [first, last] = [extents?.[0], extents?.at(-1)]
-    if (bytes === undefined || first === undefined || last === undefined) return
-    if (last.next <= limit) this.#readCache.put(log, { first: first.first, next: last.next, bytes })
+  #cacheRange(log: LogState, range: ReadRange | undefined, limit: Offset): void {
+    if (range !== undefined && range.next <= limit) this.#readCache.put(log, range)
   }
 
   /**
@@ -290,11 +308,15 @@ export class LogReader {
   }
 }
 
-/** Groups the extents starting at `from` into physically contiguous spans, up to the query's size limit. */
+/**
+ * Groups the extents starting at `from` into physically contiguous spans, until they reach the query's size. Only the
+ * first extent may exceed `totalBytesMax`.
+ */
 function contiguousSpans(
   log: LogState,
   found: readonly Extent[],
   { from, bytesMax }: LogQuery,
+  totalBytesMax = extentBytesMax,
 ): readonly (readonly Extent[])[] {
   const [first] = found
   if (first === undefined || first.first > from) return []
@@ -302,7 +324,7 @@ function contiguousSpans(
   let bytes = 0
   let last: Extent | undefined
   for (const extent of found) {
-    const isEnough = bytes >= bytesMax || bytes + extent.length > extentBytesMax
+    const isEnough = bytes >= bytesMax || bytes + extent.length > totalBytesMax
     if (last !== undefined && (isEnough || last.next !== extent.first)) break
     if (last !== undefined && log.isCorruptAt(extent.first)) break
     const isNeighbour =
@@ -313,6 +335,15 @@ function contiguousSpans(
     last = extent
   }
   return spans
+}
+
+function rangeOf(
+  span: readonly Extent[] | undefined,
+  bytes: Uint8Array | undefined,
+): ReadRange | undefined {
+  const first = span?.[0]
+  const last = span?.at(-1)
+  return bytes && first && last && { first: first.first, next: last.next, bytes }
 }
 
 /** True if the fault means that a segment file, or part of it, is missing or unreadable. */

@@ -5,11 +5,13 @@
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../../src/base/bytes.ts'
 import { offset } from '../../../../../src/base/id.ts'
+import { seededRandom } from '../../../../../src/base/random.ts'
 import { releaseSlice } from '../../../../../src/base/buffer-refcount.ts'
 import { openSimHost } from '../../../../../src/edge/system/sim-host.ts'
-import { type LogQuery } from '../../../../../src/engine/storage/log-query.ts'
+import { type LogQuery, type LogRead } from '../../../../../src/engine/storage/log-query.ts'
 import { type PartitionLog } from '../../../../../src/engine/storage/partition-log.ts'
 import {
+  appendTo,
   createBatch,
   createLog,
   StorageFixture,
@@ -80,3 +82,156 @@ test("prefetched records beyond a reader's upper limit are not returned", async 
     expect(await read(log, 3, { upTo: offset(4) })).toBe('')
   })
 })
+
+/** Runs `work` with a log of 100 batches of 100 KB, which are only on disk. */
+async function withBacklog(
+  work: (log: PartitionLog, world: StorageFixture) => Promise<void>,
+): Promise<void> {
+  const world = new StorageFixture({ seed: 'backlog', host, settings: { tailCacheBytes: 0 } })
+  await world.scheduler.run(async () => {
+    await world.format()
+    const directory = await world.open()
+    const log = await createLog(directory, 0, 'ack', 1e9)
+    for (let count = 0; count < 100; count++) await appendTo(log, 'a', { bytes: 100_000 })
+    await world.sleep(300)
+    await work(log, world)
+    await directory.close()
+  })
+}
+
+test('after its first read, a sequential reader gets full responses synchronously', async () => {
+  await withBacklog(async (log, world) => {
+    const query = { bytesMax: 520_000, readsAhead: true }
+    let from = (await log.read({ ...query, from: offset(0) })).nextOffset
+    while (from < 100) {
+      await world.sleep(50)
+      const result = log.read({ ...query, from })
+      expect(result).toMatchObject({ nextOffset: Math.min(100, from + 5) })
+      from = (await result).nextOffset
+    }
+  })
+})
+
+test('a reader gets the records before an unreadable range, and then the error', async () => {
+  await withBacklog(async (log, world) => {
+    const query = { bytesMax: 120_000, readsAhead: true }
+    let from = offset(0)
+    const readOn = async (end: number): Promise<void> => {
+      while (from < end) {
+        from = (await log.read({ ...query, from })).nextOffset
+        await world.sleep(50)
+      }
+    }
+    await readOn(20)
+    const pathPrefix = `${world.path}/segments`
+    const { faults } = world.machine.disk
+    faults.inject({ on: 'read', code: 'io', afterCount: 0, isPersistent: true, pathPrefix })
+    await expect(readOn(100)).rejects.toMatchObject({ code: 'corrupt' })
+    expect(from).toBeGreaterThan(20)
+    expect(from).toBe(log.corruptRanges()[0]?.first)
+    faults.clear()
+  })
+})
+
+test('an abandoned window gives its slot to a new reader', async () => {
+  await withBacklog(async (log, world) => {
+    const isPrefetchedAfter = async (at: number): Promise<boolean> => {
+      const query = { bytesMax: 120_000, readsAhead: true }
+      const { nextOffset } = await log.read({ ...query, from: offset(at) })
+      await world.sleep(20)
+      const next = log.read({ ...query, from: nextOffset })
+      await next
+      return !(next instanceof Promise)
+    }
+    for (let reader = 0; reader < 16; reader++)
+      expect(await isPrefetchedAfter(4 * reader)).toBe(true)
+    expect(await isPrefetchedAfter(80)).toBe(false)
+    await world.sleep(2000)
+    expect(await isPrefetchedAfter(90)).toBe(true)
+  })
+})
+
+interface StoredBatch {
+  readonly next: number
+  readonly text: string
+}
+
+/** The longest result that a query may have: its batches from `from`, within the limits. */
+function expectedText(model: readonly StoredBatch[], query: LogQuery): string {
+  let text = ''
+  for (const batch of model.filter(({ next }) => next > query.from)) {
+    const isTooLarge = text !== '' && text.length + batch.text.length > query.bytesMax
+    if (isTooLarge || batch.next > (query.upTo ?? Infinity)) break
+    text += batch.text
+  }
+  return text
+}
+
+test.each(Array.from({ length: 24 }, (_, seed) => seed))(
+  'concurrent readers get what the log holds, across gaps, seeks and truncations (seed %i)',
+  async (seed) => {
+    const random = seededRandom(seed)
+    const settings = { tailCacheBytes: random.chance(0.5) ? 0 : 24_576 }
+    const world = new StorageFixture({ seed, host, settings })
+    await world.scheduler.run(async () => {
+      await world.format()
+      const directory = await world.open()
+      const log = await createLog(directory, 0)
+      let model: StoredBatch[] = []
+      let epoch = 1
+      const append = async (count: number): Promise<void> => {
+        for (let index = 0; index < count; index++) {
+          const base = log.endOffset() + (random.chance(0.2) ? random.below(5) : 0)
+          const spec = { base, epoch, count: 1 + random.below(3), bytes: 50 + random.below(6000) }
+          const batch = createBatch({ ...spec, tag: `${epoch}/${base} ` })
+          model.push({ next: base + spec.count, text: textOf(batch) })
+          await log.appendFetched(batch)
+        }
+      }
+      const anyOffset = () =>
+        log.startOffset() + random.below(1 + log.endOffset() - log.startOffset())
+      const change = async (): Promise<void> => {
+        if (random.chance(0.3)) await log.startAt(offset(Math.min(anyOffset(), anyOffset())))
+        else {
+          await log.truncateTo(offset(Math.max(anyOffset(), anyOffset())))
+          model = model.filter(({ next }) => next <= log.endOffset())
+          epoch += 1
+        }
+        await append(40)
+      }
+      let prefetchedCount = 0
+      const readFrom = async (at: number): Promise<number> => {
+        const isKept = at >= log.startOffset() && at < log.endOffset() && random.chance(0.97)
+        const query = {
+          from: offset(isKept ? at : anyOffset()),
+          bytesMax: random.chance(0.1) ? 1 : 12_000,
+          readsAhead: true,
+          ...(random.chance(0.1) && { upTo: offset(anyOffset()) }),
+        }
+        const isInTail = (log.read({ ...query, isMemoryOnly: true }) as LogRead).bytes > 0
+        const pending = log.read(query)
+        const { slices, bytes, nextOffset } = await pending
+        const [text, expected] = [textOf(concatBytes(slices)), expectedText(model, query)]
+        slices.forEach(releaseSlice)
+        expect([text.length, text === '', expected.startsWith(text)]).toEqual([
+          bytes,
+          expected === '',
+          true,
+        ])
+        if (bytes > 0) expect(model.some(({ next }) => next === nextOffset)).toBe(true)
+        if (bytes > 0 && !isInTail && !(pending instanceof Promise)) prefetchedCount += 1
+        return nextOffset
+      }
+      await append(100)
+      let positions = [0, 0, 0]
+      for (let round = 0; round < 120; round++) {
+        positions = await Promise.all(positions.map(readFrom))
+        if (random.chance(0.1)) await change()
+        else if (random.chance(0.7)) await world.sleep(random.next() * 10)
+      }
+      expect(prefetchedCount).toBeGreaterThan(10)
+      expect(log.corruptRanges()).toEqual([])
+      await directory.close()
+    })
+  },
+)
