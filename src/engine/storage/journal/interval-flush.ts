@@ -1,7 +1,7 @@
 /**
  * Passes extents to the segment table once their bytes are durable, in order per log, and runs the background fsyncs of
- * `flush=interval`. Each segment file is synced every 16 MiB, so that the kernel never has to throttle its writers, and
- * all dirty files are synced every `log.flush.interval.ms`.
+ * `flush=interval`. Each segment file is synced after at most 16 MiB, so that the kernel never has to throttle its
+ * writers, and all dirty files are synced every `log.flush.interval.ms`.
  */
 import { type File } from '../../ports/file-store.ts'
 import { Notifier } from '../../runtime/notifier.ts'
@@ -13,7 +13,11 @@ import { type Extent } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type CommittedGroup, type JournalGeneration } from './journal-ring.ts'
 
-const syncBytes = 16 * 1024 * 1024
+/**
+ * How much is written to a file before it is synced. The writes of `flush=ack`, such as offset commits, queue behind a
+ * sync in the disk, so beside them syncs are small. Alone, large syncs give more throughput.
+ */
+const syncBytes = { alone: 16 * 1024 * 1024, besideAck: 2 * 1024 * 1024 } as const
 const concurrentSyncsMax = 4
 
 interface DirtyFile {
@@ -26,6 +30,8 @@ interface DirtyFile {
   writes: UnsyncedWrite[]
   /** Bytes written since the last sync was triggered. */
   bytes: number
+  /** The last `flush=ack` group when `bytes` was 0. */
+  ackGroup: number
   /** Counts writes. A sync does not cover writes made after it began, so the file then stays dirty. */
   writeCount: number
 }
@@ -157,6 +163,7 @@ export class IntervalFlush {
         handles: [],
         writes: [],
         bytes: 0,
+        ackGroup: this.#lastAckGroup(),
         writeCount: 0,
       }
       dirty = fresh
@@ -167,9 +174,19 @@ export class IntervalFlush {
   }
 
   #syncSoon(dirty: DirtyFile): void {
-    if (dirty.bytes < syncBytes) return
-    dirty.bytes = 0
+    const isBesideAck = dirty.ackGroup !== this.#lastAckGroup()
+    if (dirty.bytes < (isBesideAck ? syncBytes.besideAck : syncBytes.alone)) return
+    this.#resetBytes(dirty)
     this.#deps.lifecycle.spawn('interval-sync', async () => dirty.syncing.run())
+  }
+
+  #resetBytes(dirty: DirtyFile): void {
+    dirty.bytes = 0
+    dirty.ackGroup = this.#lastAckGroup()
+  }
+
+  #lastAckGroup(): number {
+    return this.#deps.mark.acknowledged('ack')
   }
 
   async #sync(dirty: DirtyFile): Promise<void> {
@@ -181,7 +198,7 @@ export class IntervalFlush {
     const { handles, writes, writeCount } = dirty
     dirty.handles = []
     dirty.writes = []
-    dirty.bytes = 0
+    this.#resetBytes(dirty)
     await dirty.file.sync()
     for (const waiting of writes) waiting.isSynced = true
     for (const { placed } of writes) this.#release(placed.log)

@@ -1,6 +1,7 @@
 /** Tests durability and backpressure for logs with `flush=interval`. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../../../../src/edge/system/sim-host.ts'
+import { type File } from '../../../../../src/engine/ports/file-store.ts'
 import {
   appendTo,
   createLog,
@@ -74,4 +75,61 @@ test('a dropped log stays deleted when the power fails right after the drop retu
       await again.close()
     })
   }
+})
+
+/** Appends 40 MiB to a log with `flush=interval`, and returns the most bytes that one sync of a segment file wrote. */
+async function largestSyncMiB({
+  hasAckWrites,
+}: {
+  readonly hasAckWrites: boolean
+}): Promise<number> {
+  const settings = {
+    journalBytes: 4 * mib,
+    journalFirstBytes: 4 * mib,
+    uncheckpointedBytesMax: 1e9,
+    flushIntervalMs: 60_000,
+  }
+  const world = new StorageFixture({ seed: 3, host, settings })
+  let largestBytes = 0
+  const measured = (file: File): File => {
+    const [write, sync] = [file.write.bind(file), file.sync.bind(file)]
+    let dirtyBytes = 0
+    return Object.assign(file, {
+      write: async (...args: Parameters<File['write']>) => {
+        await write(...args)
+        for (const { length } of args[1]) dirtyBytes += length
+      },
+      sync: async () => {
+        largestBytes = Math.max(largestBytes, dirtyBytes)
+        dirtyBytes = 0
+        await sync()
+      },
+    })
+  }
+  await world.scheduler.run(async () => {
+    await world.format()
+    const directory = await world.open(world.settings, ({ files, stores }) => ({
+      stores,
+      files: Object.assign(Object.create(files) as typeof files, {
+        open: async (...args: Parameters<typeof files.open>) => {
+          const file = await files.open(...args)
+          return args[0].endsWith('.segment') ? measured(file) : file
+        },
+      }),
+    }))
+    const bulk = await createLog(directory, 1, 'interval', 64 * mib)
+    const offsets = await createLog(directory, 2, 'ack', 64 * mib)
+    for (let round = 0; round < 80; round++) {
+      await appendTo(bulk, 'a', { bytes: mib / 2 })
+      if (hasAckWrites) await appendTo(offsets, 'b')
+      await world.sleep(20)
+    }
+    await directory.close()
+  })
+  return largestBytes / mib
+}
+
+test('background syncs are small while logs with flush=ack write to the same directory', async () => {
+  expect(await largestSyncMiB({ hasAckWrites: true })).toBeLessThan(3)
+  expect(await largestSyncMiB({ hasAckWrites: false })).toBeCloseTo(16, 0)
 })
