@@ -7,7 +7,12 @@ import { escapeControls } from './terminal-escape.ts'
 
 /** Explains why a result may be stale or incomplete, or which input had no effect. Programs match on `code`. */
 export interface Warning {
-  readonly code: 'NO_ACTIVE_CONTROLLER' | 'NODES_NOT_UPGRADED' | 'INPUT_IGNORED' | 'CONFIG_WARNING'
+  readonly code:
+    | 'NO_ACTIVE_CONTROLLER'
+    | 'NODES_NOT_UPGRADED'
+    | 'INPUT_IGNORED'
+    | 'CONFIG_WARNING'
+    | 'ROLLBACK_UNSAFE'
   readonly message: string
 }
 

@@ -63,7 +63,7 @@ export const flushCountLevel = 6
  * Enables pipelined transactions. An older leader treats a marker as committed if the next transaction's records follow
  * it.
  */
-const pipeliningLevel = 7
+export const pipeliningLevel = 7
 
 /** Whether a transaction may begin before the previous one's marker is committed. */
 export function supportsPipelining(image: MetadataImage): boolean {

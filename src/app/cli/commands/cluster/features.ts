@@ -1,6 +1,10 @@
 /** `sluice features …`: shows and changes the cluster's finalized feature levels (KIP-584). */
 import { type Command } from 'commander'
-import { supportedFeatures } from '../../../../core/metadata/features.ts'
+import {
+  metadataVersionFeature,
+  pipeliningLevel,
+  supportedFeatures,
+} from '../../../../core/metadata/features.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { withClientWarnIfStale } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
@@ -12,6 +16,7 @@ import {
   levelsByBroker,
   newestOf,
 } from './feature-levels.ts'
+import { awaitPipelinedMarkers } from './pipelined-markers.ts'
 import { Shell } from '../../shell.ts'
 import { parseInteger } from '../../../operations/integers.ts'
 
@@ -113,7 +118,14 @@ function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, FeatureLev
 async function downgrade(words: readonly string[], _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const levels = levelsOf(words)
-  await withClient(shell, async ({ admin }) => admin.updateFeatures(levels, { mayLower: true }))
+  await withClient(shell, async (client) => {
+    await client.admin.updateFeatures(levels, { mayLower: true })
+    if ((levels[metadataVersionFeature] ?? pipeliningLevel) >= pipeliningLevel) return
+    const reason = await awaitPipelinedMarkers(client, fanOutOptions(shell).timeoutMs)
+    if (reason === undefined) return
+    const message = `Do not roll back a node yet: ${reason}. Run this command again until it prints no warning.`
+    shell.warn({ code: 'ROLLBACK_UNSAFE', message })
+  })
   printLevels(shell, levels)
 }
 
