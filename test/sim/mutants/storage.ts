@@ -154,6 +154,14 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...defaults,
+    stagedIn: 'test/integration/engine/storage/log/prefetcher.test.ts',
+    name: 'a read-ahead window serves records that were truncated',
+    file: 'src/engine/storage/log/prefetcher.ts',
+    find: 'window.layout === log.layout && ',
+    replacement: '',
+  },
+  {
+    ...defaults,
     stagedIn: 'test/integration/engine/partitions/producer-state-manager.test.ts',
     name: 'a read reports corruption in a truncated range as a loss of the preceding records',
     file: 'src/engine/storage/log/log-reader.ts',

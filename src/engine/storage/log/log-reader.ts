@@ -43,7 +43,7 @@ export class LogReader {
   constructor(deps: TableDeps) {
     this.#deps = deps
     this.#reads = new ReadScheduler(deps.files)
-    this.#prefetcher = new Prefetcher(deps, this.#readRanges.bind(this))
+    this.#prefetcher = new Prefetcher(deps, this.#readCache, this.#readRanges.bind(this))
   }
 
   /** Returns synchronously if the batches are in memory, and otherwise reads them from disk. */
@@ -309,8 +309,8 @@ export class LogReader {
 }
 
 /**
- * Groups the extents starting at `from` into physically contiguous spans, until they reach the query's size. Only the
- * first extent may exceed `totalBytesMax`.
+ * Groups the extents starting at `from` into physically contiguous spans of up to `extentBytesMax`, until they reach the
+ * query's size. Only the first extent may exceed `totalBytesMax`.
  */
 function contiguousSpans(
   log: LogState,
@@ -329,7 +329,8 @@ function contiguousSpans(
     if (last !== undefined && log.isCorruptAt(extent.first)) break
     const isNeighbour =
       last?.fileId === extent.fileId && last.position + last.length === extent.position
-    if (isNeighbour) spans.at(-1)?.push(extent)
+    const span = spans.at(-1) ?? []
+    if (isNeighbour && lengthOf(span) + extent.length <= extentBytesMax) span.push(extent)
     else spans.push([extent])
     bytes += extent.length
     last = extent

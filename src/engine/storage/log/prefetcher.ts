@@ -9,12 +9,13 @@
 import { Defect } from '../../../base/assert.ts'
 import { releaseSlice, retainSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
+import { backgroundOf } from '../../runtime/background.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import { type LogState } from './log-state.ts'
 import { extentBytesMax } from './placement.ts'
-import { type ReadRange } from './read-cache.ts'
+import { type ReadCache, type ReadRange } from './read-cache.ts'
 import { indexOfBatch, sliceRun } from './run.ts'
 
 /** Reads consecutive ranges from disk, starting with the one that contains `from`. The caller owns their bytes. */
@@ -37,26 +38,34 @@ interface ReadWindow extends Pick<LogState, 'layout' | 'damaged'> {
 
 /** Additional readers get no prefetching. */
 const windowCountMax = 16
-/** A refill limits its window to an equal share of this memory, plus the extents at its two ends. */
-const totalBytesMax = 16 * extentBytesMax
 const windowBytesMax = 6 * extentBytesMax
-/** A window that is unused for this long is closed when another one needs its slot or its memory. */
-const expiryMs = 2000
+/** A window grows beyond one response only while all windows together stay within this size. */
+const totalBytesMax = 16 * extentBytesMax
+/** A window that is unused for this long is closed: when another reader needs its slot, or in any case. */
+const expiryMs = { forSlot: 2000, always: 30_000 } as const
 
 export class Prefetcher {
   readonly #deps: Pick<IncarnationDeps, 'clock' | 'lifecycle'>
+  readonly #cache: ReadCache
   readonly #readRanges: RangeReader
   readonly #windows: ReadWindow[] = []
+  #isExpiring = false
 
-  constructor(deps: Pick<IncarnationDeps, 'clock' | 'lifecycle'>, readRanges: RangeReader) {
+  /** `cache` gets the ranges that were served, for the readers that follow closely. */
+  constructor(
+    deps: Pick<IncarnationDeps, 'clock' | 'lifecycle'>,
+    cache: ReadCache,
+    readRanges: RangeReader,
+  ) {
     this.#deps = deps
+    this.#cache = cache
     this.#readRanges = readRanges
   }
 
-  /** Opens a window for a reader that will continue with `query`, if a slot is available. */
+  /** Opens a window for a reader that will continue with `query`, if it needs one and a slot is available. */
   open(log: LogState, query: LogQuery): void {
-    const usedAtMs = this.#deps.clock.nowMs()
-    if (this.#windows.length === windowCountMax) this.#closeExpired(usedAtMs)
+    if (this.#windowAt(log, query.from) !== undefined || this.#isInMemory(log, query.from)) return
+    if (this.#windows.length === windowCountMax) this.#closeUnused(expiryMs.forSlot)
     if (this.#windows.length === windowCountMax) return
     const window: ReadWindow = {
       log,
@@ -67,9 +76,10 @@ export class Prefetcher {
       unreadBytes: 0,
       targetBytes: 0,
       refill: undefined,
-      usedAtMs,
+      usedAtMs: this.#deps.clock.nowMs(),
     }
     this.#windows.push(window)
+    if (!this.#isExpiring) this.#deps.lifecycle.spawn('read-ahead-expiry', this.#expire.bind(this))
     this.#refill(window, query)
   }
 
@@ -82,7 +92,7 @@ export class Prefetcher {
     query: LogQuery,
     upTo: Offset,
   ): LogRead | undefined | Promise<LogRead | undefined> {
-    const window = this.#windows.find((one) => one.log === log && one.position === query.from)
+    const window = this.#windowAt(log, query.from)
     if (window === undefined) return undefined
     if (window.refill === undefined || window.unreadBytes >= query.bytesMax)
       return this.#take(window, query, upTo)
@@ -96,7 +106,7 @@ export class Prefetcher {
     const { log } = window
     const isCurrent =
       window.layout === log.layout && window.damaged === log.damaged && query.from >= log.start
-    const read = isCurrent ? takeBatches(window, query.bytesMax, upTo) : undefined
+    const read = isCurrent ? this.#takeBatches(window, query.bytesMax, upTo) : undefined
     if (read === undefined) {
       this.#close(window)
       return undefined
@@ -107,26 +117,48 @@ export class Prefetcher {
     return read
   }
 
+  /** Removes the batches within the limits from the start of a window. Returns undefined if there are none. */
+  #takeBatches(window: ReadWindow, bytesMax: number, upTo: Offset): LogRead | undefined {
+    const slices: Uint8Array[] = []
+    let bytes = 0
+    for (let range; (range = window.ranges[0]) !== undefined;) {
+      const limit = { upTo, bytesMax: bytesMax - bytes, atLeastOne: bytes === 0 }
+      const part = sliceRun(range.bytes, window.position, limit)
+      if (part === undefined) break
+      retainSlice(part.slice)
+      slices.push(part.slice)
+      bytes += part.slice.length
+      window.position = part.next
+      window.unreadBytes -= part.slice.length
+      if (part.next < range.next) break
+      window.ranges.shift()
+      this.#cache.put(window.log, range)
+    }
+    return bytes === 0 ? undefined : { slices, nextOffset: window.position, bytes }
+  }
+
   /** Doubles the window with each refill, so that a reader that soon stops or seeks wastes little. */
   #refill(window: ReadWindow, query: LogQuery): void {
-    const { clock, lifecycle } = this.#deps
-    const grownBytes = Math.max(responseBytesOf(query), 2 * window.targetBytes)
-    const wantedBytes = Math.min(grownBytes, windowBytesMax)
-    if (wantedBytes * this.#windows.length > totalBytesMax) this.#closeExpired(clock.nowMs())
-    window.targetBytes = Math.min(wantedBytes, totalBytesMax / this.#windows.length)
+    let freeBytes = totalBytesMax
+    for (const other of this.#windows) if (other !== window) freeBytes -= other.targetBytes
+    const shareBytes = Math.min(windowBytesMax, totalBytesMax / this.#windows.length, freeBytes)
+    const grownBytes = Math.min(2 * window.targetBytes, shareBytes)
+    window.targetBytes = Math.max(responseBytesOf(query), grownBytes)
     const from = window.ranges.at(-1)?.next ?? window.position
     const bytesMax = window.targetBytes - window.unreadBytes
     if (bytesMax <= 0) return
-    lifecycle.spawn('read-ahead', async () => {
+    this.#deps.lifecycle.spawn('read-ahead', async () => {
       window.refill = this.#load(window, { ...query, from, bytesMax })
       await window.refill
     })
   }
 
   async #load(window: ReadWindow, query: LogQuery): Promise<void> {
+    const { log } = window
     await sleep(this.#deps.clock, 0) // Let the previous response reach its socket first.
     try {
-      for (const range of await this.#readRanges(window.log, query)) {
+      const ranges = this.#isInMemory(log, query.from) ? [] : await this.#readRanges(log, query)
+      for (const range of ranges) {
         window.ranges.push(range)
         window.unreadBytes += range.bytes.length - indexOfBatch(range.bytes, query.from)
       }
@@ -138,9 +170,33 @@ export class Prefetcher {
     if (window.ranges.length === 0 || !this.#windows.includes(window)) this.#close(window)
   }
 
-  #closeExpired(nowMs: number): void {
-    const expired = this.#windows.filter(({ usedAtMs }) => nowMs - usedAtMs >= expiryMs)
-    for (const window of expired) this.#close(window)
+  #windowAt(log: LogState, position: Offset): ReadWindow | undefined {
+    return this.#windows.find((window) => window.log === log && window.position === position)
+  }
+
+  /** A reader that follows another one closely needs no window, because it finds its batches in the cache. */
+  #isInMemory(log: LogState, at: Offset): boolean {
+    if (this.#cache.find(log, at) !== undefined) return true
+    return this.#windows.some(
+      (window) =>
+        window.log === log && window.ranges.some(({ first, next }) => first <= at && at < next),
+    )
+  }
+
+  /** Frees the windows of readers that have stopped, and of deleted logs. */
+  async #expire(signal: AbortSignal): Promise<void> {
+    this.#isExpiring = true
+    while (this.#windows.length > 0 && !signal.aborted) {
+      await sleep(backgroundOf(this.#deps.clock), expiryMs.always, signal)
+      this.#closeUnused(expiryMs.always)
+    }
+    this.#isExpiring = false
+  }
+
+  #closeUnused(ms: number): void {
+    const nowMs = this.#deps.clock.nowMs()
+    for (const window of this.#windows.filter(({ usedAtMs }) => nowMs - usedAtMs >= ms))
+      this.#close(window)
   }
 
   #close(window: ReadWindow): void {
@@ -152,24 +208,4 @@ export class Prefetcher {
 
 function responseBytesOf({ bytesMax }: LogQuery): number {
   return Math.min(bytesMax, extentBytesMax)
-}
-
-/** Removes the batches within the limits from the start of a window. Returns undefined if there are none. */
-function takeBatches(window: ReadWindow, bytesMax: number, upTo: Offset): LogRead | undefined {
-  const slices: Uint8Array[] = []
-  let bytes = 0
-  for (let range; (range = window.ranges[0]) !== undefined;) {
-    const limit = { upTo, bytesMax: bytesMax - bytes, atLeastOne: bytes === 0 }
-    const part = sliceRun(range.bytes, window.position, limit)
-    if (part === undefined) break
-    retainSlice(part.slice)
-    slices.push(part.slice)
-    bytes += part.slice.length
-    window.position = part.next
-    window.unreadBytes -= part.slice.length
-    if (part.next < range.next) break
-    window.ranges.shift()
-    releaseSlice(range.bytes)
-  }
-  return bytes === 0 ? undefined : { slices, nextOffset: window.position, bytes }
 }

@@ -12,6 +12,7 @@ import {
   topicOf,
 } from '../../../../../src/sim/storage/storage-fixture.ts'
 import { noCheckpoint, sleepOutside, withFixture } from '../../../../sim/crash-matrix.ts'
+import { openWithSegments } from '../open-with-segments.ts'
 
 const kib = 1024
 const roomy = {
@@ -42,25 +43,18 @@ async function openRecording(
   writes: SegmentWrite[],
   delayMs = 0,
 ): Promise<LogDirectory> {
-  return world.open(world.settings, ({ files, stores }) => ({
-    stores,
-    files: Object.assign(Object.create(files) as typeof files, {
-      open: async (...args: Parameters<typeof files.open>) => {
-        const file = await files.open(...args)
-        if (!args[0].endsWith('.segment')) return file
-        const write = file.write.bind(file)
-        const recording: typeof file.write = async (position, slices, cacheMode = 'cached') => {
-          const bytes = Buffer.concat(slices)
-          const isAligned = position % pageBytes === 0 && bytes.length % pageBytes === 0
-          const tags = ['follower', 'leader'].filter((tag) => bytes.includes(tag))
-          if (tags.length > 0) writes.push({ isAligned, cacheMode, tags })
-          if (delayMs > 0) await sleepOutside(world, delayMs)
-          await write(position, slices, cacheMode)
-        }
-        return Object.assign(file, { write: recording })
-      },
-    }),
-  }))
+  return openWithSegments(world, (file) => {
+    const write = file.write.bind(file)
+    const recording: typeof file.write = async (position, slices, cacheMode = 'cached') => {
+      const bytes = Buffer.concat(slices)
+      const isAligned = position % pageBytes === 0 && bytes.length % pageBytes === 0
+      const tags = ['follower', 'leader'].filter((tag) => bytes.includes(tag))
+      if (tags.length > 0) writes.push({ isAligned, cacheMode, tags })
+      if (delayMs > 0) await sleepOutside(world, delayMs)
+      await write(position, slices, cacheMode)
+    }
+    return Object.assign(file, { write: recording })
+  })
 }
 
 /** Six logs of one topic, of which every second is rarely read. */

@@ -9,6 +9,7 @@ import {
   StorageFixture,
   topicOf,
 } from '../../../../../src/sim/storage/storage-fixture.ts'
+import { openWithSegments } from '../open-with-segments.ts'
 
 const host = openSimHost()
 const mib = 1024 * 1024
@@ -108,15 +109,7 @@ async function largestSyncMiB({
   }
   await world.scheduler.run(async () => {
     await world.format()
-    const directory = await world.open(world.settings, ({ files, stores }) => ({
-      stores,
-      files: Object.assign(Object.create(files) as typeof files, {
-        open: async (...args: Parameters<typeof files.open>) => {
-          const file = await files.open(...args)
-          return args[0].endsWith('.segment') ? measured(file) : file
-        },
-      }),
-    }))
+    const directory = await openWithSegments(world, measured)
     const bulk = await createLog(directory, 1, 'interval', 64 * mib)
     const offsets = await createLog(directory, 2, 'ack', 64 * mib)
     for (let round = 0; round < 80; round++) {

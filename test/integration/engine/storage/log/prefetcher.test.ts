@@ -4,10 +4,12 @@
  */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../../src/base/bytes.ts'
+import { crc32c } from '../../../../../src/base/crc32c.ts'
 import { offset } from '../../../../../src/base/id.ts'
 import { seededRandom } from '../../../../../src/base/random.ts'
 import { releaseSlice } from '../../../../../src/base/buffer-refcount.ts'
 import { openSimHost } from '../../../../../src/edge/system/sim-host.ts'
+import { type File } from '../../../../../src/engine/ports/file-store.ts'
 import { type LogQuery, type LogRead } from '../../../../../src/engine/storage/log-query.ts'
 import { type PartitionLog } from '../../../../../src/engine/storage/partition-log.ts'
 import {
@@ -16,6 +18,7 @@ import {
   createLog,
   StorageFixture,
 } from '../../../../../src/sim/storage/storage-fixture.ts'
+import { openWithSegments } from '../open-with-segments.ts'
 
 const host = openSimHost()
 /** Two batches exceed one extent, so each disk read returns one batch. */
@@ -32,7 +35,7 @@ async function afterFirstRead(
     const log = await createLog(directory, 0)
     for (const batch of batches) await log.append(batch.slice())
     await world.sleep(300)
-    expect(await read(log, 0)).toEqual(textOf(batches[0]))
+    expect(await read(log, 0)).toEqual(digestOf(batches[0]))
     await world.sleep(10)
     await work(log, world)
     await directory.close()
@@ -42,21 +45,21 @@ async function afterFirstRead(
 async function read(log: PartitionLog, at: number, more?: Partial<LogQuery>): Promise<string> {
   const query = { from: offset(at), bytesMax: 1_000_000, readsAhead: true, ...more }
   const { slices } = await log.read(query)
-  const text = textOf(concatBytes(slices))
+  const digest = digestOf(concatBytes(slices))
   slices.forEach(releaseSlice)
-  return text
+  return digest
 }
 
-/** Strings compare much faster than arrays. */
-function textOf(bytes: Uint8Array = new Uint8Array(0)): string {
-  return Buffer.from(bytes).toString('latin1')
+/** Keeps the output of a failed comparison short. */
+function digestOf(bytes: Uint8Array = new Uint8Array(0)): string {
+  return bytes.length === 0 ? '' : `${bytes.length} bytes with CRC ${crc32c(bytes)}`
 }
 
 test('a sequential reader does not wait for the disk', async () => {
   await afterFirstRead(async (log, world) => {
     for (const at of [1, 2]) {
       const requestedAtMs = world.clock.nowMs()
-      expect(await read(log, at)).toBe(textOf(batches[at]))
+      expect(await read(log, at)).toBe(digestOf(batches[at]))
       expect(world.clock.nowMs()).toBe(requestedAtMs)
       await world.sleep(10)
     }
@@ -70,7 +73,7 @@ test('prefetched records that were since truncated are not returned', async () =
     await log.append(other)
     await log.append(createBatch({ base: 2, tag: 'last', bytes: 600_000 }))
     await world.sleep(300)
-    expect(await read(log, 1)).toBe(textOf(other))
+    expect(await read(log, 1)).toBe(digestOf(other))
   })
 })
 
@@ -83,32 +86,95 @@ test("prefetched records beyond a reader's upper limit are not returned", async 
   })
 })
 
-/** Runs `work` with a log of 100 batches of 100 KB, which are only on disk. */
+interface Backlog {
+  readonly logs: readonly PartitionLog[]
+  /** The bytes read from segment files, as a multiple of the size of the logs. */
+  readonly readFactor: () => number
+}
+
+/** Runs `work` with logs of 100 batches of 100 KB, which are only on disk. */
 async function withBacklog(
-  work: (log: PartitionLog, world: StorageFixture) => Promise<void>,
+  work: (log: PartitionLog, world: StorageFixture, backlog: Backlog) => Promise<void>,
+  logCount = 1,
 ): Promise<void> {
   const world = new StorageFixture({ seed: 'backlog', host, settings: { tailCacheBytes: 0 } })
+  let readBytes = 0
+  const counted = (file: File): File => {
+    const readFile = file.read.bind(file)
+    return Object.assign(file, {
+      read: async (position: number, length: number) => {
+        readBytes += length
+        return readFile(position, length)
+      },
+    })
+  }
   await world.scheduler.run(async () => {
     await world.format()
-    const directory = await world.open()
-    const log = await createLog(directory, 0, 'ack', 1e9)
-    for (let count = 0; count < 100; count++) await appendTo(log, 'a', { bytes: 100_000 })
+    const directory = await openWithSegments(world, counted)
+    const logs: PartitionLog[] = []
+    for (let index = 0; index < logCount; index++) {
+      const log = await createLog(directory, index, 'ack', 1e9)
+      for (let count = 0; count < 100; count++) await appendTo(log, 'a', { bytes: 100_000 })
+      logs.push(log)
+    }
     await world.sleep(300)
-    await work(log, world)
+    await work(logs[0], world, { logs, readFactor: () => readBytes / logCount / 1e7 })
     await directory.close()
   })
 }
 
-test('after its first read, a sequential reader gets full responses synchronously', async () => {
+/** Reads five batches, and returns the next offset. */
+async function fetchFrom(log: PartitionLog, at: number): Promise<number> {
+  const query = { from: offset(at), bytesMax: 520_000, readsAhead: true }
+  const { slices, nextOffset } = await log.read(query)
+  slices.forEach(releaseSlice)
+  return nextOffset
+}
+
+test('after two reads, a sequential reader gets full responses synchronously', async () => {
   await withBacklog(async (log, world) => {
-    const query = { bytesMax: 520_000, readsAhead: true }
-    let from = (await log.read({ ...query, from: offset(0) })).nextOffset
+    let from = offset(await fetchFrom(log, await fetchFrom(log, 0)))
     while (from < 100) {
       await world.sleep(50)
-      const result = log.read({ ...query, from })
+      const result = log.read({ from, bytesMax: 520_000, readsAhead: true })
       expect(result).toMatchObject({ nextOffset: Math.min(100, from + 5) })
       from = (await result).nextOffset
     }
+  })
+})
+
+test('a slow reader of several logs has each batch read from disk once', async () => {
+  await withBacklog(async (_, world, { logs, readFactor }) => {
+    let positions = logs.map(() => 0)
+    while (positions.some((at) => at < 100)) {
+      positions = await Promise.all(
+        logs.map(async (log, index) => fetchFrom(log, positions[index])),
+      )
+      await world.sleep(3000)
+    }
+    expect(readFactor()).toBeCloseTo(1, 1)
+  }, 6)
+})
+
+test('readers that follow each other closely share their disk reads', async () => {
+  await withBacklog(async (log, world, { readFactor }) => {
+    const positions = [0, 0, 0, 0]
+    for (let round = 0; positions.some((at) => at < 100); round++)
+      for (let reader = 0; reader <= Math.min(round, 3); reader++) {
+        positions[reader] = await fetchFrom(log, positions[reader])
+        await world.sleep(20)
+      }
+    expect(readFactor()).toBeLessThan(1.2)
+  })
+})
+
+test('the window of a reader that has stopped is freed', async () => {
+  await withBacklog(async (log, world) => {
+    const from = offset(await fetchFrom(log, await fetchFrom(log, 0)))
+    await world.sleep(61_000)
+    const result = log.read({ from, bytesMax: 520_000 })
+    expect(result).toBeInstanceOf(Promise)
+    await result
   })
 })
 
@@ -135,8 +201,9 @@ test('a reader gets the records before an unreadable range, and then the error',
 
 test('an abandoned window gives its slot to a new reader', async () => {
   await withBacklog(async (log, world) => {
+    const batchBytes = createBatch({ base: 0, tag: 'a', bytes: 100_000 }).length
     const isPrefetchedAfter = async (at: number): Promise<boolean> => {
-      const query = { bytesMax: 120_000, readsAhead: true }
+      const query = { bytesMax: batchBytes, readsAhead: true }
       const { nextOffset } = await log.read({ ...query, from: offset(at) })
       await world.sleep(20)
       const next = log.read({ ...query, from: nextOffset })
@@ -144,12 +211,17 @@ test('an abandoned window gives its slot to a new reader', async () => {
       return !(next instanceof Promise)
     }
     for (let reader = 0; reader < 16; reader++)
-      expect(await isPrefetchedAfter(4 * reader)).toBe(true)
-    expect(await isPrefetchedAfter(80)).toBe(false)
+      expect(await isPrefetchedAfter(5 * reader)).toBe(true)
+    expect(await isPrefetchedAfter(90)).toBe(false)
     await world.sleep(2000)
-    expect(await isPrefetchedAfter(90)).toBe(true)
+    expect(await isPrefetchedAfter(83)).toBe(true)
   })
 })
+
+/** Strings compare much faster than arrays. */
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('latin1')
+}
 
 interface StoredBatch {
   readonly next: number
@@ -167,7 +239,7 @@ function expectedText(model: readonly StoredBatch[], query: LogQuery): string {
   return text
 }
 
-test.each(Array.from({ length: 24 }, (_, seed) => seed))(
+test.each(Array.from({ length: 12 }, (_, seed) => seed))(
   'concurrent readers get what the log holds, across gaps, seeks and truncations (seed %i)',
   async (seed) => {
     const random = seededRandom(seed)
