@@ -19,14 +19,14 @@ export interface Warning {
 /** By root command. */
 const warnings = new WeakMap<Command, Warning>()
 
-/** Prints the warning on stderr, or stores it for `warningOf` with `--json`. `--quiet` suppresses it. */
+/** Prints the warning on stderr, or stores it for `warningOf` with `--json`. `--quiet` suppresses it, unless data is at risk. */
 export function warn(command: Command, warning: Warning): void {
   if (command.parent !== null) {
     warn(command.parent, warning)
     return
   }
   const { json, quiet } = command.opts()
-  if (quiet === true) return
+  if (quiet === true && warning.code !== 'ROLLBACK_UNSAFE') return
   if (json !== true) {
     process.stderr.write(`${escapeControls(warning.message)}\n`)
     return

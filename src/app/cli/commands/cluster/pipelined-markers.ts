@@ -9,6 +9,7 @@ import { requestAnyBroker } from '../../../../engine/client/cluster/request-any-
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { sleep } from '../../../../engine/runtime/sleep.ts'
 import { type Client } from '../../../sdk/client.ts'
+import { highestOf, levelsByBroker } from './feature-levels.ts'
 
 const pollMs = 100
 
@@ -24,6 +25,8 @@ export async function awaitPipelinedMarkers(
     return clock.nowMs() < deadlineAtMs
   }
   try {
+    const supported = highestOf([...(await levelsByBroker(client, timeoutMs)).values()])
+    if ((supported[metadataVersionFeature] ?? pipeliningLevel) < pipeliningLevel) return undefined
     for (let id; (id = await findPipeliningBroker(client, timeoutMs)) !== undefined;)
       if (!(await pause())) return `broker ${id} has not applied the new level`
     // A busy producer nearly always has a prepared transaction, but later ones are not pipelined.
