@@ -23,8 +23,22 @@ const frequentSnapshots = [
   'metadata.max.retention.bytes=0',
 ]
 
+/** Whether no partition is waiting for an ISR change, and every voter has the whole metadata log. */
+async function isQuiet(bootstrap: string): Promise<boolean> {
+  await using client = new Client({ bootstrap })
+  const { admin } = client
+  for (const { name } of await admin.listTopics({ internal: true })) {
+    const { partitions } = await admin.describeTopic(name)
+    if (partitions.some(({ isr, replicas }) => isr.length < replicas.length)) return false
+  }
+  const { voters, highWatermark } = await admin.describeQuorum()
+  return voters.every(({ logEndOffset }) => logEndOffset === highWatermark)
+}
+
 test('killed nodes, and a node with an empty disk, catch up from a metadata snapshot', async () => {
-  await using running = await startTemporaryCluster({ set: frequentSnapshots })
+  await using running = await startTemporaryCluster({
+    set: [...frequentSnapshots, 'auto.leader.rebalance.enable=false'],
+  })
   const { cluster, dir, bootstrap } = running
   const cli = async (...args: readonly string[]): Promise<CommandResult> => {
     const result = await sluice([...args, '--bootstrap', bootstrap])
@@ -71,8 +85,11 @@ test('killed nodes, and a node with an empty disk, catch up from a metadata snap
   await cli('topic', 'create', 'last', '--replication-factor', '2')
   expect(await cluster.start(1)).toBe(true)
 
+  // A shutdown or a crash moves leaders, and the nodes that stop first would miss those records.
+  await expect.poll(async () => isQuiet(bootstrap), { timeout: 60_000 }).toBe(true)
+  await Promise.all([1, 2, 3].map(async (id) => cluster.pause(id)))
+  for (const id of [1, 2, 3]) await cluster.kill(id)
   const trees = new Set<string>()
-  await cluster.down()
   for (const id of [1, 2, 3]) {
     const path = join(nodeDirOf(dir, id), 'metadata')
     expect(await sluice(['log', 'verify', path])).toMatchObject({ status: 0 })
