@@ -40,8 +40,8 @@ export const boundedTables: ReadonlySet<string> = new Set([
 ])
 
 const allowances: readonly (readonly [RegExp, number])[] = [
-  // Journal files are preallocated, and grow to 32 MiB.
-  [/\.journal bytes$/, 32 * mib],
+  // Journal files are preallocated. The active one and the spare one each grow to 32 MiB, and a third would be a leak.
+  [/\.journal bytes$/, 64 * mib],
   // A shared segment file is rewritten once it has 4 MiB of deleted records. The live bytes are measured separately.
   [/\.segment bytes$/, 4 * mib],
   [/^bucket .*\/backups\/.*\.records bytes$/, mib],
