@@ -62,7 +62,7 @@ export class LogReader {
     return prefetched.then(async (read) => read ?? this.#readAndPrefetch(log, query))
   }
 
-  /** Like `#fromDisk`, but also starts prefetching for a lagging reader that asks for it. */
+  /** Like `#fromDisk`, but also starts prefetching for a lagging reader that sets `readsAhead`. */
   async #readAndPrefetch(log: LogState, query: LogQuery): Promise<LogRead> {
     const read = await this.#fromDisk(log, query)
     const isBehind = read.nextOffset < diskEndOf(log, query)
