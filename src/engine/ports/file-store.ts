@@ -50,8 +50,11 @@ export interface File {
   readonly sync: () => Promise<void>
   /** Size in bytes. */
   readonly size: () => Promise<number>
-  /** Preallocates and zero-fills the file up to `length` bytes, so that later writes in that range do not grow it. */
-  readonly allocate: (length: number) => Promise<void>
+  /**
+   * Preallocates and zero-fills the file up to `length` bytes, so that later writes in that range do not grow it. Pass the
+   * cache mode of those writes.
+   */
+  readonly allocate: (length: number, cacheMode?: CacheMode) => Promise<void>
   /** Closes the file. A second call does nothing. */
   readonly close: () => Promise<void>
 }

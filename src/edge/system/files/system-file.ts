@@ -128,17 +128,24 @@ export class SystemFile implements File {
     return this.#run('stat', async () => (await this.#handle.stat()).size)
   }
 
-  async allocate(length: number): Promise<void> {
+  async allocate(length: number, cacheMode: CacheMode = 'cached'): Promise<void> {
     return this.#run('allocate', async () => {
+      const readOnly = this.#readOnlyFault()
+      if (readOnly !== undefined) throw readOnly
       zeros ??= new Uint8Array(zeroBytes)
       const { size } = await this.#handle.stat()
-      const slices: Uint8Array[] = []
-      for (let at = size; at < length; at += zeroBytes) slices.push(zeros.subarray(0, length - at))
-      await new Promise<void>((resolve, reject) => {
-        this.#writeAll({ position: size, slices, cacheMode: 'cached' }, (cause) => {
-          if (cause === undefined) resolve()
-          else reject(cause)
-        })
+      if (cacheMode === 'uncached') await this.#options.directIo?.open()
+      // One step at a time, because the durable writes to other files wait behind each.
+      for (let at = size; at < length; at += zeroBytes)
+        await this.#writeZeros(at, zeros.subarray(0, length - at), cacheMode)
+    })
+  }
+
+  async #writeZeros(position: number, slice: Uint8Array, cacheMode: CacheMode): Promise<void> {
+    await new Promise<void>((resolve, reject) => {
+      this.#writeAll({ position, slices: [slice], cacheMode }, (cause) => {
+        if (cause === undefined) resolve()
+        else reject(cause)
       })
     })
   }

@@ -152,8 +152,7 @@ export class GroupCommit {
     this.#pendingCount = 1
     if (direct.length > 0)
       this.#pendingCount += writeDirect(direct, this.ring.mode, this.#onPartWritten)
-    // Only recovery reads the journal, but `flush=interval` must not wait for the disk.
-    const cacheMode = this.ring.mode === 'ack' ? 'uncached' : 'cached'
+    const { cacheMode } = this.ring
     const { file } = head.generation.file
     submitWrite(file, { position: head.position, slices, cacheMode }, this.#onPartWritten)
     // While the disk is busy, copy small appends out of the large network frames that they arrived in.

@@ -11,7 +11,7 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type DirectoryId } from '../../../base/id.ts'
-import { type File } from '../../ports/file-store.ts'
+import { type CacheMode, type File } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { closeOnFailure } from '../directory/write-guard.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
@@ -82,6 +82,8 @@ const groupBytesMax = 8 * 1024 * 1024
 
 export class JournalRing {
   readonly mode: FlushMode
+  /** Only recovery reads the journal, but `flush=interval` must not wait for the disk. */
+  readonly cacheMode: CacheMode
   readonly #deps: IncarnationDeps
   readonly #directory: string
   readonly #seed: number
@@ -103,6 +105,7 @@ export class JournalRing {
 
   private constructor(deps: IncarnationDeps, { mode, directoryId, recovered }: OpenRingOptions) {
     this.mode = mode
+    this.cacheMode = mode === 'ack' ? 'uncached' : 'cached'
     this.#deps = deps
     this.#directory = `${deps.path}/journal`
     this.#seed = ringSeed(directoryId, mode)
@@ -318,7 +321,7 @@ export class JournalRing {
       durable: this.mode === 'ack',
     })
     await closeOnFailure(file, async () => {
-      await file.allocate(capacity)
+      await file.allocate(capacity, this.cacheMode)
       await file.sync()
       await this.#deps.fileStore.syncDirectory(this.#directory)
       await this.#addFree({ path, file, capacity })
