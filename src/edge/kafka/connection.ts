@@ -337,7 +337,9 @@ export class KafkaConnection {
     else {
       this.#mute()
       exchange.send([])
-      if (step.end === 'close') this.#socket.end()
+      if (step.end !== 'close') return
+      this.#writer.flush()
+      this.#socket.end()
     }
   }
 

@@ -58,6 +58,21 @@ test('a response does not overtake one that waits for the end of the turn', asyn
   expect([...(await buffer(client))]).toEqual([1, 2])
 })
 
+test('responses that share the end of a turn do not enter the queue of the socket', async () => {
+  const { client, socket, writer } = await (await open())()
+  for (const fill of [1, 2, 3]) writer.write([Buffer.of(fill)], true)
+  expect(socket.writableLength).toBe(0)
+  const [chunk] = await once(client, 'data')
+  expect([...chunk]).toEqual([1, 2, 3])
+})
+
+test('a large response counts against the memory at once, even if more may follow', async () => {
+  const { memory, writer } = await (await open())()
+  writer.write([Buffer.of(1)], true)
+  writer.write([Buffer.alloc(64_000_000)], true)
+  expect(memory.bytes).toBe(64_000_000)
+})
+
 test('a response for a closed connection does not reach the next owner of its descriptor', async () => {
   const connectClient = await open()
   const closed = await connectClient()
