@@ -90,7 +90,7 @@ export class MirrorPartition {
 
   /** Returns the reason why this broker cannot append to the partition right now, if any. */
   appendBlocker(): string | undefined {
-    const rejected = this.#deps.appender.checkImport(this.hosted)
+    const rejected = this.#deps.appender.checkReady(this.hosted)
     if (rejected !== undefined || this.leader.hasEnoughInSync()) return rejected?.message
     return `only ${this.leader.registration().isr.length} of its replicas here are in sync`
   }

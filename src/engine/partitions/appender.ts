@@ -69,7 +69,7 @@ export class Appender {
 
   /** Returns a rejection if the partition cannot accept appends now, regardless of the sender and of `acks`. */
   checkAppend(hosted: HostedPartition): Rejection | undefined {
-    return this.checkImport(hosted) ?? this.readOnly(hosted)
+    return this.checkReady(hosted) ?? this.readOnly(hosted)
   }
 
   /** Returns a rejection if the partition accepts only imported batches, whose offsets any other batch would take. */
@@ -77,8 +77,8 @@ export class Appender {
     return this.#deps.writePolicies.of(hosted).readOnly
   }
 
-  /** Like `checkAppend`, for `appendImported` and `finishImport`. */
-  checkImport(hosted: HostedPartition): Rejection | undefined {
+  /** Returns a rejection unless this broker leads the partition and its log can take any append, even an imported one. */
+  checkReady(hosted: HostedPartition): Rejection | undefined {
     const isLed = hosted.state.leader() !== undefined && this.#deps.registrationState.isServing()
     const isReady = hosted.hasSpace() && !hosted.isPaused() && hosted.producers.isCurrent()
     return isLed && isReady ? undefined : this.#rejectionFor(hosted, isLed)

@@ -34,7 +34,7 @@ export function appendProduced(
   { batches, acks, caller }: ValidBatches,
 ): Appended | ItemError {
   const policy = deps.writePolicies.of(hosted)
-  const rejected = policy.reserved ?? deps.appender.checkImport(hosted) ?? policy.readOnly
+  const rejected = policy.reserved ?? deps.appender.checkReady(hosted) ?? policy.readOnly
   if (rejected !== undefined) return rejected
   const leader = present(hosted.state.leader(), 'the leader of a writable partition')
   if (!hasOffsetsFor(hosted, batches)) {

@@ -25,7 +25,7 @@ export async function restoreRecords(
   if (hosted === undefined) return { ok: false, ...notHosted(deps, request) }
   const name = `${hosted.topicName}-${hosted.partition}`
   if (!hosted.isRestoring) return reject('POLICY_VIOLATION', `${name} is not being restored`)
-  const rejection = appender.checkImport(hosted)
+  const rejection = appender.checkReady(hosted)
   const leader = hosted.state.leader()
   if (rejection !== undefined || leader === undefined)
     return rejection ?? reject('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
