@@ -22,14 +22,20 @@ export interface ClusterPair {
  */
 const kafkaSettings = ['log.segment.delete.delay.ms=1000']
 
-/** Starts both clusters. The one that is not being measured stays up and idle. */
+/**
+ * Starts both clusters, each with `settings` in the form `NAME=VALUE`. The one that is not being measured stays up and
+ * idle.
+ */
 export async function startClusterPair(
   nodeCount: number,
-  startTheirs: (nodeCount: number) => Promise<RunningServer> = async (count) =>
-    KafkaCluster.start(count, kafkaSettings),
+  startTheirs: (nodeCount: number, settings: readonly string[]) => Promise<RunningServer> = async (
+    count,
+    more,
+  ) => KafkaCluster.start(count, [...kafkaSettings, ...more]),
+  settings: readonly string[] = [],
 ): Promise<ClusterPair> {
-  const ours = await startSluiceServer(nodeCount)
-  const theirs = await startTheirs(nodeCount)
+  const ours = await startSluiceServer(nodeCount, startTemporaryCluster, settings)
+  const theirs = await startTheirs(nodeCount, settings)
   const close = async (): Promise<void> => {
     await ours.close()
     await theirs.close()
@@ -40,8 +46,9 @@ export async function startClusterPair(
 export async function startSluiceServer(
   nodeCount: number,
   start = startTemporaryCluster,
+  settings: readonly string[] = [],
 ): Promise<RunningServer> {
-  const running = await start({ nodeCount })
+  const running = await start({ nodeCount, set: settings })
   return {
     bootstrap: running.bootstrap,
     pids: running.status.nodes.flatMap(({ pid }) => pid ?? []),

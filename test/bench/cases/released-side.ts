@@ -24,11 +24,12 @@ export async function startReleased(release: Release, nodeCount: number): Promis
 export async function startReleasedServer(
   release: Release,
   nodeCount: number,
+  settings: readonly string[] = [],
 ): Promise<RunningServer> {
   const released = (await importFrom(release, 'test/processes/temporary-cluster.ts')) as {
     readonly startTemporaryCluster: typeof startTemporaryCluster
   }
-  return startSluiceServer(nodeCount, released.startTemporaryCluster)
+  return startSluiceServer(nodeCount, released.startTemporaryCluster, settings)
 }
 
 /** Returns the release's load generator, which uses its SDK. */

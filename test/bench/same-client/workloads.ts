@@ -97,6 +97,12 @@ export interface Sample extends ClientResult {
   readonly writeFactor: number
 }
 
+/**
+ * How often a consumer reads the topic in one round. One pass takes a second and has a few hundred fetches, which is too
+ * little to warm up either broker.
+ */
+const passCount = 6
+
 let topicCount = 0
 
 /** Runs a workload on a new topic with 6 partitions and 3 replicas. Unless `isSynced`, each broker keeps its default durability. */
@@ -118,13 +124,20 @@ export async function measure(
     extraConfig: { 'file.delete.delay.ms': '1000' },
     ...(load.isSynced === true && { flush: 'ack' }),
   })
+  const consume = async (): Promise<ClientResult> => {
+    let seconds = 0
+    for (let pass = 0; pass < passCount; pass++)
+      seconds += recordCount / (await tools.consume(server, topic, recordCount)).recordsPerSecond
+    return { recordsPerSecond: (passCount * recordCount) / seconds }
+  }
   if (isConsume) await produce()
   await run('sync', [], { limitSeconds: 120, what: 'sync' })
   const peakMiB = peakResidentMiB(server.pids)
   const [before, writtenBefore] = [cpuSeconds(server.pids), writtenBytes()]
-  const result = await (isConsume ? tools.consume(server, topic, recordCount) : produce())
-  const cpuSecondsPerGB = (cpuSeconds(server.pids) - before) / ((recordCount * recordBytes) / 1e9)
-  const writeFactor = (writtenBytes() - writtenBefore) / (recordCount * recordBytes)
+  const result = await (isConsume ? consume() : produce())
+  const bytes = (isConsume ? passCount : 1) * recordCount * recordBytes
+  const cpuSecondsPerGB = (cpuSeconds(server.pids) - before) / (bytes / 1e9)
+  const writeFactor = (writtenBytes() - writtenBefore) / bytes
   const sample = { ...result, cpuSecondsPerGB, residentMiB: peakMiB(), writeFactor }
   await deleteTopic(server, topic)
   return sample

@@ -13,7 +13,8 @@ const topic = 'commits'
 /** With a `release`, the baseline is that release's brokers. Otherwise it is Kafka. */
 export function commits(release: Release | undefined, pairCount: number): Suite {
   return async ({ isQuick }) => {
-    const [warmUpCount, commitCount] = isQuick ? [10, 50] : [5000, 1000]
+    // Both brokers are still compiling after 5,000 commits, which doubles their time.
+    const [warmUpCount, commitCount] = isQuick ? [10, 50] : [20_000, 1000]
     await using clusters = await startClusterPair(
       3,
       release && (async (nodeCount) => startReleasedServer(release, nodeCount)),

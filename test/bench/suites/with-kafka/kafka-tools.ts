@@ -27,6 +27,8 @@ export interface KafkaToolsOptions {
  * in a row.
  */
 const warmUpRoundCount = 12
+/** The default delay of 3 s is longer than a consumer's pass, and a broker's idle work during it would count. */
+const settings = ['group.initial.rebalance.delay.ms=0']
 
 export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): Suite {
   return async ({ isQuick }) => {
@@ -35,7 +37,8 @@ export function kafkaTools({ release, names, roundCount }: KafkaToolsOptions): S
       .map((each) => (isQuick ? scaled(each, 0.1) : each))
     await using pair = await startClusterPair(
       3,
-      release && (async (nodeCount) => startReleasedServer(release, nodeCount)),
+      release && startReleasedServer.bind(undefined, release),
+      settings,
     )
     await using tools = await JavaTools.start()
     if (!isQuick) await warmUp(pair, tools)
