@@ -62,7 +62,7 @@ test('responses that share the end of a turn do not enter the queue of the socke
   const { client, socket, writer } = await (await open())()
   for (const fill of [1, 2, 3]) writer.write([Buffer.of(fill)], true)
   expect(socket.writableLength).toBe(0)
-  const [chunk] = await once(client, 'data')
+  const [chunk] = (await once(client, 'data')) as [Buffer]
   expect([...chunk]).toEqual([1, 2, 3])
 })
 

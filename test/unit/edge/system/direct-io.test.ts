@@ -60,8 +60,8 @@ onDirectIo(
 onDirectIo('an uncached allocation bypasses the page cache, in steps of 1 MiB', async () => {
   const { path, file, prepare } = await openFile(new AlignedBuffers())
   await file.allocate(2 * 1_048_576 + pageBytes, 'uncached')
-  const directBytes = prepare.mock.results.map(({ value }) => value?.bytes.length)
-  expect(directBytes).toEqual([1_048_576, 1_048_576, pageBytes])
+  expect(prepare.mock.calls.map(([, , bytes]) => bytes)).toEqual([1_048_576, 1_048_576, pageBytes])
+  expect(prepare.mock.results.map(({ value }) => value !== undefined)).toEqual([true, true, true])
   expect(readFileSync(path).equals(Buffer.alloc(2 * 1_048_576 + pageBytes))).toBe(true)
 })
 
