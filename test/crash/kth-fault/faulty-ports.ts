@@ -76,9 +76,9 @@ export class FaultyPorts {
       read: async (position, length) => file.read(position, length),
       size: async () => file.size(),
       close: async () => file.close(),
-      allocate: async (length) => {
+      allocate: async (length, cacheMode) => {
         this.#maybeFail('write', path)
-        await file.allocate(length)
+        await file.allocate(length, cacheMode)
       },
       sync: async () => {
         this.#maybeFail('sync', path)

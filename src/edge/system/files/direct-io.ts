@@ -110,8 +110,9 @@ export class DirectIo {
     this.#fd = undefined
   }
 
-  /** No write may be in flight. */
+  /** No write may be in flight. No descriptor is opened afterwards. */
   async close(): Promise<void> {
+    this.#opening ??= Promise.resolve(undefined)
     await (await this.#opening)?.close()
   }
 

@@ -13,6 +13,7 @@ import { type FileStore } from '../../ports/file-store.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type StorageSettings } from '../storage-settings.ts'
+import { closeOnFailure } from './write-guard.ts'
 
 /** `roomy`: above the reserve. `low`: below the reserve. `full`: nothing may be appended. */
 export type SpaceLevel = 'roomy' | 'low' | 'full'
@@ -197,7 +198,7 @@ export class DirectorySpace {
     this.#hasBallast = true
     try {
       const file = await files.open(`${path}/${ballastName}`, { mode: 'create' })
-      await file.allocate(settings.ballastBytes)
+      await closeOnFailure(file, async () => file.allocate(settings.ballastBytes))
       await file.close()
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause

@@ -1,12 +1,13 @@
 /** Uncached writes bypass the page cache where the file system allows it, and store the same bytes in any case. */
 import { randomBytes } from 'node:crypto'
-import { constants, readFileSync } from 'node:fs'
-import { mkdtemp, open, rename, rm, writeFile } from 'node:fs/promises'
+import { constants, readdirSync, readFileSync } from 'node:fs'
+import { mkdtemp, open, readlink, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { AlignedBuffers, DirectIo } from '../../../../src/edge/system/files/direct-io.ts'
 import { SystemFile } from '../../../../src/edge/system/files/system-file.ts'
+import { systemFileStore } from '../../../../src/edge/system/files/system-file-store.ts'
 import { pageBytes } from '../../../../src/engine/ports/file-store.ts'
 
 const page = new Uint8Array(pageBytes)
@@ -63,6 +64,20 @@ onDirectIo('an uncached allocation bypasses the page cache, in steps of 1 MiB', 
   expect(prepare.mock.calls.map(([, , bytes]) => bytes)).toEqual([1_048_576, 1_048_576, pageBytes])
   expect(prepare.mock.results.map(({ value }) => value !== undefined)).toEqual([true, true, true])
   expect(readFileSync(path).equals(Buffer.alloc(2 * 1_048_576 + pageBytes))).toBe(true)
+})
+
+onDirectIo('a file that is closed during an allocation opens no direct descriptor', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'sluice-direct-'))
+  onTestFinished(async () => rm(directory, { recursive: true }))
+  const path = join(directory, 'file')
+  const file = await systemFileStore().open(path, { mode: 'create' })
+  const allocation = expect(file.allocate(pageBytes, 'uncached')).rejects.toThrow('it is closed')
+  await file.close()
+  await allocation
+  const targets = readdirSync('/proc/self/fd').map(async (fd) =>
+    readlink(`/proc/self/fd/${fd}`).catch(() => ''),
+  )
+  expect(await Promise.all(targets)).not.toContain(path)
 })
 
 onDirectIo('a read after a direct write does not return stale cached pages', async () => {

@@ -4,6 +4,7 @@ import { utf8 } from '../../../../../src/base/bytes.ts'
 import { clusterId, nodeId, offset } from '../../../../../src/base/id.ts'
 import { openSimHost } from '../../../../../src/edge/system/sim-host.ts'
 import { StorageFault } from '../../../../../src/engine/ports/fault.ts'
+import { type File } from '../../../../../src/engine/ports/file-store.ts'
 import { LogDirectory } from '../../../../../src/engine/storage/log-directory.ts'
 import { sizeOnlyPolicy } from '../../../../../src/engine/storage/log-policy.ts'
 import {
@@ -237,6 +238,27 @@ test('on a full disk, a directory releases its ballast file so that logs can be 
     await world.sleep(3000)
     expect(directory.state()).toBe('online')
     expect(disk.filePaths()).toContain('/sluice/data/ballast')
+    await directory.close()
+  })
+})
+
+test('a ballast file that cannot be allocated is closed, so that deleting it frees its space', async () => {
+  const world = new StorageFixture({ seed: 12, host, settings: { ballastBytes: 4 * 1024 * 1024 } })
+  await world.scheduler.run(async () => {
+    await world.format()
+    const pathPrefix = '/sluice/data/ballast'
+    world.machine.disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0, pathPrefix })
+    const ballasts: File[] = []
+    const directory = await world.open(world.settings, ({ files, stores }) => {
+      const open: typeof files.open = async (path, options) => {
+        const file = await files.open(path, options)
+        if (path === pathPrefix) ballasts.push(file)
+        return file
+      }
+      return { stores, files: { ...files, open } }
+    })
+    await world.sleep(2000)
+    await expect(ballasts[0].size()).rejects.toMatchObject({ code: 'closed' })
     await directory.close()
   })
 })
