@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { reject } from '../../../../src/core/api/error-code.ts'
+import { type ProduceResponse } from '../../../../src/core/api/produce.ts'
 import { type TopicNames } from '../../../../src/core/api/topic-names.ts'
 import { apiVersionsApi, metadataApi } from '../../../../src/core/wire/schemas/cluster.ts'
 import { fetchApi, produceApi } from '../../../../src/core/wire/schemas/log.ts'
@@ -11,6 +12,7 @@ import { type ServedApi, ServedApis } from '../../../../src/edge/kafka/served-ap
 import { pipelineLimits } from '../../../../src/edge/listener/limits.ts'
 import { RejectionLog } from '../../../../src/edge/listener/rejection-log.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
+import { PendingResponse } from '../../../../src/engine/ports/pending-response.ts'
 import {
   type Handlers,
   connect,
@@ -91,6 +93,27 @@ test('a produce with acks=0 gets no response, and closes the connection if it fa
   peer.send(apiVersionsApi, 0, 2, {} as never)
   expect((await peer.next()).correlationId).toBe(2)
   peer.send(produceApi, 7, 3, requestOf(0, 'nowhere'))
+  await once(peer.socket, 'close')
+  await listener.close({ graceMs: 0 })
+})
+
+test('a failed produce with acks=0 closes the connection only after the earlier responses', async () => {
+  const responses: PendingResponse<ProduceResponse>[] = []
+  const { listener, peer } = await open({
+    produce: () => {
+      const response = new PendingResponse<ProduceResponse>()
+      // The third request is still in flight when the first two complete in one turn.
+      if (responses.push(response) === 3)
+        setImmediate(() => {
+          responses[0].respond(producedAt(0))
+          responses[1].respond(reject('NOT_LEADER_OR_FOLLOWER', 'the leader has changed'))
+        })
+      return response
+    },
+  })
+  for (const [index, acks] of [-1, 0, -1].entries())
+    peer.send(produceApi, 7, index, requestOf(acks))
+  expect((await peer.next()).correlationId).toBe(0)
   await once(peer.socket, 'close')
   await listener.close({ graceMs: 0 })
 })
