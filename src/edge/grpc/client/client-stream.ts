@@ -24,7 +24,7 @@ import { type CallTarget, faultOf, oversizedFrameBytes } from '../status.ts'
 
 /** Callbacks from a stream to the connection that owns it. */
 export interface StreamOwner {
-  /** Called for every received frame, which shows that the peer is alive. */
+  /** Called for the first frame, which accepts or rejects the Hello and shows that the peer is alive. */
   readonly onReceived: (response: HelloAnswer | undefined) => void
   /** Called when the stream ends. `ended` is its gRPC status, or undefined if the peer rejected the Hello. */
   readonly onEnded: (fault: TransportFault, ended: StatusObject | undefined) => void
@@ -150,9 +150,12 @@ export class ClientStream<A extends ApiName> {
 
   #receive({ correlationId, body }: ResponseFrame<A>): void {
     const { owner, target } = this.#options
-    owner.onReceived(body.type === 'hello' ? body.hello : undefined)
-    if (body.type === 'hello') return
+    if (body.type === 'hello') {
+      owner.onReceived(body.hello)
+      return
+    }
     if (correlationId === 0) {
+      owner.onReceived(undefined)
       const message = body.outcome.ok ? 'a response without a request' : body.outcome.message
       const fault = new TransportFault('rejected', `${target.host}:${target.port}: ${message}`)
       this.close(fault)

@@ -42,6 +42,12 @@ export class MessageReader<M> {
     return this.#hasFallenBack
   }
 
+  /** Whether a chunk consists of the whole next message, with its prefix. */
+  isNextMessage(chunk: Uint8Array): boolean {
+    const isAtPrefix = !this.#hasFallenBack && this.#body === undefined && this.#filledBytes === 0
+    return isAtPrefix && uint32At(chunk, 1) === chunk.length - prefixBytes
+  }
+
   /** Copies a chunk, and delivers each message that it completes. */
   push(chunk: Uint8Array): void {
     if (this.#body !== undefined && this.#body.length < this.#length)

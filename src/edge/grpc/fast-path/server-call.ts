@@ -1,6 +1,6 @@
 /**
- * Puts a server's bidirectional call on the fast path. Its data still passes `frame-guard.ts` first, and pausing the
- * call still pauses the HTTP/2 stream.
+ * Puts a server's bidirectional call on the fast path. A message that arrives in several chunks still passes
+ * `frame-guard.ts` first, and pausing the call still pauses the HTTP/2 stream.
  */
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js'
 import { readDirectly, type ReadTarget } from '../../system/sockets/direct-reads.ts'
@@ -23,6 +23,9 @@ export function useFastPath<M>(
   if (!isTestedGrpc) return writeQueued(call)
   const stream = http2StreamOf(call)
   call.sendMetadata(new Metadata())
+  const receive = (chunk: Uint8Array): void => {
+    if (!stream.closed && !call.destroyed) reader.push(chunk)
+  }
   const reader: MessageReader<M> = new MessageReader({
     messageBytesMax,
     trustsLength: false,
@@ -32,14 +35,16 @@ export function useFastPath<M>(
       // grpc-js resumes the stream when the call requests its next message.
       else if (!call.push(message)) stream.pause()
     },
-    fallBack: interceptData(call, (chunk) => {
-      if (!stream.closed && !call.destroyed) reader.push(chunk)
-    }),
+    fallBack: interceptData(call, receive),
   })
-  // The frame guard must see all data. The reader then copies bytes that are already in place, which costs nothing.
   const target: ReadTarget = {
-    onChunk: stream.emit.bind(stream, 'data'),
+    onChunk: (chunk) => {
+      // A chunk is below every size limit, so the frame guard has nothing to reserve or reject for a whole message.
+      if (reader.isNextMessage(chunk)) receive(chunk)
+      else stream.emit('data', chunk)
+    },
     freeSpace: reader.freeSpace.bind(reader),
+    // The frame guard must see these bytes. The reader then copies them onto themselves, which costs nothing.
     onFilled: (count, space) => stream.emit('data', space.subarray(0, count)),
   }
   readDirectly(stream, target, watchFlow(stream))

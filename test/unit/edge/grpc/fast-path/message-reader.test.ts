@@ -58,6 +58,29 @@ test('no byte is lost, repeated or reordered, however the stream is split into c
   fc.assert(property, { numRuns: 500 })
 })
 
+test('only a chunk that is exactly the next message is recognized as one', () => {
+  const ignore = () => undefined
+  const options = {
+    messageBytesMax,
+    trustsLength: false,
+    decode,
+    deliver: ignore,
+    fallBack: ignore,
+  }
+  const frame = frameOf({ flag: 0, body: Uint8Array.of(1, 2, 3) })
+  const chunks = [frame, frame.subarray(0, 4), frame.subarray(0, 7), Buffer.concat([frame, frame])]
+  const reader = new MessageReader(options)
+  expect(chunks.map((chunk) => reader.isNextMessage(chunk))).toEqual([true, false, false, false])
+  const insidePrefix = Buffer.of(0)
+  const insideBody = Buffer.of(0, 0, 0, 0, frame.length)
+  const compressed = frameOf({ flag: 1, body: Uint8Array.of(1) })
+  for (const before of [insidePrefix, insideBody, compressed]) {
+    const other = new MessageReader(options)
+    other.push(before)
+    expect(other.isNextMessage(frame)).toBe(false)
+  }
+})
+
 test('an untrusted length is allocated in proportion to the bytes that have arrived', () => {
   const body = randomBytes(4 * 1024 * 1024)
   const data = Buffer.concat([Buffer.of(0, 0, 0x40, 0, 0), body])
