@@ -17,12 +17,6 @@ interface NamedTopic<P = unknown> {
 
 type PartitionOf<T extends NamedTopic> = T['partitions'][number]
 
-interface PartitionSlot<P> {
-  readonly partition: P
-  /** Index of the partition's entry, or the error that prevented one. */
-  readonly indexOrError: number | ItemError
-}
-
 interface PartitionResults<A> {
   readonly partitions: readonly A[]
 }
@@ -52,39 +46,48 @@ export function mapPartitions<T extends NamedTopic, E extends object>(
   indexOf: (partition: PartitionOf<T>) => number,
 ): PartitionMapping<T, Exclude<E, ItemError>> {
   let entries: Exclude<E, ItemError>[] = []
-  const slotFor = (
-    topic: T,
-    id: TopicId | undefined,
-    partition: PartitionOf<T>,
-  ): PartitionSlot<PartitionOf<T>> => {
-    const index = toPartitionIndex(indexOf(partition))
-    if (id === undefined || index === undefined) {
-      const name = id === undefined ? topic.name : (names.nameOf(id) ?? null)
-      return { partition, indexOrError: unknownTopic(names, { name, topicId: topic.topicId }) }
-    }
-    const entry = entryOf(id, index, partition)
-    if (!isEntry(entry)) return { partition, indexOrError: entry as unknown as ItemError }
-    entries = withItem(entries, entry)
-    return { partition, indexOrError: entries.length - 1 }
-  }
-  const slotsByTopic = topics.map((topic) => {
+  /** For each partition in request order, the index of its entry or the error that prevented one. */
+  let slots: (number | ItemError)[] = []
+  for (const topic of topics) {
     const id = topicIdOf(names, topic)
-    return { topic, slots: topic.partitions.map((partition) => slotFor(topic, id, partition)) }
-  })
+    for (const partition of topic.partitions) {
+      const index = toPartitionIndex(indexOf(partition))
+      const entry =
+        id === undefined || index === undefined
+          ? unknownPartition(names, topic, id)
+          : entryOf(id, index, partition)
+      if (isEntry<E>(entry)) {
+        slots = withItem(slots, entries.length)
+        entries = withItem(entries, entry)
+      } else slots = withItem(slots, entry as ItemError)
+    }
+  }
   return {
     entries,
-    mapResults: (outcome, toResponse) =>
-      slotsByTopic.map(({ topic, slots }) => ({
+    mapResults: (outcome, toResponse) => {
+      let at = 0
+      return topics.map((topic) => ({
         topic,
-        results: slots.map(({ partition, indexOrError }) => {
-          if (typeof indexOrError !== 'number')
-            return toResponse(partition, indexOrError, undefined)
-          const result = outcome.ok ? outcome.value.partitions[indexOrError] : undefined
+        results: topic.partitions.map((partition) => {
+          const slot = slots[at++]
+          if (typeof slot !== 'number') return toResponse(partition, slot, undefined)
+          const result = outcome.ok ? outcome.value.partitions[slot] : undefined
           const error = topLevelErrorOf(outcome) ?? result?.error
           return toResponse(partition, error && errorForClient(topic, error), result)
         }),
-      })),
+      }))
+    },
   }
+}
+
+/** The error for a partition of an unknown topic, or with a negative index. */
+function unknownPartition(
+  names: TopicNames,
+  topic: NamedTopic,
+  id: TopicId | undefined,
+): ItemError {
+  const name = id === undefined ? topic.name : (names.nameOf(id) ?? null)
+  return unknownTopic(names, { name, topicId: topic.topicId })
 }
 
 /**
@@ -125,7 +128,7 @@ export function withPartitions<T extends Pick<NamedTopic, 'partitions'>>(
   return topics.filter(({ partitions }) => partitions.length > 0)
 }
 
-function isEntry<E extends object>(entry: E): entry is Exclude<E, ItemError> {
+function isEntry<E extends object>(entry: E | ItemError): entry is Exclude<E, ItemError> {
   return !('code' in entry)
 }
 
