@@ -8,6 +8,7 @@ import {
   baseOffset,
   batchHeaderBytes,
   forEachBatch,
+  leaderEpoch,
   nextOffset,
 } from '../../core/record/batch-header.ts'
 import { type FlushMode } from '../../engine/storage/log-policy.ts'
@@ -161,7 +162,7 @@ export class LogModel {
 
   /** Describes how a producer snapshot contradicts the log. Returns undefined if it matches. */
   checkProducers(snapshot: ProducersSnapshot): string | undefined {
-    return producersMismatch(this.#current(), snapshot)
+    return producersMismatch(this.#current(), snapshot, this.compacted)
   }
 
   /** Maps `share` in [0, 1) to an offset between the log start and the log end, inclusive. */
@@ -222,7 +223,7 @@ export class LogModel {
     if (reason !== undefined) return reason
     const mayLackProducers = timeline.needsProducers !== true || isUnclean || this.flush !== 'ack'
     if (found.producers === undefined && !mayLackProducers) return 'its producer snapshot is lost'
-    const wrong = found.producers && producersMismatch(timeline, found.producers)
+    const wrong = found.producers && producersMismatch(timeline, found.producers, this.compacted)
     if (wrong !== undefined) return wrong
     if (this.compacted === undefined) return bytesMismatch(kept, found)
     const appended = concatBytes(kept.map(({ bytes }) => bytes))
@@ -261,9 +262,16 @@ export function producersAfter(batch: Uint8Array): Uint8Array {
 function producersMismatch(
   { start, batches, below }: Timeline,
   { endOffset, bytes }: ProducersSnapshot,
+  compacted: CompactedLog | undefined,
 ): string | undefined {
   const last = endOffset === start ? below : batches.find(({ next }) => next === endOffset)?.bytes
-  const isCorrect = last !== undefined && compareBytes(producersAfter(last), bytes) === 0
+  // A crash worker knows only the batches that it recovered. Compaction keeps their offsets and leader epoch.
+  const isCorrect =
+    last !== undefined &&
+    (endOffset <= (compacted?.compactedTo ?? 0)
+      ? baseOffset(last, 0) === baseOffset(bytes, 0) &&
+        leaderEpoch(last, 0) === leaderEpoch(bytes, 0)
+      : compareBytes(producersAfter(last), bytes) === 0)
   return isCorrect ? undefined : `the producer snapshot at ${endOffset} is from a different history`
 }
 
