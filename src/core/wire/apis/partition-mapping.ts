@@ -87,7 +87,9 @@ function unknownPartition(
   id: TopicId | undefined,
 ): ItemError {
   const name = id === undefined ? topic.name : (names.nameOf(id) ?? null)
-  return unknownTopic(names, { name, topicId: topic.topicId })
+  const error = unknownTopic(names, { name, topicId: topic.topicId })
+  if (id === undefined || error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') return error
+  return { code: error.code, message: `the partitions of ${name} are numbered from 0` }
 }
 
 /**

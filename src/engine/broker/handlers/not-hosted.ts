@@ -14,7 +14,7 @@ export function notHosted(
   if (topic?.partitions[partition] === undefined)
     return {
       code: 'UNKNOWN_TOPIC_OR_PARTITION',
-      message: `there is no partition ${topicId}-${partition}`,
+      message: `there is no partition ${topic?.name ?? topicId}-${partition}`,
     }
   const message = `${topic.name}-${partition} has no open log on broker ${deps.identity.nodeId}`
   return { code: 'NOT_LEADER_OR_FOLLOWER', message }

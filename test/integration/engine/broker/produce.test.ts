@@ -112,6 +112,19 @@ test('a produce to a follower or an unknown topic is rejected with the matching 
   })
 })
 
+test('a produce to a missing partition of an existing topic names that topic', async () => {
+  await withBrokers(1, async (fixture) => {
+    const id = await fixture.topic('t', [1])
+    const partitions = [{ topicId: id, partition: partitionIndex(5), records: batchOf(['a']) }]
+    const options = { timeoutMs: 30_000 }
+    expect(await fixture.request(1, 'produce', { acks: 'all', partitions }, options)).toMatchObject(
+      {
+        value: { partitions: [{ error: { message: 'there is no partition t-5' } }] },
+      },
+    )
+  })
+})
+
 test('with LogAppendTime a batch gets the broker’s timestamp and a valid CRC', async () => {
   await withBrokers(1, async (fixture) => {
     const id = await fixture.topic('t', [1], { 'message.timestamp.type': 'LogAppendTime' })
