@@ -13,7 +13,7 @@ import { type FileStore } from '../../ports/file-store.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { type StorageSettings } from '../storage-settings.ts'
-import { closeOnFailure } from './write-guard.ts'
+import { closeOnFailure } from './close-on-failure.ts'
 
 /** `roomy`: above the reserve. `low`: below the reserve. `full`: nothing may be appended. */
 export type SpaceLevel = 'roomy' | 'low' | 'full'

@@ -16,7 +16,7 @@ import {
 } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type FileStore } from '../../ports/file-store.ts'
-import { closeOnFailure } from './write-guard.ts'
+import { closeOnFailure } from './close-on-failure.ts'
 
 export const markerName = 'sluice.properties'
 

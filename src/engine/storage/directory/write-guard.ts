@@ -4,7 +4,6 @@
  * that is not on disk.
  */
 import { StorageFault } from '../../ports/fault.ts'
-import { type File } from '../../ports/file-store.ts'
 import { type DirectorySpace } from './directory-space.ts'
 
 /** Guards the writes of one directory incarnation, from recovery until close or the first failed write. */
@@ -80,15 +79,5 @@ export class WriteGuard {
     this.assertWritable()
     if (this.#disk.level() === 'full')
       throw new StorageFault('no-space', `the disk of ${this.#path} is full`)
-  }
-}
-
-/** Runs `work` to initialize a new file. Closes the file on failure, because it has no other owner yet. */
-export async function closeOnFailure(file: File, work: () => Promise<void>): Promise<void> {
-  try {
-    await work()
-  } catch (cause) {
-    await file.close().catch(() => undefined) // Report the original failure instead.
-    throw cause
   }
 }

@@ -31,7 +31,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { type File, type FileStore } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
-import { closeOnFailure } from '../directory/write-guard.ts'
+import { closeOnFailure } from '../directory/close-on-failure.ts'
 
 /** The size of the header that precedes the batches. */
 export const segmentHeaderBytes = 64

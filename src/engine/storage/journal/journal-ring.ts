@@ -13,7 +13,7 @@ import { assert, present } from '../../../base/assert.ts'
 import { type DirectoryId } from '../../../base/id.ts'
 import { type CacheMode, type File } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
-import { closeOnFailure } from '../directory/write-guard.ts'
+import { closeOnFailure } from '../directory/close-on-failure.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
 import { aligned } from '../files/page-alignment.ts'
 import {
