@@ -1,13 +1,14 @@
 /** The contract of the `FileStore` port, which both the host's file system and the simulated disk must satisfy. */
 import { describe, expect, test } from 'vitest'
-import { submitWrite } from '../../src/engine/ports/file-store.ts'
+import { present } from '../../src/base/assert.ts'
+import { writeAt } from '../../src/engine/ports/file-store.ts'
 import { bytes, storageImplementations, text } from './storage-implementations.ts'
 
 describe.each(storageImplementations)('file store on $name', ({ use }) => {
   test('a vectored write stores its slices consecutively at its position', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
-      await file.write(2, [bytes('one'), bytes(''), bytes('two')])
+      await writeAt(file, 2, [bytes('one'), bytes(''), bytes('two')])
       expect(await file.size()).toBe(8)
       expect(Array.from(await file.read(0, 2))).toEqual([0, 0])
       expect(text(await file.read(2, 6))).toBe('onetwo')
@@ -21,7 +22,7 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
       const submit = async (): Promise<unknown> =>
         new Promise((resolve) => {
           let hasReturned = false
-          submitWrite(file, { position: 0, slices: [bytes('one')] }, (failure) => {
+          file.submit({ position: 0, slices: [bytes('one')] }, (failure) => {
             resolve({ hasReturned, failure })
           })
           hasReturned = true
@@ -36,7 +37,8 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
   test('a vectored write accepts thousands of slices', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create', durable: true })
-      await file.write(
+      await writeAt(
+        file,
         0,
         Array.from({ length: 3000 }, (_, index) => bytes(`${index % 10}`)),
       )
@@ -48,7 +50,7 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
   test('a read across the end of the file is short, and a read past the end is empty', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
-      await file.write(0, [bytes('abc')])
+      await writeAt(file, 0, [bytes('abc')])
       expect(text(await file.read(1, 10))).toBe('bc')
       expect((await file.read(3, 10)).length).toBe(0)
       expect((await file.read(99, 10)).length).toBe(0)
@@ -59,9 +61,9 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
   test('a write inside the file replaces only its own bytes', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
-      await file.write(0, [bytes('abcdef')])
+      await writeAt(file, 0, [bytes('abcdef')])
       await file.sync()
-      await file.write(2, [bytes('XY')])
+      await writeAt(file, 2, [bytes('XY')])
       expect(text(await file.read(0, 10))).toBe('abXYef')
       await file.close()
     })
@@ -70,7 +72,7 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
   test('allocate extends the file with zeros and never shrinks it', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
-      await file.write(0, [bytes('abc')])
+      await writeAt(file, 0, [bytes('abc')])
       await file.allocate(3_000_000)
       await file.allocate(10)
       await file.sync()
@@ -84,7 +86,7 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
   test('a file can be truncated while it is open', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
-      await file.write(0, [new Uint8Array(10_000).fill(7)])
+      await writeAt(file, 0, [new Uint8Array(10_000).fill(7)])
       await files.truncate(`${root}/a`, 4096)
       expect(await file.size()).toBe(4096)
       expect((await file.read(4000, 200)).length).toBe(96)
@@ -96,12 +98,12 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
   test('written data survives reopening the file', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
-      await file.write(0, [bytes('kept')])
+      await writeAt(file, 0, [bytes('kept')])
       await file.close()
       await file.close()
       const again = await files.open(`${root}/a`, { mode: 'read' })
       expect(text(await again.read(0, 10))).toBe('kept')
-      for (const work of [again.write(0, [bytes('x')]), again.allocate(9)])
+      for (const work of [writeAt(again, 0, [bytes('x')]), again.allocate(9)])
         await expect(work).rejects.toMatchObject({ name: 'StorageFault', code: 'denied' })
       await again.close()
     })
@@ -140,7 +142,7 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
       await files.makeDirectory(`${root}/x`)
       for (const name of ['old', 'new']) {
         const file = await files.open(`${root}/x/${name}`, { mode: 'create' })
-        await file.write(0, [bytes(name)])
+        await writeAt(file, 0, [bytes(name)])
         await file.close()
       }
       await files.rename(`${root}/x/new`, `${root}/x/old`)
@@ -161,7 +163,7 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
   test('an open file stays readable after it is removed', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
-      await file.write(0, [bytes('abc')])
+      await writeAt(file, 0, [bytes('abc')])
       await files.remove(`${root}/a`)
       expect(text(await file.read(0, 3))).toBe('abc')
       await file.close()
@@ -195,7 +197,7 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
       await file.close()
       for (const work of [
         async () => file.read(0, 1),
-        async () => file.write(0, [bytes('x')]),
+        async () => writeAt(file, 0, [bytes('x')]),
         async () => file.sync(),
         async () => file.size(),
         async () => file.allocate(1),
@@ -211,7 +213,9 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
       const writers = [file, other]
       await Promise.all(
         Array.from({ length: 40 }, async (_, index) =>
-          writers[index % 2]?.write(index * 3, [bytes(`${index}`.padStart(3, '.'))]),
+          writeAt(present(writers[index % 2], 'a writer'), index * 3, [
+            bytes(`${index}`.padStart(3, '.')),
+          ]),
         ),
       )
       await Promise.all([file.sync(), other.sync(), file.sync()])
@@ -244,7 +248,7 @@ describe.each(storageImplementations)('file store on $name', ({ use }) => {
     await use(async ({ files, root }) => {
       await files.makeDirectory(`${root}/x/y`)
       const file = await files.open(`${root}/x/y/a`, { mode: 'create' })
-      await file.write(0, [bytes('kept')])
+      await writeAt(file, 0, [bytes('kept')])
       await files.rename(`${root}/x`, `${root}/z`)
       await files.syncDirectory(root)
       expect(await files.list(`${root}/z/y`)).toEqual(['a'])

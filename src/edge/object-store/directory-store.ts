@@ -8,7 +8,7 @@ import fs from 'node:fs/promises'
 import path from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { StorageFault } from '../../engine/ports/fault.ts'
-import { type DirectoryLock } from '../../engine/ports/file-store.ts'
+import { type DirectoryLock, writeAt } from '../../engine/ports/file-store.ts'
 import {
   type ByteRange,
   type ObjectStore,
@@ -140,7 +140,7 @@ export class DirectoryStore implements ObjectStore {
     try {
       const file = await this.#files.open(tempFile, { mode: 'create' })
       try {
-        await file.write(0, slices)
+        await writeAt(file, 0, slices)
         await file.sync()
       } finally {
         await file.close()

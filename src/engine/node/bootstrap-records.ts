@@ -7,7 +7,7 @@ import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { decodeRecord, encodeRecord } from '../../core/metadata/record-codec.ts'
 import { type MetadataRecord } from '../../core/metadata/records/record.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { type FileStore } from '../ports/file-store.ts'
+import { type FileStore, writeAt } from '../ports/file-store.ts'
 
 const fileName = 'first-records'
 
@@ -23,7 +23,7 @@ export async function writeBootstrapRecords(
     writer.varint(bytes.length).bytes(bytes)
   }
   const file = await files.open(`${directory}/${fileName}`, { mode: 'create' })
-  await file.write(0, [writer.finish()])
+  await writeAt(file, 0, [writer.finish()])
   await file.sync()
   await file.close()
   await files.syncDirectory(directory)

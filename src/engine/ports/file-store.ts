@@ -1,6 +1,6 @@
 /**
- * The port for files, implemented by `edge/system` on real files and by `sim/sim-disk`. Every read and write has an
- * explicit position, and a write to a durable file resolves only when it would survive a power loss. Paths are absolute
+ * The port for files, implemented by `edge/system` on real files and by `sim/disk`. Every read and write has an
+ * explicit position, and a write to a durable file completes only when it would survive a power loss. Paths are absolute
  * and use `/` as the separator.
  *
  * Any call may reject with `StorageFault`. After a failed write or sync, the process must not write to that file again,
@@ -16,17 +16,17 @@ export type CacheMode = 'cached' | 'uncached'
 export interface OpenFileOptions {
   /** `read` and `write` require an existing file. `create` fails with `exists` if there is one. */
   readonly mode: 'read' | 'write' | 'create'
-  /** Opens with O_DSYNC, so that each write resolves only when it is durable. Defaults to false. */
+  /** Opens with O_DSYNC, so that each write completes only when it is durable. Defaults to false. */
   readonly durable?: boolean
 }
 
 /** Called once, in a later turn than the write. It must not throw. */
 export type WriteListener = (failure?: unknown) => void
 
-/** The arguments of `File.write`. */
 export interface FileWrite {
   readonly position: number
   readonly slices: readonly Uint8Array[]
+  /** A hint that does not affect durability. `uncached` applies only if the write starts and ends at a multiple of `pageBytes`. */
   readonly cacheMode?: CacheMode | undefined
 }
 
@@ -35,17 +35,10 @@ export interface File {
   /** Reads into a newly allocated buffer. Returns fewer than `length` bytes only at the end of the file. */
   readonly read: (position: number, length: number) => Promise<Uint8Array>
   /**
-   * Writes the slices consecutively from `position` in one vectored write. Rejects with `denied` if the file is
-   * read-only. `uncached` is a hint that does not affect durability. It applies only if the write starts and ends at
-   * a multiple of `pageBytes`.
+   * Writes the slices consecutively from `position` in one vectored write, and calls `listener` in the turn in which it
+   * completes. Fails with `denied` if the file is read-only. `writeAt` makes the same call with a promise.
    */
-  readonly write: (
-    position: number,
-    slices: readonly Uint8Array[],
-    cacheMode?: CacheMode,
-  ) => Promise<void>
-  /** Like `write`, but calls `listener` in the turn in which the write completes. Use it through `submitWrite`. */
-  readonly submit?: (write: FileWrite, listener: WriteListener) => void
+  readonly submit: (write: FileWrite, listener: WriteListener) => void
   /** Calls fdatasync. When it resolves, all earlier writes and the file size are durable. */
   readonly sync: () => Promise<void>
   /** Size in bytes. */
@@ -59,10 +52,21 @@ export interface File {
   readonly close: () => Promise<void>
 }
 
-/** Writes without a promise, if the file can. */
-export function submitWrite(file: File, write: FileWrite, listener: WriteListener): void {
-  if (file.submit !== undefined) file.submit(write, listener)
-  else file.write(write.position, write.slices, write.cacheMode).then(listener, listener)
+/** `File.submit` as a promise. */
+// eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every write
+export function writeAt(
+  file: File,
+  position: number,
+  slices: readonly Uint8Array[],
+  cacheMode?: CacheMode,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    file.submit({ position, slices, cacheMode }, (failure) => {
+      if (failure === undefined) resolve()
+      else
+        reject(failure instanceof Error ? failure : new Error('a write failed', { cause: failure }))
+    })
+  })
 }
 
 /** An exclusive lock on a directory, held until `release` is called or the process exits. */

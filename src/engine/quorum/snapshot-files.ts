@@ -17,7 +17,7 @@ import { batchBytes, batchHeaderBytes, completeBatchBytes } from '../../core/rec
 import { verifyBatch } from '../../core/record/verify-batch.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { type File, type FileStore } from '../ports/file-store.ts'
+import { type File, type FileStore, writeAt } from '../ports/file-store.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Notifier } from '../runtime/notifier.ts'
 import { TimeSlicer } from '../runtime/time-slicer.ts'
@@ -77,7 +77,7 @@ export class SnapshotWriter {
   }
 
   async append(bytes: Uint8Array): Promise<void> {
-    await this.#file.write(this.#length, [bytes])
+    await writeAt(this.#file, this.#length, [bytes])
     this.#length += bytes.length
   }
 

@@ -6,6 +6,8 @@ import {
   type File,
   type FileStore,
   type OpenFileOptions,
+  type FileWrite,
+  type WriteListener,
 } from '../../engine/ports/file-store.ts'
 import { type Namespace, parentOf, type SimDisk } from './sim-disk.ts'
 import { type PendingWrite, type SimInode } from './sim-inode.ts'
@@ -185,18 +187,31 @@ class SimFile implements File {
     })
   }
 
-  async write(position: number, slices: readonly Uint8Array[]): Promise<void> {
-    this.#assertWritable()
-    const fault = this.#startWrite(position, slices)
+  submit({ position, slices }: FileWrite, listener: WriteListener): void {
+    const { disk, process } = this.#target
+    try {
+      this.#assertWritable()
+    } catch (cause) {
+      process.after(0, () => {
+        listener(cause)
+      })
+      return
+    }
+    const started = this.#startWrite(position, slices)
     const isDurable = this.#options.durable === true
     const inUse = slices.filter(({ length }) => length > 0)
-    await withLatency(this.#target, isDurable ? 'sync' : 'write', () => {
+    process.after(disk.latencyMs(isDurable ? 'sync' : 'write'), () => {
       // A real write reads its buffers until it completes.
       if (inUse.some(({ length }) => length === 0))
         assert(false, `a buffer was freed during a write to ${this.#path}`)
-      if ('code' in fault)
-        throw new StorageFault(fault.code, `injected ${fault.code} on write of ${this.#path}`)
-      if (isDurable) this.#inode.markDurable([fault.write], position + fault.write.length)
+      if ('code' in started) {
+        listener(
+          new StorageFault(started.code, `injected ${started.code} on write of ${this.#path}`),
+        )
+        return
+      }
+      if (isDurable) this.#inode.markDurable([started.write], position + started.write.length)
+      listener()
     })
   }
 

@@ -4,7 +4,7 @@
  */
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { StorageFault } from '../../../src/engine/ports/fault.ts'
-import { type File, type FileStore } from '../../../src/engine/ports/file-store.ts'
+import { type File, type FileStore, writeAt } from '../../../src/engine/ports/file-store.ts'
 import {
   type KeyValueStore,
   type KeyValueStores,
@@ -84,17 +84,20 @@ export class FaultyPorts {
         this.#maybeFail('sync', path)
         await file.sync()
       },
-      write: async (position, slices) => {
-        try {
-          this.#maybeFail('write', path)
-        } catch (cause) {
-          const bytes = concatBytes(slices)
-          if (this.#kind === 'torn')
-            await file.write(position, [bytes.subarray(0, Math.floor(bytes.length * 0.6))])
-          throw cause
+      submit: ({ position, slices }, listener) => {
+        const write = async (): Promise<void> => {
+          try {
+            this.#maybeFail('write', path)
+          } catch (cause) {
+            const bytes = concatBytes(slices)
+            if (this.#kind === 'torn')
+              await writeAt(file, position, [bytes.subarray(0, Math.floor(bytes.length * 0.6))])
+            throw cause
+          }
+          await writeAt(file, position, slices)
+          if (isDurable) this.#maybeFail('sync', path)
         }
-        await file.write(position, slices)
-        if (isDurable) this.#maybeFail('sync', path)
+        write().then(listener, listener)
       },
     }
   }

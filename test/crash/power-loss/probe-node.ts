@@ -6,23 +6,24 @@ import path from 'node:path'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { levelStores } from '../../../src/edge/leveldb/level-stores.ts'
 import { systemFileStore } from '../../../src/edge/system/files/system-file-store.ts'
+import { writeAt } from '../../../src/engine/ports/file-store.ts'
 
 const [root = ''] = process.argv.slice(2)
 const files = systemFileStore()
 const at = (name: string): string => path.join(root, 'files', name)
 
 const durable = await files.open(at('durable'), { mode: 'create', durable: true })
-await durable.write(0, [utf8('ccc')])
+await writeAt(durable, 0, [utf8('ccc')])
 await files.syncDirectory(path.join(root, 'files'))
 await durable.close()
 
 const existing = await files.open(at('there'), { mode: 'write' })
-await existing.write(100, [utf8('one slice')])
-await existing.write(200, [utf8('two '), utf8('slices')])
+await writeAt(existing, 100, [utf8('one slice')])
+await writeAt(existing, 200, [utf8('two '), utf8('slices')])
 await existing.allocate(100_000)
 await existing.close()
 const created = await files.open(at('created'), { mode: 'create', durable: true })
-await created.write(0, [utf8('a name that nobody synced')])
+await writeAt(created, 0, [utf8('a name that nobody synced')])
 await created.close()
 await files.remove(at('doomed'))
 await files.rename(at('old-name'), at('new-name'))

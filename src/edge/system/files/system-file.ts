@@ -78,16 +78,6 @@ export class SystemFile implements File {
     })
   }
 
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every write
-  write(position: number, slices: readonly Uint8Array[], cacheMode?: CacheMode): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.submit({ position, slices, cacheMode }, (failure) => {
-        if (failure === undefined) resolve()
-        else reject(toStorageFault(failure, `write ${this.#path}`))
-      })
-    })
-  }
-
   submit(write: FileWrite, listener: WriteListener): void {
     const { isDurable, syncsWrites, syncLatency } = this.#options
     const latency = isDurable ? syncLatency : undefined

@@ -15,7 +15,7 @@ import {
   type NodeId,
 } from '../../../base/id.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { type FileStore } from '../../ports/file-store.ts'
+import { type FileStore, writeAt } from '../../ports/file-store.ts'
 import { closeOnFailure } from './close-on-failure.ts'
 
 export const markerName = 'sluice.properties'
@@ -60,7 +60,7 @@ export async function writeMarker(
   await files.remove(tempPath)
   const file = await files.open(tempPath, { mode: 'create' })
   await closeOnFailure(file, async () => {
-    await file.write(0, [printMarker(marker)])
+    await writeAt(file, 0, [printMarker(marker)])
     await file.sync()
   })
   await file.close()

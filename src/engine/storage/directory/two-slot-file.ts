@@ -12,12 +12,7 @@
 import { crc32c } from '../../../base/crc32c.ts'
 import { int64At, setInt32, setInt64, uint32At } from '../../../base/big-endian.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import {
-  type File,
-  type FileStore,
-  submitWrite,
-  type WriteListener,
-} from '../../ports/file-store.ts'
+import { type File, type FileStore, type WriteListener } from '../../ports/file-store.ts'
 
 const magic = 0x534c3253
 const slotBytes = 4096
@@ -92,14 +87,10 @@ export class TwoSlotFile {
     setInt32(slot, 12, bytes.length)
     slot.set(bytes, headerBytes)
     setInt32(slot, slot.length - crcBytes, crc32c(slot.subarray(0, slot.length - crcBytes)))
-    submitWrite(
-      this.#file,
-      { position: this.#slotIndex * slotBytes, slices: [slot] },
-      (failure) => {
-        if (failure === undefined) this.#bytes = bytes
-        listener(failure)
-      },
-    )
+    this.#file.submit({ position: this.#slotIndex * slotBytes, slices: [slot] }, (failure) => {
+      if (failure === undefined) this.#bytes = bytes
+      listener(failure)
+    })
   }
 
   /** Writes both slots in turn, so that neither holds an older payload. */

@@ -28,7 +28,7 @@ import {
 } from '../../../base/id.ts'
 import { uuidToBytes } from '../../../base/uuid.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { type File, type FileStore } from '../../ports/file-store.ts'
+import { type File, type FileStore, writeAt } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { closeOnFailure } from '../directory/close-on-failure.ts'
@@ -117,7 +117,7 @@ export class SegmentFiles {
     const path = this.pathOf(fileId)
     const file = await this.#files.open(path, { mode: 'create', durable: isDurable })
     await closeOnFailure(file, async () => {
-      await file.write(0, [segmentHeader(this.#directoryId, fileId, owner)])
+      await writeAt(file, 0, [segmentHeader(this.#directoryId, fileId, owner)])
       await file.sync()
       await this.#directorySync.run()
       this.#assertOpen()

@@ -3,7 +3,7 @@
  * writer can resume the last file of the previous incarnation, and rolls to a file prepared in the background when the
  * current one is full. A file's row is written before the file is created, so a crash leaves no stray file.
  */
-import { type CacheMode } from '../../ports/file-store.ts'
+import { type CacheMode, writeAt } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { put } from '../table/log-table.ts'
 import { sharedRow } from '../table/rows.ts'
@@ -55,7 +55,7 @@ export class SharedWriter implements SharedAllocator {
       await this.#preparing.run()
     const { handle, position } = reservation
     await this.#deps.guard.run(async () => {
-      await handle.file.write(position, padded(slices, bytes, cacheMode), cacheMode)
+      await writeAt(handle.file, position, padded(slices, bytes, cacheMode), cacheMode)
       if (isDurable) await handle.file.sync()
     })
     return reservation

@@ -3,12 +3,7 @@
  * appends are contiguous, and at most one sync.
  */
 import { present } from '../../../base/assert.ts'
-import {
-  type CacheMode,
-  type File,
-  submitWrite,
-  type WriteListener,
-} from '../../ports/file-store.ts'
+import { type CacheMode, type File, type WriteListener } from '../../ports/file-store.ts'
 import { padded } from '../files/page-alignment.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { isShared } from '../table/extent.ts'
@@ -62,11 +57,7 @@ function writeFile({ file, needsSync, writes }: FileWrites, listener: WriteListe
     if (failure !== undefined) listener(failure)
     else if (write !== undefined) {
       const { position, slices, bytes, cacheMode } = write
-      submitWrite(
-        file,
-        { position, slices: padded(slices, bytes, cacheMode), cacheMode },
-        writeNext,
-      )
+      file.submit({ position, slices: padded(slices, bytes, cacheMode), cacheMode }, writeNext)
     } else if (needsSync) file.sync().then(listener, listener)
     else listener()
   }

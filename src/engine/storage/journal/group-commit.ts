@@ -9,7 +9,6 @@
 import { present } from '../../../base/assert.ts'
 import { releaseSlice } from '../../../base/buffer-refcount.ts'
 import { type Offset } from '../../../base/id.ts'
-import { submitWrite } from '../../ports/file-store.ts'
 import { longTermOf } from '../../runtime/skipped-time.ts'
 import { TurnBatcher } from '../../runtime/turn-batcher.ts'
 import { type AppendListener, isBehind } from '../log-query.ts'
@@ -154,7 +153,7 @@ export class GroupCommit {
       this.#pendingCount += writeDirect(direct, this.ring.mode, this.#onPartWritten)
     const { cacheMode } = this.ring
     const { file } = head.generation.file
-    submitWrite(file, { position: head.position, slices, cacheMode }, this.#onPartWritten)
+    file.submit({ position: head.position, slices, cacheMode }, this.#onPartWritten)
     // While the disk is busy, copy small appends out of the large network frames that they arrived in.
     for (let index = 0, write; (write = journaled[index]) !== undefined; index++) {
       const { entry } = write

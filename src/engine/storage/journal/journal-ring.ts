@@ -11,7 +11,7 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type DirectoryId } from '../../../base/id.ts'
-import { type CacheMode, type File } from '../../ports/file-store.ts'
+import { type CacheMode, type File, writeAt } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { closeOnFailure } from '../directory/close-on-failure.ts'
 import { type IncarnationDeps } from '../directory/incarnation-deps.ts'
@@ -143,7 +143,7 @@ export class JournalRing {
     // Start small, because opening the directory waits for this file. Larger files follow on demand.
     if (this.#free.length === 0) await this.#prepare(this.#deps.settings.journalFirstBytes)
     const { bytes, generation, position } = this.encode([], 0)
-    await generation.file.file.write(position, [bytes])
+    await writeAt(generation.file.file, position, [bytes])
     await generation.file.file.sync()
   }
 

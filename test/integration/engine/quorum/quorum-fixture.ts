@@ -13,6 +13,7 @@ import { metadataPartition, metadataTopicId } from '../../../../src/core/raft/me
 import { forEachBatch, isControl, nextOffset } from '../../../../src/core/record/batch-header.ts'
 import { readRecords } from '../../../../src/core/record/batch-reader.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
+import { writeAt } from '../../../../src/engine/ports/file-store.ts'
 import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { formatMetadataLog } from '../../../../src/engine/quorum/format-metadata-log.ts'
 import { Quorum } from '../../../../src/engine/quorum/raft-driver.ts'
@@ -162,7 +163,7 @@ export class QuorumFixture {
     const file = await present(node.files, 'the files').open(name, { mode: 'write' })
     const at = Math.floor((await file.size()) / 2)
     const [byte = 0] = await file.read(at, 1)
-    await file.write(at, [Uint8Array.of(byte ^ 1)])
+    await writeAt(file, at, [Uint8Array.of(byte ^ 1)])
     await file.sync()
     await file.close()
   }

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { AlignedBuffers, DirectIo } from '../../../../src/edge/system/files/direct-io.ts'
 import { SystemFile } from '../../../../src/edge/system/files/system-file.ts'
 import { systemFileStore } from '../../../../src/edge/system/files/system-file-store.ts'
-import { pageBytes } from '../../../../src/engine/ports/file-store.ts'
+import { pageBytes, writeAt } from '../../../../src/engine/ports/file-store.ts'
 
 const page = new Uint8Array(pageBytes)
 
@@ -52,7 +52,7 @@ onDirectIo(
     const total = sizes.reduce((sum, size) => sum + size)
     const slices = [...sizes, pageBytes - (total % pageBytes)].map((size) => randomBytes(size))
     const expected = Buffer.concat(slices)
-    await file.write(pageBytes, slices, 'uncached')
+    await writeAt(file, pageBytes, slices, 'uncached')
     expect(prepare.mock.results.map(({ value }) => value !== undefined)).toEqual([true, true])
     expect(expected.equals(await file.read(pageBytes, expected.length + 1))).toBe(true)
   },
@@ -85,17 +85,19 @@ onDirectIo('a read after a direct write does not return stale cached pages', asy
   await file.allocate(4 * pageBytes)
   await file.read(0, 4 * pageBytes)
   const bytes = randomBytes(pageBytes)
-  await file.write(pageBytes, [bytes], 'uncached')
+  await writeAt(file, pageBytes, [bytes], 'uncached')
   expect(bytes.equals(await file.read(pageBytes, pageBytes))).toBe(true)
 })
 
 onDirectIo('writes beyond the number of aligned buffers use the page cache', async () => {
   const { path, file, prepare } = await openFile(new AlignedBuffers())
   const pages = Array.from({ length: 40 }, () => randomBytes(pageBytes))
-  await Promise.all(pages.map(async (bytes, at) => file.write(at * pageBytes, [bytes], 'uncached')))
+  await Promise.all(
+    pages.map(async (bytes, at) => writeAt(file, at * pageBytes, [bytes], 'uncached')),
+  )
   expect(prepare.mock.results.filter(({ value }) => value !== undefined)).toHaveLength(8)
   expect(readFileSync(path).equals(Buffer.concat(pages))).toBe(true)
-  await file.write(0, [page], 'uncached')
+  await writeAt(file, 0, [page], 'uncached')
   expect(prepare.mock.results.at(-1)?.value).toBeDefined()
 })
 
@@ -105,7 +107,7 @@ test.each([
 ])('a write that %s inside a page uses the page cache', async (_, position, length) => {
   const { file, prepare } = await openFile(new AlignedBuffers())
   const bytes = randomBytes(length)
-  await file.write(position, [bytes], 'uncached')
+  await writeAt(file, position, [bytes], 'uncached')
   expect(prepare).toHaveLastReturnedWith(undefined)
   expect(bytes.equals(await file.read(position, length))).toBe(true)
 })
@@ -114,7 +116,8 @@ test('a write that the file system rejects for its alignment is repeated through
   const take = (): Uint8Array => Buffer.alloc(3_000_000).subarray(1)
   const { path, file } = await openFile({ take, release: () => undefined })
   const pages = [randomBytes(pageBytes), randomBytes(pageBytes)]
-  for (const [at, bytes] of pages.entries()) await file.write(at * pageBytes, [bytes], 'uncached')
+  for (const [at, bytes] of pages.entries())
+    await writeAt(file, at * pageBytes, [bytes], 'uncached')
   expect(readFileSync(path).equals(Buffer.concat(pages))).toBe(true)
 })
 
@@ -123,7 +126,7 @@ test('a write never reaches another file that has taken the path', async () => {
     await rename(original, `${original}.old`)
     await writeFile(original, 'other')
   })
-  await file.write(0, [page], 'uncached')
+  await writeAt(file, 0, [page], 'uncached')
   expect(readFileSync(path, 'utf8')).toBe('other')
   expect(readFileSync(`${path}.old`)).toHaveLength(pageBytes)
 })

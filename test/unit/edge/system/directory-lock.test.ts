@@ -6,6 +6,7 @@ import os from 'node:os'
 import path from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { systemFileStore } from '../../../../src/edge/system/files/system-file-store.ts'
+import { writeAt } from '../../../../src/engine/ports/file-store.ts'
 
 let root = ''
 const files = systemFileStore()
@@ -93,7 +94,7 @@ test('a lock can be released on a disk that became read-only', async (context) =
 
 test('a full file system fails with no-space, and opening a directory as a file fails with denied', async () => {
   const full = await files.open('/dev/full', { mode: 'write' })
-  await expect(full.write(0, [Uint8Array.of(1)])).rejects.toMatchObject({ code: 'no-space' })
+  await expect(writeAt(full, 0, [Uint8Array.of(1)])).rejects.toMatchObject({ code: 'no-space' })
   await full.close()
   await expect(files.open(root, { mode: 'write' })).rejects.toMatchObject({
     code: 'denied',

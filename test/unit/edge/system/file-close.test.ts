@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { systemFileStore } from '../../../../src/edge/system/files/system-file-store.ts'
+import { writeAt } from '../../../../src/engine/ports/file-store.ts'
 
 test('closing a file waits for its writes in flight', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'sluice-close-'))
@@ -13,7 +14,7 @@ test('closing a file waits for its writes in flight', async () => {
   const bytes = new Uint8Array(256 * 1024)
   let writtenCount = 0
   const writes = Array.from({ length: 16 }, async (_, index) => {
-    await file.write(index * bytes.length, [bytes])
+    await writeAt(file, index * bytes.length, [bytes])
     writtenCount += 1
   })
   await file.close()

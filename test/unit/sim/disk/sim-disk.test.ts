@@ -3,6 +3,7 @@
  */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
+import { writeAt } from '../../../../src/engine/ports/file-store.ts'
 import { type KeyValueStore } from '../../../../src/engine/ports/key-value-store.ts'
 import { type LocalPorts, SimMachine } from '../../../../src/sim/runtime/sim-machine.ts'
 import { SimScheduler } from '../../../../src/sim/runtime/sim-scheduler.ts'
@@ -43,9 +44,9 @@ test('a power loss keeps synced bytes, and may lose, tear or keep unsynced ones'
     const after = await onMachine(seed, async (machine, ports) => {
       const file = await ports.files.open('/a', { mode: 'create' })
       await ports.files.syncDirectory('')
-      await file.write(0, [numbered(0, 2000)])
+      await writeAt(file, 0, [numbered(0, 2000)])
       await file.sync()
-      await file.write(2000, [numbered(2000, 4000)])
+      await writeAt(file, 2000, [numbered(2000, 4000)])
       machine.powerOff()
       const again = await machine.start().ports.files.open('/a', { mode: 'read' })
       return again.read(0, 10_000)
@@ -64,7 +65,7 @@ test('a write to a durable file survives once it has returned', async () => {
     const after = await onMachine(seed, async (machine, ports) => {
       const file = await ports.files.open('/a', { mode: 'create', durable: true })
       await ports.files.syncDirectory('')
-      await file.write(0, [numbered(0, 3000)])
+      await writeAt(file, 0, [numbered(0, 3000)])
       machine.powerOff()
       const again = await machine.start().ports.files.open('/a', { mode: 'read' })
       return again.read(0, 10_000)
@@ -77,7 +78,7 @@ test('a process kill keeps the page cache and the boot ID', async () => {
   for (const seed of seeds)
     await onMachine(seed, async (machine, ports) => {
       const file = await ports.files.open('/a', { mode: 'create' })
-      await file.write(0, [numbered(0, 3000)])
+      await writeAt(file, 0, [numbered(0, 3000)])
       const bootId = await ports.files.bootId()
       machine.kill()
       const next = machine.start().ports
@@ -112,7 +113,7 @@ test('after a failed sync, the dropped pages are readable until a power loss', a
   await onMachine(1, async (machine, ports) => {
     const file = await ports.files.open('/a', { mode: 'create' })
     await ports.files.syncDirectory('')
-    await file.write(0, [numbered(0, 100)])
+    await writeAt(file, 0, [numbered(0, 100)])
     machine.disk.faults.inject({ on: 'sync', code: 'io', afterCount: 0 })
     await expect(file.sync()).rejects.toMatchObject({ code: 'io' })
     expect((await file.read(0, 100)).length).toBe(100)
@@ -129,11 +130,11 @@ test('a failed write in the page cache never overwrites a later synced write', a
       const file = await ports.files.open('/f', { mode: 'create', durable: true })
       await ports.files.syncDirectory('')
       machine.disk.faults.inject({ on: 'write', code: 'io', afterCount: 0 })
-      await expect(file.write(0, [numbered(1, 600)])).rejects.toThrow()
+      await expect(writeAt(file, 0, [numbered(1, 600)])).rejects.toThrow()
       machine.kill()
       const again = machine.start().ports
       const reopened = await again.files.open('/f', { mode: 'write', durable: true })
-      await reopened.write(0, [numbered(9, 600)])
+      await writeAt(reopened, 0, [numbered(9, 600)])
       machine.powerOff()
       const { ports: last } = machine.start()
       return (await last.files.open('/f', { mode: 'read' })).read(0, 600)
@@ -147,8 +148,10 @@ test('a full disk rejects growth and accepts overwrites', async () => {
     machine.disk.capacityBytes = 10_000
     const file = await ports.files.open('/a', { mode: 'create' })
     await file.allocate(8000)
-    await expect(file.write(8000, [numbered(0, 3000)])).rejects.toMatchObject({ code: 'no-space' })
-    await file.write(0, [numbered(0, 3000)])
+    await expect(writeAt(file, 8000, [numbered(0, 3000)])).rejects.toMatchObject({
+      code: 'no-space',
+    })
+    await writeAt(file, 0, [numbered(0, 3000)])
     expect((await ports.files.space('/a')).freeBytes).toBeLessThanOrEqual(2000)
     await expect(file.allocate(20_000)).rejects.toMatchObject({ code: 'no-space' })
   })
@@ -160,15 +163,15 @@ test('the k-th write of a path fails, once or from then on', async () => {
     const other = await ports.files.open('/b', { mode: 'create' })
     const { faults } = machine.disk
     faults.inject({ on: 'write', code: 'io', afterCount: 1, pathPrefix: '/a' })
-    await other.write(0, [numbered(0, 1)])
-    await file.write(0, [numbered(0, 1)])
-    await expect(file.write(0, [numbered(0, 1)])).rejects.toMatchObject({ code: 'io' })
-    await file.write(0, [numbered(0, 1)])
+    await writeAt(other, 0, [numbered(0, 1)])
+    await writeAt(file, 0, [numbered(0, 1)])
+    await expect(writeAt(file, 0, [numbered(0, 1)])).rejects.toMatchObject({ code: 'io' })
+    await writeAt(file, 0, [numbered(0, 1)])
     faults.inject({ on: 'write', code: 'no-space', afterCount: 0, isPersistent: true })
     for (const each of [file, other])
-      await expect(each.write(0, [numbered(0, 1)])).rejects.toMatchObject({ code: 'no-space' })
+      await expect(writeAt(each, 0, [numbered(0, 1)])).rejects.toMatchObject({ code: 'no-space' })
     faults.clear()
-    await file.write(0, [numbered(0, 1)])
+    await writeAt(file, 0, [numbered(0, 1)])
     expect(faults.count('write')).toBe(7)
   })
 })
@@ -177,7 +180,7 @@ test('a flipped bit survives a power loss', async () => {
   await onMachine(1, async (machine, ports) => {
     const file = await ports.files.open('/a', { mode: 'create', durable: true })
     await ports.files.syncDirectory('')
-    await file.write(0, [numbered(0, 100)])
+    await writeAt(file, 0, [numbered(0, 100)])
     machine.disk.flipBit('/a', 5, 1)
     expect((await file.read(5, 1))[0]).toBe(7)
     machine.powerOff()
@@ -263,11 +266,11 @@ test('syncing an old write does not undo a later overwrite', async () => {
   const after = await onMachine(1, async (machine, ports) => {
     const old = await ports.files.open('/a', { mode: 'create' })
     await ports.files.syncDirectory('')
-    await old.write(0, [numbered(1, 100)])
+    await writeAt(old, 0, [numbered(1, 100)])
     machine.kill()
     const { files } = machine.start().ports
     const file = await files.open('/a', { mode: 'write', durable: true })
-    await file.write(0, [numbered(2, 100)])
+    await writeAt(file, 0, [numbered(2, 100)])
     await file.sync()
     machine.powerOff()
     return (await machine.start().ports.files.open('/a', { mode: 'read' })).read(0, 100)

@@ -1,6 +1,7 @@
 /** Tests the scheduler's determinism, its run limits, the trapped globals, and killed and paused processes. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
+import { writeAt } from '../../../../src/engine/ports/file-store.ts'
 import { SimMachine } from '../../../../src/sim/runtime/sim-machine.ts'
 import { SimScheduler, SimStuckError } from '../../../../src/sim/runtime/sim-scheduler.ts'
 
@@ -12,7 +13,7 @@ async function history(seed: number, isFast: boolean): Promise<string> {
     await ports.files.makeDirectory('/a')
     const work = async (name: string): Promise<void> => {
       const file = await ports.files.open(`/a/${name}`, { mode: 'create', durable: true })
-      for (let count = 0; count < 20; count++) await file.write(count, [Uint8Array.of(count)])
+      for (let count = 0; count < 20; count++) await writeAt(file, count, [Uint8Array.of(count)])
       sim.trace(name)
     }
     await Promise.all(['x', 'y', 'z'].map(work))

@@ -4,7 +4,7 @@ import { utf8 } from '../../../../../src/base/bytes.ts'
 import { clusterId, nodeId, offset } from '../../../../../src/base/id.ts'
 import { openSimHost } from '../../../../../src/edge/system/sim-host.ts'
 import { StorageFault } from '../../../../../src/engine/ports/fault.ts'
-import { type File } from '../../../../../src/engine/ports/file-store.ts'
+import { type File, writeAt } from '../../../../../src/engine/ports/file-store.ts'
 import { LogDirectory } from '../../../../../src/engine/storage/log-directory.ts'
 import { sizeOnlyPolicy } from '../../../../../src/engine/storage/log-policy.ts'
 import {
@@ -30,7 +30,7 @@ test('format rejects a directory that is already formatted or not empty', async 
     )
     await ports.files.makeDirectory('/b')
     const file = await ports.files.open('/b/letters', { mode: 'create' })
-    await file.write(0, [utf8('dear')])
+    await writeAt(file, 0, [utf8('dear')])
     await expect(LogDirectory.format({ ...ports, ...owner, path: '/b' })).rejects.toThrow(
       /^\/b is not empty: it contains letters/,
     )
@@ -55,11 +55,11 @@ test('open rejects a directory that is unformatted, foreign or in another format
     const directory = await open('/a')
     await directory.close()
     const marker = await ports.files.open('/a/sluice.properties', { mode: 'write' })
-    await marker.write(0, [utf8('format=7')])
+    await writeAt(marker, 0, [utf8('format=7')])
     const newer = open('/a')
     await expect(newer).rejects.toThrow('has format 7')
     await expect(newer).rejects.toThrow('start it with the version that wrote it, or a later one')
-    await marker.write(0, [utf8('format=1')])
+    await writeAt(marker, 0, [utf8('format=1')])
     const older = open('/a')
     await expect(older).rejects.toThrow('has format 1')
     await expect(older).rejects.toThrow(
@@ -187,7 +187,7 @@ test('an unreferenced segment file is kept, and removed only on demand', async (
     const { ports, process } = world.machine.start()
     const path = `${world.path}/segments/00ff00ff.segment`
     const file = await ports.files.open(path, { mode: 'create' })
-    await file.write(0, [new Uint8Array(500)])
+    await writeAt(file, 0, [new Uint8Array(500)])
     process.kill()
     const again = await world.open()
     expect(world.machine.disk.filePaths()).toContain(path)

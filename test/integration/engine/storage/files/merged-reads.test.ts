@@ -47,7 +47,7 @@ class WatchedReads {
         }
         return {
           read,
-          write: async (position, slices) => file.write(position, slices),
+          submit: file.submit.bind(file),
           sync: async () => file.sync(),
           size: async () => file.size(),
           allocate: async (length) => file.allocate(length),

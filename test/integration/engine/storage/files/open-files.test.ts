@@ -22,7 +22,7 @@ function watched(files: FileStore, open: Set<string>): FileStore {
       open.add(path)
       return {
         read: async (position, length) => file.read(position, length),
-        write: async (position, slices) => file.write(position, slices),
+        submit: file.submit.bind(file),
         sync: async () => file.sync(),
         size: async () => file.size(),
         allocate: async (length) => file.allocate(length),

@@ -37,7 +37,7 @@ class HeldReads {
             }
             return file.read(position, length)
           },
-          write: async (position, slices) => file.write(position, slices),
+          submit: file.submit.bind(file),
           sync: async () => file.sync(),
           size: async () => file.size(),
           allocate: async (length) => file.allocate(length),

@@ -44,16 +44,20 @@ async function openRecording(
   delayMs = 0,
 ): Promise<LogDirectory> {
   return openWithSegments(world, (file) => {
-    const write = file.write.bind(file)
-    const recording: typeof file.write = async (position, slices, cacheMode = 'cached') => {
+    const submit = file.submit.bind(file)
+    const recording: typeof submit = (write, listener) => {
+      const { position, slices, cacheMode = 'cached' } = write
       const bytes = Buffer.concat(slices)
       const isAligned = position % pageBytes === 0 && bytes.length % pageBytes === 0
       const tags = ['follower', 'leader'].filter((tag) => bytes.includes(tag))
       if (tags.length > 0) writes.push({ isAligned, cacheMode, tags })
-      if (delayMs > 0) await sleepOutside(world, delayMs)
-      await write(position, slices, cacheMode)
+      if (delayMs === 0) submit(write, listener)
+      else
+        world.scheduler.after(delayMs, () => {
+          submit(write, listener)
+        })
     }
-    return Object.assign(file, { write: recording })
+    return Object.assign(file, { submit: recording })
   })
 }
 

@@ -93,12 +93,14 @@ async function largestSyncMiB({
   const world = new StorageFixture({ seed: 3, host, settings })
   let largestBytes = 0
   const measured = (file: File): File => {
-    const [write, sync] = [file.write.bind(file), file.sync.bind(file)]
+    const [submit, sync] = [file.submit.bind(file), file.sync.bind(file)]
     let dirtyBytes = 0
     return Object.assign(file, {
-      write: async (...args: Parameters<File['write']>) => {
-        await write(...args)
-        for (const { length } of args[1]) dirtyBytes += length
+      submit: (...[write, listener]: Parameters<File['submit']>) => {
+        submit(write, (failure) => {
+          for (const { length } of write.slices) dirtyBytes += length
+          listener(failure)
+        })
       },
       sync: async () => {
         largestBytes = Math.max(largestBytes, dirtyBytes)

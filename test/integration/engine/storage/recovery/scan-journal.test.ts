@@ -61,7 +61,9 @@ function fileOf(bytes: Uint8Array): {
       reads.push(length)
       return Promise.resolve(bytes.slice(position, position + length))
     },
-    write: async () => Promise.reject(new Error('nothing is written')),
+    submit: () => {
+      throw new Error('nothing is written')
+    },
     sync: async () => Promise.resolve(),
     size: async () => Promise.resolve(bytes.length),
     allocate: async () => Promise.resolve(),

@@ -3,7 +3,7 @@
  * one that a log still writes to.
  */
 import { expect, test } from 'vitest'
-import { type File } from '../../../../../src/engine/ports/file-store.ts'
+import { type FileWrite } from '../../../../../src/engine/ports/file-store.ts'
 import { type Ports } from '../../../../../src/engine/ports/ports.ts'
 import { createLog, readAll } from '../../../../../src/sim/storage/storage-fixture.ts'
 import { expectIntact, withFixture, sleepOutside, Writer } from '../../../../sim/crash-matrix.ts'
@@ -34,7 +34,9 @@ class TornGroup {
         const file = await files.open(path, options)
         return {
           read: async (position, length) => file.read(position, length),
-          write: async (position, slices) => this.#write(path, file, [position, slices]),
+          submit: (write, listener) => {
+            if (!this.#blocks(path, write)) file.submit(write, listener)
+          },
           sync: async () => file.sync(),
           size: async () => file.size(),
           allocate: async (length) => file.allocate(length),
@@ -44,19 +46,14 @@ class TornGroup {
     }
   }
 
-  async #write(
-    path: string,
-    file: File,
-    [position, slices]: Parameters<File['write']>,
-  ): Promise<void> {
+  #blocks(path: string, { position, slices }: FileWrite): boolean {
     const [first] = slices
     if (path.endsWith('.segment') && position === 0 && first !== undefined) {
       const owner = new DataView(first.buffer, first.byteOffset).getUint32(ownerAt)
       if (owner !== 0) this.#owned.add(path)
     }
     if (position > 0 && this.#owned.has(path)) this.isTorn = true
-    if (this.isTorn && path.endsWith('.journal')) return new Promise<void>(() => undefined)
-    await file.write(position, slices)
+    return this.isTorn && path.endsWith('.journal')
   }
 }
 
