@@ -318,9 +318,11 @@ function acknowledge(item: PartitionCall, holder: Holder, config: GroupConfig): 
       .filter((one) => one.isDiscarded && one.holder?.memberId === holder.memberId)
       .map(({ first, last }) => ({ first: offset(first), last: offset(last) }))
     // Wait for a save even if nothing changed, because an earlier attempt may have applied the change without saving
-    // it.
-    if (acks.some(({ type, report }) => type !== 'renew' || report !== undefined))
-      item.version = share.state.version
+    // it. A plain renewal waits only if it reveals a discard, which the next leader must know too.
+    const isPlainRenewal = acks.every(
+      ({ type, report }) => type === 'renew' && report === undefined,
+    )
+    if (!isPlainRenewal || item.discarded.length > 0) item.version = share.state.version
   }
   if (share.state.version !== versionBefore || share.isSaveDue()) share.stateChanged()
 }

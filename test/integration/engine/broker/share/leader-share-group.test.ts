@@ -112,3 +112,53 @@ test('a rejected job is reported as dead although the first save of its status f
     transport: interceptedTransport(ports.transport, between),
   }))
 })
+
+// Otherwise the worker aborts its handler, and the next leader has neither the cancellation nor the attempt.
+test.each([
+  ['cancellation', { report: {} }],
+  ['purge', {}],
+])('a worker learns of the %s of its job only after that is saved', async (_name, discard) => {
+  const network = { failsSaves: false }
+  const between: Interceptor = async (api, forward) =>
+    api === 'save-share-state' && network.failsSaves
+      ? reject('UNKNOWN_SERVER_ERROR', 'the save failed')
+      : forward()
+  const play = async (fixture: BrokerFixture): Promise<void> => {
+    const topicId = await fixture.topic('jobs', [1])
+    const job = { first: offset(0), last: offset(0) }
+    const send = async (memberId: string, ...acknowledgements: Acknowledgement[]) => {
+      const partitions = [{ topicId, partition, acknowledgements, from: 'earliest' as const }]
+      const limits = { waitMsMax: 0, bytesMax: 1e6, recordCountMax: 1 - acknowledgements.length }
+      const worker = { lockMs: 30_000, isolation: 'uncommitted' as const }
+      const request = { groupId, memberId, worker, partitions, ...limits }
+      const outcome = await fixture.request(1, 'share-fetch', request)
+      return outcome.ok ? outcome.value.partitions[0] : undefined
+    }
+    const renew = async () => send('ann', { ...job, type: 'renew' })
+    await fixture.produce(1, topicId, { values: ['0'] })
+    await fixture.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+    await fixture.sleep(200)
+    for (const id of [1, 2])
+      await fixture.request(id, 'alter-share-offsets', { groupId, partitions: [] })
+    await fixture.sleep(200)
+    const replicas = [fixture.node(2).planned.id] as never
+    await fixture.request(1, 'alter-reassignments', {
+      partitions: [{ topic: shareStateTopic, partition, replicas }],
+    })
+    await fixture.sleep(500)
+    expect(await send('ann')).toMatchObject({ acquired: [job] })
+    network.failsSaves = true
+    expect(await renew()).not.toHaveProperty('acknowledgeError')
+    expect(await send('admin', { ...job, type: 'discard', ...discard })).toHaveProperty(
+      'acknowledgeError',
+    )
+    expect(await renew()).toHaveProperty('acknowledgeError')
+    network.failsSaves = false
+    const renewed = await renew()
+    expect([renewed?.acknowledgeError, renewed?.discarded]).toEqual([undefined, [job]])
+  }
+  await withBrokers(2, play, settings, (_, __, ports) => ({
+    ...ports,
+    transport: interceptedTransport(ports.transport, between),
+  }))
+})
