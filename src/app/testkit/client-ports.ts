@@ -6,7 +6,7 @@ import { systemPasswords } from '../../edge/system/security/system-passwords.ts'
 import { type ClientPorts } from '../../engine/client/cluster/cluster-view.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Compressor } from '../../engine/ports/compressor.ts'
-import { type Transport } from '../../engine/ports/transport.ts'
+import { type Transport, Channel } from '../../engine/ports/transport.ts'
 import { preventSkips } from '../../engine/runtime/skipped-time.ts'
 import { SimDisk } from '../../sim/disk/sim-disk.ts'
 import { simEntropy } from '../../sim/runtime/sim-entropy.ts'
@@ -105,20 +105,17 @@ function holdingTransport(transport: Transport, time: TestTime, clock: Clock): T
     ...transport,
     connect: (options) => {
       const channel = transport.connect(options)
-      return {
-        ...channel,
-        request: async (api, request, requestOptions) => {
-          if (api === 'fetch') return channel.request(api, request, requestOptions)
-          const release = time.hold()
-          const streams = api === 'streams-group-heartbeat' ? preventSkips(clock) : undefined
-          try {
-            return await channel.request(api, request, requestOptions)
-          } finally {
-            streams?.cancel()
-            release()
-          }
-        },
-      }
+      return Channel.from(channel, async (api, request, requestOptions) => {
+        if (api === 'fetch') return channel.request(api, request, requestOptions)
+        const release = time.hold()
+        const streams = api === 'streams-group-heartbeat' ? preventSkips(clock) : undefined
+        try {
+          return await channel.request(api, request, requestOptions)
+        } finally {
+          streams?.cancel()
+          release()
+        }
+      })
     },
   }
 }

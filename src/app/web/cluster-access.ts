@@ -21,7 +21,7 @@ import { errorOfRejection, rejectionOf } from '../../engine/client/errors.ts'
 import { type PartitionLeaders } from '../../engine/ports/partition-leaders.ts'
 import { type RequestHandler } from '../../engine/ports/request-handler.ts'
 import { localAddress, localTransport } from '../../engine/node-client/local-transport.ts'
-import { type Channel, type ListenOptions, type Transport } from '../../engine/ports/transport.ts'
+import { Channel, type ListenOptions, type Transport } from '../../engine/ports/transport.ts'
 import { Client } from '../sdk/client.ts'
 import { type SystemNode } from '../server/system-node.ts'
 
@@ -66,12 +66,8 @@ export class WebContext {
       const key = addressText(options)
       const channel = this.#channels.get(key) ?? ports.transport.connect(options)
       this.#channels.set(key, channel)
-      return {
-        request: async (api, request, requestOptions) =>
-          channel.request(api, request, requestOptions),
-        peer: () => channel.peer(),
-        close: async () => Promise.resolve(),
-      }
+      const { submit, peer } = channel
+      return new Channel({ submit, peer, close: async () => Promise.resolve() })
     }
     const transport = {
       probe: async (...call: Parameters<Transport['probe']>) => ports.transport.probe(...call),
@@ -252,27 +248,24 @@ export class ClusterAccess {
       connect: (options) => {
         const own = transport.connect({ ...options, ...localAddress })
         const channel = options.host === ownHost ? own : transport.connect(options)
-        return {
-          ...channel,
-          request: async (api, request, requestOptions) => {
-            const rejection =
-              api === 'change-scheduled'
-                ? await this.#authorizeScheduledChange(request as ChangeScheduledRequest)
-                : undefined
-            if (rejection !== undefined) return rejection
-            // Forward controller requests through this node, whose audit log and quotas know the caller.
-            const target = operationOf(api).viaBrokers === true ? own : channel
-            // A schedule belongs to the caller, also if this node forwards the request with its own credentials.
-            const { principal, peer } = this.#caller
-            const sent =
-              api === 'change-schedule' ? { ...request, onBehalfOf: { principal, peer } } : request
-            return target.request(api, sent, {
-              signal: this.#signal,
-              ...requestOptions,
-              caller: this.#caller,
-            })
-          },
-        }
+        return Channel.from(channel, async (api, request, requestOptions) => {
+          const rejection =
+            api === 'change-scheduled'
+              ? await this.#authorizeScheduledChange(request as ChangeScheduledRequest)
+              : undefined
+          if (rejection !== undefined) return rejection
+          // Forward controller requests through this node, whose audit log and quotas know the caller.
+          const target = operationOf(api).viaBrokers === true ? own : channel
+          // A schedule belongs to the caller, also if this node forwards the request with its own credentials.
+          const { principal, peer } = this.#caller
+          const sent =
+            api === 'change-schedule' ? { ...request, onBehalfOf: { principal, peer } } : request
+          return target.request(api, sent, {
+            signal: this.#signal,
+            ...requestOptions,
+            caller: this.#caller,
+          })
+        })
       },
     }
   }

@@ -33,7 +33,7 @@ export function executePlan<R>(executor: PlanExecutor<R>, request: R, step: Step
     const start = <A extends ApiName>(one: ConcurrentOperations[A]): void => {
       executor.call<A>(request, one, (outcome) => {
         one.onOutcome(outcome)
-        if (--pendingCount === 0) executePlan(executor, request, step.next())
+        if (--pendingCount === 0) continuePlan(executor, request, step.next())
       })
     }
     for (const one of step.operations) start(one)
@@ -47,6 +47,15 @@ function executeOne<R, A extends ApiName>(
   step: OperationSteps<unknown>[A],
 ): void {
   executor.call<A>(request, step, (outcome) => {
-    executePlan(executor, request, step.next(outcome))
+    continuePlan(executor, request, step.next(outcome))
   })
+}
+
+/** An outcome may arrive in the middle of the broker's work, where no further operation may start. */
+function continuePlan<R>(executor: PlanExecutor<R>, request: R, step: Step<unknown>): void {
+  if ('next' in step)
+    queueMicrotask(() => {
+      executePlan(executor, request, step)
+    })
+  else executor.finish(request, step)
 }

@@ -8,7 +8,7 @@ import { Defect } from '../../base/assert.ts'
 import { isTrackable, releaseSlice, retainSlice, trackBuffer } from '../../base/buffer-refcount.ts'
 import { type ProduceRequest } from '../../core/api/produce.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
-import { PendingResponse } from '../../engine/ports/pending-response.ts'
+import { serveRequest } from '../../engine/ports/pending-response.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
 import type { ListenOptions } from '../../engine/ports/transport.ts'
 import type { ItemBudget } from './item-budget.ts'
@@ -61,9 +61,7 @@ export function dispatch<A extends ApiName>(
   const onFault = (cause: unknown): void => {
     onOutcome(failureOf(service, cause, { api, peer: context.peer }))
   }
-  const handled = service.listen.handler.handle(api, request, context)
-  if (handled instanceof PendingResponse) handled.listen({ onOutcome, onFault })
-  else handled.then(onOutcome, onFault)
+  serveRequest(service.listen.handler, call, { onOutcome, onFault })
 }
 
 /** The reference of the frame itself keeps the request readable until its response has been built. */

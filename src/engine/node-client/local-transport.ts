@@ -6,7 +6,7 @@
 import { findListener } from '../../base/listener-name.ts'
 import { signalOf } from '../../core/api/abort-flag.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { reject, type Outcome } from '../../core/api/error-code.ts'
+import { reject } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type BrokerDescription, type MetadataResponse } from '../../core/api/metadata.ts'
 import { localNodePrincipal, type RequestContext } from '../../core/api/request-context.ts'
@@ -14,7 +14,7 @@ import { type Address } from '../../core/client/address.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import {
-  type Channel,
+  Channel,
   type ListenOptions,
   type RequestOptions,
   type Transport,
@@ -34,24 +34,19 @@ export function localTransport(
     connect: (options) => {
       if (options.host === localAddress.host) return local
       const other = transport.connect({ ...options, listener: listen.endpoint.listener })
-      return {
-        ...other,
-        request: async (api, request, requestOptions) => {
-          if (api === 'metadata') return local.request(api, request, requestOptions)
-          if (writesToScheduled(listen, request)) {
-            const message = `${scheduledTopic} accepts records only from the SDK, with deliverAtMs or delayMs`
-            return reject('INVALID_TOPIC_EXCEPTION', message)
-          }
-          // The other broker sees this node as its caller, so the real caller's ACLs and quotas are applied here.
-          const forwarder: RequestHandler = {
-            handle: async (same, part) => other.request(same, part, requestOptions),
-          }
-          const guarded = listen.guard?.(forwarder) ?? forwarder
-          return guarded.handle(api, request, contextOf(listen, clock, requestOptions))
-        },
-        peer: () => other.peer(),
-        close: async () => other.close(),
-      }
+      return Channel.from(other, async (api, request, requestOptions) => {
+        if (api === 'metadata') return local.request(api, request, requestOptions)
+        if (writesToScheduled(listen, request)) {
+          const message = `${scheduledTopic} accepts records only from the SDK, with deliverAtMs or delayMs`
+          return reject('INVALID_TOPIC_EXCEPTION', message)
+        }
+        // The other broker sees this node as its caller, so the real caller's ACLs and quotas are applied here.
+        const forwarder: RequestHandler = {
+          handle: async (same, part) => other.request(same, part, requestOptions),
+        }
+        const guarded = listen.guard?.(forwarder) ?? forwarder
+        return guarded.handle(api, request, contextOf(listen, clock, requestOptions))
+      })
     },
   }
 }
@@ -71,24 +66,17 @@ function isProduce(request: Apis[ApiName]['request']): request is Apis['produce'
 }
 
 function localChannel(listen: ListenOptions, clock: Clock): Channel {
-  return {
-    request: async <A extends ApiName>(
-      api: A,
-      request: Apis[A]['request'],
-      options: RequestOptions,
-    ): Promise<Outcome<Apis[A]['response']>> => {
-      const startMs = clock.nowMs()
-      const outcome = await listen.handler.handle(api, request, contextOf(listen, clock, options))
-      listen.onResponse?.('local', api, startMs, outcome)
-      if (outcome.ok && isMetadata(outcome.value)) {
-        const brokers = outcome.value.brokers.map((broker) => withReachableEndpoint(listen, broker))
-        return { ok: true, value: { ...outcome.value, brokers } }
-      }
-      return outcome
-    },
-    peer: () => undefined,
-    close: async () => Promise.resolve(),
-  }
+  const inProcess = { peer: () => undefined, close: async () => Promise.resolve() }
+  return Channel.from(inProcess, async (api, request, options) => {
+    const startMs = clock.nowMs()
+    const outcome = await listen.handler.handle(api, request, contextOf(listen, clock, options))
+    listen.onResponse?.('local', api, startMs, outcome)
+    if (outcome.ok && isMetadata(outcome.value)) {
+      const brokers = outcome.value.brokers.map((broker) => withReachableEndpoint(listen, broker))
+      return { ok: true, value: { ...outcome.value, brokers } }
+    }
+    return outcome
+  })
 }
 
 function contextOf(

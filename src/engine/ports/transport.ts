@@ -1,6 +1,6 @@
 /**
  * The ports for the network. Channels send typed requests to other nodes and correlate the responses. Listeners pass
- * incoming requests to a handler. Implemented by `edge/grpc` and `edge/listener`, and by `sim/sim-network`.
+ * incoming requests to a handler. Implemented by `edge/grpc` and `edge/listener`, and by `sim/network`.
  */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
@@ -58,22 +58,10 @@ export interface ResponseListener<R> {
   readonly onFault: (cause: unknown) => void
 }
 
-/**
- * A dedicated connection to one endpoint. Each stream opens with a Hello when its first request is sent. If the
- * connection breaks, every request in flight rejects with `TransportFault`. Later requests reconnect immediately, so
- * backoff is up to the caller. Requests of the same API keep their order on the wire.
- */
-export interface Channel {
-  readonly request: <A extends ApiName>(
-    api: A,
-    request: Apis[A]['request'],
-    options: RequestOptions,
-  ) => Promise<Outcome<Apis[A]['response']>>
-  /**
-   * Like `request`, but calls `listener` in the turn in which the response arrives, or at once if the request cannot be
-   * sent. Use it through `submitRequest`.
-   */
-  readonly submit?: <A extends ApiName>(
+/** What an implementation of a channel provides. */
+export interface ChannelPort {
+  /** Calls `listener` in the turn in which the response arrives, or at once if the request cannot be sent. */
+  readonly submit: <A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
@@ -84,15 +72,45 @@ export interface Channel {
   readonly close: () => Promise<void>
 }
 
-/** Sends a request without a promise, if the channel can. */
-export function submitRequest<A extends ApiName>(
-  channel: Channel,
-  call: { readonly api: A; readonly request: Apis[A]['request'] } & RequestOptions,
-  listener: ResponseListener<Apis[A]['response']>,
-): void {
-  const { api, request } = call
-  if (channel.submit !== undefined) channel.submit(api, request, call, listener)
-  else channel.request(api, request, call).then(listener.onOutcome, listener.onFault)
+/**
+ * A dedicated connection to one endpoint. Each stream opens with a Hello when its first request is sent. If the
+ * connection breaks, every request in flight fails with `TransportFault`. Later requests reconnect immediately, so
+ * backoff is up to the caller. Requests of the same API keep their order on the wire.
+ *
+ * It is a class so that no implementation or wrapper can make `request` and `submit` differ.
+ */
+export class Channel implements ChannelPort {
+  readonly submit: ChannelPort['submit']
+  readonly peer: ChannelPort['peer']
+  readonly close: ChannelPort['close']
+  readonly #port: ChannelPort
+
+  constructor(port: ChannelPort) {
+    this.#port = port
+    this.submit = port.submit.bind(port)
+    this.peer = port.peer.bind(port)
+    this.close = port.close.bind(port)
+  }
+
+  /** Creates a channel whose requests all go to an async function, such as one that wraps another channel. */
+  static from({ peer, close }: Omit<ChannelPort, 'submit'>, send: Channel['request']): Channel {
+    const submit: ChannelPort['submit'] = (api, request, options, { onOutcome, onFault }) => {
+      send(api, request, options).then(onOutcome, onFault)
+    }
+    return new Channel({ submit, peer, close })
+  }
+
+  /** `submit` as a promise. */
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
+  request<A extends ApiName>(
+    api: A,
+    request: Apis[A]['request'],
+    options: RequestOptions,
+  ): Promise<Outcome<Apis[A]['response']>> {
+    return new Promise((onOutcome, onFault) => {
+      this.#port.submit(api, request, options, { onOutcome, onFault })
+    })
+  }
 }
 
 /** The result of a probe. Only `refused` is evidence of a crash. */

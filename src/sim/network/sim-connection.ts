@@ -11,10 +11,12 @@ import { rejectUnservedApi } from '../../core/api/unserved-api.ts'
 import { type HelloAnswer } from '../../core/api/hello.ts'
 import { anonymous } from '../../core/api/request-context.ts'
 import { TransportFault, type TransportFaultCode } from '../../engine/ports/fault.ts'
+import { serveRequest } from '../../engine/ports/pending-response.ts'
 import {
   type ConnectOptions,
   type ListenOptions,
   type RequestOptions,
+  type ResponseListener,
 } from '../../engine/ports/transport.ts'
 import { type OrderedStream, type SimLinks } from './sim-links.ts'
 import { messageCopy } from './sim-message.ts'
@@ -162,47 +164,44 @@ export class SimConnection {
     })
   }
 
-  /**
-   * Sends a request as soon as the connection is open. Resolves with the response, or rejects with a transport fault.
-   */
-  async request<A extends ApiName>(
+  /** Sends a request as soon as the connection is open. If that resets the connection, `listener` may be called at once. */
+  submit<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
-  ): Promise<Outcome<Apis[A]['response']>> {
+    listener: ResponseListener<Apis[A]['response']>,
+  ): void {
     const id = this.#requestCount++
     const copy = messageCopy(request)
-    return new Promise((resolve, reject) => {
-      const settle = (): boolean => {
-        timer.cancel()
-        options.signal?.removeEventListener('abort', cancel)
-        return this.#pending.delete(id)
-      }
-      const fail = (fault: TransportFault): void => {
-        if (settle()) reject(fault)
-      }
-      const cancel = (): void => {
-        fail(new TransportFault('cancelled', `${api} to ${this.#target.host} was cancelled`))
-        this.#deps.links.transmit(this.stream(api, 'out'), () => {
-          this.#serving.get(id)?.abort()
-        })
-      }
-      const timer = this.#client.after(options.timeoutMs, () => {
-        fail(new TransportFault('timeout', `${api} to ${this.#target.host}: no response`))
+    const settle = (): boolean => {
+      timer.cancel()
+      options.signal?.removeEventListener('abort', cancel)
+      return this.#pending.delete(id)
+    }
+    const fail = (fault: TransportFault): void => {
+      if (settle()) listener.onFault(fault)
+    }
+    const cancel = (): void => {
+      fail(new TransportFault('cancelled', `${api} to ${this.#target.host} was cancelled`))
+      this.#deps.links.transmit(this.stream(api, 'out'), () => {
+        this.#serving.get(id)?.abort()
       })
-      this.#pending.set(id, {
-        api,
-        send: () => {
-          this.#send({ id, api, request: copy, timeoutMs: options.timeoutMs })
-        },
-        resolve: (outcome) => {
-          if (settle()) resolve(outcome as Outcome<Apis[A]['response']>)
-        },
-        reject: fail,
-      })
-      options.signal?.addEventListener('abort', cancel)
-      if (this.#state === 'open') this.#pending.get(id)?.send()
+    }
+    const timer = this.#client.after(options.timeoutMs, () => {
+      fail(new TransportFault('timeout', `${api} to ${this.#target.host}: no response`))
     })
+    this.#pending.set(id, {
+      api,
+      send: () => {
+        this.#send({ id, api, request: copy, timeoutMs: options.timeoutMs })
+      },
+      resolve: (outcome) => {
+        if (settle()) listener.onOutcome(outcome as Outcome<Apis[A]['response']>)
+      },
+      reject: fail,
+    })
+    options.signal?.addEventListener('abort', cancel)
+    if (this.#state === 'open') this.#pending.get(id)?.send()
   }
 
   /** Breaks the client end. All pending requests fail. */
@@ -287,19 +286,21 @@ export class SimConnection {
       signal: { enumerable: false },
       connection: { enumerable: false },
     })
-    const isServed = server.options.apis.includes(api)
-    const outcome: PromiseLike<Outcome<unknown>> = isServed
-      ? server.options.handler.handle(api, message.request, context)
-      : Promise.resolve(rejectUnservedApi(api))
-    outcome.then(
-      (value) => {
-        this.#respond(server, message, value)
-      },
-      (cause: unknown) => {
-        this.#deps.onDefect(server.host, cause)
-        this.#respond(server, message, reject('UNKNOWN_SERVER_ERROR', 'the node failed'))
-      },
-    )
+    const onOutcome = (outcome: Outcome<unknown>): void => {
+      try {
+        this.#respond(server, message, outcome)
+      } catch (cause) {
+        this.#deps.onDefect(server.host, cause) // As on a real server, it must not unwind the broker's work.
+      }
+    }
+    const onFault = (cause: unknown): void => {
+      this.#deps.onDefect(server.host, cause)
+      onOutcome(reject('UNKNOWN_SERVER_ERROR', 'the node failed'))
+    }
+    const { apis, handler } = server.options
+    if (apis.includes(api))
+      serveRequest(handler, { api, request: message.request, context }, { onOutcome, onFault })
+    else onOutcome(rejectUnservedApi(api))
   }
 
   #respond(

@@ -7,7 +7,7 @@ import { type Random } from '../../base/random.ts'
 import { protocolVersions } from '../../core/api/hello.ts'
 import { StorageFault, TransportFault } from '../../engine/ports/fault.ts'
 import {
-  type Channel,
+  Channel,
   type ConnectOptions,
   connectTimeoutMs,
   type Listener,
@@ -141,11 +141,16 @@ export class SimNetwork {
     let failureCount = 0
     const helloResponse = (): SimConnection['helloResponse'] => connection?.helloResponse
     let peer: SimConnection['helloResponse']
-    return {
-      request: async (api, request, requestOptions) => {
-        if (isClosed) throw new TransportFault('closed', 'the channel is closed')
-        if (requestOptions.signal?.aborted === true)
-          throw new TransportFault('cancelled', 'aborted before sending')
+    return new Channel({
+      submit: (api, request, requestOptions, listener) => {
+        if (isClosed) {
+          listener.onFault(new TransportFault('closed', 'the channel is closed'))
+          return
+        }
+        if (requestOptions.signal?.aborted === true) {
+          listener.onFault(new TransportFault('cancelled', 'aborted before sending'))
+          return
+        }
         peer = helloResponse() ?? peer
         if (connection?.isUsable !== true) {
           failureCount = helloResponse() === undefined ? failureCount + 1 : 0
@@ -153,7 +158,7 @@ export class SimNetwork {
           const timeoutMs = isReconnect ? reconnectTimeoutMs(failureCount) : connectTimeoutMs
           connection = this.#connect(from, options, timeoutMs)
         }
-        return connection.request(api, request, requestOptions)
+        connection.submit(api, request, requestOptions, listener)
       },
       peer: () => helloResponse() ?? peer,
       close: async () => {
@@ -167,7 +172,7 @@ export class SimNetwork {
           })
         return Promise.resolve()
       },
-    }
+    })
   }
 
   #connect(

@@ -1,5 +1,5 @@
 /** Intercepts the requests between clients and brokers, so that a scenario can record them or inject faults. */
-import { type Channel, type Transport } from '../../engine/ports/transport.ts'
+import { Channel, type Transport } from '../../engine/ports/transport.ts'
 
 /** Wraps a transport, so that the requests of each channel go through the function that `requestOf` returns for it. */
 export function wrapRequests(
@@ -10,11 +10,7 @@ export function wrapRequests(
     probe: async (...to) => transport.probe(...to),
     connect: (to) => {
       const channel = transport.connect(to)
-      return {
-        peer: () => channel.peer(),
-        close: async () => channel.close(),
-        request: requestOf(channel),
-      }
+      return Channel.from(channel, requestOf(channel))
     },
   }
 }

@@ -12,13 +12,14 @@ import { type Clock } from '../../../engine/ports/clock.ts'
 import { TransportFault } from '../../../engine/ports/fault.ts'
 import type { LogLevel, Telemetry } from '../../../engine/ports/telemetry.ts'
 import {
-  type Channel,
+  Channel,
   type ConnectOptions,
   type ProbeResult,
   reconnectTimeoutMs,
   type RequestOptions,
   type ResponseListener,
   type Transport,
+  type ChannelPort,
 } from '../../../engine/ports/transport.ts'
 import { type ClientTls } from '../../tls/client-handshake.ts'
 import { AddressRotation } from './address-rotation.ts'
@@ -58,10 +59,11 @@ export class GrpcTransport implements Transport {
 
   /** Creates a channel to one endpoint. It does not connect until its first request. */
   connect(options: ConnectOptions): Channel {
-    return new GrpcChannel(options, {
+    const port = new GrpcChannel(options, {
       ...this.#options,
       levelOf: (fault) => (options.role === 'broker' ? this.#levelOf(fault) : 'debug'),
     })
+    return new Channel(port)
   }
 
   #levelOf({ code, message }: TransportFault): LogLevel {
@@ -99,7 +101,7 @@ interface ChannelDeps extends GrpcTransportOptions {
   readonly levelOf: (fault: TransportFault) => LogLevel
 }
 
-class GrpcChannel implements Channel {
+class GrpcChannel implements ChannelPort {
   readonly #options: ConnectOptions
   readonly #deps: ChannelDeps
   /** Absent between nodes, whose addresses each stand for one node. */
@@ -115,17 +117,6 @@ class GrpcChannel implements Channel {
     this.#deps = deps
     const { host, port, role } = options
     this.#rotation = role === 'client' ? new AddressRotation(host, port) : undefined
-  }
-
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add promises to every request
-  request<A extends ApiName>(
-    api: A,
-    request: Apis[A]['request'],
-    options: RequestOptions,
-  ): Promise<Outcome<Apis[A]['response']>> {
-    return new Promise((onOutcome, onFault) => {
-      this.submit(api, request, options, { onOutcome, onFault })
-    })
   }
 
   submit<A extends ApiName>(

@@ -20,7 +20,7 @@ import { PartitionMap } from '../../../core/replica/partition-map.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { TransportFault } from '../../ports/fault.ts'
 import { type Ports } from '../../ports/ports.ts'
-import { type Channel, type ResponseListener, submitRequest } from '../../ports/transport.ts'
+import { type Channel, type ResponseListener } from '../../ports/transport.ts'
 import { Backoff } from '../../runtime/backoff.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { onAbort } from '../../runtime/on-abort.ts'
@@ -215,9 +215,10 @@ export class ReplicaFetcher {
     }
     this.#inFlight = request
     this.#isLeaderWoken = false
-    submitRequest(
-      open.channel,
-      { api: 'replica-fetch', request, timeoutMs: waitMsMax + responseGraceMs },
+    open.channel.submit(
+      'replica-fetch',
+      request,
+      { timeoutMs: waitMsMax + responseGraceMs },
       (this.#listener ??= this.#newListener()),
     )
   }

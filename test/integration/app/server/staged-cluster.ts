@@ -18,6 +18,7 @@ import { formatNode } from '../../../../src/engine/node/format-node.ts'
 import { Node } from '../../../../src/engine/node/node.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Ports } from '../../../../src/engine/ports/ports.ts'
+import { Channel } from '../../../../src/engine/ports/transport.ts'
 import { freePort } from '../../../processes/free-port.ts'
 import { cluster as id, deferred } from '../../../unit/edge/grpc/fixture.ts'
 
@@ -142,17 +143,13 @@ export class StagedCluster implements AsyncDisposable {
       const failIfBlocked = (api: ApiName): void => {
         if (this.blocked.has(api)) throw new TransportFault('refused', `${api} is blocked`)
       }
-      return {
-        peer: () => channel.peer(),
-        close: async () => channel.close(),
-        request: async (api, request, limits) => {
-          failIfBlocked(api)
-          const outcome = await channel.request(api, request, limits)
-          if (outcome.ok) this.onResponse(api, outcome.value)
-          failIfBlocked(api)
-          return outcome
-        },
-      }
+      return Channel.from(channel, async (api, request, limits) => {
+        failIfBlocked(api)
+        const outcome = await channel.request(api, request, limits)
+        if (outcome.ok) this.onResponse(api, outcome.value)
+        failIfBlocked(api)
+        return outcome
+      })
     }
     const open: Ports['stores']['open'] = async (path, options) => {
       const store = await ports.stores.open(path, options)

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/core/api/fetch.ts'
 import { rackAwareSelector } from '../../../../src/core/config/settings/replication-settings.ts'
 import { type ClientOptions } from '../../../../src/engine/client/client.ts'
-import { type Channel } from '../../../../src/engine/ports/transport.ts'
+import { Channel } from '../../../../src/engine/ports/transport.ts'
 import { type ClusterFixture, onCluster } from '../client/cluster-fixture.ts'
 import { numbers, storeSettings, TieredFixture } from '../tiered/tiered-fixture.ts'
 import { BrokerFixture, offsetsOf } from './broker-fixture.ts'
@@ -111,11 +111,7 @@ class RackFixture {
           sources.push(to.host)
         return outcome
       }
-      return {
-        peer: () => channel.peer(),
-        close: async () => channel.close(),
-        request: request as Channel['request'],
-      }
+      return Channel.from(channel, request as Channel['request'])
     }
     const client = this.on.newClient(
       { rack: 'b', ...clientOptions },

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { Channel } from '../../../../src/engine/ports/transport.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type PortsHook } from '../../../../src/sim/sim-cluster.ts'
 import { withBrokers, type BrokerFixture } from './broker-fixture.ts'
@@ -38,7 +39,7 @@ const slowVerification: PortsHook = (_, __, ports) => ({
         if (api === 'add-partitions-to-transaction') await sleep(ports.clock, delayMs)
         return outcome
       }
-      return Object.assign(channel, { request: delayed })
+      return Channel.from(channel, delayed)
     },
   },
 })

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { type Channel } from '../../../../src/engine/ports/transport.ts'
+import { Channel } from '../../../../src/engine/ports/transport.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type PortsHook } from '../../../../src/sim/sim-cluster.ts'
 import { type BrokerFixture, withBrokers } from './broker-fixture.ts'
@@ -91,7 +91,7 @@ test('a broker that waits for a slow controller turns to its successor at once',
           await sleep(ports.clock, limits.timeoutMs, limits.signal)
           throw new TransportFault(limits.signal?.aborted === true ? 'cancelled' : 'timeout', api)
         }
-        return Object.assign(channel, { request: delayed })
+        return Channel.from(channel, delayed)
       },
     },
   })

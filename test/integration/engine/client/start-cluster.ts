@@ -8,7 +8,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
-import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
+import { Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
 import { type ClusterFixture } from './cluster-fixture.ts'
 
 /** Starts a cluster that detects a dead broker quickly, and whose offsets topic has two partitions. */
@@ -100,7 +100,7 @@ export function interceptedTransport<T extends Pick<Transport, 'connect'>>(
     const channel = transport.connect(to)
     const request = async (...[api, body, mode]: Parameters<Channel['request']>) =>
       interceptor(api, async () => channel.request(api, body, mode), body)
-    return { ...channel, request: request as Channel['request'] }
+    return Channel.from(channel, request as Channel['request'])
   }
   return { ...transport, connect }
 }

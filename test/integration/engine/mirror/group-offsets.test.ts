@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { type Ports } from '../../../../src/engine/ports/ports.ts'
-import { type Channel } from '../../../../src/engine/ports/transport.ts'
+import { Channel } from '../../../../src/engine/ports/transport.ts'
 import { withKafkaSource, type MirrorFixture } from './mirror-fixture.ts'
 
 /** At least one of these groups has its coordinator on another broker, so its commits cross the network. */
@@ -119,7 +119,7 @@ function towardsOlderBrokers(ports: Ports): Ports {
       const { fencesOffsets: _, mirror: __, ...known } = body as Record<string, unknown>
       return channel.request(api, known, options)
     }
-    return { ...channel, request: request as Channel['request'] }
+    return Channel.from(channel, request as Channel['request'])
   }
   return { ...ports, transport: { ...ports.transport, connect } }
 }

@@ -4,18 +4,17 @@ import { clusterId, nodeId, partitionIndex, topicId } from '../../../../src/base
 import { reject } from '../../../../src/core/api/error-code.ts'
 import { localTransport } from '../../../../src/engine/node-client/local-transport.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
-import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
+import { Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
 
 const scheduledId = topicId(`${'A'.repeat(21)}g`)
 
 test('a request forwarded to another broker is authorized locally, with the ACLs of the original caller', async () => {
   const requested: string[] = []
-  const channel = {
-    request: async (api: string) => {
-      requested.push(api)
-      return Promise.resolve(reject('NOT_READY', 'reached'))
-    },
-  } as unknown as Channel
+  const idle = { peer: () => undefined, close: async () => Promise.resolve() }
+  const channel = Channel.from(idle, async (api) => {
+    requested.push(api)
+    return Promise.resolve(reject('NOT_READY', 'reached'))
+  })
   const others = { connect: () => channel } as unknown as Transport
   const listen = {
     endpoint: { listener: 'CLIENT', host: 'here', port: 1 },

@@ -23,7 +23,7 @@ import { NodeAudit } from '../../../../src/engine/node/security/node-audit.ts'
 import { NodeCounters } from '../../../../src/engine/node/node-counters.ts'
 import { NodeListeners } from '../../../../src/engine/node/listeners/node-listeners.ts'
 import { type AuditRecord } from '../../../../src/engine/ports/security/audit.ts'
-import { type ListenOptions } from '../../../../src/engine/ports/transport.ts'
+import { type ListenOptions, Channel } from '../../../../src/engine/ports/transport.ts'
 
 const ids = { open: topicId('AAECAwQFBgcICQoLDA0ODw'), hidden: topicId('EBESExQVFhcYGRobHB0eHw') }
 const allow = { patternType: 'literal', host: '*', operation: 'all', permission: 'allow' } as const
@@ -153,7 +153,8 @@ async function broker(current = image): Promise<{
     ['CONTROLLER', 'controller'],
   ] as const)
     await listeners.open({ endpoint: { listener, host: '', port: 0 }, role, protocol: 'PLAINTEXT' })
-  const transport = { connect: () => ({ request: handle }) } as never
+  const idle = { peer: () => undefined, close: async () => Promise.resolve() }
+  const transport = { connect: () => Channel.from(idle, handle) } as never
   return {
     handled,
     records,

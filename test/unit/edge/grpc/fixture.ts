@@ -63,19 +63,22 @@ export type Handlers = {
   readonly [A in ApiName]?: (
     request: Apis[A]['request'],
     context: RequestContext,
-  ) => Promise<Outcome<Apis[A]['response']>>
+  ) => PromiseLike<Outcome<Apis[A]['response']>>
 }
 
 export function handlerOf(handlers: Handlers): RequestHandler {
   return {
-    handle: async <A extends ApiName>(
+    handle: <A extends ApiName>(
       api: A,
       request: Apis[A]['request'],
       context: RequestContext,
-    ): Promise<Outcome<Apis[A]['response']>> => {
+    ): PromiseLike<Outcome<Apis[A]['response']>> => {
       const handler: Handlers[A] = handlers[api]
-      if (handler === undefined) return reject('INVALID_REQUEST', `no handler for ${api}`)
-      return handler(request, context)
+      // Not `async`, which would turn a `PendingResponse` into a promise.
+      return (
+        handler?.(request, context) ??
+        Promise.resolve(reject('INVALID_REQUEST', `no handler for ${api}`))
+      )
     },
   }
 }

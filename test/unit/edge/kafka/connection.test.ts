@@ -351,3 +351,32 @@ test('a short response shares no buffer with others, because it may wait for a s
   const [first, second] = [1, 2].map((id) => encodeResponse(api, id, {})[0].buffer)
   expect(first).not.toBe(second)
 })
+
+test('the watermarks of an empty fetch are looked up only after the broker has finished completing it', async () => {
+  const events: string[] = []
+  const nothing = { ok: true, value: { partitions: [] } } as const
+  const { listener, peer } = await open({
+    fetch: () => {
+      const response = new PendingResponse<typeof nothing.value>()
+      setImmediate(() => {
+        response.respond(nothing)
+        events.push('completed')
+      })
+      return response
+    },
+    'list-offsets': async () => {
+      events.push('list-offsets')
+      return Promise.resolve(nothing)
+    },
+  })
+  const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }]
+  peer.send(fetchApi, 11, 1, {
+    maxWaitMs: 100,
+    minBytes: 1,
+    topics: [{ topic: 'orders', partitions }],
+  } as never)
+  await peer.next()
+  expect(events).toEqual(['completed', 'list-offsets'])
+  await peer[Symbol.asyncDispose]()
+  await listener.close({ graceMs: 0 })
+})

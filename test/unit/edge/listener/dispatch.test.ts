@@ -35,3 +35,11 @@ test('an exception of the server terminates the process, and does not reach the 
   pending.respond(produced)
   expect(() => vi.runAllTimers()).toThrow('a bug in the encoder')
 })
+
+test('a request that starts from the response of another fails an assertion', () => {
+  vi.useFakeTimers()
+  dispatchProduce(() => {
+    dispatchProduce(() => undefined)
+  }).respond(produced)
+  expect(() => vi.runAllTimers()).toThrow('a request started in the listener')
+})

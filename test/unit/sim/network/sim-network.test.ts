@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { clusterId, epoch, nodeId, offset } from '../../../../src/base/id.ts'
 import { type QuorumFetchResponse } from '../../../../src/core/api/quorum.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
+import { PendingResponse } from '../../../../src/engine/ports/pending-response.ts'
 import { type Channel, type ListenOptions } from '../../../../src/engine/ports/transport.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
 import { SimMachine } from '../../../../src/sim/runtime/sim-machine.ts'
@@ -27,18 +28,23 @@ class Fixture {
   readonly client: SimMachine
   readonly defects: unknown[] = []
   received = 0
+  responseCount = 0
   handle: (signal: AbortSignal | undefined) => Promise<unknown> = async () => Promise.resolve()
 
   constructor(seed = 1) {
     this.sim = new SimScheduler({ seed, host })
-    this.network = new SimNetwork(this.sim, (_, cause) => this.defects.push(cause))
+    this.network = new SimNetwork(
+      this.sim,
+      (_, cause) => this.defects.push(cause),
+      () => (this.responseCount += 1),
+    )
     this.server = new SimMachine(this.sim, 'server')
     this.client = new SimMachine(this.sim, 'client')
   }
 
-  async serve(): Promise<void> {
+  async serve(own?: RequestHandler): Promise<void> {
     const { process } = this.server.start()
-    const handler: RequestHandler = {
+    const handler: RequestHandler = own ?? {
       handle: async (_, __, context) => {
         this.received += 1
         await this.handle(context.signal)
@@ -109,6 +115,25 @@ test('a request gets a response, and the Hello identifies the peer', async () =>
     expect(channel.peer()).toBeUndefined()
     expect(await sendRequest(channel)).toEqual({ ok: true, value: describeQuorum })
     expect(channel.peer()?.nodeId).toBe(1)
+  })
+})
+
+test('as on a real network, a response is sent and a failed send is reported in the same call', async () => {
+  const fixture = new Fixture()
+  await fixture.sim.run(async () => {
+    const pending = new PendingResponse<never>()
+    const events: unknown[] = []
+    await fixture.serve({ handle: () => pending })
+    fixture.sim.after(500, () => {
+      pending.respond({ ok: true, value: describeQuorum as never })
+      events.push(fixture.responseCount)
+    })
+    const channel = fixture.connect()
+    await sendRequest(channel)
+    await channel.close()
+    const note = (event: unknown) => events.push(event)
+    channel.submit('metadata', {}, { timeoutMs: 1 }, { onOutcome: note, onFault: note })
+    expect(events).toMatchObject([1, { code: 'closed' }])
   })
 })
 

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../../src/base/assert.ts'
 import { nodeId } from '../../../../../src/base/id.ts'
-import { type Transport } from '../../../../../src/engine/ports/transport.ts'
+import { type Transport, Channel } from '../../../../../src/engine/ports/transport.ts'
 import { type ClusterFixture, onCluster } from '../cluster-fixture.ts'
 
 test('the channel to an unregistered broker is closed once its last request has ended', async () => {
@@ -11,18 +11,15 @@ test('the channel to an unregistered broker is closed once its last request has 
     const ports = cluster.clientPorts()
     const connect: Transport['connect'] = (to) => {
       const channel = ports.transport.connect(to)
-      return {
-        peer: () => channel.peer(),
-        request: async (api, request, options) => {
-          const outcome = await channel.request(api, request, options)
-          if (options.timeoutMs === 12_345) await sleep(10_000)
-          return outcome
-        },
-        close: async () => {
-          closed.push(to.host)
-          await channel.close()
-        },
+      const close = async (): Promise<void> => {
+        closed.push(to.host)
+        await channel.close()
       }
+      return Channel.from({ peer: channel.peer, close }, async (api, request, options) => {
+        const outcome = await channel.request(api, request, options)
+        if (options.timeoutMs === 12_345) await sleep(10_000)
+        return outcome
+      })
     }
     const transport = { ...ports.transport, connect }
     const client = newClient({ bootstrap: 'node-1:7092' }, { ...ports, transport })

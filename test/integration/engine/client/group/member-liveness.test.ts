@@ -9,7 +9,7 @@ import { type GroupConsumer } from '../../../../../src/engine/client/group/group
 import { type GroupEvent } from '../../../../../src/engine/client/group/group-options.ts'
 import { reject } from '../../../../../src/core/api/error-code.ts'
 import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
-import { type Channel, type Transport } from '../../../../../src/engine/ports/transport.ts'
+import { Channel, type Transport } from '../../../../../src/engine/ports/transport.ts'
 import { Notifier } from '../../../../../src/engine/runtime/notifier.ts'
 import {
   type Interceptor,
@@ -32,15 +32,12 @@ function flakyClient(cluster: TestCluster) {
       await closing?.close()
     }
     open.add(disconnect)
-    return {
-      peer: () => channel?.peer(),
-      close: async () => channel?.close(),
-      request: async (api, request, options) => {
-        if (isDisconnected) throw new TransportFault('disconnected', 'the network is down')
-        channel ??= transport.connect(to)
-        return channel.request(api, request, options)
-      },
-    }
+    const current = { peer: () => channel?.peer(), close: async () => channel?.close() }
+    return Channel.from(current, async (api, request, options) => {
+      if (isDisconnected) throw new TransportFault('disconnected', 'the network is down')
+      channel ??= transport.connect(to)
+      return channel.request(api, request, options)
+    })
   }
   const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
   const client = new Client({ bootstrap }, { ...ports, transport: { ...transport, connect } })

@@ -289,20 +289,13 @@ test('records of a transaction that could not start are redelivered', async () =
   await onTestCluster(3, async ({ cluster, newClient }) => {
     const { transport } = cluster.clientPorts()
     let isLoading = true
-    const rejecting: Transport = {
-      probe: async (...to) => transport.probe(...to),
-      connect: (to) => {
-        const channel = transport.connect(to)
-        return {
-          peer: () => channel.peer(),
-          close: async () => channel.close(),
-          request: async (api, request, options) =>
-            isLoading && api === 'init-producer-id'
-              ? reject('COORDINATOR_LOAD_IN_PROGRESS', 'ask again')
-              : channel.request(api, request, options),
-        }
-      },
-    }
+    const rejecting = wrapRequests(
+      transport,
+      (channel) => async (api, request, options) =>
+        isLoading && api === 'init-producer-id'
+          ? reject('COORDINATOR_LOAD_IN_PROGRESS', 'ask again')
+          : channel.request(api, request, options),
+    )
     const client = newClient()
     for (const name of ['orders', 'invoices'])
       await client.admin.createTopic(name, { partitions: 1 })

@@ -17,7 +17,6 @@ import {
   topicId,
 } from '../../../../../src/base/id.ts'
 import { apiNames } from '../../../../../src/core/api/operations.ts'
-import { submitRequest } from '../../../../../src/engine/ports/transport.ts'
 import { arbitraries } from '../arbitraries.ts'
 import {
   hangingHandlers,
@@ -64,8 +63,7 @@ test('a submitted request calls its listener once, with the response or with the
         results.push(result)
         resolve()
       }
-      const call = { api: 'produce', request: produceOf(1), ...soon } as const
-      submitRequest(both.channel, call, { onOutcome: onResult, onFault: onResult })
+      both.channel.submit('produce', produceOf(1), soon, { onOutcome: onResult, onFault: onResult })
     })
   await submit()
   const inFlight = submit()
