@@ -49,13 +49,10 @@ export const responseBytesPerMsMin = 64
 /** Limit on the record bytes in a client's fetch response. A single larger batch is still returned complete. */
 export const fetchBytesMax = mib
 
-/**
- * Estimates the response size of a request: `bytesMax` for a fetch, capped at the 1 MiB that brokers send at once, and
- * otherwise 0.
- */
+/** The expected size of the response to a fetch. Even one with a small `bytesMax` gets a whole batch. */
 export function responseBytesOf(request: object): number {
-  const { bytesMax } = request as { readonly bytesMax?: unknown }
-  return typeof bytesMax === 'number' ? Math.min(bytesMax, mib) : 0
+  const onlyAcknowledges = 'recordCountMax' in request && request.recordCountMax === 0
+  return onlyAcknowledges ? 0 : fetchBytesMax
 }
 
 /** Request bytes per client stream that are not yet written to the socket. Further requests fail with `overloaded`. */

@@ -43,6 +43,9 @@ export interface HttpListener {
 const connectionCountMax = 512
 /** A connection is closed if it is idle, or stalls in the middle of a request, for this long. */
 const idleMsMax = 10_000
+/** The pipelined requests of a connection that may wait for the responses before them. */
+const pipelinedCountMax = 128
+const pipelinedCounts = new WeakMap<Socket, number>()
 
 /** Opens the port. Rejects with `TransportFault('refused')` if it is in use. */
 export async function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
@@ -50,7 +53,7 @@ export async function openHttpListener(options: HttpListenerOptions): Promise<Ht
   const scrape = createScraper(options.metrics)
   const server = createServer((request, response) => {
     const { socket } = request
-    socket.setTimeout(0)
+    if (response.socket !== null) socket.setTimeout(0)
     // A connection counts as idle once its response is written, even if the client has not read it yet.
     handleRequest(request, response, options, scrape)
       .catch(() => response.destroy())
@@ -172,7 +175,28 @@ async function handleRequest(
     if (reason === undefined) respond(response, 200, 'ready')
     else respond(response, 503, `not ready: ${reason}`)
   } else if (options.handler === undefined) respond(response, 404, 'not found')
-  else await options.handler(request, response)
+  else if (response.socket !== null || (await awaitTurn(request, response)))
+    await options.handler(request, response)
+  else
+    respond(
+      response,
+      429,
+      `more than ${pipelinedCountMax} pipelined requests: read their responses first`,
+    )
+}
+
+/**
+ * Waits until the earlier responses of the connection are written. Node would start all pipelined requests at once, and
+ * buffer their responses. Returns false if too many are waiting. Never settles if the connection closes first.
+ */
+async function awaitTurn({ socket }: IncomingMessage, response: ServerResponse): Promise<boolean> {
+  const count = pipelinedCounts.get(socket) ?? 0
+  if (count >= pipelinedCountMax) return false
+  pipelinedCounts.set(socket, count + 1)
+  await new Promise((resolve) => response.once('socket', resolve))
+  pipelinedCounts.set(socket, (pipelinedCounts.get(socket) ?? 1) - 1)
+  socket.setTimeout(0)
+  return true
 }
 
 type Scrape = () => Promise<Buffer>

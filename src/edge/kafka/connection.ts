@@ -61,6 +61,8 @@ interface InFlightRequest {
   readonly send: (parts: readonly Uint8Array[]) => void
 }
 
+const fetchApis: ReadonlySet<string> = new Set(['Fetch', 'ShareFetch'])
+
 export class KafkaConnection {
   readonly peer: string
   readonly #socket: Socket
@@ -125,9 +127,10 @@ export class KafkaConnection {
     this.#admission = new AdmissionQueue({
       budget: service.itemBudget,
       memory,
+      isAtLimit: this.#isAtLimit.bind(this),
       admit: (frame) => this.#admit(frame),
     })
-    this.#responses = new ResponseQueue(this.#send.bind(this))
+    this.#responses = new ResponseQueue(this.#send.bind(this), memory)
     this.#writer = new ResponseWriter(socket, memory, this.#markActive)
     this.#activeAtMs = service.clock.nowMs()
     readInto(socket, {
@@ -231,10 +234,14 @@ export class KafkaConnection {
     const context = new ServerRequestContext(caller, Infinity) // `#dispatch` sets the deadline.
     const releaseBytes = memory.holdForHandler(frame.length)
     const releaseItems = service.itemBudget.take(memory, itemCount)
+    // Whatever size a fetch requests, it gets at least one batch.
+    const expectedBytes = fetchApis.has(api.schema.name) ? fetchResponseBytesMax.alone : 0
+    memory.expect(expectedBytes)
     const enqueue = this.#responses.reserve(context)
     const send = (parts: readonly Uint8Array[]): void => {
       releaseBytes()
       enqueue(parts)
+      memory.expect(-expectedBytes)
       releaseItems()
     }
     const exchange = { header, api, context, frame, send }
@@ -348,16 +355,13 @@ export class KafkaConnection {
     step: OperationCall<A>,
     onOutcome: (outcome: Outcome<Apis[A]['response']>) => void,
   ): void {
-    const { service, memory } = this.#options
+    const { service } = this.#options
     const { context, frame } = exchange
     const startMs = service.clock.nowMs()
     context.deadlineAtMs = startMs + (step.timeoutMs ?? defaultTimeoutMs)
-    const expectedBytes = 'bytesMax' in step.request ? step.request.bytesMax : 0
-    memory.expect(expectedBytes)
     const call = { api: step.operation, request: step.request, context, frame }
     dispatch<A>(service, call, (outcome: Outcome<Apis[A]['response']>) => {
       service.listen.onResponse?.('kafka', step.operation, startMs, outcome)
-      memory.expect(-expectedBytes)
       if (!outcome.ok && outcome.code === 'THROTTLED') this.#throttle(throttleMs)
       onOutcome(outcome)
     })
@@ -396,14 +400,23 @@ export class KafkaConnection {
     this.#activeAtMs = this.#options.service.clock.nowMs()
   }
 
+  /** Whether the next request must wait. A waiting frame may itself fill the memory, so an idle connection starts it. */
+  #isAtLimit(): boolean {
+    const isBusy = this.#responses.count > 0 || this.#socket.writableLength > 0
+    return this.#isBackedUp() || (isBusy && this.#options.memory.isFull())
+  }
+
+  /** Whether the socket must not be read. */
   #mustWait(): boolean {
+    return this.#admission.isWaiting || this.#isBackedUp() || this.#reservation.isOutOfMemory()
+  }
+
+  #isBackedUp(): boolean {
     return (
-      this.#admission.isWaiting ||
       this.#responses.count >= requestCountMax ||
       this.#socket.writableLength >= unsentBytesMax ||
       this.#mutedUntilMs > 0 ||
-      this.#options.memory.isPipelineFull() ||
-      this.#reservation.isOutOfMemory()
+      this.#options.memory.isPipelineFull()
     )
   }
 
@@ -428,7 +441,9 @@ export class KafkaConnection {
   }
 
   #maybeResume(): void {
-    if (this.#isEnding || this.#stopWatching === undefined || this.#mustWait()) return
+    if (this.#isEnding || this.#stopWatching === undefined) return
+    this.#admission.retrySoon()
+    if (this.#mustWait()) return
     this.#stopWatching()
     this.#stopWatching = undefined
     this.#markActive()
@@ -436,9 +451,9 @@ export class KafkaConnection {
   }
 
   #close(): void {
+    this.#admission.close()
     this.#isEnding = true
     this.#stopWatching?.()
-    this.#admission.close()
     this.#reservation.release()
     this.#responses.abortPending()
     this.#options.memory.close()

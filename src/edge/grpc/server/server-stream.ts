@@ -6,6 +6,7 @@
  * - A request gets at most one response, and none after a Cancel.
  * - The stream is paused while it or its connection (`memory-pool.ts`) holds too many requests, request bytes or unsent
  *   responses. The peer's HTTP/2 window then fills, which applies backpressure.
+ * - A fetch starts only while its connection has memory for a response. Streams take turns for that memory.
  * - The stream is reset if the peer reads no response for a long time, so that responses are not held indefinitely.
  */
 import { type ServerDuplexStream } from '@grpc/grpc-js'
@@ -42,8 +43,6 @@ interface RunningRequest {
   readonly context: ServerRequestContext
   readonly deadlineAtMs: number
   readonly frameBytes: number
-  /** The expected maximum size of the response. */
-  readonly responseBytes: number
 }
 
 export interface ServerStreamOptions<A extends ApiName> {
@@ -63,6 +62,10 @@ export class ServerStream<A extends ApiName> {
   readonly #memory: ConnectionMemory
   /** Set while the stream is paused, and waits for its connection to release memory. */
   #unwatch: (() => void) | undefined
+  /** Whether requests are small and responses are large. */
+  readonly #isFetch: boolean
+  /** Set while a received fetch waits for memory. */
+  #stopWaiting: (() => void) | undefined
   /** Releases the stream's large flow control window. */
   #releaseWindow: (() => void) | undefined
   /** Undefined until the Hello is accepted. The principal of a connection or a SASL session never changes. */
@@ -79,6 +82,7 @@ export class ServerStream<A extends ApiName> {
 
   constructor(options: ServerStreamOptions<A>) {
     this.#options = options
+    this.#isFetch = options.api.endsWith('fetch')
     this.#running = new Deadlines(options.service.clock, (id, running) => {
       this.#expire(id, running)
     })
@@ -87,7 +91,11 @@ export class ServerStream<A extends ApiName> {
     this.#memory = service.memoryOf(this.#peer)
     limitReadAhead(call)
     call.on('data', (frame: CallFrame) => {
-      this.#receive(frame)
+      if (this.#isDraining || this.#isFinished) return
+      const { type } = frame.body
+      const needsMemory = this.#isFetch && type !== 'hello' && type !== 'cancel'
+      if (needsMemory && this.#memory.isFull()) this.#receiveLater(frame)
+      else this.#receive(frame)
     })
     call.on('end', () => {
       this.drain()
@@ -109,9 +117,25 @@ export class ServerStream<A extends ApiName> {
     this.#endWhenIdle()
   }
 
+  /** The stream keeps its place among the connection's watchers until the fetch has started. */
+  #receiveLater(frame: CallFrame): void {
+    const retry = (): void => {
+      if (this.#stopWaiting !== stop || this.#isFinished || this.#memory.isFull()) return
+      stop()
+      this.#stopWaiting = undefined
+      this.#receive(frame)
+      this.#updateBackpressure()
+    }
+    // Memory is often released while the broker is completing another request.
+    const stop = this.#memory.watch(() => {
+      queueMicrotask(retry)
+    })
+    this.#stopWaiting = stop
+    this.#updateBackpressure()
+  }
+
   #receive(call: CallFrame): void {
     const { correlationId, body } = call
-    if (this.#isDraining || this.#isFinished) return
     if (body.type === 'hello') {
       this.#onHello(body.hello)
     } else if (body.type === 'cancel') {
@@ -174,8 +198,8 @@ export class ServerStream<A extends ApiName> {
     }
     const { request, release } = admitted.value
     const context = new ServerRequestContext(caller, deadlineAtMs)
-    const responseBytes = responseBytesOf(request)
-    this.#running.add(correlationId, { context, deadlineAtMs, frameBytes, responseBytes })
+    const responseBytes = this.#isFetch ? responseBytesOf(request) : 0
+    this.#running.add(correlationId, { context, deadlineAtMs, frameBytes })
     this.#requestBytes += frameBytes
     if (api === 'produce' && this.#requestBytes > defaultWindowBytes / 2)
       this.#releaseWindow ??= service.widen(peer)
@@ -186,9 +210,11 @@ export class ServerStream<A extends ApiName> {
       releaseBytes()
       release()
       const running = this.#running.take(correlationId)
-      if (running === undefined) return
-      this.#respond(correlationId, outcome)
-      this.#onSettled(running)
+      if (running !== undefined) {
+        this.#respond(correlationId, outcome)
+        this.#onSettled(running)
+      }
+      this.#memory.expect(-responseBytes) // A cancelled fetch may have been reading until now.
     })
     this.#updateBackpressure()
   }
@@ -208,14 +234,9 @@ export class ServerStream<A extends ApiName> {
   }
 
   #onSettled(running: RunningRequest): void {
-    this.#releaseRequest(running)
+    this.#requestBytes -= running.frameBytes
     this.#updateBackpressure()
     this.#endWhenIdle()
-  }
-
-  #releaseRequest({ frameBytes, responseBytes }: RunningRequest): void {
-    this.#requestBytes -= frameBytes
-    this.#memory.expect(-responseBytes)
   }
 
   #respond(correlationId: number, outcome: Outcome<Apis[A]['response']>): void {
@@ -258,7 +279,7 @@ export class ServerStream<A extends ApiName> {
       this.#running.size >= streamRequestCountMax ||
       this.#requestBytes >= streamRequestBytesMax ||
       this.#unsentBytes >= streamUnsentBytesMax ||
-      this.#memory.isFull()
+      (this.#isFetch ? this.#stopWaiting !== undefined : this.#memory.isFull())
     if (isFull === (this.#unwatch !== undefined) || this.#isFinished) return
     this.#unwatch?.()
     this.#unwatch = isFull ? this.#memory.watch(this.#updateBackpressure.bind(this)) : undefined
@@ -283,19 +304,17 @@ export class ServerStream<A extends ApiName> {
     if (!this.#isDraining || this.#isFinished || this.#unsentBytes > 0) return
     const { call } = this.#options
     if (this.#expiry !== undefined) call.emit('error', sessionExpiredStatus(this.#expiry))
-    else if (this.#running.size === 0) call.end()
+    else if (this.#running.size === 0 && this.#stopWaiting === undefined) call.end()
   }
 
   #finish(): void {
     if (this.#isFinished) return
     this.#isFinished = true
     this.#unwatch?.()
+    this.#stopWaiting?.()
     this.#releaseWindow?.()
     this.#stallTimer?.cancel()
-    for (const running of this.#running.takeAll()) {
-      running.context.abort()
-      this.#releaseRequest(running)
-    }
+    for (const running of this.#running.takeAll()) running.context.abort()
     this.#memory.add(-this.#unsentBytes)
     this.#running.close()
     this.#options.onEnded()
