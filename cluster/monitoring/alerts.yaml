@@ -36,6 +36,14 @@ groups:
           summary: Partitions are under-replicated. One more failure may stop writes.
           action: Look for a broker that is down, slow or out of disk space; sluice topic describe --under-replicated lists the partitions.
           runbook_url: docs/operations/troubleshooting.md#replicas-are-out-of-sync
+      - alert: SluiceReplicaDiverged
+        expr: max(sluice_health_problems{duty="replication",condition="diverged"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A partition leader lacks committed records that a follower has.
+          action: Run sluice doctor for the partition, and choose the replica whose log continues.
+          runbook_url: docs/operations/restore-disk-copy.md#a-replica-has-diverged
       - alert: SluiceDiskFull
         expr: min(sluice_log_directory_takes_records) < 1
         for: 1m

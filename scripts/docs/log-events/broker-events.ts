@@ -88,6 +88,18 @@ export const storageEvents: LogEvents = {
     "A replica that may have a partition's latest records is in a directory that could not be opened.",
     'Restart the node when that directory can be opened.',
   ),
+  'directory-rolled-back': error(
+    'The directory was restored from an older copy. Its logs are not trusted until they have caught up with other replicas.',
+    'Keep the other nodes running. Partitions without another replica have lost their later records. See [Restore a disk from a copy](../operations/restore-disk-copy.md).',
+  ),
+  'replica-diverged': error(
+    'The leader lacks committed records of this follower, although no unclean election took place. The follower keeps them, and does not replicate.',
+    '[Choose the history that continues](../operations/restore-disk-copy.md#a-replica-has-diverged).',
+  ),
+  'checkpoint-file-failed': warn(
+    'A replica or quorum checkpoint could not be read or written. After a restart, elections may wait for more replicas.',
+    'Read `cause`, and check the disk with `sluice logdirs list`.',
+  ),
   'log-not-dropped': warn(
     'The files of a deleted or moved replica could not be removed.',
     'Read `cause`, and check the disk with `sluice logdirs list`.',

@@ -124,6 +124,10 @@ export const quorumEvents: LogEvents = {
     'This controller started as an observer, because it is new or has a new disk.',
     'Run `sluice quorum add-voter ID`. After a disk replacement, [remove the old voter first](../operations/replace-failed-disk.md#4-make-the-controller-a-voter-again).',
   ),
+  'quorum-election-delayed': warn(
+    'A bare majority of the voters is running, and waits for one more. `reason` is `restarted` if any of them may have an older copy of its disk, and `stale` if one does.',
+    'Start the other controllers. See [Restore a disk from a copy](../operations/restore-disk-copy.md#when-an-election-waits).',
+  ),
   'quorum-short-of-mark': warn(
     "This voter's metadata log is shorter than what it acknowledged. It catches up from the leader.",
     'Keep the other controllers running until `sluice quorum status` shows no lag. Check that the disk honors fsync.',

@@ -120,6 +120,12 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         'This ends when those jobs finish or the lookahead is full. Check whether they are slow or being retried. The metric sluice_share_group_lookahead_paused names the group.',
       ],
     },
+    replication: {
+      diverged: ({ topics }) => [
+        `The leader of a partition of ${topics} lacks committed records, because disks were restored from older copies`,
+        'The replica that has them keeps them, and does not replicate. To choose the replica whose log continues, see --replica in: sluice elect unclean --help',
+      ],
+    },
     tables: {
       failing: ({ topics }) => [
         `The Iceberg table of ${topics} is failing`,

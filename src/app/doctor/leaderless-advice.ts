@@ -1,7 +1,7 @@
 /**
  * The next step for partitions without a leader, for `sluice doctor` and `sluice topic describe`. An unclean election is
- * advised only when every replica is online, so that no replica that could still return has more records. After a quorum
- * recovery it is also named as the way to end the wait.
+ * advised only when every replica is online, so that no replica that could still return has more records. Where an
+ * election waits to compare logs, it is also named as the way to end the wait.
  */
 import { isRecovering } from '../../core/controller/cluster/recovery.ts'
 import { commandLine } from '../../base/command-line.ts'
@@ -34,7 +34,9 @@ export function adviseLeaderless(
 ): string {
   const wait = describeRecoveryWait(partitions, { fencedIds, faultyIds }, topic)
   if (wait !== undefined) return wait
-  // An ELR member has every acknowledged record, so the other replicas of its partition do not matter.
+  const comparison = describeComparisonWait(partitions, { fencedIds, faultyIds }, topic)
+  if (comparison !== undefined) return comparison
+  // Without an online ELR member, the other replicas of its partition cannot end the wait.
   const awaited = new Set(
     partitions.flatMap(({ elr, replicas }) => (elr.length > 0 ? elr : replicas)),
   )
@@ -48,6 +50,29 @@ export function adviseLeaderless(
     return 'A replica with all acknowledged records is starting. If no leader follows, see: sluice logdirs list'
   const command = commandLine('elect unclean', [], { topic })
   return `All replicas are online, but none is known to have all acknowledged records. To continue with the most complete one: ${command}`
+}
+
+/** An online ELR member that is not elected has a log that may have been rolled back, and waits for other replicas. */
+function describeComparisonWait(
+  partitions: readonly LeaderlessPartition[],
+  { fencedIds, faultyIds }: BrokerHealth,
+  topic: string | undefined,
+): string | undefined {
+  const isOffline = (id: number): boolean => fencedIds.includes(id) || faultyIds.includes(id)
+  const waiting = partitions.filter(
+    ({ elr, replicas }) => !elr.every(isOffline) && replicas.some(isOffline),
+  )
+  if (waiting.length === 0) return undefined
+  const listOf = (ids: readonly number[]): string =>
+    [...new Set(ids)].toSorted((left, right) => left - right).join(', ')
+  const online = listOf(waiting.flatMap(({ elr }) => elr.filter((id) => !isOffline(id))))
+  const awaited = listOf(
+    waiting.flatMap(({ elr, replicas }) =>
+      (elr.some(isOffline) ? elr : replicas).filter(isOffline),
+    ),
+  )
+  const command = commandLine('elect unclean', [], { topic })
+  return `The election waits for broker ${awaited}, because broker ${online} has restarted and its disk may be an older copy. Start broker ${awaited} with all of its log directories, and replace lost disks with empty ones. If no disk was restored, you can continue without it: ${command} --force`
 }
 
 /** After a quorum recovery the ELR may be stale, so the first election waits for replicas outside it too. */

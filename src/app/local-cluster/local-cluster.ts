@@ -8,7 +8,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { commandLine } from '../../base/command-line.ts'
 import { removeCluster, requireClusterOrEmpty } from './cluster-dir.ts'
 import { LocalClusterError } from './local-cluster-error.ts'
-import { type StartedNode, spawnNode, waitForExit, waitForReady } from './node-process.ts'
+import {
+  isElectionDelayed,
+  type StartedNode,
+  spawnNode,
+  waitForExit,
+  waitForReady,
+} from './node-process.ts'
 import { type ClusterShape, firstUsedPort, planNodes } from './plan.ts'
 import {
   type ProcessIdentity,
@@ -216,7 +222,7 @@ export class LocalCluster {
   async #startAll(ids: readonly number[]): Promise<boolean> {
     const started = await withStateLocked(this.#dir, async () => this.#spawnStopped(ids))
     try {
-      const hasQuorum = async (): Promise<boolean> => hasVoterMajority((await this.#state()).nodes)
+      const hasQuorum = async (): Promise<boolean> => hasEnoughVoters((await this.#state()).nodes)
       const wait = { limitMs: readyTimeoutMs, hasQuorum }
       const areReady = await Promise.all(
         Array.from(started, async ([id, one]) => waitForReady(one, wait).catch(startFailureOf(id))),
@@ -318,9 +324,11 @@ function processStateOf(node: LocalNode): ProcessState {
 }
 
 /** Whether a majority of the voters is running. */
-function hasVoterMajority(nodes: readonly LocalNode[]): boolean {
+function hasEnoughVoters(nodes: readonly LocalNode[]): boolean {
   const voters = nodes.filter(({ roles }) => roles.includes('controller'))
-  return voters.filter((node) => processStateOf(node) !== 'gone').length * 2 > voters.length
+  const running = voters.filter((node) => processStateOf(node) !== 'gone')
+  if (running.length === voters.length) return true
+  return running.length * 2 > voters.length && !running.some(({ dir }) => isElectionDelayed(dir))
 }
 
 async function stopNode({ process: identity }: LocalNode): Promise<void> {

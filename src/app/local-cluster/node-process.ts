@@ -17,6 +17,7 @@ export interface StartedNode {
 
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const ownProgram = fileURLToPath(new URL(`../server/main.${extension}`, import.meta.url))
+const logTailBytes = 16_384
 const pollMs = 10
 
 export function logFileOf(nodeDir: string): string {
@@ -99,6 +100,13 @@ export async function waitForReady(
       )
     await pause(pollMs)
   }
+}
+
+/** Whether a starting node has logged that a majority of the voters waits for one more. */
+export function isElectionDelayed(nodeDir: string): boolean {
+  const path = logFileOf(nodeDir)
+  const log = readFrom(path, Math.max(0, statSync(path).size - logTailBytes))
+  return log.lastIndexOf('quorum-election-delayed') > log.lastIndexOf('sluice ready ')
 }
 
 /** Resolves to true when the process has exited, or to false after `limitMs`. */

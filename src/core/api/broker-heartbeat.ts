@@ -3,6 +3,7 @@ import {
   brokerEpoch,
   count,
   directoryId,
+  enumOf,
   epoch,
   flag,
   list,
@@ -30,6 +31,13 @@ export const movedReplica = shape({
 })
 export type MovedReplica = Value<typeof movedReplica>
 
+/**
+ * Why a log that was found at startup may lack records that it acknowledged: its directory may have been restored from
+ * an older copy (`unverified`), or certainly was (`stale`).
+ */
+const logDoubt = enumOf(['unverified', 'stale'])
+export type LogDoubt = Value<typeof logDoubt>
+
 /** The end of this broker's log for a leaderless partition, as in Kafka's GetReplicaLogInfo (KIP-966). */
 const leaderlessLog = shape({
   topicId,
@@ -41,6 +49,12 @@ const leaderlessLog = shape({
   endOffset: offset,
   /** The broker cannot open the log. */
   isOffline: optional(trueOrAbsent),
+  startOffset: optional(offset),
+  lastEpochStartOffset: optional(offset),
+  /** The end of the records that the replica knows to be committed, and the epoch of the last one. */
+  committedOffset: optional(offset),
+  committedEpoch: optional(epoch),
+  doubt: optional(logDoubt),
 })
 export type LeaderlessLog = Value<typeof leaderlessLog>
 
@@ -69,6 +83,8 @@ export const brokerHeartbeat = {
     leaderless: optional(shape({ logs: list(leaderlessLog) })),
     /** The brokers that this one has not reached since they registered. Absent if it does not check. */
     unreached: optional(brokerList),
+    /** The log of one of its ELR members is in doubt, so an election must wait for that log's report. */
+    hasLogsInDoubt: optional(trueOrAbsent),
   }),
   /** The broker's current state according to the controller. */
   response: shape({

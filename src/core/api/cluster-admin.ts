@@ -183,6 +183,8 @@ export const electLeaders = {
     isUnclean: optional(trueOrAbsent),
     /** With `isUnclean`: elects even an empty replica on a replaced disk while other replicas are offline. */
     isForced: optional(trueOrAbsent),
+    /** With `isUnclean`: elects this replica, even if the partition has a leader. */
+    replica: optional(nodeId),
   }),
   /** The partitions that were requested or whose leader changed. */
   response: shape({ partitions: list(shape({ topic: text, partition, error: optional(error) })) }),

@@ -16,6 +16,7 @@ export const dutyConditions = {
   schedules: ['blocked', 'dead-lettered', 'skipped', 'offline', 'late'],
   queues: ['lookahead-full', 'lookahead-paused'],
   tables: ['failing', 'paused', 'offline', 'behind'],
+  replication: ['diverged'],
 } as const
 
 export type Duty = keyof typeof dutyConditions

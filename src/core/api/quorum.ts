@@ -14,6 +14,8 @@ import {
   list,
   nodeId,
   emptyMessage,
+  nonEmptyList,
+  trueOrAbsent,
   offset,
   optional,
   real,
@@ -34,6 +36,13 @@ export const quorumLeader = shape({
 })
 export type QuorumLeader = Value<typeof quorumLeader>
 
+/** How often a voter has written its checkpoint. A lower number than before reveals a rollback of its disk. */
+const voterGeneration = shape({ directoryId, generation: count })
+export type VoterGeneration = Value<typeof voterGeneration>
+
+/** The highest generation of each voter that the sender knows. */
+const generations = nonEmptyList(voterGeneration)
+
 export const vote = {
   /** Requests a vote or pre-vote from one voter. */
   request: shape({
@@ -46,7 +55,16 @@ export const vote = {
     lastOffset: offset,
     isPreVote: flag,
   }),
-  response: shape({ error: optional(errorCode), leader: quorumLeader, isGranted: flag }),
+  response: shape({
+    error: optional(errorCode),
+    leader: quorumLeader,
+    isGranted: flag,
+    generations,
+    /** The generation that the voter started with. Absent once it has caught up with a leader. */
+    unverifiedGeneration: optional(count),
+    /** The voter has lost entries that it acknowledged, and votes for no candidate. */
+    abstains: optional(trueOrAbsent),
+  }),
 }
 export type VoteRequest = Value<typeof vote.request>
 export type VoteResponse = Value<typeof vote.response>
@@ -105,6 +123,7 @@ export const quorumFetch = {
     endpoint: optional(endpoint),
     /** The highest `metadata.version` whose records the replica can read. Older releases omit it. */
     metadataVersionMax: optional(count),
+    generations,
   }),
   /** Carries record batches, a diverging epoch to truncate to, or a snapshot to fetch. */
   response: shape({
@@ -117,6 +136,7 @@ export const quorumFetch = {
     snapshot: optional(snapshotId),
     /** Complete batches in offset order. Empty if `diverging` or `snapshot` is set. */
     records,
+    generations,
   }),
 }
 export type QuorumFetchRequest = Value<typeof quorumFetch.request>

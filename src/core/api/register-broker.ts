@@ -58,6 +58,16 @@ export type DirectoryReport = Value<typeof directoryReport>
 /** Range of levels of a feature that the broker supports. */
 const featureRange = shape({ name: text, min: integer, max: integer })
 
+/** A broker lists this feature if it has recorded its incarnation ID in all of its directories. It is never finalized. */
+export const replicaCheckpointFeature = { name: 'replica.checkpoint.version', min: 1, max: 1 }
+
+const previousRegistration = shape({
+  incarnationId,
+  /** The directories in whose replica checkpoint that incarnation recorded its ID. */
+  checkpointedDirectoryIds: list(directoryId),
+})
+export type PreviousRegistration = Value<typeof previousRegistration>
+
 export const registerBroker = {
   /**
    * Registers a new incarnation of a broker. With the same ID and directory, it immediately supersedes the previous
@@ -80,8 +90,8 @@ export const registerBroker = {
      */
     hasUnopenedDirectory: flag,
   }),
-  /** The epoch that every later request of this incarnation carries. */
-  response: shape({ brokerEpoch }),
+  /** The epoch that every later request of this incarnation carries, and the registration that it replaced. */
+  response: shape({ brokerEpoch, previous: optional(previousRegistration) }),
 }
 export type RegisterBrokerRequest = Value<typeof registerBroker.request>
 export type RegisterBrokerResponse = Value<typeof registerBroker.response>

@@ -46,6 +46,8 @@ export const replicaPosition = shape({
    * The follower's directory accepts no writes. It wants no records, and only reports the leader epoch that it follows.
    */
   isFull: optional(trueOrAbsent),
+  /** The compacted log was found at startup, and may be an older copy that has missed tombstones. */
+  mayMissTombstones: optional(trueOrAbsent),
 })
 export type ReplicaPosition = Value<typeof replicaPosition>
 

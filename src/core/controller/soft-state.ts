@@ -4,6 +4,7 @@
  */
 import { type IncarnationId, type NodeId, type Offset, type TopicId } from '../../base/id.ts'
 import { type QuorumReplica } from '../api/quorum.ts'
+import { type BrokerRegistration } from '../metadata/image/image.ts'
 import { type LogReports } from './election/log-reports.ts'
 
 /** A controller node that replicates the metadata log, as a voter or an observer. */
@@ -16,6 +17,10 @@ export interface SoftState {
   readonly isAlive: (id: NodeId) => boolean
   /** Whether this controller has seen the incarnation registered. It remembers only the last few of each broker. */
   readonly wasRegistered: (id: NodeId, incarnationId: IncarnationId) => boolean
+  /** The registration that this one replaced, if this controller saw it. */
+  readonly predecessorOf?: (broker: BrokerRegistration) => BrokerRegistration | undefined
+  /** Whether a new process of the broker is registering, and this controller has never heard from the registered one. */
+  readonly isRestarting?: (id: NodeId) => boolean
   /** The offset up to which the broker has applied the metadata log, from its last heartbeat. */
   readonly appliedOffsetOf: (id: NodeId) => Offset | undefined
   /** Whether the broker has been unfenced long enough to get its leaderships back. */

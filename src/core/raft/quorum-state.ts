@@ -55,6 +55,7 @@ export class QuorumState {
   readonly localEndpoint: Endpoint | undefined
   readonly timeouts: AdaptiveTimeouts
   readonly random: Random
+  readonly guard: RaftStart['guard']
   readonly #snapshots: Snapshots
   #epochs: EpochHistory
   #voters: VoterHistory
@@ -82,6 +83,7 @@ export class QuorumState {
     this.localEndpoint = start.localEndpoint
     this.timeouts = new AdaptiveTimeouts(start.times)
     this.random = start.random
+    this.guard = start.guard
     const { start: logStart = logBeginning, snapshots = [], endOffset } = start.log
     this.#snapshots = new Snapshots(logStart, snapshots)
     const epochs = new EpochHistory(start.log.epochs)

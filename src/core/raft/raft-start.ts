@@ -11,6 +11,7 @@ import { type ElectionState } from './election-state.ts'
 import { type RaftTimes } from './adaptive-timeouts.ts'
 import { logBeginning } from './snapshots.ts'
 import { type VoterSetEntry } from './voter-set.ts'
+import { type RollbackGuard } from './rollback-guard.ts'
 
 /** The state of the log at startup. */
 export interface RaftLog {
@@ -35,6 +36,8 @@ export interface RaftStart {
   readonly log: RaftLog
   readonly times: RaftTimes
   readonly random: Random
+  /** It outlives this instance, because a disk is rolled back only between processes. Without it, the log is trusted. */
+  readonly guard?: RollbackGuard
 }
 
 /** The log and snapshots that a replica finds on its disk. */

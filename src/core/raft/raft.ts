@@ -8,7 +8,12 @@ import { unreachable } from '../../base/assert.ts'
 import { offset, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { type Endpoint } from '../api/endpoint.ts'
 import { reject } from '../api/error-code.ts'
-import { type QuorumLeader, type QuorumReplica, type SnapshotId } from '../api/quorum.ts'
+import {
+  type QuorumLeader,
+  type QuorumReplica,
+  type SnapshotId,
+  type VoteResponse,
+} from '../api/quorum.ts'
 import { type RaftEvent } from './event.ts'
 import { QuorumState } from './quorum-state.ts'
 import { type RaftStart } from './raft-start.ts'
@@ -152,9 +157,11 @@ export class Raft {
         this.#state.timeouts.notePartitionCount(event.count)
         return
       case 'request':
+        if (event.request.api === 'quorum-fetch') this.#learnGenerations(event.request)
         this.#transition(handleRequest(this.#state, this.#role, event, nowMs), nowMs)
         return
       case 'response':
+        if ('generations' in event.response) this.#learnGenerations(event.response)
         this.#observeLeader(event.response.leader, nowMs)
         this.#transition(this.#role.onResponse(event.requestId, event.response, nowMs), nowMs)
         return
@@ -189,6 +196,13 @@ export class Raft {
       default:
         unreachable(event)
     }
+  }
+
+  /** Only voters are remembered, so that no sender can grow the list. */
+  #learnGenerations({ generations }: Pick<VoteResponse, 'generations'>): void {
+    const { voters } = this.#state.voters()
+    const ids = [this.#state.local, ...voters].map(({ directoryId }) => directoryId)
+    this.#state.guard?.learn(generations?.filter(({ directoryId }) => ids.includes(directoryId)))
   }
 
   #refuseChange(requestId: number): void {
@@ -265,7 +279,7 @@ export class Raft {
       case 'prospective':
         return new Prospective(this.#state, nowMs, formerLeader)
       case 'candidate':
-        return new Candidate(this.#state, nowMs)
+        return new Candidate(this.#state, nowMs, next.skipsEpochs === true)
       case 'leader':
         return new Leader(this.#state, nowMs, next.grantingVoters)
       case 'follower':

@@ -110,6 +110,7 @@ function handleVote(
   }
   const isUpToDate = state.isUpToDate(request.lastEpoch, request.lastOffset)
   const isGranted =
+    state.guard?.mayLead({ epoch: request.lastEpoch, endOffset: request.lastOffset }) !== false &&
     state.mayVote() &&
     isUpToDate &&
     (request.isPreVote
@@ -121,8 +122,25 @@ function handleVote(
   }
   if (request.isPreVote && !isUpToDate && role instanceof Prospective)
     role.retryVoter(request.candidate)
-  state.respond({ api: 'vote', requestId, leader: state.currentLeader(), isGranted })
+  state.respond({
+    api: 'vote',
+    requestId,
+    leader: state.currentLeader(),
+    isGranted,
+    ...rollbackEvidence(state),
+  })
   return next
+}
+
+/** What the candidate's `RollbackGuard` needs to weigh this node's vote. */
+function rollbackEvidence(state: QuorumState): Partial<api.VoteResponse> {
+  if (state.guard === undefined) return {}
+  const { unverifiedGeneration } = state.guard.grant()
+  return {
+    generations: state.guard.generations(),
+    ...(unverifiedGeneration !== undefined && { unverifiedGeneration }),
+    ...(!state.mayVote() && { abstains: true }),
+  }
 }
 
 /** A node votes once per epoch, and never in an epoch that already has a leader. */

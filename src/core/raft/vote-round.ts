@@ -5,12 +5,15 @@
 import { type VoteResponse, type ReplicaKey } from '../api/quorum.ts'
 import { type VoterAddress } from '../record/control-record.ts'
 import { type QuorumState } from './quorum-state.ts'
+import { type Grant, type WonRound } from './rollback-guard.ts'
 
 interface VoterState {
   readonly voter: VoterAddress
   vote: 'none' | 'granted' | 'refused'
   requestId: number | undefined
   retryAtMs: number
+  response?: VoteResponse
+  hasFailed?: boolean
 }
 
 /** The node always votes for itself, but that vote counts only if it is a voter. */
@@ -52,6 +55,32 @@ export class VoteRound {
     ]
   }
 
+  /** Describes a round that is won. */
+  summary(hasTimedOut: boolean): WonRound {
+    const state = this.#state
+    const withVote = (vote: VoterState['vote']): readonly VoterState[] =>
+      this.#voterStates.filter((one) => one.vote === vote)
+    const grants = withVote('granted').map(({ voter, response }): Grant => ({
+      directoryId: voter.directoryId,
+      unverifiedGeneration: response?.unverifiedGeneration,
+    }))
+    if (state.guard !== undefined && state.isVoter()) grants.push(state.guard.grant())
+    // A voter that has lost entries or its whole disk has nothing to wait for. One whose disk is full may return.
+    const refusals = withVote('refused')
+      .map(({ response }) => response)
+      .filter((one) => one?.abstains !== true && one?.error !== 'INCONSISTENT_VOTER_SET')
+    const haltedCount = refusals.filter((one) => one?.error === 'KAFKA_STORAGE_ERROR').length
+    return {
+      grants,
+      majorityCount: state.voters().majorityCount(),
+      voterCount: state.voters().voters.length,
+      rejectedCount: refusals.length - haltedCount,
+      silentCount: withVote('none').length + haltedCount,
+      isOpen: !hasTimedOut && withVote('none').some(({ hasFailed }) => hasFailed !== true),
+      log: { epoch: state.lastEpoch(), endOffset: state.logEnd() },
+    }
+  }
+
   /** When the next retry is due. */
   nextDeadlineMs(): number {
     return this.#voterStates
@@ -86,6 +115,7 @@ export class VoteRound {
   onResponse(requestId: number, response: VoteResponse): void {
     const voterState = this.#voterStates.find((one) => one.requestId === requestId)
     if (voterState === undefined || voterState.vote !== 'none') return
+    voterState.response = response
     const isOfThisEpoch = response.leader.epoch === this.#state.epoch()
     voterState.vote = response.isGranted && isOfThisEpoch ? 'granted' : 'refused'
   }
@@ -103,6 +133,7 @@ export class VoteRound {
     const voterState = this.#voterStates.find((one) => one.requestId === requestId)
     if (voterState === undefined || voterState.vote !== 'none') return
     voterState.requestId = undefined
+    voterState.hasFailed = true
     voterState.retryAtMs = nowMs + this.#state.times().retryMs
   }
 }

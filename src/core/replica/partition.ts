@@ -14,8 +14,10 @@
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
+import { lossCountOf } from '../metadata/image/data-loss.ts'
 import { Leader } from './leader.ts'
 import { type LogView } from './log-view.ts'
+import { type CommittedPrefix } from './replica-checkpoint.ts'
 
 export interface FollowedLeader {
   readonly leaderId: NodeId
@@ -51,11 +53,20 @@ export class Partition {
   /** The highest leader epoch in which this replica must not append as leader. */
   #retiredEpoch = -1
   #hasFollowed = false
+  /** With `#lossCount`, the `CommittedPrefix`. Unlike the high watermark, it survives a restart. */
+  #committedTo: number
+  #lossCount: number
 
-  constructor(options: { readonly localId: NodeId; readonly log: LogView }) {
+  constructor(options: {
+    readonly localId: NodeId
+    readonly log: LogView
+    readonly committed?: CommittedPrefix | undefined
+  }) {
     this.#localId = options.localId
     this.#log = options.log
     this.#highWatermark = options.log.startOffset()
+    this.#committedTo = Math.min(options.committed?.endOffset ?? 0, options.log.endOffset())
+    this.#lossCount = options.committed?.lossCount ?? 0
   }
 
   /** Undefined unless this broker is the leader. */
@@ -75,6 +86,12 @@ export class Partition {
 
   highWatermark(): Offset {
     return this.#leader?.highWatermark() ?? this.#highWatermark
+  }
+
+  /** The records that no leader may make this replica truncate. */
+  committed(): CommittedPrefix {
+    const known = Math.max(this.#committedTo, this.#leader?.highWatermark() ?? 0)
+    return { endOffset: Math.min(known, this.#log.endOffset()), lossCount: this.#lossCount }
   }
 
   /** Applies the latest committed state. Returns true if the role or the leader epoch changed. */
@@ -98,6 +115,10 @@ export class Partition {
     const following = update.isUpToDate ? followingOf(registration, this.#localId) : undefined
     const wasSame = !leads && this.#leader === undefined && this.#follows(following)
     this.#endLeadership()
+    if (update.isUpToDate && lossCountOf(registration) !== this.#lossCount) {
+      this.#lossCount = lossCountOf(registration)
+      this.#committedTo = 0
+    }
     if (leads) this.#becomeLeader(update)
     else this.#following = following
     this.#hasFollowed = !leads && (this.#hasFollowed || following !== undefined)
@@ -132,6 +153,7 @@ export class Partition {
     if (this.#leader !== undefined) return false
     const end = this.#log.endOffset()
     const known = highWatermark < end ? highWatermark : end
+    if (known > this.#committedTo) this.#committedTo = known
     if (known <= this.#highWatermark) return false
     this.#highWatermark = known
     return true
@@ -140,6 +162,7 @@ export class Partition {
   /** Clamps the high watermark to the log, which may have become shorter. */
   truncated(): void {
     assert(this.#leader === undefined, 'a leader truncated its log')
+    this.#committedTo = this.committed().endOffset
     const clamped = Math.min(this.#highWatermark, this.#log.endOffset())
     this.#highWatermark = offset(Math.max(clamped, this.#log.startOffset()))
   }
@@ -172,6 +195,7 @@ export class Partition {
 
   #endLeadership(): void {
     if (this.#leader === undefined) return
+    this.#committedTo = this.committed().endOffset
     this.#highWatermark = this.#leader.highWatermark()
     this.#leader = undefined
   }

@@ -57,6 +57,8 @@ import { RegistrationState } from './registration-state.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
 import { createSchedules, createSchemaRegistry, createTiers } from './wiring.ts'
 import { featureWritePolicies } from './write-policy-wiring.ts'
+import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
+import { DivergedReplicas } from './replication/diverged-replicas.ts'
 
 export interface BrokerOptions {
   readonly ports: Ports
@@ -65,8 +67,9 @@ export interface BrokerOptions {
   /** The advertised listeners. */
   readonly endpoints: readonly Endpoint[]
   readonly directories: LogDirectories
+  readonly checkpoints: ReplicaCheckpoints
   readonly metadata: MetadataPublisher
-  readonly quorum: Pick<Quorum, 'leadership' | 'leadershipChanged' | 'committed'>
+  readonly quorum: Pick<Quorum, 'checkpointer' | 'leadership' | 'leadershipChanged' | 'committed'>
   /** Undefined if authorization is disabled. */
   readonly authorizer?: Authorizer | undefined
   /** Undefined if no object store is configured. */
@@ -141,6 +144,7 @@ interface LeaderDeps {
 
 /** The components that apply metadata images and replicate from other leaders. */
 interface ReplicationDeps {
+  readonly diverged: DivergedReplicas
   readonly fetchers: ReplicaFetcherManager
   readonly moves: LogMoveManager
   readonly replicas: ReplicaManager
@@ -344,7 +348,7 @@ function createLeaderDeps({ settings, metadata }: BrokerOptions, base: BaseDeps)
 }
 
 function createReplicationDeps(
-  { settings, storeCheck }: BrokerOptions,
+  { settings, storeCheck, checkpoints }: BrokerOptions,
   base: BaseDeps,
   { isr, storage, producerMaintenance, sessions }: LeaderDeps,
 ): ReplicationDeps {
@@ -358,7 +362,9 @@ function createReplicationDeps(
     directories,
     nodeConfig,
   } = base
+  const diverged = new DivergedReplicas(ports.telemetry)
   const fetchers = new ReplicaFetcherManager({
+    diverged,
     ports,
     registrationState,
     peers,
@@ -379,6 +385,7 @@ function createReplicationDeps(
   const remote = tiers ?? new MissingStore(() => base.metadata.current(), nodeConfig)
   const replicas = new ReplicaManager({
     ...base,
+    checkpoints,
     isr,
     fetchers,
     producerMaintenance,
@@ -407,7 +414,7 @@ function createReplicationDeps(
       directories.stateChanged.notify()
     },
   })
-  return { fetchers, moves, tiers, replicas }
+  return { diverged, fetchers, moves, tiers, replicas }
 }
 
 /** Every request to another node needs the Hello, so it is rebuilt only when the broker epoch changes. */

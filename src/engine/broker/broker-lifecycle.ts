@@ -12,6 +12,10 @@ import {
 } from '../../core/api/broker-heartbeat.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type ErrorCode, type Outcome } from '../../core/api/error-code.ts'
+import {
+  type RegisterBrokerResponse,
+  replicaCheckpointFeature,
+} from '../../core/api/register-broker.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { supportedFeatures } from '../../core/metadata/features.ts'
 import { TransportFault } from '../ports/fault.ts'
@@ -24,6 +28,7 @@ import { type LogDirectories } from '../storage/log-directories.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
 import { type NodeConnection } from './node-connection.ts'
 import { ReachabilityCheck } from './reachability-check.ts'
+import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 import { type ReplicaManager } from './replica-manager.ts'
 import { type RegistrationState } from './registration-state.ts'
 
@@ -33,6 +38,7 @@ export interface BrokerLifecycleDeps {
   readonly identity: BrokerIdentity
   readonly endpoints: readonly Endpoint[]
   readonly directories: LogDirectories
+  readonly checkpoints: ReplicaCheckpoints
   readonly metadata: MetadataPublisher
   readonly replicas: ReplicaManager
   readonly registrationState: RegistrationState
@@ -166,6 +172,7 @@ export class BrokerLifecycle {
         continue
       }
       if ('brokerEpoch' in outcome) {
+        this.#deps.checkpoints.registered(outcome.previous)
         registrationState.registered(outcome.brokerEpoch)
         ports.telemetry.log('info', 'broker-registered', {
           brokerId: identity.nodeId,
@@ -188,7 +195,7 @@ export class BrokerLifecycle {
 
   async #tryToRegister(
     signal: AbortSignal,
-  ): Promise<'again' | Extract<BrokerRegistered, object> | RegistrationRejected> {
+  ): Promise<'again' | RegisterBrokerResponse | RegistrationRejected> {
     const { identity, settings, endpoints, directories, connection } = this.#deps
     const { 'broker.rack': rack, 'broker.machine': machine } = settings
     const request = {
@@ -198,7 +205,9 @@ export class BrokerLifecycle {
       endpoints,
       ...(rack !== '' && { rack }),
       ...(machine !== -1 && machine !== identity.nodeId && { machine: nodeId(machine) }),
-      features: supportedFeatures,
+      features: this.#deps.checkpoints.areAllOpened()
+        ? [...supportedFeatures, replicaCheckpointFeature]
+        : supportedFeatures,
       directories: directories.reports(),
       hasUnopenedDirectory: directories.unopened.length > 0,
     }
@@ -206,7 +215,7 @@ export class BrokerLifecycle {
       const options = { timeoutMs: this.#responseTimeoutMs(), signal }
       const outcome = await connection.request('register-broker', request, options)
       this.#pendingReason = outcome.ok ? undefined : reasonToWait(outcome)
-      if (outcome.ok) return { brokerEpoch: outcome.value.brokerEpoch }
+      if (outcome.ok) return outcome.value
       const isFinal = fatalCodes.has(outcome.code)
       return isFinal ? { code: outcome.code, message: outcome.message } : 'again'
     } catch (cause) {
@@ -268,6 +277,9 @@ export class BrokerLifecycle {
     const quarterMs = Math.floor(settings['broker.session.timeout.ms'] / 4)
     const holdMs = Math.min(settings['broker.heartbeat.interval.ms'], quarterMs)
     const brokerIds = this.#reachability?.unreached().map(({ id }) => id)
+    // Which replicas are in the ELR is known only once the registration has been applied.
+    const hasLogsInDoubt =
+      replicas.appliedOffset() <= brokerEpoch || this.#deps.checkpoints.hasEligibleInDoubt()
     const request = {
       brokerId: identity.nodeId,
       brokerEpoch,
@@ -279,6 +291,7 @@ export class BrokerLifecycle {
       movedReplicas: replicas.movedReplicas(),
       leaderless: { logs: replicas.leaderless.next() },
       ...(brokerIds !== undefined && { unreached: { brokerIds } }),
+      ...(hasLogsInDoubt && { hasLogsInDoubt }),
     }
     const outcome = await this.#send(request, signal, isOverdue)
     if (typeof outcome === 'string') return outcome
@@ -394,10 +407,6 @@ export class BrokerLifecycle {
     if (isBehind || registrationState.state() === 'fenced') notifiers.push(replicas.applied)
     await Notifier.any(notifiers, { signal, timeout })
   }
-}
-
-interface BrokerRegistered {
-  readonly brokerEpoch: NonNullable<ReturnType<RegistrationState['brokerEpoch']>>
 }
 
 const fatalCodes: ReadonlySet<ErrorCode> = new Set([

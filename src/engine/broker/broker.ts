@@ -33,6 +33,7 @@ import { findCoordinator } from './handlers/find-coordinator.ts'
 import { forward } from './handlers/forward.ts'
 import { MissingTopicLog } from './handlers/missing-topic-log.ts'
 import { type BrokerState } from './registration-state.ts'
+import { ReplicaCheckpoints } from './replica-checkpoints.ts'
 import { ShareCoordinator, shareStatePlan } from './share/share-coordinator.ts'
 import { SharePartitionManager } from './share/share-partition-manager.ts'
 import { shareStorage } from './share/share-storage.ts'
@@ -119,6 +120,7 @@ export class Broker {
       metadata,
       replicas,
       registrationState,
+      checkpoints: options.checkpoints,
       connection: heartbeatConnection,
       controllerChanged,
     })
@@ -151,6 +153,7 @@ export class Broker {
     background.spawn('schemas', async (signal) => this.#deps.schemas.run(signal))
     background.spawn('backups', async (signal) => this.#deps.backups.run(signal))
     background.spawn('tables', async (signal) => this.#deps.tables.manager.run(signal))
+    background.spawn('replica-checkpoints', async (signal) => this.#saveCheckpoints(signal))
     background.spawn('unclean-logs', async (signal) => this.#clearUncleanReport(signal))
     this.#deps.tiers?.start(
       createTierTasks(
@@ -276,6 +279,21 @@ export class Broker {
     await background.close()
     for (const { producers } of partitions.all()) producers.save()
     wheel.close()
+  }
+
+  /** `close` ends this task after the broker has stopped acknowledging, so the last checkpoint is final. */
+  async #saveCheckpoints(signal: AbortSignal): Promise<void> {
+    const { ports, checkpoints, quorum } = this.#options
+    const { registrationState, partitions } = this.#deps
+    if (!(await registrationState.changed.until(() => registrationState.hasStarted(), { signal })))
+      return
+    for (;;) {
+      const isFinal = signal.aborted
+      const hosted = [...partitions.all()]
+      await checkpoints.save(hosted, { isFinal, metadataEnd: quorum.checkpointer.committedEnd() })
+      if (isFinal) return
+      await sleep(ports.clock, ReplicaCheckpoints.intervalMs(hosted.length), signal)
+    }
   }
 
   async #moveLogs(signal: AbortSignal): Promise<void> {

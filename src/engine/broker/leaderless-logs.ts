@@ -8,23 +8,27 @@ import { type LeaderlessLog } from '../../core/api/broker-heartbeat.ts'
 import { type PartitionRegistration } from '../../core/metadata/image/image.ts'
 import { type PartitionId } from '../../core/replica/fetch-session.ts'
 import { PartitionMap } from '../../core/replica/partition-map.ts'
-import { type PartitionLog } from '../storage/partition-log.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
 
 /** Keeps a heartbeat far below the frame limit of the controller listener. */
 const reportedCountMax = 4000
 
 type LeaderlessReplica = PartitionId & { readonly leaderEpoch: Epoch }
+type FindReplica = (id: PartitionId) => HostedPartition | 'creating' | undefined
 
 export class LeaderlessLogs {
   readonly #nodeId: NodeId
-  readonly #logOf: (id: PartitionId) => PartitionLog | 'creating' | undefined
+  readonly #checkpoints: ReplicaCheckpoints
+  readonly #find: FindReplica
   readonly #replicas = new PartitionMap<LeaderlessReplica>()
   /** The values of `#replicas`, in the order of their next report. */
   readonly #queue = new Set<LeaderlessReplica>()
 
-  constructor(nodeId: NodeId, logOf: (id: PartitionId) => PartitionLog | 'creating' | undefined) {
+  constructor(nodeId: NodeId, checkpoints: ReplicaCheckpoints, find: FindReplica) {
     this.#nodeId = nodeId
-    this.#logOf = logOf
+    this.#checkpoints = checkpoints
+    this.#find = find
   }
 
   /** Applies a partition's new state, which is undefined if its topic was deleted. */
@@ -49,15 +53,30 @@ export class LeaderlessLogs {
     return due.map((replica) => {
       this.#queue.delete(replica)
       this.#queue.add(replica)
-      const log = this.#logOf(replica)
-      if (log === undefined) return { ...replica, endOffset: offset(0), isOffline: true }
-      if (log === 'creating') return { ...replica, endOffset: offset(0) }
-      const lastEpoch = log.lastEpoch()
-      return {
-        ...replica,
-        endOffset: log.endOffset(),
-        ...(lastEpoch !== undefined && { lastEpoch }),
-      }
+      const hosted = this.#find(replica)
+      if (hosted === undefined) return { ...replica, endOffset: offset(0), isOffline: true }
+      const doubt = this.#checkpoints.doubtOf(replica)
+      const log = hosted === 'creating' ? { endOffset: offset(0) } : describeLog(hosted)
+      return { ...replica, ...log, ...(doubt !== undefined && { doubt }) }
     })
+  }
+}
+
+function describeLog({
+  log,
+  state,
+}: HostedPartition): Omit<LeaderlessLog, keyof LeaderlessReplica> {
+  const last = log.epochs().entries().at(-1)
+  const committedOffset = offset(state.committed().endOffset)
+  const committedEpoch =
+    committedOffset > log.startOffset()
+      ? log.epochs().epochAt(offset(committedOffset - 1))
+      : undefined
+  return {
+    startOffset: log.startOffset(),
+    endOffset: log.endOffset(),
+    committedOffset,
+    ...(committedEpoch !== undefined && { committedEpoch }),
+    ...(last && { lastEpoch: last.epoch, lastEpochStartOffset: last.startOffset }),
   }
 }

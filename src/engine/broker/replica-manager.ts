@@ -21,13 +21,11 @@ import {
   type DirectoryId,
   type NodeId,
   type Offset,
-  type TopicId,
 } from '../../base/id.ts'
 import {
   clusterResource,
   brokerResource,
   minInsyncReplicas,
-  topicResource,
   type NodeConfigContext,
 } from '../../core/config/effective-config.ts'
 import { type MovedReplica } from '../../core/api/broker-heartbeat.ts'
@@ -61,13 +59,15 @@ import { LeaderlessLogs } from './leaderless-logs.ts'
 import { LogCreator, type LogPlan } from './log-creator.ts'
 import { type ProducerMaintenance } from '../partitions/producer-maintenance.ts'
 import { type ReplicaFetcherManager } from './replication/replica-fetcher-manager.ts'
-import { TopicConfigs } from './topic-configs.ts'
+import { type ReplicaCheckpoints } from './replica-checkpoints.ts'
+import { configuredTopics, TopicConfigs } from './topic-configs.ts'
 
 export interface ReplicaManagerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly identity: BrokerIdentity
   readonly nodeConfig: NodeConfigContext
   readonly directories: LogDirectories
+  readonly checkpoints: ReplicaCheckpoints
   readonly metadata: MetadataPublisher
   readonly background: Lifecycle
   readonly partitions: Partitions
@@ -108,8 +108,8 @@ export class ReplicaManager {
     this.#absent = new AbsentLogs(deps)
     this.#configs = new TopicConfigs(deps.nodeConfig)
     this.#creator = new LogCreator(deps)
-    this.leaderless = new LeaderlessLogs(deps.identity.nodeId, (id) =>
-      this.isOpening(id) ? 'creating' : this.#partitions.find(id)?.log,
+    this.leaderless = new LeaderlessLogs(deps.identity.nodeId, deps.checkpoints, (id) =>
+      this.isOpening(id) ? 'creating' : this.#partitions.find(id),
     )
   }
 
@@ -264,11 +264,13 @@ export class ReplicaManager {
     known: TopicImage | undefined,
   ): Generator<undefined> {
     const { nodeId } = this.#deps.identity
+    const isUpToDate = this.#isUpToDate(image)
     for (const [index, registration] of topic.partitions.entries()) {
       if (registration === known?.partitions[index]) continue
       const id = { topicId: topic.id, partition: partitionIndex(index) }
       const hosted = this.#partitions.find(id)
       this.leaderless.update(id, registration)
+      if (isUpToDate) this.#deps.checkpoints.update(id, registration)
       if (!registration.replicas.includes(nodeId)) {
         if (hosted !== undefined) this.#handleReassigned(hosted)
       } else if (hosted === undefined) this.#open(topic.name, id)
@@ -283,6 +285,7 @@ export class ReplicaManager {
       const id = { topicId: topic.id, partition: partitionIndex(index) }
       const hosted = this.#partitions.find(id)
       this.leaderless.update(id, undefined)
+      this.#deps.checkpoints.update(id, undefined)
       if (hosted !== undefined) this.#drop(hosted)
       yield
     }
@@ -382,6 +385,7 @@ export class ReplicaManager {
       localId: identity.nodeId,
       topicName,
       log,
+      committed: this.#deps.checkpoints.committedOf(log),
       config,
       clock,
       hasFollowerReads: hasFollowerReads(this.#deps.nodeConfig.settings),
@@ -489,12 +493,4 @@ export class ReplicaManager {
       leaderEpoch: registration?.leaderEpoch,
     })
   }
-}
-
-/** The topics whose configuration overrides changed. */
-function configuredTopics(image: MetadataImage, delta: MetadataDelta): readonly TopicId[] {
-  const prefix = topicResource('')
-  return [...delta.configsChanged]
-    .filter((resource) => resource.startsWith(prefix))
-    .flatMap((resource) => image.topicIds.get(resource.slice(prefix.length)) ?? [])
 }

@@ -10,6 +10,8 @@ import {
 import { restoreKey } from '../../core/config/settings/remote-settings.ts'
 import { type TopicConfig } from '../../core/config/settings/topic-settings.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
+import { type TopicId } from '../../base/id.ts'
+import { type MetadataDelta } from '../../core/metadata/delta/delta.ts'
 
 interface ResolvedTopic {
   readonly name: string
@@ -52,4 +54,12 @@ export class TopicConfigs {
     }
     return this.#last
   }
+}
+
+/** The topics whose configuration overrides changed. */
+export function configuredTopics(image: MetadataImage, delta: MetadataDelta): readonly TopicId[] {
+  const prefix = topicResource('')
+  return [...delta.configsChanged]
+    .filter((resource) => resource.startsWith(prefix))
+    .flatMap((resource) => image.topicIds.get(resource.slice(prefix.length)) ?? [])
 }

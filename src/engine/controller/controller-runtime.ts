@@ -13,6 +13,7 @@ import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type Settings } from '../../core/config/settings.ts'
+import { isSameDisk } from '../../core/controller/cluster/register.ts'
 import { Controller, type ControllerApi } from '../../core/controller/controller.ts'
 import { type ControllerReplica } from '../../core/controller/soft-state.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -32,7 +33,9 @@ const responseMarginMs = 200
 
 /** How long a requested unclean election waits for brokers to report their logs. */
 const logReportsWaitMs = 2000
-const logReportsPauseMs = 20
+/** How long a running broker takes to contact a new controller. */
+const firstContactWaitMs = 700
+const pollMs = 20
 
 /**
  * The leader rebalance waits while the metadata log grows by this many records per second, which happens while returning
@@ -56,7 +59,7 @@ export interface ControllerOptions {
 export class ControllerRuntime {
   readonly #options: ControllerOptions
   readonly #lifecycle: Lifecycle
-  #term: { readonly term: ControllerTerm; readonly heartbeats: HeartbeatManager } | undefined
+  #term: ActiveTerm | undefined
 
   constructor(options: ControllerOptions) {
     this.#options = options
@@ -91,6 +94,8 @@ export class ControllerRuntime {
     }
     recordContact(active, request, this.#nowMs())
     rememberIncarnation(active, request)
+    if ('incarnationId' in request && active.heartbeats.isRestarting(request.brokerId))
+      await this.#awaitOtherBrokers(active)
     if ('isUnclean' in request) await this.#awaitLogReports(active, context.deadlineAtMs)
     const outcome = await active.term.handle(api, request)
     if (outcome.ok) updateSession(active, request, outcome.value, this.#nowMs())
@@ -110,6 +115,17 @@ export class ControllerRuntime {
     return this.#options.ports.clock.nowMs()
   }
 
+  /** Delays a registration until a new controller knows which other brokers have restarted too (see `decideRegister`). */
+  async #awaitOtherBrokers({ term, heartbeats, startedAtMs }: ActiveTerm): Promise<void> {
+    const isAnySilent = (): boolean =>
+      [...term.controller.image().brokers.values()].some(
+        ({ id, isFenced }) =>
+          !isFenced && heartbeats.appliedOffsetOf(id) === undefined && !heartbeats.isRestarting(id),
+      )
+    while (term.isActive() && this.#nowMs() < startedAtMs + firstContactWaitMs && isAnySilent())
+      await sleep(this.#options.ports.clock, pollMs, term.signal)
+  }
+
   /** Brokers report their logs as soon as they learn that a partition has no leader, which a client may learn first. */
   async #awaitLogReports({ term, heartbeats }: ActiveTerm, deadlineAtMs: number): Promise<void> {
     const untilMs = Math.min(deadlineAtMs - responseMarginMs, this.#nowMs() + logReportsWaitMs)
@@ -119,7 +135,7 @@ export class ControllerRuntime {
         ({ id, isFenced }) => !isFenced && (heartbeats.appliedOffsetOf(id) ?? 0) < offset,
       )
     while (term.isActive() && this.#nowMs() < untilMs && isBehind())
-      await sleep(this.#options.ports.clock, logReportsPauseMs, term.signal)
+      await sleep(this.#options.ports.clock, pollMs, term.signal)
   }
 
   /**
@@ -190,6 +206,8 @@ export class ControllerRuntime {
         clusterId,
         isAlive: (id) => heartbeats.isAlive(id, clock.nowMs()),
         wasRegistered: (id, incarnationId) => heartbeats.wasRegistered(id, incarnationId),
+        predecessorOf: (broker) => heartbeats.predecessorOf(broker),
+        isRestarting: (id) => heartbeats.isRestarting(id),
         appliedOffsetOf: (id) => heartbeats.appliedOffsetOf(id),
         isStable: (id) =>
           heartbeats.isStable(id, clock.nowMs(), settings['leader.imbalance.delay.ms']),
@@ -198,12 +216,13 @@ export class ControllerRuntime {
         controllers: () => controllersOf(quorum),
         logReports: {
           of: (broker, topicPartition) => heartbeats.logOf(broker, topicPartition),
+          hasLogsInDoubt: (broker) => heartbeats.hasLogsInDoubt(broker),
           isActiveFor: (id, ms) => heartbeats.isStable(id, clock.nowMs(), ms),
         },
       },
     })
     const term = new ControllerTerm({ epoch, controller, log: quorum, clock, telemetry })
-    this.#term = { term, heartbeats }
+    this.#term = { term, heartbeats, startedAtMs: clock.nowMs() }
     telemetry.log('info', 'controller-active', { nodeId, epoch, offset: image.offset })
     const lifecycle = this.#lifecycle
     const monitor = new SessionMonitor({
@@ -278,6 +297,7 @@ export class ControllerRuntime {
 interface ActiveTerm {
   readonly term: ControllerTerm
   readonly heartbeats: HeartbeatManager
+  readonly startedAtMs: number
 }
 
 /** The voters, plus the observers that report a controller endpoint. Broker-only nodes do not report one. */
@@ -309,7 +329,10 @@ function recordContact(
 function rememberIncarnation(active: ActiveTerm, request: Apis[ControllerApi]['request']): void {
   if (!('incarnationId' in request)) return
   const broker = active.term.controller.image().brokers.get(request.brokerId)
-  if (broker !== undefined) active.heartbeats.rememberIncarnation(broker)
+  if (broker === undefined) return
+  active.heartbeats.rememberIncarnation(broker)
+  if (broker.incarnationId !== request.incarnationId && isSameDisk(broker, request))
+    active.heartbeats.noteSuccessor(broker, request.incarnationId)
 }
 
 function updateSession(

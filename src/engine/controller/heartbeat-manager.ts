@@ -29,6 +29,10 @@ export interface BrokerSession {
   activeSinceMs: number | undefined
   /** The broker's log reports for leaderless partitions. */
   logs: Map<string, LeaderlessLog> | 'unsupported'
+  /** True until a heartbeat says otherwise. */
+  hasLogsInDoubt: boolean
+  /** Whether another process has asked to replace this registration. */
+  hasSuccessor: boolean
   /** The brokers that it has not reached, if it reports them. */
   unreached: readonly NodeId[] | undefined
 }
@@ -42,6 +46,11 @@ export class HeartbeatManager {
   readonly #sessions = new Map<NodeId, BrokerSession>()
   /** The most recent registered incarnations of each broker, oldest first. */
   readonly #incarnations = new Map<NodeId, readonly IncarnationId[]>()
+  /** The registration that each broker's newest process replaces, until that process sends a heartbeat. */
+  readonly #replaced = new Map<
+    NodeId,
+    { readonly broker: BrokerRegistration; readonly successor: IncarnationId }
+  >()
 
   constructor(options: { readonly sessionMs: number }) {
     this.#sessionMs = options.sessionMs
@@ -61,10 +70,18 @@ export class HeartbeatManager {
   }
 
   /** Stores a heartbeat's reports. An empty list of logs clears the earlier ones. */
-  storeReports({ brokerId, brokerEpoch, leaderless, unreached }: BrokerHeartbeatRequest): void {
+  storeReports({
+    brokerId,
+    brokerEpoch,
+    leaderless,
+    unreached,
+    hasLogsInDoubt,
+  }: BrokerHeartbeatRequest): void {
     const session = this.#sessions.get(brokerId)
     if (session?.epoch !== brokerEpoch) return
     session.unreached = unreached?.brokerIds
+    session.hasLogsInDoubt = hasLogsInDoubt === true
+    this.#replaced.delete(brokerId)
     if (leaderless === undefined) {
       session.logs = 'unsupported'
       return
@@ -79,6 +96,31 @@ export class HeartbeatManager {
     if (session?.epoch !== broker.epoch) return 'pending'
     if (session.logs === 'unsupported') return session.logs
     return session.logs.get(partitionKey(topicPartition)) ?? 'pending'
+  }
+
+  /** See `LogReports.hasLogsInDoubt`. */
+  hasLogsInDoubt({ id, epoch }: BrokerRegistration): boolean {
+    const session = this.#sessions.get(id)
+    return session?.epoch !== epoch || session.hasLogsInDoubt
+  }
+
+  /** Notes that a new process with the same disks asks to replace a registration. */
+  noteSuccessor(broker: BrokerRegistration, successor: IncarnationId): void {
+    const session = this.#sessions.get(broker.id)
+    if (session?.epoch === broker.epoch) session.hasSuccessor = true
+    this.#replaced.set(broker.id, { broker, successor })
+  }
+
+  /** See `SoftState.predecessorOf`. */
+  predecessorOf({ id, incarnationId }: BrokerRegistration): BrokerRegistration | undefined {
+    const replaced = this.#replaced.get(id)
+    return replaced?.successor === incarnationId ? replaced.broker : undefined
+  }
+
+  /** See `SoftState.isRestarting`. */
+  isRestarting(id: NodeId): boolean {
+    const session = this.#sessions.get(id)
+    return session?.hasSuccessor === true && session.appliedOffset === undefined
   }
 
   /** Marks a heartbeat as held until the returned function is called. */
@@ -185,6 +227,8 @@ export class HeartbeatManager {
       appliedOffset: undefined,
       activeSinceMs: undefined,
       logs: new Map(),
+      hasLogsInDoubt: true,
+      hasSuccessor: false,
       unreached: undefined,
     }
     this.#sessions.set(broker.id, session)

@@ -5,7 +5,10 @@
 import { type Ports } from '../ports/ports.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
 
-type QuorumDiagnostics = Pick<Quorum, 'unreachable' | 'trustError' | 'mismatchedEndpoint'>
+type QuorumDiagnostics = Pick<
+  Quorum,
+  'unreachable' | 'trustError' | 'mismatchedEndpoint' | 'checkpointer'
+>
 type AwaitedQuorum = QuorumDiagnostics &
   Pick<Quorum, 'leadership' | 'leadershipChanged' | 'refusal'>
 
@@ -40,6 +43,12 @@ export function explainNoLeader(quorum: QuorumDiagnostics): string {
   if (recorded !== undefined)
     return `The quorum has no leader yet. The metadata log records this controller at ${recorded}, but it listens elsewhere, so the other voters cannot reach it. Restore that address (listeners, advertised.listeners, or DNS). To change the address of a voter while the others are running, see: sluice quorum remove-voter --help`
   const silent = quorum.unreachable()
+  const delay = quorum.checkpointer.guard.delay()
+  const others = silent.length === 0 ? 'the other voters' : silent.join(', ')
+  if (delay === 'stale')
+    return `A running voter was restored from an older copy of its disk, so the election waits for ${others}. Start that node. If its disk is lost, see: sluice quorum recover --help`
+  if (delay === 'restarted')
+    return `All running voters have restarted, so the election waits for ${others}, which may have newer metadata. Start that node, or wait for controller.quorum.restart.wait.ms.`
   if (silent.length === 0)
     return 'The quorum has no leader yet: a majority of its voters must be running.'
   return `No response from the quorum at ${silent.join(', ')}: start those nodes, or correct controller.quorum.bootstrap.servers.`

@@ -4,11 +4,14 @@
  * directories as if the node had restarted. The controller sees a new incarnation, which reports the logs that it
  * found.
  */
+import { present } from '../../base/assert.ts'
 import { incarnationId, type DirectoryId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
+import { type EpochEnd } from '../../core/record/epoch-history.ts'
 import { Broker, type BrokerStatus } from '../broker/broker.ts'
 import { type BrokerOptions } from '../broker/broker-deps.ts'
 import { type RegistrationRejected } from '../broker/broker-lifecycle.ts'
+import { ReplicaCheckpoints } from '../broker/replica-checkpoints.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Notifier } from '../runtime/notifier.ts'
@@ -53,6 +56,7 @@ export class BrokerHost {
   readonly #started = new Notifier()
   #services: NodeServices | undefined
   #directories: LogDirectories | undefined
+  #checkpoints: ReplicaCheckpoints | undefined
   #unopened: readonly UnopenedDirectory[] = []
   #broker: Broker | undefined
   #storeCheck: StoreCheck | undefined
@@ -81,6 +85,11 @@ export class BrokerHost {
     this.#background.spawn('full-directories', async (signal) =>
       this.#restartWhenSpaceFrees(signal),
     )
+  }
+
+  /** How far this node's metadata log once reached, according to the log directories. */
+  knownMetadataEnd(): EpochEnd | undefined {
+    return this.#checkpoints?.metadataEnd()
   }
 
   /** The running broker, if any. */
@@ -149,6 +158,13 @@ export class BrokerHost {
     if (opened instanceof LogDirectories) {
       this.#directories = opened
       this.#unopened = opened.unopened
+      const { ports, identity } = this.#options
+      this.#checkpoints = await ReplicaCheckpoints.open({
+        ports,
+        nodeId: identity.nodeId,
+        incarnationId: incarnationId(ports.entropy.uuid()),
+        directories: opened,
+      })
       return
     }
     if (opened.state !== 'full') throw startFailureOf(opened.path, opened.fault)
@@ -171,14 +187,16 @@ export class BrokerHost {
     this.#background.spawn('log-directories', async (signal) =>
       this.#failWhenAllOffline(directories, signal),
     )
+    const checkpoints = present(this.#checkpoints, 'the checkpoints of open directories')
     this.#broker = new Broker({
+      checkpoints,
       ports,
       settings,
       directories,
       onFailure,
       storeCheck: this.#storeCheck,
       ...this.#services,
-      identity: { ...identity, incarnationId: incarnationId(ports.entropy.uuid()) },
+      identity: { ...identity, incarnationId: checkpoints.incarnationId },
     })
     this.#broker.start()
     this.#started.notify()

@@ -399,6 +399,7 @@ export class Node {
       directory,
       election,
       settings,
+      knownEnd: this.#broker?.knownMetadataEnd(),
       controllerListener: isController ? this.#listeners.controllerEndpoint() : undefined,
       onFailure: (cause) => {
         this.#fail('quorum', cause)

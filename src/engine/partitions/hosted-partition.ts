@@ -26,6 +26,7 @@ import { type ReplicaPosition } from '../../core/api/replica-fetch.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/settings/topic-settings.ts'
 import { type ParsedBatches } from '../../core/record/parsed-batches.ts'
 import { Partition, type PartitionUpdate } from '../../core/replica/partition.ts'
+import { type CommittedPrefix } from '../../core/replica/replica-checkpoint.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { sleep } from '../runtime/sleep.ts'
@@ -46,6 +47,8 @@ export interface HostedPartitionOptions {
   readonly log: PartitionLog
   readonly config: TopicConfig
   readonly clock: Clock
+  /** What an earlier incarnation knew to be committed. */
+  readonly committed?: CommittedPrefix | undefined
   /** True if consumers may fetch from followers. */
   readonly hasFollowerReads?: boolean
   /** Finds a replica's remote records. Undefined if there are none. */
@@ -107,6 +110,11 @@ export class HostedPartition {
   #isPolicyDue = false
   #startMoveCount = 0
   #lowestTruncation = Infinity
+  /** Whether the log has only been truncated since it was found on disk. */
+  #isAsFound = true
+  /** Tombstones are removed only while every replica is in the ISR. This limits them since that was last true. */
+  #tombstoneLimit = Infinity
+  #wasIsrFull = false
   #pendingUpdate: PartitionUpdate | undefined
 
   constructor(options: HostedPartitionOptions) {
@@ -116,7 +124,7 @@ export class HostedPartition {
     this.topicName = options.topicName
     this.isInternal = isInternalTopic(options.topicName)
     this.log = options.log
-    this.state = new Partition({ localId: options.localId, log: options.log })
+    this.state = new Partition(options)
     this.#clock = options.clock
     this.#hasFollowerReads = options.hasFollowerReads ?? false
     this.#tiers = options.tiers
@@ -220,14 +228,29 @@ export class HostedPartition {
 
   #applyUpdate(update: PartitionUpdate): boolean {
     const before = this.state.leader()?.registration().isr.length
+    if (update.isUpToDate) this.#limitTombstones(update.registration)
     const roleChanged = this.state.replay(update)
     const after = this.state.leader()?.registration().isr.length
     if (before !== undefined && after !== undefined) {
       if (after < before) this.counts.isrShrinks += 1
       if (after > before) this.counts.isrExpands += 1
     }
+    if (after !== undefined) this.#isAsFound = false
     if (roleChanged && this.state.leader() !== undefined) this.log.clampSuperseded()
     return roleChanged
+  }
+
+  #limitTombstones({ isr, replicas }: PartitionUpdate['registration']): void {
+    const isFull = isr.length === replicas.length
+    if (isFull) this.#tombstoneLimit = Infinity
+    else if (this.#wasIsrFull)
+      this.#tombstoneLimit = Math.max(this.state.highWatermark(), this.tombstonesRemovedBelow())
+    this.#wasIsrFull = isFull
+  }
+
+  /** This log has every tombstone and transaction marker from the returned offset on. */
+  tombstonesRemovedBelow(): number {
+    return Math.min(this.#tombstoneLimit, Math.max(this.log.cleanedTo(), this.log.supersededBy()))
   }
 
   /** Marks the partition as no longer hosted and ends its leadership. */
@@ -259,6 +282,7 @@ export class HostedPartition {
   /** Appends fetched batches as a follower. */
   appendAsFollower(batches: ParsedBatches, listener: AppendListener): void {
     assert(this.producers.isCurrent(), 'a follower appended before its producer state was loaded')
+    this.#isAsFound = false
     this.followerAppendAtMs = this.#clock.nowMs()
     // Compaction and state machines read a follower's log too.
     this.log.setRarelyRead(
@@ -370,6 +394,8 @@ export class HostedPartition {
     if (lastFetchedEpoch !== undefined) position.lastFetchedEpoch = lastFetchedEpoch
     if (corruptFrom !== undefined) position.isDamaged = true
     if (isFull) position.isFull = true
+    if (this.#isAsFound && lastFetchedEpoch !== undefined && isCompacted(this.#config))
+      position.mayMissTombstones = true
     return position
   }
 

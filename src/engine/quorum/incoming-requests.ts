@@ -60,11 +60,11 @@ export class IncomingRequests {
       'add-voter': async (request) => this.#change({ api: 'add-voter', ...request }),
       'remove-voter': async (request) => this.#change({ api: 'remove-voter', ...request }),
       vote: async (request) =>
-        this.#handle('vote', { api: 'vote', ...request }, ({ error, leader, isGranted }) => ({
-          ...(error !== undefined && { error }),
-          leader,
-          isGranted,
-        })),
+        this.#handle(
+          'vote',
+          { api: 'vote', ...request },
+          ({ api: _api, requestId: _requestId, ...response }) => response,
+        ),
       'begin-quorum-epoch': async (request) => {
         const requested = { api: 'begin-quorum-epoch', ...request } as const
         return this.#handle('begin-quorum-epoch', requested, acknowledgement)
@@ -154,7 +154,8 @@ export class IncomingRequests {
     response: ResponseTo<'quorum-fetch'>,
   ): Promise<Apis['quorum-fetch']['response']> {
     const { read, error, leader, highWatermark, logStartOffset, diverging, snapshot } = response
-    const offsets = { highWatermark, logStartOffset }
+    const { generations } = response
+    const offsets = { highWatermark, logStartOffset, ...(generations && { generations }) }
     if (read === undefined) {
       const found = { ...(error !== undefined && { error }), ...(diverging && { diverging }) }
       return { ...found, ...(snapshot && { snapshot }), leader, ...offsets, records: [] }

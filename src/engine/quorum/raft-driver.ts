@@ -42,6 +42,7 @@ import { checkStart, readStart, type StartState, type QuorumMember } from './rea
 import { type SnapshotFiles } from './snapshot-files.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { DeadlineTimer } from './deadline-timer.ts'
+import { QuorumCheckpointer } from './quorum-checkpointer.ts'
 
 /** The APIs that a quorum node serves. */
 export type QuorumApi = HandledBy<'voter' | 'quorum-leader'>
@@ -93,6 +94,7 @@ const fullNoticeMs = 200
 export class Quorum {
   /** Notified after each change of `leadership()` or `activeSince()`. */
   readonly leadershipChanged = new Notifier()
+  readonly checkpointer: QuorumCheckpointer
   readonly #options: QuorumOptions
   readonly #lifecycle: Lifecycle
   readonly #channels: QuorumChannels
@@ -113,8 +115,9 @@ export class Quorum {
   #rejection: QuorumRejection | undefined
   #failure: { readonly cause: unknown } | undefined
 
-  private constructor(options: QuorumOptions, start: StartState) {
+  private constructor(options: QuorumOptions, start: StartState, checkpointer: QuorumCheckpointer) {
     const { clock, telemetry, transport } = options.ports
+    this.checkpointer = checkpointer
     this.#options = options
     this.#committed = new CommittedLog(options.log)
     this.committed = this.#committed
@@ -171,9 +174,13 @@ export class Quorum {
    */
   static async open(options: QuorumOptions): Promise<Quorum> {
     const start = await readStart(options)
-    const quorum = new Quorum(options, start)
-    checkStart(start.raft, quorum.#incarnation.raft, options.ports.telemetry)
+    const quorum = new Quorum(options, start, await QuorumCheckpointer.open(options))
+    const { guard } = quorum.checkpointer
+    checkStart({ ...start.raft, guard }, quorum.#incarnation.raft, options.ports.telemetry)
     quorum.#step({ type: 'tick' })
+    quorum.#lifecycle.spawn('quorum-checkpoint', async (signal) =>
+      quorum.checkpointer.run(() => quorum.#incarnation.raft, signal),
+    )
     return quorum
   }
 
@@ -364,7 +371,8 @@ export class Quorum {
       },
     })
     this.#committed.resumeFrom(start.image)
-    return { number, raft: new Raft(start.raft, clock.nowMs()), performer }
+    const { guard } = this.checkpointer
+    return { number, raft: new Raft({ ...start.raft, guard }, clock.nowMs()), performer }
   }
 
   /** Every event goes through here. The step is synchronous, and its effects are queued in order. */
@@ -396,7 +404,10 @@ export class Quorum {
   }
 
   #receive(requestId: number, result: RequestResult): void {
-    if (result.type === 'none') {
+    const conflict =
+      result.type === 'none' ? undefined : this.checkpointer.conflictIn(result.response)
+    if (conflict !== undefined) this.#fail(conflict)
+    else if (result.type === 'none') {
       this.#step({ type: 'no-answer', requestId, isRejected: result.isRejected })
     } else {
       this.#step({ type: 'response', requestId, response: result.response }, result.pieces)

@@ -19,6 +19,7 @@ import { type ElectionStore } from '../storage/election-store.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { readVoterSets } from './fetched-range.ts'
 import { type SnapshotFiles } from './snapshot-files.ts'
+import { type EpochEnd } from '../../core/record/epoch-history.ts'
 
 /** A node's identity in the quorum, and its storage. */
 export interface QuorumMember {
@@ -34,6 +35,8 @@ export interface QuorumMember {
   readonly settings: Settings
   /** The address of this node's controller listener. Undefined if the node does not have the controller role. */
   readonly controllerListener: Endpoint | undefined
+  /** How far the log once reached, according to this node's log directories. */
+  readonly knownEnd?: EpochEnd | undefined
 }
 
 export interface StartState {
@@ -150,7 +153,7 @@ async function readNewest({ snapshots, ports }: QuorumMember): Promise<{
  * that it acknowledged.
  */
 export function checkStart(
-  { saved, log, local, localEndpoint }: RaftStart,
+  { saved, log, local, localEndpoint, guard }: RaftStart,
   raft: Pick<Raft, 'status' | 'isBelowCommitMark'>,
   telemetry: Telemetry,
 ): void {
@@ -158,19 +161,26 @@ export function checkStart(
   const { isVoter, voterCount } = raft.status()
   const isOnlyVoter = isVoter && voterCount === 1
   const isController = isVoter || localEndpoint !== undefined
+  const end = {
+    epoch: (log.epochs.at(-1) ?? log.start)?.epoch ?? epoch(0),
+    endOffset: log.endOffset,
+  }
   // An epoch is saved before any record of that epoch can arrive, so the file must have been lost. The node may have
   // voted, and could now vote again.
-  const hasLostVote = saved === undefined && ((log.epochs.at(-1) ?? log.start)?.epoch ?? 0) > 0
+  const hasLostVote = saved === undefined && end.epoch > 0
   if (isController && !isOnlyVoter && hasLostVote) {
     const message =
       'the file election, which records the vote of this controller, is missing: it could vote twice in one epoch. ' +
       'Restore the file, or replace this controller as after a disk failure: sluice quorum remove-voter --help'
     throw new StorageFault('corrupt', message)
   }
-  if (isVoter && raft.isBelowCommitMark()) {
+  if (isVoter && (raft.isBelowCommitMark() || guard?.mayLead(end) === false)) {
     const what = 'the metadata log is shorter than what this node acknowledged'
     if (isOnlyVoter) {
-      throw new StorageFault('corrupt', `Node ${nodeId}: ${what}, and there is no other replica.`)
+      throw new StorageFault(
+        'corrupt',
+        `Node ${nodeId}: ${what}, and there is no other replica. If the metadata directory is an older copy, restore the current one. To continue without the later changes, see: sluice quorum recover --help`,
+      )
     }
     telemetry.log('warn', 'quorum-short-of-mark', { nodeId })
   }

@@ -63,6 +63,8 @@ export class QuorumChecker {
     { readonly startOffset: number; readonly after: number }
   >()
   readonly #images = new Map<number, string>()
+  /** By node: where its log ended before a rollback. */
+  readonly #lostEnds = new Map<string, number>()
   readonly #seen = new Map<string, QuorumView>()
   /** The highest committed offset, the epoch of the leader that committed it, and the voter sets at that time. */
   #committed: {
@@ -89,6 +91,16 @@ export class QuorumChecker {
     const earlier = before.incarnation === incarnation ? before.earlier : before.epoch
     if (epoch < earlier) this.#report('R2', `${node} reports epoch ${epoch} after ${earlier}`)
     this.#reportedEpochs.set(node, { incarnation, epoch: Math.max(epoch, before.epoch), earlier })
+  }
+
+  /**
+   * Records that the simulator has restored a node's metadata from an older copy. The node forgets its epochs and votes,
+   * and still counts for the entries that it had. R1 and R7 must hold nevertheless.
+   */
+  rolledBack(node: string): void {
+    this.#reportedEpochs.delete(node)
+    for (const key of this.#votes.keys()) if (key.startsWith(`${node}/`)) this.#votes.delete(key)
+    this.#lostEnds.set(node, Math.max(this.#committed.offset, this.#seen.get(node)?.endOffset ?? 0))
   }
 
   /** Records a granted vote. Pre-votes are not reported here. */
@@ -185,7 +197,11 @@ export class QuorumChecker {
   #checkMajority(views: readonly QuorumView[]): void {
     const { offset } = this.#committed
     const voters = this.#committed.voters.filter((names) => names.length > 0)
-    const holders = views.filter((view) => view.durableOffset >= offset || view.isOutdated === true)
+    const holders = views.filter(
+      (view) =>
+        Math.max(view.durableOffset, this.#lostEnds.get(view.node) ?? 0) >= offset ||
+        view.isOutdated === true,
+    )
     const isMajority = (names: readonly string[]): boolean =>
       holders.filter(({ node }) => names.includes(node)).length * 2 > names.length
     if (voters.length === 0 || voters.some(isMajority)) return

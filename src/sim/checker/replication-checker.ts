@@ -6,6 +6,7 @@
  * - P2: no ISR contains a broker that is fenced or in controlled shutdown.
  * - P3: a leader's maximal ISR contains the committed ISR.
  * - P4: every member of the ISR and the ELR durably has all records below the true high watermark (with flush=ack).
+ *   A replica whose disk was rolled back may stay in the ELR without them, but may not lead or join the ISR.
  * - P5: partition epochs and leader epochs never decrease, and a leader change increments the leader epoch.
  * - P6: right after a replica registers as unclean, it is in neither the ISR nor the ELR.
  * - P7: a leader's high watermark is at most the lowest durable offset in its maximal ISR.
@@ -13,6 +14,7 @@
  * - P10: deleted records stay deleted. Every later leader starts at or above the deletion offset.
  * - P11: a reassignment removes a replica only if the remaining replicas are in sync, or if it reverts to the original
  *   replicas. Removing a replica increments the leader epoch.
+ * - P12, checked by the scenario: no follower has to refuse a truncation, because only one disk is ever rolled back.
  */
 import { type BrokerEpoch, type NodeId } from '../../base/id.ts'
 import {
@@ -60,6 +62,7 @@ export class ReplicationChecker {
   /** Views that have already been checked. A replica gets a new view object whenever it changes. */
   readonly #seen = new WeakSet<ReplicaView>()
   readonly #uncleanEpochs = new Set<number>()
+  readonly #rolledBack = new Set<number>()
   #image: MetadataImage | undefined
   #isDeletionNew = false
 
@@ -76,6 +79,11 @@ export class ReplicationChecker {
   /** Returns a copy of the highest high watermarks so far, keyed by `${topicId}-${partition}`. */
   highWatermarks(): ReadonlyMap<string, number> {
     return new Map(this.#highWatermarks)
+  }
+
+  /** Records that the simulator has restored a broker's log directories from an older copy. */
+  rolledBack(node: number): void {
+    this.#rolledBack.add(node)
   }
 
   /** Records that the deletion of the records below `before` was acknowledged to a client. */
@@ -268,7 +276,7 @@ export class ReplicationChecker {
     for (const topic of this.#image?.topics.values() ?? []) {
       if (topic.id !== topicId) continue
       const { isr, elr } = topic.partitions[partition] ?? { isr: [], elr: [] }
-      return ![...isr, ...elr].some((member) => member === id)
+      return ![...isr, ...this.#intact(elr)].some((member) => member === id)
     }
     // The topic was deleted. A starting node with a stale image may still create an empty log for it.
     return true
@@ -282,7 +290,7 @@ export class ReplicationChecker {
     const { isr, elr, leader, leaderEpoch } = registration
     const key = `${topic.id}-${partition}`
     const highWatermark = this.#highWatermarks.get(key) ?? 0
-    for (const id of [...isr, ...elr]) {
+    for (const id of [...isr, ...this.#intact(elr)]) {
       const durable = byReplica.get(`${key}@${id}`)?.durableOffset ?? 0
       if (durable < highWatermark)
         this.#report(
@@ -306,6 +314,10 @@ export class ReplicationChecker {
         'P3',
         `${key}: the maximal ISR of leader ${String(leader)} lacks ${missing.join()}`,
       )
+  }
+
+  #intact(replicas: readonly NodeId[]): readonly NodeId[] {
+    return replicas.filter((id) => !this.#rolledBack.has(id))
   }
 
   #report(rule: string, message: string): void {

@@ -18,6 +18,7 @@ import { QuorumChecker, type QuorumView } from '../checker/quorum-checker.ts'
 import { ReplicationChecker, type ReplicaView } from '../checker/replication-checker.ts'
 import { type ClusterNode, hostOf, type SimCluster } from '../sim-cluster.ts'
 import { type ServedRequest } from '../network/sim-connection.ts'
+import { type Rollback } from './disk-rollback.ts'
 
 interface Inspection {
   readonly node: ClusterNode['node']
@@ -76,6 +77,12 @@ export class ClusterMonitor {
     if (id === undefined) return
     this.#replication.deleted(id, partition, before)
     this.#hasReplicaChanges = true
+  }
+
+  /** Records an injected rollback of a stopped node. */
+  rolledBack({ node, hasRecords, hasMetadata }: Rollback): void {
+    if (hasRecords) this.#replication.rolledBack(node.planned.id)
+    if (hasMetadata) this.#quorum.rolledBack(node.host)
   }
 
   /** Inspects all nodes and runs the checkers. Called after each event. */

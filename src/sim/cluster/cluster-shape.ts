@@ -52,6 +52,8 @@ export interface ClusterShape extends NodesShape {
   readonly clockPauseMs?: number
   /** If set, a stopped node gets a new address, and each other host keeps the former one for up to this long. */
   readonly dnsCacheMsMax?: number
+  /** Whether directories of the node with the faulty disk return to an earlier state once. */
+  readonly hasRollback: boolean
   /** Duration of the fault phase, in ms. */
   readonly faultsMs: number
   /** If set, bits flip on one disk at this mean interval. The scrubber reads all records within `scrubMs`. */
@@ -164,6 +166,7 @@ export function clusterShape(random: Random): ClusterShape {
     producerCount: 1 + random.below(2),
     hasTopicChurn: random.chance(0.3),
     hasReassignments,
+    hasRollback: random.fork('rollback').chance(0.25),
     hasVoterChanges: controllerCount >= 3 && random.fork('voters').chance(0.35),
     hasCoordinatorGrowth: random.fork('growth').chance(0.15),
     sendPauseMs: 10 + random.below(100),

@@ -10,6 +10,7 @@ import { segmentHeaderBytes } from '../../engine/storage/files/segment-files.ts'
 import { type ClusterNode, type SimCluster } from '../sim-cluster.ts'
 import { ClockJumps } from './clock-jumps.ts'
 import { type ClusterShape, type FaultKind } from './cluster-shape.ts'
+import { type Rollback, rollBackDisk } from './disk-rollback.ts'
 
 const downMsMax = 2500
 const cutMsMax = 2500
@@ -54,7 +55,18 @@ export class FaultSchedule {
   }
 
   /** Injects faults, and resolves when the fault phase is over. */
-  async run(): Promise<void> {
+  async run(onRollback: (rollback: Rollback) => void): Promise<void> {
+    await Promise.all([this.#injectAll(), this.#rollBack(onRollback)])
+  }
+
+  async #rollBack(onRollback: (rollback: Rollback) => void): Promise<void> {
+    const [cluster, shape, node] = [this.#cluster, this.#shape, this.#faultyNode]
+    if (!shape.hasRollback || node === undefined) return
+    this.#counts.set('rollbacks', 1)
+    await rollBackDisk({ cluster, shape, node, random: this.#random.fork('rollback'), onRollback })
+  }
+
+  async #injectAll(): Promise<void> {
     const { scheduler } = this.#cluster
     const endAtMs = scheduler.nowMs() + this.#shape.faultsMs
     this.#scheduleBitRot()

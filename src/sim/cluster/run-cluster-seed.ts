@@ -124,6 +124,11 @@ function prepare<S extends ClusterShape>(
         count('follower reads')
     },
     onLog: ({ event, fields }) => {
+      if (event === 'replica-diverged')
+        violate({
+          rule: 'P12',
+          message: `a follower refused to truncate: ${JSON.stringify(fields)}`,
+        })
       const name = countedEvents[event]
       if (name !== undefined) count(name)
       if (event !== 'log-start-due') return
@@ -150,7 +155,9 @@ async function runPhases(run: ClusterRun): Promise<readonly Violation[]> {
   scenarioWorkload?.start()
   cluster.network.resetChance = shape.resetChance
   cluster.slowDisks(shape.diskLatencyFactor)
-  await faults.run()
+  await faults.run((rollback) => {
+    run.monitor.rolledBack(rollback)
+  })
   faults.heal()
   cluster.telemetry.note('simulation', 'healed')
   const pending = await awaitConvergence(run, workload)

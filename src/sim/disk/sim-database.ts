@@ -58,6 +58,15 @@ export class SimDatabase {
     return this.#usedBytes
   }
 
+  /** A durable copy of the database's files. */
+  copy(): SimDatabase {
+    const copy = new SimDatabase()
+    copy.#base = this.#base
+    copy.#log = this.#log.map((logged) => ({ ...logged, isDurable: true }))
+    copy.#usedBytes = this.#usedBytes
+    return copy
+  }
+
   /** Starts writing a batch to the log. */
   begin(operations: readonly KeyValueOperation[]): LoggedBatch {
     const batch: LoggedBatch = {

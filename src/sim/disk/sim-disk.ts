@@ -92,6 +92,12 @@ export class SimDisk {
     this.#changes = kept
   }
 
+  /** Makes all pending namespace changes durable. */
+  syncNames(): void {
+    for (const change of this.#changes) change.apply(this.#durableNames)
+    this.#changes = []
+  }
+
   /** Locks a directory for a process. Returns false if a live process holds the lock. */
   lock(directory: string, process: SimProcess): boolean {
     const holder = this.#locks.get(directory)

@@ -110,6 +110,18 @@ export class SimInode {
     this.#durableSize = Math.min(this.#durableSize, length)
   }
 
+  /** Gives an empty file the bytes that a running process sees, durably. */
+  copyTo(target: SimInode): SimInode {
+    for (const [index, page] of this.#pages) {
+      const copy = clonePage(page)
+      target.#pages.set(index, copy)
+      target.#durablePages.set(index, copy)
+    }
+    target.#size = this.#size
+    target.#durableSize = this.#size
+    return target
+  }
+
   /** Permanently flips one bit. */
   flipBit(position: number, bit: number): void {
     for (const pages of [this.#pages, this.#durablePages]) {

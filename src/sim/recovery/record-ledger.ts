@@ -20,6 +20,8 @@ export class RecordLedger {
   readonly #expected = new Set<AckedRecord>()
   /** The brokers with a surviving replica, by partition name. */
   readonly #survivors = new Map<string, readonly number[]>()
+  /** How many surviving replicas have each record. */
+  readonly #copyCounts = new Map<AckedRecord, number>()
   #sentCount = 0
 
   constructor(topics: readonly string[]) {
@@ -54,7 +56,9 @@ export class RecordLedger {
     this.#survivors.set(name, [...this.survivorsOf(name), broker])
     for (const record of this.#acked) {
       const isHere = record.topic === topicName && record.partition === partition
-      if (isHere && record.offset < log.durableOffset()) this.#expected.add(record)
+      if (!isHere || record.offset >= log.durableOffset()) continue
+      this.#expected.add(record)
+      this.#copyCounts.set(record, (this.#copyCounts.get(record) ?? 0) + 1)
     }
   }
 
@@ -62,10 +66,14 @@ export class RecordLedger {
     return this.#survivors.get(partitionName) ?? []
   }
 
-  /** Stops expecting the records of a topic's partitions that have several surviving replicas. */
+  /** Stops expecting the records of a topic that one of the surviving replicas lacks. */
   excuseContested(topic: string): void {
     for (const record of this.#expected)
-      if (record.topic === topic && this.survivorsOf(`${topic}-${record.partition}`).length > 1)
+      if (
+        record.topic === topic &&
+        this.survivorsOf(`${topic}-${record.partition}`).length >
+          (this.#copyCounts.get(record) ?? 0)
+      )
         this.#expected.delete(record)
   }
 

@@ -63,6 +63,7 @@ rules:
   controller.quorum.fetch.snapshot.max.bytes: {}
   controller.quorum.fetch.timeout.ms: {"expected":"an integer of at least 50","pattern":"^-?\\d{1,16}$","min":50,"max":9007199254740991,"allowsUnlimited":true}
   controller.quorum.request.timeout.ms: {"expected":"an integer of at least 20","pattern":"^-?\\d{1,16}$","min":20,"max":9007199254740991,"allowsUnlimited":true}
+  controller.quorum.restart.wait.ms: {"expected":"an integer of at least -1","pattern":"^-?\\d{1,16}$","min":-1,"max":9007199254740991,"allowsUnlimited":true}
   controller.quorum.retry.backoff.ms: {}
   controller.quorum.voters: {}
   controller.quota.window.num: {}

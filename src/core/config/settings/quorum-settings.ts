@@ -65,6 +65,12 @@ export const quorumSettings = {
     'Maximum time that the quorum leader holds a fetch while it has no new records, in ms.',
     { min: 5 },
   ),
+  'controller.quorum.restart.wait.ms': int(
+    'static',
+    20_000,
+    'How long a bare majority of voters that have all restarted waits for one more voter before it elects a leader, in ms. The wait protects committed metadata if one of them was restored from an older copy of its disk. -1 waits indefinitely.',
+    { min: -1 },
+  ),
   'controller.crash.evidence.enable': boolean(
     'static',
     true,

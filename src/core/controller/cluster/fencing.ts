@@ -1,6 +1,6 @@
 /**
- * Fences brokers, and updates ISRs and leaders after a broker's registration has changed. Except for `fence`, these
- * functions expect the draft to contain the changed registration already.
+ * Fences brokers, and updates ISRs and leaders after a broker's registration has changed. The functions that replan
+ * partitions expect the draft to contain the changed registration already.
  */
 import {
   type BrokerRegistration,
@@ -13,6 +13,12 @@ import { partitionsWhere } from '../replication/partitions.ts'
 
 /** Fences a broker and removes it from all leaderships and ISRs (KIP-841). */
 export function fence(draft: Draft, broker: BrokerRegistration): void {
+  markFenced(draft, broker)
+  leaveIsrs(draft, broker)
+}
+
+/** Fences a broker. The caller must also call `leaveIsrs`. */
+export function markFenced(draft: Draft, broker: BrokerRegistration): void {
   const { id, epoch } = broker
   draft.add([
     {
@@ -23,7 +29,6 @@ export function fence(draft: Draft, broker: BrokerRegistration): void {
       ...(broker.inControlledShutdown && { inControlledShutdown: false }),
     },
   ])
-  leaveIsrs(draft, broker)
 }
 
 /** Replans every partition whose ISR contains the broker. */

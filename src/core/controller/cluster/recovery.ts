@@ -7,10 +7,9 @@
 import { assert } from '../../../base/assert.ts'
 import { epoch, partitionEpoch, type DirectoryId, type NodeId } from '../../../base/id.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
+import { recoveryEpochStep as epochStep } from '../../metadata/image/data-loss.ts'
 import { isLostLog } from '../election/log-reports.ts'
 
-/** Exceeds the number of changes that one partition can see while a controller's metadata replica lags. */
-const epochStep = 1_000_000
 const epochMax = 0x7fffffff
 /**
  * Exceeds the number of producer IDs allocated in that time. A reused ID would make new records look like duplicates.

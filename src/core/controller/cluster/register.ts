@@ -6,6 +6,7 @@
 import {
   brokerEpoch,
   offset,
+  type BrokerEpoch,
   type ClusterId,
   type DirectoryId,
   partitionKey,
@@ -13,6 +14,7 @@ import {
 import {
   type RegisterBrokerRequest,
   type RegisterBrokerResponse,
+  replicaCheckpointFeature,
   type UncleanLog,
 } from '../../api/register-broker.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
@@ -30,16 +32,23 @@ import { registrationAt, type ImagePartition } from '../replication/eligibility.
 import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange, type ChangeIntent } from '../replication/plan-change.ts'
 import { type SoftState } from '../soft-state.ts'
+import { leaveIsrs, markFenced } from './fencing.ts'
+
+type RegisterContext = Pick<
+  SoftState,
+  'isAlive' | 'wasRegistered' | 'isRestarting' | 'predecessorOf'
+> & { readonly clusterId: ClusterId }
 
 /** Registers the broker or rejects it. A retry gets the same response as the first request. */
 export function decideRegister(
   view: ClusterView,
   request: RegisterBrokerRequest,
-  context: Pick<SoftState, 'isAlive' | 'wasRegistered'> & { readonly clusterId: ClusterId },
+  context: RegisterContext,
 ): Decision<RegisterBrokerResponse> {
   const before = view.image.brokers.get(request.brokerId)
   if (before?.incarnationId === request.incarnationId) {
-    return { ok: true, records: [], reply: () => ({ brokerEpoch: before.epoch }) }
+    const response = responseOf(before.epoch, context.predecessorOf?.(before))
+    return { ok: true, records: [], reply: () => response }
   }
   const rejection = validateRegistration(view, request, context)
   if (rejection !== undefined) return rejection
@@ -60,18 +69,36 @@ export function decideRegister(
   ])
   const { brokerId, machine } = request
   if (machine !== undefined) draft.add([{ type: 'broker-machine', brokerId, machine }])
+  // Brokers that failed together leave each ISR in one step, so that all of them join the ELR and any two can lead.
+  const restarting = [...view.image.brokers.values()].filter(
+    ({ id, isFenced }) => id !== brokerId && !isFenced && context.isRestarting?.(id) === true,
+  )
+  for (const broker of restarting) markFenced(draft, broker)
   endPreviousIncarnation(draft, request, uncleanLogs)
+  for (const broker of restarting) leaveIsrs(draft, broker)
   // The registration is the first record, so its offset is the broker epoch.
-  const reply = (baseOffset: number): RegisterBrokerResponse => ({
-    brokerEpoch: brokerEpoch(baseOffset),
-  })
+  const reply = (baseOffset: number): RegisterBrokerResponse =>
+    responseOf(brokerEpoch(baseOffset), before)
   return { ok: true, records: draft.records(), reply }
+}
+
+function responseOf(
+  epoch: BrokerEpoch,
+  previous: BrokerRegistration | undefined,
+): RegisterBrokerResponse {
+  if (previous === undefined) return { brokerEpoch: epoch }
+  const { incarnationId, features, directoryIds } = previous
+  const hasCheckpoints = features.some(({ name }) => name === replicaCheckpointFeature.name)
+  return {
+    brokerEpoch: epoch,
+    previous: { incarnationId, checkpointedDirectoryIds: hasCheckpoints ? directoryIds : [] },
+  }
 }
 
 function validateRegistration(
   view: ClusterView,
   request: RegisterBrokerRequest,
-  context: Pick<SoftState, 'isAlive' | 'wasRegistered'> & { readonly clusterId: ClusterId },
+  context: RegisterContext,
 ): Rejection | undefined {
   const subject = `Broker ${request.brokerId}`
   if (request.clusterId !== context.clusterId) {
@@ -127,7 +154,7 @@ function validateHost(image: MetadataImage, request: RegisterBrokerRequest): Rej
 
 // Whether the broker still has one of its previous directories. True if none was online, since there is nothing to
 // compare.
-function isSameDisk(before: BrokerRegistration, request: RegisterBrokerRequest): boolean {
+export function isSameDisk(before: BrokerRegistration, request: RegisterBrokerRequest): boolean {
   if (before.directoryIds.length === 0) return true
   return request.directories.some(({ directoryId }) => before.directoryIds.includes(directoryId))
 }

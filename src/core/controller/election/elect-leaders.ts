@@ -32,6 +32,7 @@ export function decideElectLeaders(
 ): Decision<ElectLeadersResponse> {
   const isUnclean = request.isUnclean === true
   const isForced = request.isForced === true
+  const designated = isUnclean ? request.replica : undefined
   const draft = new Draft(view)
   const hasDesiredLeader = ({ leader, replicas }: PartitionRegistration): boolean =>
     isUnclean ? leader !== undefined : leader === replicas[0]
@@ -50,14 +51,14 @@ export function decideElectLeaders(
     const known = topic?.partitions[one.partition]
     if (topic === undefined || known === undefined)
       return failed(one, 'UNKNOWN_TOPIC_OR_PARTITION', 'There is no such partition.')
-    if (hasDesiredLeader(known)) {
+    if (designated === undefined && hasDesiredLeader(known)) {
       const message = isUnclean
         ? 'The partition already has a leader.'
         : 'The preferred replica is already the leader.'
       return failed(one, 'ELECTION_NOT_NEEDED', message)
     }
     const target = { topic, partition: partitionIndex(one.partition) }
-    const obstacle = isUnclean ? describeObstacle(view, target, isForced) : undefined
+    const obstacle = isUnclean ? describeObstacle(view, target, request) : undefined
     if (obstacle !== undefined) return failed(one, 'LEADER_NOT_AVAILABLE', obstacle)
     if (!isUnclean && !canElectPreferred(view.image, known)) {
       const message = `The preferred replica, broker ${known.replicas[0] ?? ''}, is not in the ISR.`
@@ -66,7 +67,11 @@ export function decideElectLeaders(
     targets.push(target)
     return { topic: one.topic, partition: one.partition }
   })
-  electAll(draft, targets, isUnclean ? { mayBeUnclean: true, isForced } : { wantsPreferred: true })
+  electAll(
+    draft,
+    targets,
+    isUnclean ? { mayBeUnclean: true, isForced, designated } : { wantsPreferred: true },
+  )
   return decided(draft.records(), { partitions })
 }
 
@@ -74,15 +79,19 @@ export function decideElectLeaders(
 function describeObstacle(
   view: ClusterView,
   target: ImagePartition,
-  isForced: boolean,
+  { isForced, replica }: ElectLeadersRequest,
 ): string | undefined {
+  if (replica !== undefined)
+    return isEligible(view.image, registrationAt(target), replica)
+      ? undefined
+      : `Broker ${replica} has no online replica of it. Start that broker, or choose another replica.`
   const candidates = candidatesOf(
     electionContextOf(view, { target, partition: registrationAt(target) }, {}),
   )
   const obstacle = obstacleOf(candidates)
   const [offline, pending] = [candidates.offline.join(', '), candidates.pending.join(', ')]
   if (obstacle === 'offline') return `None of its replicas is online. Start broker ${offline}.`
-  if (obstacle === undefined || isForced) return undefined
+  if (obstacle === undefined || isForced === true) return undefined
   if (obstacle === 'pending') return `Broker ${pending} has not reported its log yet. Try again.`
   return `Its best online replica is empty because it is new or its disk was replaced, and electing it would erase the log on broker ${offline}. Start that broker. If its disk is lost too, run: sluice elect unclean --topic ${target.topic.name} --force`
 }

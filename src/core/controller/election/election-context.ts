@@ -1,11 +1,17 @@
 /** Collects the inputs that every leader election strategy reads for one partition. */
 import { type NodeId, partitionKey } from '../../../base/id.ts'
+import { type LeaderlessLog } from '../../api/broker-heartbeat.ts'
 import { topicSetting } from '../../config/effective-config.ts'
 import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
 import { isRecovering } from '../cluster/recovery.ts'
 import { type ClusterView } from '../decision.ts'
-import { isEligible, type ImagePartition } from '../replication/eligibility.ts'
-import { type LogEnd } from './log-reports.ts'
+import { isEligible, registrationAt, type ImagePartition } from '../replication/eligibility.ts'
+
+/** The new leader, and whether electing it may lose committed records. */
+export interface ElectionResult {
+  readonly leader: NodeId
+  readonly isUnclean: boolean
+}
 
 /** The state of a partition that needs a leader election. */
 export interface ElectionContext {
@@ -18,6 +24,10 @@ export interface ElectionContext {
   readonly lastKnownElr: readonly NodeId[]
   readonly wantsPreferred: boolean
   readonly allowsUnclean: () => boolean
+  /** An administrator has requested an unclean election. */
+  readonly isRequested: boolean
+  /** The live replica that the administrator has chosen. */
+  readonly designated: NodeId | undefined
   /** An administrator wants a leader now, even if offline or unreported replicas may have more records. */
   readonly isForced: boolean
   /** The partition has had no leader since `sluice quorum recover`. */
@@ -26,7 +36,9 @@ export interface ElectionContext {
   /** The broker's report on this log, if it registered the log as unclean. */
   readonly uncleanLogOf: (replica: NodeId) => UncleanReplica | undefined
   /** The log end of a live replica, as reported in this leader epoch. See `LogReports`. */
-  readonly reportOf: (replica: NodeId) => LogEnd | 'offline' | 'pending' | 'unsupported'
+  readonly reportOf: (replica: NodeId) => LeaderlessLog | 'offline' | 'pending' | 'unsupported'
+  /** Whether the replica's log certainly was not rolled back. Brokers of older releases report no doubts. */
+  readonly isVerified: (replica: NodeId) => boolean
   /** Whether a reassignment is adding the replica and it is not known to have every committed record. */
   readonly isBeingAdded: (replica: NodeId) => boolean
   /**
@@ -54,6 +66,7 @@ export function electionContextOf(
     readonly wantsPreferred?: boolean
     readonly mayBeUnclean?: boolean
     readonly isForced?: boolean
+    readonly designated?: NodeId | undefined
   },
 ): ElectionContext {
   const { image, nodeConfig, logReports } = view
@@ -75,26 +88,37 @@ export function electionContextOf(
     lastKnownElr: planned.lastKnownElr,
     wantsPreferred: intent.wantsPreferred === true,
     allowsUnclean: () => intent.mayBeUnclean === true || isAllowedBySetting(),
+    isRequested: intent.mayBeUnclean === true,
+    designated: intent.designated,
     isForced: intent.isForced === true,
     isRecovering: isRecovering(partition),
     isEligible: isLive,
     uncleanLogOf: (id) => uncleanLogOf(view, target, id),
-    reportOf: (id) => {
+    reportOf: (id) => reportOf(view, target, id),
+    isVerified: (id) => {
       const broker = image.brokers.get(id)
-      if (broker === undefined || logReports === undefined) return 'unsupported'
-      const report = logReports.of(broker, {
-        topicId: target.topic.id,
-        partition: target.partition,
-      })
-      if (typeof report === 'string') return report
-      if (report.leaderEpoch !== partition.leaderEpoch) return 'pending'
-      return report.isOffline === true ? 'offline' : report
+      if (broker !== undefined && logReports?.hasLogsInDoubt(broker) !== true) return true
+      const report = reportOf(view, target, id)
+      return typeof report === 'string' ? report === 'unsupported' : report.doubt === undefined
     },
     isBeingAdded: (id) =>
       partition.addingReplicas.includes(id) && !isr.includes(id) && !elr.includes(id),
     isDeclaredLost: (id) => (image.brokers.get(id)?.directoryIds.length ?? 0) === 0,
     isActiveFor: (id, ms) => logReports?.isActiveFor(id, ms) === true,
   }
+}
+
+function reportOf(
+  { image, logReports }: ClusterView,
+  target: ImagePartition,
+  replica: NodeId,
+): ReturnType<ElectionContext['reportOf']> {
+  const broker = image.brokers.get(replica)
+  if (broker === undefined || logReports === undefined) return 'unsupported'
+  const report = logReports.of(broker, { topicId: target.topic.id, partition: target.partition })
+  if (typeof report === 'string') return report
+  if (report.leaderEpoch !== registrationAt(target).leaderEpoch) return 'pending'
+  return report.isOffline === true ? 'offline' : report
 }
 
 /**

@@ -6,7 +6,7 @@ import { assert } from '../../../base/assert.ts'
 import { type NodeId } from '../../../base/id.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
 import { isRecovering } from '../cluster/recovery.ts'
-import { type ElectionResult } from '../election/election.ts'
+import { type ElectionResult } from '../election/election-context.ts'
 
 export interface PlannedMembers {
   readonly isr: readonly NodeId[]

@@ -42,6 +42,8 @@ export interface ChangeIntent {
   readonly mayBeUnclean?: boolean
   /** Used with `mayBeUnclean`. See `ElectionContext.isForced`. */
   readonly isForced?: boolean
+  /** Used with `mayBeUnclean`. This live replica becomes the leader and the whole ISR. */
+  readonly designated?: NodeId | undefined
   /** The fields of the replica assignment that change. */
   readonly assignment?: Partial<Assignment>
 }
@@ -63,6 +65,11 @@ export function planChange(
     const left = intent.leaderResigns === 'whole' ? { leaving: resigned } : { unclean: resigned }
     const without = outcomeOf(view, requested, { ...intent, ...left })
     if (without.elected?.isUnclean === false) return recordOf(target, before, without)
+    // An ELR member whose log is in doubt is compared with the other logs, which are reported only without a leader.
+    const canCompare =
+      without.elr.length > 0 && before.replicas.every((id) => isEligible(view.image, before, id))
+    if (intent.leaderResigns === 'unclean' && without.elected === undefined && canCompare)
+      return recordOf(target, before, without)
     // No other replica can lead without data loss. The same broker continues, in a higher epoch than the one whose
     // records it failed to write.
     const kept = outcomeOf(view, requested, intent)
@@ -107,7 +114,7 @@ function membersOf(
   })
   const mayStay = (id: NodeId): boolean =>
     id !== intent.unclean && id !== intent.leaving && isEligible(view.image, partition, id)
-  const proposed = intent.newIsr ?? partition.isr
+  const proposed = intent.designated === undefined ? (intent.newIsr ?? partition.isr) : []
   const isr = replicas.filter((id) => proposed.includes(id) && mayStay(id))
   const members = replicas.filter((id) => partition.isr.includes(id) || partition.elr.includes(id))
   const elrOf = (withIsr: readonly NodeId[]): readonly NodeId[] =>
@@ -163,7 +170,11 @@ function recordOf(
   if (!areSame(before.lastKnownElr, outcome.lastKnownElr))
     record.lastKnownElr = outcome.lastKnownElr
   if (leader !== before.leader || isReplicaRemoved) record.leader = leader ?? 'none'
-  if (outcome.elected?.isUnclean === true) record.isUnclean = true
+  if (outcome.elected?.isUnclean === true) {
+    // A new epoch begins even if the leader stays, so that followers compare their logs again.
+    record.leader = outcome.elected.leader
+    record.isUnclean = true
+  }
   assert(
     record.leader !== undefined || (leader === before.leader && !isReplicaRemoved),
     'a leader epoch outlives its leader or one of its replicas',

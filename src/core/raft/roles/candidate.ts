@@ -8,6 +8,12 @@ import { type QuorumState } from '../quorum-state.ts'
 import { VoteRound } from '../vote-round.ts'
 import { type Transition, type Role } from './role.ts'
 
+/**
+ * An absent voter may have entries of epochs that a rolled-back voter has forgotten. Reusing such an epoch would hide
+ * that the logs differ.
+ */
+const skippedEpochCount = 100
+
 export class Candidate implements Role {
   readonly name = 'candidate'
   readonly #state: QuorumState
@@ -15,9 +21,9 @@ export class Candidate implements Role {
   #endsAtMs: number
   #isLost = false
 
-  constructor(state: QuorumState, nowMs: number) {
+  constructor(state: QuorumState, nowMs: number, skipsEpochs: boolean) {
     this.#state = state
-    state.enterEpoch(epochOf(state.epoch() + 1))
+    state.enterEpoch(epochOf(state.epoch() + 1 + (skipsEpochs ? skippedEpochCount : 0)))
     state.voteFor(state.local)
     this.#round = new VoteRound(state, false)
     this.#endsAtMs = nowMs + state.electionMs()

@@ -118,7 +118,7 @@ export class Follower implements Role {
     const times = this.#state.times()
     const endpoint = this.#state.leader()?.endpoint
     const leaderId = this.#state.leader()?.leaderId
-    const { localEndpoint } = this.#state
+    const { localEndpoint, guard } = this.#state
     if (endpoint === undefined || leaderId === undefined) {
       this.#fetchAtMs = Infinity
       return
@@ -146,6 +146,7 @@ export class Follower implements Role {
       highWatermark: this.#state.highWatermark(),
       waitMsMax: times.fetchWaitMsMax,
       ...(localEndpoint && { endpoint: localEndpoint }),
+      ...(guard && { generations: guard.generations() }),
     })
   }
 
@@ -159,6 +160,8 @@ export class Follower implements Role {
       this.#snapshot = response.snapshot
       return
     }
+    const synced = { epoch: this.#state.lastEpoch(), endOffset: this.#state.durableEnd() }
+    this.#state.guard?.fetched(this.#state.epoch(), response.highWatermark, synced)
     const range = response.run
     if (range !== undefined && range.baseOffset === this.#fetchOffset)
       this.#state.appendFetched(range)

@@ -78,6 +78,7 @@ export class Leader implements Role {
   constructor(state: QuorumState, nowMs: number, grantingVoters: readonly ReplicaKey[]) {
     this.#state = state
     this.#electedAtMs = nowMs
+    state.guard?.verify()
     state.followLeader({
       leaderId: state.local.nodeId,
       ...(state.localEndpoint && { endpoint: state.localEndpoint }),
@@ -437,6 +438,7 @@ export class Leader implements Role {
       leader: this.#state.currentLeader(),
       highWatermark: this.#state.highWatermark(),
       logStartOffset: this.#state.snapshots().start().endOffset,
+      ...(this.#state.guard && { generations: this.#state.guard.generations() }),
       ...('diverging' in what && { diverging: what.diverging }),
       ...('snapshot' in what && { snapshot: what.snapshot }),
       ...(hasEntries && { read: { from: what.from, upTo, bytesMax: what.bytesMax } }),

@@ -32,7 +32,10 @@ export class Prospective implements Role {
 
   poll(nowMs: number): Transition {
     const outcome = this.#round.outcome()
-    if (outcome === 'won') return { to: 'candidate' }
+    if (outcome === 'won') {
+      const verdict = this.#state.guard?.decide(this.#round.summary(nowMs >= this.#endsAtMs), nowMs)
+      if (verdict !== 'wait') return { to: 'candidate', skipsEpochs: verdict === 'timed-out' }
+    }
     if (outcome === 'lost' || nowMs >= this.#endsAtMs) return this.#abandonRound(nowMs)
     this.#round.sendRequests(nowMs)
     return undefined

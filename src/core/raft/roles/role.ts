@@ -6,7 +6,7 @@
  *     unattached    prospective   the election timeout expires
  *     follower      prospective   the fetch timeout expires (an observer becomes unattached)
  *     follower      unattached    the leader has resigned or refuses connections
- *     prospective   candidate     a majority grants pre-votes
+ *     prospective   candidate     a majority grants pre-votes, and `rollback-guard.ts` agrees
  *     prospective   follower      the round fails (unattached, if there is no former leader)
  *     candidate     leader        a majority grants votes
  *     candidate     prospective   the election fails
@@ -31,7 +31,7 @@ export type RoleName =
 export type Transition =
   | { readonly to: 'unattached'; readonly electionAtMs: number }
   | { readonly to: 'prospective' }
-  | { readonly to: 'candidate' }
+  | { readonly to: 'candidate'; readonly skipsEpochs?: boolean }
   | { readonly to: 'leader'; readonly grantingVoters: readonly ReplicaKey[] }
   | { readonly to: 'follower'; readonly leader: KnownLeader }
   | { readonly to: 'resigned'; readonly successors: readonly ReplicaKey[] }

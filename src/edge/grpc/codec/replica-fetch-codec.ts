@@ -32,7 +32,7 @@ type Diverging = NonNullable<ReplicaFetched['diverging']>
 const entryBytesMin = 26
 const shortRequestBytesMax = 1024
 const requestInts = intFieldsUpTo(10)
-const positionInts = intFieldsUpTo(10)
+const positionInts = intFieldsUpTo(11)
 const fetchedInts = intFieldsUpTo(8)
 
 export function writeReplicaFetchRequest(
@@ -105,6 +105,7 @@ function writePosition(writer: ProtobufWriter, position: ReplicaPosition): void 
   writer.int(8, position.logStartOffset)
   if (position.isDamaged === true) writer.int(9, 1)
   if (position.isFull === true) writer.int(10, 1)
+  if (position.mayMissTombstones === true) writer.int(11, 1)
 }
 
 function readPosition(reader: ProtobufReader): ReplicaPosition {
@@ -123,6 +124,7 @@ function readPosition(reader: ProtobufReader): ReplicaPosition {
   if (ints[5] !== undefined) position.lastFetchedEpoch = readEpoch(ints[5])
   if ((ints[9] ?? 0) !== 0) position.isDamaged = true
   if ((ints[10] ?? 0) !== 0) position.isFull = true
+  if ((ints[11] ?? 0) !== 0) position.mayMissTombstones = true
   return position
 }
 

@@ -16,6 +16,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type RejectionMonitor } from '../../runtime/rejection-monitor.ts'
 import { type PartitionLog } from '../../storage/partition-log.ts'
+import { type DivergedReplicas } from './diverged-replicas.ts'
 import { type ReplicationQuotaManager } from './replication-quota-manager.ts'
 
 export interface FollowerWriterDeps {
@@ -26,6 +27,7 @@ export interface FollowerWriterDeps {
   readonly purgatory: Purgatory
   readonly announcer: Announcer
   readonly throttle: ReplicationQuotaManager
+  readonly diverged: DivergedReplicas
 }
 
 /** The fetcher that a writer works for. */
@@ -62,8 +64,9 @@ export class FollowerWriter {
   apply(update: Update): void {
     const { hosted, fetched } = update
     const { error, diverging } = fetched
-    const corruptFrom = fetched.mayRebuild === true ? hosted.log.corruptFrom() : undefined
-    if (error !== undefined)
+    const corruptFrom = fetched.mayRebuild === true ? untrustedFrom(update) : undefined
+    if (!this.#mayApply(update)) this.#backOff(hosted)
+    else if (error !== undefined)
       this.#finishWith(hosted, async () => this.#handleError(hosted, fetched))
     else if (corruptFrom !== undefined)
       this.#finishWith(hosted, async () => this.#rebuild(hosted, corruptFrom))
@@ -89,6 +92,18 @@ export class FollowerWriter {
     }
     this.#reset(hosted, count)
     return true
+  }
+
+  /** False if the update would discard committed records that the leader does not have. */
+  #mayApply({ hosted, fetched }: Update): boolean {
+    const { diverged } = this.#deps
+    const { error, diverging, logStartOffset } = fetched
+    if (error?.code === 'OFFSET_OUT_OF_RANGE') return diverged.mayTruncate(hosted, logStartOffset)
+    if (diverging === undefined) return true
+    return diverged.mayTruncate(
+      hosted,
+      Math.max(logStartOffset, planTruncation(hosted.log, diverging)),
+    )
   }
 
   #reset(hosted: HostedPartition, count: number): void {
@@ -286,6 +301,11 @@ export class FollowerWriter {
     announcer.partitionChanged(hosted)
     announcer.flush()
   }
+}
+
+/** Where a log that the leader allows to rebuild must be truncated, if anywhere. */
+function untrustedFrom({ hosted: { log }, sent }: Update): Offset | undefined {
+  return log.corruptFrom() ?? (sent.mayMissTombstones === true ? log.startOffset() : undefined)
 }
 
 /**

@@ -147,12 +147,17 @@ export function isCorruptBeforeDivergence(
  * Whether to let a follower rebuild its log. A durable offset below the fetch offset means that its log is corrupt or
  * that its writes are still in flight. A leader with a corrupt log never allows it, because it cannot resend every
  * record and the follower may have the only intact copy.
+ *
+ * An older copy of a compacted log is rebuilt too if the leader can no longer send it every tombstone.
  */
 export function mayRebuild(
-  { state, log }: HostedPartition,
+  hosted: HostedPartition,
   replicaId: NodeId,
-  { durableOffset, fetchOffset }: ReplicaPosition,
+  { durableOffset, fetchOffset, mayMissTombstones }: ReplicaPosition,
 ): boolean {
+  const { state, log } = hosted
+  if (mayMissTombstones === true && fetchOffset < hosted.tombstonesRemovedBelow())
+    return log.corruptFrom() === undefined
   return (
     durableOffset < fetchOffset &&
     log.corruptFrom() === undefined &&

@@ -158,6 +158,11 @@ export interface ElectLeadersOptions {
    * their logs. Default false.
    */
   readonly force?: boolean
+  /**
+   * With `unclean` and a list of partitions: elects the replica on this broker, even if the partition has a leader. The
+   * other replicas discard the records that it lacks.
+   */
+  readonly replica?: number
 }
 
 /** Validates the options of `electLeaders` and builds its request. */
@@ -165,14 +170,20 @@ export function electionRequest(
   partitions: ElectLeadersRequest['partitions'],
   options: ElectLeadersOptions,
 ): ElectLeadersRequest {
-  checkSelector('electLeaders', options, ['unclean', 'force'])
-  const { unclean = false, force = false } = options
+  checkSelector('electLeaders', options, ['unclean', 'force', 'replica'])
+  const { unclean = false, force = false, replica } = options
+  if (replica !== undefined && (!unclean || partitions === undefined))
+    throw new SluiceError(
+      'INVALID_REQUEST',
+      'The option replica applies only with unclean: true and a list of partitions.',
+    )
   if (force && !unclean)
     throw new SluiceError('INVALID_REQUEST', 'The option force applies only with unclean: true.')
   return {
     ...(partitions !== undefined && { partitions }),
     ...(unclean && { isUnclean: true }),
     ...(force && { isForced: true }),
+    ...(replica !== undefined && { replica: checkedNodeId(replica) }),
   }
 }
 

@@ -7,6 +7,7 @@ import { RetryAfterError } from '../../../../src/engine/client/handler/retry-aft
 import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
 import { type Failure, healStore, killLeaderOf, orders, send, setStore } from './failure.ts'
 import { tableFailures } from './table-failures.ts'
+import { divergeThird } from '../../engine/node/rollback-fixture.ts'
 
 const cluster = { type: 'cluster', name: '' } as const
 const shareGroup = { type: 'group', name: 'workers' } as const
@@ -476,4 +477,17 @@ export const failures: {
     ],
   },
   tables: tableFailures,
+  replication: {
+    diverged: [
+      {
+        name: 'two disks were restored from older copies',
+        alert: 'ReplicaDiverged',
+        says: /lacks committed records.*broker 3 has offsets 1 to 1 of t-0/i,
+        brokerCount: 3,
+        provoke: async ({ brokers }) => divergeThird(brokers),
+        repair: async ({ client }) =>
+          client.admin.electLeaders([{ topic: 't', partition: 0 }], { unclean: true, replica: 3 }),
+      },
+    ],
+  },
 }

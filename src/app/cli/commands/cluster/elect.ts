@@ -43,18 +43,27 @@ export function addCommand(program: Command): void {
       '--force',
       'elect even if replicas are offline; their extra records are truncated when they return',
     )
+    .option(
+      '--replica <id>',
+      'elect the replica on this broker, even if the partition has a leader; requires --partition',
+    )
     .option('--yes', 'do not ask for confirmation')
     .action(unclean)
 }
 
 interface UncleanOptions extends ElectOptions {
   readonly force?: boolean
+  readonly replica?: string
   readonly yes?: boolean
 }
 
 async function unclean(options: UncleanOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const { force = false } = options
+  const replica =
+    options.replica === undefined ? undefined : parseInteger(options.replica, { what: '--replica' })
+  if (replica !== undefined && options.partition === undefined)
+    throw new CommandError('USAGE', '--replica requires --topic and --partition.')
   const results = await withClient(shell, async (client) => {
     const leaderless = await findLeaderless(client, options)
     const electable = leaderless.filter(({ downIds }) => force || downIds.length === 0)
@@ -72,10 +81,18 @@ async function unclean(options: UncleanOptions, command: Command): Promise<void>
       throw new CommandError('FAILED', message)
     }
     const selected = electable.map(({ topic, partition }) => ({ topic, partition }))
-    return [...(await client.admin.electLeaders(selected, { unclean: true, force })), ...blocked]
+    return [
+      ...(await client.admin.electLeaders(selected, {
+        unclean: true,
+        force,
+        ...(replica !== undefined && { replica }),
+      })),
+      ...blocked,
+    ]
   })
   const failed = results.filter(
-    ({ error }) => error !== undefined && error.code !== 'ELECTION_NOT_NEEDED',
+    ({ error }) =>
+      error !== undefined && (error.code !== 'ELECTION_NOT_NEEDED' || replica !== undefined),
   )
   shell.printResult(
     results.map((one) => ({ ...one, error: one.error ?? null })),
@@ -89,10 +106,10 @@ async function unclean(options: UncleanOptions, command: Command): Promise<void>
   if (failed.length > 0) process.exitCode = exitStatus.failed
 }
 
-/** The selected partitions that have no leader, each with the IDs of its replicas that are down. */
+/** The selected partitions that need a leader, each with the IDs of its replicas that are down. */
 async function findLeaderless(
   { admin }: Client,
-  options: ElectOptions,
+  options: UncleanOptions,
 ): Promise<readonly { topic: string; partition: number; downIds: readonly number[] }[]> {
   const only =
     options.partition === undefined
@@ -110,7 +127,11 @@ async function findLeaderless(
     if (only !== undefined && only >= partitions.length)
       throw new CommandError('FAILED', `Topic ${topic} has no partition ${only}.`)
     return partitions
-      .filter(({ leader, partition }) => leader === undefined && (only ?? partition) === partition)
+      .filter(
+        ({ leader, partition }) =>
+          (leader === undefined || options.replica !== undefined) &&
+          (only ?? partition) === partition,
+      )
       .map(({ partition, replicas }) => ({
         topic,
         partition,

@@ -113,7 +113,7 @@ function addNodeCommand(
       shell.printResult(now, `Node ${node}: ${what ?? 'unknown'}.`)
       if (isReady === false)
         shell.note(
-          `The node is waiting for a majority of the quorum's voters. To start all nodes: ${commandLine('cluster up', [], { dir })}`,
+          `The node is waiting for more of the quorum's voters. To start all nodes: ${commandLine('cluster up', [], { dir })}`,
         )
     },
   )

@@ -4,6 +4,7 @@ import { type BrokerHealth } from '../../../../core/api/health.ts'
 import { restoreHealth } from '../../../../core/health/backup-health.ts'
 import { mirrorHealth } from '../../../../core/health/mirror-health.ts'
 import { queueHealth } from '../../../../core/health/queue-health.ts'
+import { replicaHealth } from '../../../../core/health/replica-health.ts'
 import { scheduleHealth } from '../../../../core/health/schedule-health.ts'
 import { uploadHealth } from '../../../../core/health/upload-health.ts'
 import { type HandlerDeps } from '../handler-deps.ts'
@@ -22,6 +23,7 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
     scheduleHealth(image, scheduled),
     queueHealth(deps.shares.leader.orderedShares()),
     deps.tables.manager.health(),
+    replicaHealth(deps.identity.nodeId, deps.diverged.list()),
   ].filter((duty) => duty !== undefined)
   const restorePoint = backups.newestPoint()
   return { ok: true, value: { duties, ...(restorePoint && { restorePoint }) } }

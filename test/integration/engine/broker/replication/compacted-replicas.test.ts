@@ -60,7 +60,9 @@ test('a deleted key stays deleted on a follower that refetches a corrupt range',
         64 + 90_000,
       )
       const corruptFrom = () => fixture.replica(2, 't')?.log.corruptFrom()
-      await fixture.until(() => corruptFrom() !== undefined)
+      await fixture.until(() =>
+        fixture.cluster.telemetry.lines().some(({ event }) => event === 'damaged-log-cut'),
+      )
       await fixture.until(() => corruptFrom() === undefined)
       await fixture.until(() => fixture.replica(1, 't')?.state.registration()?.isr.length === 2)
       expect([await valueAt(1), await valueAt(2)]).toEqual([undefined, undefined])

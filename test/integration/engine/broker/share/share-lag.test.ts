@@ -18,13 +18,8 @@ test('the lag excludes deleted records, and is absent if the log start offset is
   const scenario = async (fixture: BrokerFixture): Promise<void> => {
     await fixture.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
     await fixture.sleep(500)
-    const created = await Promise.all(
-      [1, 2].map(
-        async (id) =>
-          (await fixture.request(id, 'alter-share-offsets', { groupId, partitions: [] })).ok,
-      ),
-    )
-    const [coordinator, leader] = created[0] === true ? [1, 2] : [2, 1]
+    const coordinator = await fixture.leaderOf('__consumer_offsets')
+    const leader = 3 - coordinator
     const topicId = await fixture.topic('jobs', [leader])
     await fixture.produce(leader, topicId, { values: ['0', '1', '2'] })
     const partitions = [{ topicId, partition, startOffset: offset(0) }]

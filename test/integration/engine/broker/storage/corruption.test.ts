@@ -218,6 +218,7 @@ test('a corrupt ELR member is repaired after all replicas restart', async () => 
       fixture.cluster.stop(fixture.node(2), 'kill')
       await fixture.until(() => fixture.replica(1, 't')?.state.registration()?.elr.length === 1)
       corrupt(fixture, 2)
+      await fixture.node(1).node?.close()
       fixture.cluster.stop(fixture.node(1), 'kill')
       fixture.cluster.start(fixture.node(1))
       await fixture.until(() => fixture.replica(1, 't')?.state.leader() !== undefined)
@@ -225,6 +226,11 @@ test('a corrupt ELR member is repaired after all replicas restart', async () => 
       expect(fixture.replica(1, 't')?.state.highWatermark()).toBe(0)
       const { network } = fixture.cluster
       const [leading = '', eligible = ''] = fixture.cluster.nodes.map(({ host }) => host)
+      // Broker 2 must reach the active controller.
+      while (fixture.node(3).node?.status().isActiveController !== true) {
+        await fixture.node(1).node?.internals().quorum.resign()
+        await fixture.sleep(500)
+      }
       network.links.cut(eligible, leading)
       fixture.cluster.start(fixture.node(2))
       await fixture.until(() => fixture.replica(2, 't')?.log.corruptFrom() !== undefined)

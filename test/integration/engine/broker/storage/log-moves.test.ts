@@ -302,10 +302,13 @@ test.each([
           flush: 'interval',
         })
         await fixture.produce(3, topic)
+        await other.node?.close()
         cluster.stop(other, 'kill')
         await fixture.until(() => registration()?.elr.length === 1)
         await fixture.sleep(2000)
         const restart = async (): Promise<void> => {
+          // A heartbeat that the cut link has held back would report the move.
+          for (const { host } of cluster.nodes) cluster.network.resetBetween(node.host, host)
           cluster.stop(node, 'power-loss')
           cluster.network.links.healAll()
           cluster.start(node)

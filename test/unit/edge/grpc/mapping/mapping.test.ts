@@ -113,6 +113,7 @@ test('the hand-written codec agrees with proto-loader: replica fetch request', (
       ...entry,
       isDamaged: entry.isDamaged ?? false,
       isFull: entry.isFull ?? false,
+      mayMissTombstones: entry.mayMissTombstones ?? false,
       ...('lastFetchedEpoch' in entry && { _lastFetchedEpoch: 'lastFetchedEpoch' }),
     })),
   }))

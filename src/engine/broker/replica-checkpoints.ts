@@ -1,0 +1,173 @@
+/**
+ * Reads and writes the replica checkpoint of each log directory (`core/replica/replica-checkpoint.ts`), and knows which
+ * logs are in doubt: those that were found at startup, and whose replica has not been in the ISR since.
+ */
+import { type DirectoryId, type IncarnationId, type NodeId, partitionKey } from '../../base/id.ts'
+import { type LogDoubt } from '../../core/api/broker-heartbeat.ts'
+import { type PreviousRegistration } from '../../core/api/register-broker.ts'
+import { type PartitionRegistration } from '../../core/metadata/image/image.ts'
+import { type EpochEnd } from '../../core/record/epoch-history.ts'
+import { type PartitionId } from '../../core/replica/fetch-session.ts'
+import {
+  type CommittedPrefix,
+  directoryDoubt,
+  logDoubt,
+  openedCheckpoint,
+  type ReplicaCheckpoint,
+  type ReplicaEntry,
+} from '../../core/replica/replica-checkpoint.ts'
+import { type HostedPartition } from '../partitions/hosted-partition.ts'
+import { CheckpointFile, type CheckpointPorts } from '../storage/checkpoint-file.ts'
+import { type LogDirectories } from '../storage/log-directories.ts'
+import { type ParentDirectory, type PartitionLog } from '../storage/partition-log.ts'
+
+interface CheckpointsOptions {
+  readonly ports: CheckpointPorts
+  readonly nodeId: NodeId
+  readonly incarnationId: IncarnationId
+  readonly directories: LogDirectories
+}
+
+interface DirectoryCheckpoint {
+  readonly directory: ParentDirectory
+  readonly file: CheckpointFile<ReplicaCheckpoint>
+  /** As found at startup. */
+  readonly stored: ReplicaCheckpoint | undefined
+  /** Whether the file names this incarnation. */
+  readonly isOpened: boolean
+  doubt: LogDoubt | undefined
+}
+
+/** A checkpoint lists every replica, so a broker with many writes it less often. */
+const intervalMs = { min: 1000, perReplica: 1, max: 60_000 }
+
+export class ReplicaCheckpoints {
+  readonly #options: CheckpointsOptions
+  readonly #directories: ReadonlyMap<DirectoryId | undefined, DirectoryCheckpoint>
+  /** The stored entries of the logs that were found at startup. A log that replaces one has none. */
+  readonly #entries = new WeakMap<PartitionLog, ReplicaEntry>()
+  /** The replicas that have been in the ISR in this incarnation. */
+  readonly #verified = new Set<string>()
+  /** The other replicas, if they are in the ELR. */
+  readonly #eligible = new Map<string, PartitionId>()
+  #isRegistered = false
+
+  private constructor(options: CheckpointsOptions, directories: readonly DirectoryCheckpoint[]) {
+    this.#options = options
+    this.#directories = new Map(directories.map((one) => [one.directory.directoryId, one]))
+    for (const log of options.directories.logs()) {
+      const { stored } = this.#directories.get(log.directory().directoryId) ?? {}
+      const entry = stored?.replicas[log.topicId]?.[log.partition]
+      if (entry !== undefined) this.#entries.set(log, entry)
+    }
+  }
+
+  /** Reads the checkpoints, and adds the new incarnation to each. */
+  static async open(options: CheckpointsOptions): Promise<ReplicaCheckpoints> {
+    const opening = options.directories
+      .all()
+      .map(async (directory): Promise<DirectoryCheckpoint> => {
+        const path = `${directory.path}/replica-checkpoint`
+        const file = new CheckpointFile<ReplicaCheckpoint>(options.ports, path)
+        const stored = await file.load()
+        const isOpened = await file.save(openedCheckpoint(stored, options.incarnationId))
+        return { directory, file, stored, isOpened, doubt: 'unverified' }
+      })
+    return new ReplicaCheckpoints(options, await Promise.all(opening))
+  }
+
+  /** The pause between two checkpoints. */
+  static intervalMs(replicaCount: number): number {
+    return Math.min(intervalMs.max, Math.max(intervalMs.min, replicaCount * intervalMs.perReplica))
+  }
+
+  get incarnationId(): IncarnationId {
+    return this.#options.incarnationId
+  }
+
+  /** Whether every directory names this incarnation, so that a later one may rely on that. */
+  areAllOpened(): boolean {
+    return [...this.#directories.values()].every(({ isOpened }) => isOpened)
+  }
+
+  /** How far this node's metadata log once reached. A shorter one has been rolled back. */
+  metadataEnd(): EpochEnd | undefined {
+    const ends = [...this.#directories.values()].flatMap(({ stored }) => stored?.metadataEnd ?? [])
+    return ends.toSorted((left, right) => right.endOffset - left.endOffset)[0]
+  }
+
+  /** Compares the directories with the registration that this incarnation's first one replaced. */
+  registered(previous: PreviousRegistration | undefined): void {
+    if (this.#isRegistered) return
+    this.#isRegistered = true
+    for (const one of this.#directories.values()) {
+      const { directoryId, path } = one.directory
+      one.doubt = directoryDoubt(directoryId, one.stored, previous)
+      if (one.doubt === 'stale')
+        this.#options.ports.telemetry.log('error', 'directory-rolled-back', { path })
+    }
+  }
+
+  /** Applies a partition's state in an up-to-date image. It is undefined if the topic was deleted. */
+  update(id: PartitionId, registration: PartitionRegistration | undefined): void {
+    const { nodeId } = this.#options
+    const key = partitionKey(id)
+    this.#eligible.delete(key)
+    if (registration?.replicas.includes(nodeId) !== true) this.#verified.delete(key)
+    else if (registration.isr.includes(nodeId)) this.#verified.add(key)
+    else if (registration.elr.includes(nodeId) && !this.#verified.has(key))
+      this.#eligible.set(key, id)
+  }
+
+  /** Undefined if the replica's log has everything that it ever acknowledged. */
+  doubtOf(id: PartitionId): LogDoubt | undefined {
+    if (this.#verified.has(partitionKey(id))) return undefined
+    const log = this.#options.directories.find(id.topicId, id.partition)
+    const entry = log && this.#entries.get(log)
+    if (entry !== undefined)
+      return logDoubt(this.#directories.get(log?.directory().directoryId)?.doubt, entry)
+    // The log may have been in any directory.
+    return [...this.#directories.values()].some(({ doubt }) => doubt === 'stale')
+      ? 'stale'
+      : 'unverified'
+  }
+
+  /** Whether the log of any ELR member on this broker is in doubt. */
+  hasEligibleInDoubt(): boolean {
+    for (const id of this.#eligible.values()) if (this.doubtOf(id) !== undefined) return true
+    return false
+  }
+
+  /** The records that an earlier incarnation knew to be committed. */
+  committedOf(log: PartitionLog): CommittedPrefix | undefined {
+    const entry = this.#entries.get(log)
+    return entry && { endOffset: entry[0], lossCount: entry[1] }
+  }
+
+  /** Writes the checkpoints. `hosted` must have all replicas of an up-to-date image. */
+  async save(
+    hosted: readonly HostedPartition[],
+    state: Pick<ReplicaCheckpoint, 'isFinal' | 'metadataEnd'>,
+  ): Promise<void> {
+    const { incarnationId } = this.#options
+    const saving = [...this.#directories.values()].map(async ({ directory, file, stored }) => {
+      if (directory.state() === 'offline') return
+      const replicas = this.#entriesOf(hosted.filter(({ log }) => log.directory() === directory))
+      const { openedBy } = openedCheckpoint(stored, incarnationId)
+      await file.save({ openedBy, writtenBy: incarnationId, ...state, replicas })
+    })
+    await Promise.all(saving)
+  }
+
+  #entriesOf(hosted: readonly HostedPartition[]): ReplicaCheckpoint['replicas'] {
+    const replicas: Record<string, Record<number, ReplicaEntry>> = {}
+    for (const one of hosted) {
+      const { endOffset, lossCount } = one.state.committed()
+      const doubt = this.doubtOf(one)
+      const topic = (replicas[one.topicId] ??= {})
+      topic[one.partition] =
+        doubt === undefined ? [endOffset, lossCount] : [endOffset, lossCount, doubt]
+    }
+    return replicas
+  }
+}

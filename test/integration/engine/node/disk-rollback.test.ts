@@ -1,0 +1,278 @@
+/** Tests that a directory which returns to an earlier state costs no acknowledged record that another replica has. */
+import { describe, expect, test } from 'vitest'
+import { adviseLeaderless } from '../../../../src/app/doctor/leaderless-advice.ts'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { epoch, offset } from '../../../../src/base/id.ts'
+import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
+import { type BrokerFixture, withBrokers } from '../broker/broker-fixture.ts'
+import {
+  checkpointMs,
+  copyOf,
+  divergeThird,
+  electReplica,
+  inSync,
+  leaderOf,
+  start,
+  stop,
+  valuesOn,
+  write,
+} from './rollback-fixture.ts'
+
+const all = [1, 2, 3]
+const directorySets = [['/data'], ['/metadata'], ['/data', '/metadata']]
+const orders = ['123', '132', '213', '231', '312', '321']
+const waitMs = 5000
+const settings = { 'controller.quorum.restart.wait.ms': String(waitMs), 'log.level': 'info' }
+
+async function onCluster(body: (on: BrokerFixture) => Promise<void>, more = {}): Promise<void> {
+  await withBrokers(3, body, { ...settings, ...more })
+}
+
+async function expectEverywhere(on: BrokerFixture, topic: string, ids: number[], values: string[]) {
+  await inSync(on, topic, ids)
+  for (const id of ids) expect(await valuesOn(on, id, topic)).toEqual(values)
+}
+
+async function coldCopyOf(on: BrokerFixture, id: number, directories?: string[]) {
+  await stop(on, [id], 'shutdown')
+  const copy = copyOf(on, id, directories)
+  await start(on, [id])
+  return copy
+}
+
+function logOf(on: BrokerFixture): string {
+  return JSON.stringify(
+    on.cluster.telemetry.lines().map(({ event, fields }) => [event, String(fields['cause'])]),
+  )
+}
+
+function uncleanCountOf(on: BrokerFixture, id: number): number | undefined {
+  return on.replica(id, 't')?.state.registration()?.uncleanElectionCount
+}
+
+describe.each(
+  directorySets.flatMap((directories) => ['hot', 'cold'].map((kind) => ({ directories, kind }))),
+)(
+  'node 1 returns with a $kind copy of $directories, and only node 2 has everything',
+  ({ directories, kind }) => {
+    test.each(orders)('nothing is lost if the nodes start in the order %s', async (order) => {
+      await onCluster(async (on) => {
+        await on.topic('t', all)
+        await write(on, 't', all, 'old')
+        const copy =
+          kind === 'hot' ? copyOf(on, 1, directories) : await coldCopyOf(on, 1, directories)
+        await write(on, 't', all, 'new')
+        await on.sleep(checkpointMs)
+        await stop(on, [3])
+        await write(on, 't', [1, 2], 'newest')
+        await on.topic('later', [1, 2])
+        await write(on, 'later', [1, 2], 'only')
+        await stop(on, [2, 1], orders.indexOf(order) % 3 === 0 ? 'shutdown' : 'kill')
+        copy.restore()
+        await start(on, Array.from(order, Number), 2 * waitMs)
+        await expectEverywhere(on, 't', all, ['old', 'new', 'newest'])
+        await expectEverywhere(on, 'later', [1, 2], ['only'])
+        expect(uncleanCountOf(on, 1)).toBe(0)
+      })
+    })
+  },
+)
+
+describe('a partition whose last ISR member restarts while the other replica is down', () => {
+  async function restartAlone(on: BrokerFixture, how: string, between = (): void => undefined) {
+    await stop(on, [2])
+    await inSync(on, 't', [1])
+    await stop(on, [1], how)
+    between()
+    await start(on, [1])
+    await on.sleep(15_000)
+  }
+
+  test('has a leader again after a controlled shutdown', async () => {
+    await onCluster(async (on) => {
+      await on.topic('t', [1, 2])
+      await restartAlone(on, 'shutdown')
+      expect([leaderOf(on, 't'), uncleanCountOf(on, 1)]).toEqual([1, 0])
+    })
+  })
+
+  test('waits after a crash, names the replica, and continues on request', async () => {
+    await onCluster(async (on) => {
+      await on.topic('t', [1, 2])
+      await restartAlone(on, 'kill')
+      expect(leaderOf(on, 't')).toBeUndefined()
+      const advice = adviseLeaderless([await on.describe('t')], { fencedIds: [2], faultyIds: [] })
+      expect(advice).toMatch(
+        /waits for broker 2, because broker 1 .* sluice elect unclean --force$/,
+      )
+      await on.request(1, 'elect-leaders', { isUnclean: true })
+      await inSync(on, 't', [1])
+    })
+  })
+
+  test('does not wait with unclean.leader.election.enable', async () => {
+    await onCluster(async (on) => {
+      await on.topic('t', [1, 2], { 'unclean.leader.election.enable': 'true' })
+      await restartAlone(on, 'kill')
+      expect(leaderOf(on, 't')).toBe(1)
+    })
+  })
+
+  test('does not trust an older copy because of a later controlled shutdown', async () => {
+    await onCluster(async (on) => {
+      await on.topic('t', [1, 2])
+      const copy = copyOf(on, 1)
+      await write(on, 't', [1, 2], 'new')
+      await restartAlone(on, 'shutdown', () => {
+        copy.restore()
+      })
+      await stop(on, [1], 'shutdown')
+      await start(on, [1, 2], 15_000)
+      await expectEverywhere(on, 't', [1, 2], ['new'])
+    })
+  })
+})
+
+test.each(all)(
+  'after a power loss of all nodes, the cluster recovers without node %i',
+  async (lost) => {
+    await onCluster(async (on) => {
+      await on.topic('t', all)
+      await write(on, 't', all, 'old')
+      await on.sleep(checkpointMs)
+      await stop(on, all, 'power-loss')
+      const left = all.filter((id) => id !== lost)
+      await start(on, left)
+      await expectEverywhere(on, 't', left, ['old'])
+      expect(left.map((id) => uncleanCountOf(on, id))).toEqual([0, 0])
+    })
+  },
+)
+
+test('two cold copies wait for the intact replica', async () => {
+  await onCluster(async (on) => {
+    await on.topic('t', all)
+    const first = await coldCopyOf(on, 1)
+    await inSync(on, 't', all)
+    const second = await coldCopyOf(on, 2)
+    await write(on, 't', all, 'new')
+    await stop(on, [3, 2, 1], 'shutdown')
+    first.restore()
+    second.restore()
+    await start(on, all, 20_000)
+    expect(logOf(on)).toContain('directory-rolled-back')
+    await expectEverywhere(on, 't', all, ['new'])
+  })
+})
+
+test.each([
+  [3, 'new'],
+  [1, 'other'],
+])(
+  'a follower keeps committed records that its leader lacks, also after a restart, until broker %i is chosen',
+  async (replica, value) => {
+    await onCluster(async (on) => {
+      await divergeThird(on)
+      await write(on, 't', [1, 2], 'other')
+      await on.sleep(10_000)
+      await stop(on, [3])
+      await start(on, [3])
+      await on.sleep(10_000)
+      expect(await valuesOn(on, 3, 't')).toEqual(['old', 'new'])
+      expect(logOf(on)).toContain('replica-diverged')
+      await electReplica(on, replica)
+      await expectEverywhere(on, 't', all, ['old', value])
+    })
+  },
+)
+
+describe('a voter whose copy was taken while the lagging voter was down', () => {
+  async function startWithoutSecond(on: BrokerFixture): Promise<void> {
+    await on.topic('t', all)
+    await stop(on, [3])
+    await inSync(on, 't', [1, 2])
+    const copy = copyOf(on, 1, ['/data', '/metadata'])
+    await on.topic('later', [2])
+    await write(on, 'later', [2], 'only')
+    await on.sleep(checkpointMs)
+    await stop(on, [1, 2])
+    copy.restore()
+    await start(on, [1, 3, 2], 4 * waitMs)
+  }
+
+  test('loses nothing while the quorum waits', async () => {
+    await onCluster(
+      async (on) => {
+        await startWithoutSecond(on)
+        await expectEverywhere(on, 'later', [2], ['only'])
+      },
+      { 'controller.quorum.restart.wait.ms': '-1' },
+    )
+  })
+
+  test('stops the intact node instead of truncating its metadata, if that returns after the wait', async () => {
+    await onCluster(async (on) => {
+      await startWithoutSecond(on)
+      await on.sleep(5000)
+      expect(on.isRunning(on.node(2))).toBe(false)
+      expect(logOf(on)).toContain('The quorum leader lacks committed metadata')
+    })
+  })
+})
+
+test('a single node does not start with metadata that is older than its records', async () => {
+  await withBrokers(
+    1,
+    async (on) => {
+      const older = copyOf(on, 1, ['/metadata'])
+      await on.topic('t', [1])
+      await write(on, 't', [1], 'only')
+      await stop(on, [1], 'shutdown')
+      const current = copyOf(on, 1, ['/metadata'])
+      older.restore()
+      await start(on, [1])
+      await on.sleep(3000)
+      expect(on.isRunning(on.node(1))).toBe(false)
+      await stop(on, [1])
+      current.restore()
+      await start(on, [1])
+      await expectEverywhere(on, 't', [1], ['only'])
+    },
+    { 'file.delete.delay.ms': '100' },
+  )
+})
+
+test('an older copy of a compacted log does not bring back a key whose tombstone has expired', async () => {
+  await onCluster(
+    async (on) => {
+      const topicId = await on.topic('t', all, {
+        'cleanup.policy': 'compact',
+        'segment.ms': '100',
+        'min.cleanable.dirty.ratio': '0',
+        'delete.retention.ms': '100',
+      })
+      const put = async (key: string, value?: string): Promise<void> => {
+        const records = [
+          { key: utf8(key), value: value === undefined ? undefined : utf8(value), timestampMs: 1 },
+        ]
+        await on.produce(1, topicId, {
+          bytes: encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) }),
+        })
+      }
+      await put('gone', 'deleted')
+      const copy = copyOf(on, 3)
+      await put('gone')
+      while ((await valuesOn(on, 1, 't')).includes('')) {
+        await put('other', 'kept')
+        await on.sleep(500)
+      }
+      await stop(on, [3])
+      copy.restore()
+      await start(on, [3])
+      await inSync(on, 't', all)
+      await on.sleep(2000)
+      expect(new Set(await valuesOn(on, 3, 't'))).toEqual(new Set(['kept']))
+    },
+    { 'log.cleaner.backoff.ms': '100' },
+  )
+})
