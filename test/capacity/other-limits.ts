@@ -23,6 +23,8 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
   // Caches, free lists and histories. A full one drops entries, and rejects nothing.
   caches: [
     'base/fair-share.ts#idleCountMax',
+    'core/wire/apis/resuming-producers.ts#partitionCountMax',
+    'core/wire/apis/resuming-producers.ts#sequenceCountMax',
     'core/access/authorizer.ts#topicCountMax',
     'core/backup/series.ts#pointCountMax',
     'core/mirror/history.ts#epochRangeCountMax',
@@ -49,6 +51,7 @@ export const otherLimits: Readonly<Record<string, readonly string[]>> = {
     'edge/compression/limited-compressor.ts#ordinaryCountMax',
     'edge/grpc/limits.ts#clientRequestCountMax',
     'edge/grpc/limits.ts#connectionStreamCountMax',
+    'edge/http/http-listener.ts#pipelinedCountMax',
     'edge/kafka/limits.ts#requestCountMax',
     'edge/listener/limits.ts#backlogCountMax',
     'engine/streams/group/task-offset-tracker.ts#openCountMax',

@@ -8,6 +8,7 @@ import { concatBytes, MalformedBytesError } from '../../src/base/bytes.ts'
 import { nodeId, topicId } from '../../src/base/id.ts'
 import { type ErrorCode, errorCodes, reject } from '../../src/core/api/error-code.ts'
 import { operationOf } from '../../src/core/api/operations.ts'
+import { ResumingProducers } from '../../src/core/wire/apis/resuming-producers.ts'
 import { codecOf } from '../../src/core/wire/codecs.ts'
 import { FetchSessions } from '../../src/core/wire/apis/fetch-sessions.ts'
 import { ShareSessions } from '../../src/core/wire/apis/share-sessions.ts'
@@ -89,6 +90,7 @@ function respondTo(
     },
     sessions: new FetchSessions(),
     shareSessions: new ShareSessions(),
+    resumingProducers: new ResumingProducers(),
     responseBytesMax: () => 1 << 20,
     digests: systemPasswords,
     wallMs: () => 0,

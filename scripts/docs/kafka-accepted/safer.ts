@@ -10,10 +10,11 @@ export const safer: readonly AcceptedDifference[] = [
   },
   {
     difference:
-      'A producer’s first batch in a partition must have sequence 0, unless the partition may have forgotten the producer. Kafka accepts any sequence.',
-    reason: 'A gap means that an earlier batch was lost or reordered.',
-    consequence: 'The producer gets `OUT_OF_ORDER_SEQUENCE_NUMBER` and resends in order.',
-    signatures: [/^Produce (sequence-gap|\S+index=next) \S+errorCode: 0 -> 45$/],
+      'A producer’s first batch in a partition gets a retriable error if its sequence is not 0, unless the partition may have forgotten the producer. It is accepted when the producer resends it without an earlier batch. Kafka accepts it at once.',
+    reason: 'The batch may have overtaken one that failed, and would be stored out of order.',
+    consequence:
+      'After its topic is re-created, a producer gets `NOT_ENOUGH_REPLICAS` once for each partition, and continues.',
+    signatures: [/^Produce (sequence-gap|\S+index=next) \S+errorCode: 0 -> 19$/],
   },
   {
     difference:
@@ -125,7 +126,8 @@ export const safer: readonly AcceptedDifference[] = [
     difference:
       'A pattern has at most 1,000 characters, and 10,000 elements with its repetitions expanded. With the flag `i`, it may contain only Latin-1 characters. Kafka has no such limits.',
     reason: 'Compiling a larger pattern could stall the broker for seconds.',
-    consequence: 'Such a pattern gets `INVALID_REGULAR_EXPRESSION`.',
+    consequence:
+      'Such a pattern gets `INVALID_REGULAR_EXPRESSION`, which is fatal to its consumer. Let the client match it: use `java.util.regex.Pattern`, or `group.protocol=classic`.',
     signatures: [
       /^(ConsumerGroupHeartbeat|ListTransactions) long-pattern errorCode: 0 -> 128$/,
       /^(ConsumerGroupHeartbeat|ListTransactions) large-pattern errorCode: 0 -> 128$/,

@@ -41,6 +41,8 @@ export const partitionProduce = shape({
    * the response. The broker may free its own bytes after the append, so its code must keep no view of them.
    */
   records: bytes,
+  /** The producer has no earlier batch outstanding, so a partition that does not know it accepts any sequence number. */
+  resumes: kafkaOnly(trueOrAbsent),
 })
 export type PartitionProduce = Value<typeof partitionProduce>
 
@@ -52,6 +54,8 @@ export const partitionProduced = shape({
   error: optional(error),
   /** Indexes within the batch of the invalid records that caused the batch to be rejected (KIP-467). */
   wrongRecords: kafkaOnly(list(count)),
+  /** The batch is out of order only because the partition does not know its producer. */
+  isUnknownProducer: kafkaOnly(trueOrAbsent),
   /** Offset of the first record, or 0 on error. */
   baseOffset: offset,
   /** Set when the topic uses LogAppendTime. */

@@ -68,7 +68,13 @@ export type SequenceError = 'OUT_OF_ORDER_SEQUENCE_NUMBER' | 'INVALID_PRODUCER_E
 export type SequenceVerdict =
   | { readonly type: 'accept' }
   | { readonly type: 'duplicate'; readonly baseOffset: Offset; readonly appendTimeMs: number }
-  | { readonly type: 'refuse'; readonly code: SequenceError; readonly message: string }
+  | {
+      readonly type: 'refuse'
+      readonly code: SequenceError
+      readonly message: string
+      /** The partition has no state for the producer. */
+      readonly isUnknownProducer?: true
+    }
 
 interface TrackedProducer {
   epoch: number
@@ -213,7 +219,7 @@ export class ProducerState {
     if (known === undefined) {
       // As in Kafka, a forgotten producer may resume at any sequence number.
       if (firstSequence === 0 || this.#mayHaveForgotten) return { type: 'accept' }
-      return outOfOrder(append, 0)
+      return { ...outOfOrder(append, 0), isUnknownProducer: true }
     }
     if (append.producerEpoch < known.epoch) {
       const message = `epoch ${append.producerEpoch} of producer ${append.producerId}, which is at ${known.epoch}`
@@ -427,7 +433,10 @@ function continues(last: SequenceRange, next: SequenceRange): boolean {
   )
 }
 
-function outOfOrder(append: ProducerAppend, next: number): SequenceVerdict {
+function outOfOrder(
+  append: ProducerAppend,
+  next: number,
+): Extract<SequenceVerdict, { type: 'refuse' }> {
   const message =
     `sequence ${append.firstSequence} of producer ${append.producerId} ` +
     `in epoch ${append.producerEpoch}, expected ${next}`

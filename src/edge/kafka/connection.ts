@@ -9,6 +9,7 @@ import { setInt32 } from '../../base/big-endian.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { FetchSessions } from '../../core/wire/apis/fetch-sessions.ts'
+import { ResumingProducers } from '../../core/wire/apis/resuming-producers.ts'
 import { ShareSessions } from '../../core/wire/apis/share-sessions.ts'
 import { type RequestHeader } from '../../core/wire/header.ts'
 import { systemPasswords } from '../system/security/system-passwords.ts'
@@ -74,6 +75,7 @@ export class KafkaConnection {
   readonly #writer: ResponseWriter
   readonly #sessions = new FetchSessions()
   readonly #shareSessions = new ShareSessions()
+  readonly #resumingProducers = new ResumingProducers()
   /** Absent if the listener does not use SASL. */
   readonly #authenticator: KafkaAuthenticator | undefined
   /** When bytes were last received or sent. */
@@ -279,6 +281,7 @@ export class KafkaConnection {
         served: served.versions,
         sessions: this.#sessions,
         shareSessions: this.#shareSessions,
+        resumingProducers: this.#resumingProducers,
         responseBytesMax: this.#fetchBytesMax,
         wallMs: service.clock.wallMs,
         digests: systemPasswords,

@@ -17,6 +17,7 @@ import { type Digests } from '../../security/scram.ts'
 import { errorNumbers } from '../error-numbers.ts'
 import { type Api, type Read, type Written } from '../schema.ts'
 import { type FetchSessions } from './fetch-sessions.ts'
+import { type ResumingProducers } from './resuming-producers.ts'
 import { type ShareSessions } from './share-sessions.ts'
 
 /** The inputs of a plan other than its request. */
@@ -29,6 +30,7 @@ export interface PlanContext {
   readonly sessions: FetchSessions
   /** The share sessions of this connection. */
   readonly shareSessions: ShareSessions
+  readonly resumingProducers: ResumingProducers
   /** Returns the maximum bytes of records in one response on this connection. */
   readonly responseBytesMax: () => number
   /** Returns the wall-clock time in ms since the Unix epoch. */

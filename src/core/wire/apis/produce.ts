@@ -13,7 +13,7 @@ import { type Read } from '../schema.ts'
 import { produceApi } from '../schemas/log.ts'
 import { LeaderHints } from './leader-hints.ts'
 import { mapPartitions, rejectMissingPartition } from './partition-mapping.ts'
-import { errorFields, kafkaApi } from './plan.ts'
+import { errorFields, kafkaApi, type PlanContext } from './plan.ts'
 
 const acksByNumber = new Map<number, Acks>([
   [0, 0],
@@ -41,7 +41,7 @@ export const produce = kafkaApi(produceApi, {
   // Old librdkafka versions disable compression unless the broker advertises version 0 (KAFKA-18659).
   advertisedMinVersion: 0,
   plan(request, context) {
-    const { topics, version } = context
+    const { topics, version, resumingProducers } = context
     const acks = acksByNumber.get(request.acks)
     const mapping = mapPartitions(
       topics,
@@ -56,7 +56,8 @@ export const produce = kafkaApi(produceApi, {
           )
         }
         if (records === null) return { code: 'INVALID_RECORD', message: 'there are no records' }
-        return { topicId, partition, records }
+        const entry = { topicId, partition, records }
+        return resumingProducers.arrive(entry) ? { ...entry, resumes: true } : entry
       },
       ({ index }) => index,
     )
@@ -74,7 +75,11 @@ export const produce = kafkaApi(produceApi, {
           if (error !== undefined) errorCount += 1
           const kafkaError =
             error &&
-            toKafkaError(error, { transactionalId: request.transactionalId, records, version })
+            toKafkaError(
+              error,
+              { transactionalId: request.transactionalId, records, result },
+              context,
+            )
           // Kafka rejects an empty entry before it looks up the log.
           return partitionResponseOf(index, kafkaError, records?.length === 0 ? undefined : result)
         })
@@ -149,10 +154,21 @@ function toKafkaError(
   write: {
     readonly transactionalId: string | null
     readonly records: Uint8Array | null
-    readonly version: number
+    readonly result: PartitionProduced | undefined
   },
+  { version, resumingProducers }: PlanContext,
 ): ItemError {
-  const { transactionalId, records, version } = write
+  const { transactionalId, records, result } = write
+  // With KIP-890 every transaction starts at sequence 0, so records of this one are missing.
+  const mayResume = transactionalId === null || version < addsPartitionsFrom
+  if (result?.isUnknownProducer === true && records !== null && mayResume) {
+    resumingProducers.defer({ topicId: result.topicId, partition: result.partition, records })
+    // Like Kafka, use the one code that every producer retries without concluding anything else.
+    return {
+      code: 'NOT_ENOUGH_REPLICAS',
+      message: `${message}. The partition does not know this producer: resend the oldest unacknowledged batch.`,
+    }
+  }
   if (code === 'PRODUCER_FENCED') return { code: 'INVALID_PRODUCER_EPOCH', message }
   if (records === null || records.length < batchHeaderBytes || !isTransactional(records, 0))
     return { code, message }

@@ -25,14 +25,19 @@ export interface ValidBatches {
   readonly batches: ParsedBatches
   readonly acks: Acks
   readonly caller: RequestContext
+  /** See `PartitionProduce`. */
+  readonly resumes?: true | undefined
 }
+
+export type AppendError = ItemError & { readonly isUnknownProducer?: true }
 
 /** Takes ownership of the records. An error means that nothing was appended. */
 export function appendProduced(
   deps: BrokerDeps,
   hosted: HostedPartition,
-  { batches, acks, caller }: ValidBatches,
-): Appended | ItemError {
+  valid: ValidBatches,
+): Appended | AppendError {
+  const { batches, acks, caller } = valid
   const policy = deps.writePolicies.of(hosted)
   const rejected = policy.reserved ?? deps.appender.checkReady(hosted) ?? policy.readOnly
   if (rejected !== undefined) return rejected
@@ -41,7 +46,7 @@ export function appendProduced(
     const message = 'there are no offsets left: use another topic'
     return partitionError(hosted, { code: 'INVALID_RECORD', message })
   }
-  const duplicateOrError = checkSequence(deps, hosted, leader, batches)
+  const duplicateOrError = checkSequence(deps, hosted, leader, valid)
   if (duplicateOrError !== 'new') return duplicateOrError
   const unsafe = checkDurability(hosted, leader, acks)
   if (unsafe !== undefined) return unsafe
@@ -85,8 +90,8 @@ function checkSequence(
   { verifier }: BrokerDeps,
   hosted: HostedPartition,
   leader: Leader,
-  { headers }: ParsedBatches,
-): Appended | ItemError | 'new' {
+  { batches: { headers }, resumes }: ValidBatches,
+): Appended | AppendError | 'new' {
   const producerAppend = producerAppendOf(headers)
   if (producerAppend === 'none') return 'new'
   if (producerAppend === undefined) {
@@ -104,6 +109,10 @@ function checkSequence(
   }
   const verdict = hosted.producers.check(producerAppend)
   if (verdict.type === 'accept') return 'new'
+  if (verdict.type === 'refuse' && verdict.isUnknownProducer === true)
+    return resumes === true
+      ? 'new'
+      : { ...partitionError(hosted, verdict), isUnknownProducer: true }
   if (verdict.type === 'refuse') return partitionError(hosted, verdict)
   const { baseOffset, appendTimeMs } = verdict
   return {

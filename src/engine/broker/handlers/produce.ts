@@ -22,7 +22,12 @@ import { type RecordsRejection } from '../../partitions/write-policy.ts'
 import { PendingResponse } from '../../ports/pending-response.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { notHosted } from './not-hosted.ts'
-import { appendProduced, partitionError, type Appended } from './produce-append.ts'
+import {
+  appendProduced,
+  partitionError,
+  type Appended,
+  type AppendError,
+} from './produce-append.ts'
 
 export function produce(
   deps: BrokerDeps,
@@ -160,11 +165,12 @@ class ProduceCall {
       return
     }
     const { announcer, purgatory } = this.#deps
-    const { acks } = this.#request
+    const { acks, partitions } = this.#request
+    const resumes = partitions[entry.index]?.resumes
     const caller = this.#caller
     const appended = hosted.isDropped()
       ? notHosted(this.#deps, entry)
-      : appendProduced(this.#deps, hosted, { batches: validated, acks, caller })
+      : appendProduced(this.#deps, hosted, { batches: validated, acks, caller, resumes })
     if ('code' in appended) {
       this.#reject(entry, appended)
       return
@@ -187,11 +193,21 @@ class ProduceCall {
     })
   }
 
-  #reject(entry: Entry, { code, message }: ItemError, wrongRecords?: readonly number[]): void {
+  #reject(
+    entry: Entry,
+    { code, message, isUnknownProducer }: AppendError,
+    wrongRecords?: readonly number[],
+  ): void {
     const { topicId, partition } = entry
     const logStartOffset = this.#deps.partitions.find(entry)?.firstOffset() ?? offset(0)
     const offsets = { baseOffset: offset(0), logStartOffset }
-    const response = { topicId, partition, error: { code, message }, ...offsets }
+    const response = {
+      topicId,
+      partition,
+      error: { code, message },
+      ...offsets,
+      ...(isUnknownProducer && { isUnknownProducer }),
+    }
     this.#respond(entry, wrongRecords === undefined ? response : { ...response, wrongRecords })
   }
 

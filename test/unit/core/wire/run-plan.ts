@@ -2,6 +2,7 @@
 import { nodeId } from '../../../../src/base/id.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { FetchSessions } from '../../../../src/core/wire/apis/fetch-sessions.ts'
+import { ResumingProducers } from '../../../../src/core/wire/apis/resuming-producers.ts'
 import { ShareSessions } from '../../../../src/core/wire/apis/share-sessions.ts'
 import { systemPasswords } from '../../../../src/edge/system/security/system-passwords.ts'
 import { type KafkaApi, type PlanContext } from '../../../../src/core/wire/apis/plan.ts'
@@ -29,6 +30,7 @@ export function runPlan(
     nodeId: nodeId(1),
     sessions: new FetchSessions(),
     shareSessions: new ShareSessions(),
+    resumingProducers: new ResumingProducers(),
     wallMs: () => 0,
     responseBytesMax: () => 0,
     served: [],
