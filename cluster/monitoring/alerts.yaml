@@ -84,6 +84,22 @@ groups:
           summary: Group {{ $labels.consumergroup }} has stopped, or is more than 10 minutes behind on {{ $labels.topic }}.
           action: Check that its consumers run and commit; sluice group describe shows the members and offsets.
           runbook_url: docs/operations/alerts-cluster.md#a-consumer-group-is-behind
+      - alert: SluiceClockSkewed
+        expr: max by (node_id) (abs(sluice_clock_skew_seconds)) > 2 * 60
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The clock of node {{ $labels.node_id }} differs from the others by more than 2 minutes.
+          action: Synchronize the clock of its host; sluice doctor shows the difference.
+          runbook_url: docs/operations/clocks.md#a-clock-is-wrong
+      - alert: SluiceTimeUnconfirmed
+        expr: max(sluice_health_problems{duty="clocks",condition="unconfirmed"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The nodes have not agreed on the time, so schedules wait and expiry is delayed.
+          action: Synchronize the clocks, and start the nodes that are down; sluice doctor names them.
+          runbook_url: docs/operations/clocks.md#the-time-is-unconfirmed
       - alert: SluiceCertificateExpiring
         expr: min without (process) (sluice_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 5m

@@ -13,7 +13,7 @@ const sections: readonly (readonly [string, RegExp])[] = [
   ['Consumer groups', /^kafka_consumergroup_/],
   ['Disks', /^kafka_log_|^sluice_(log_directory|metadata_directory|disk)_/],
   ['Tiered storage', /^sluice_object_store_/],
-  ['Health', /^sluice_health_/],
+  ['Health', /^sluice_(health|clock)_/],
   ['Backups', /^sluice_backup_/],
   ['Scheduled records', /^sluice_(share_group_)?schedule[ds]?_/],
   ['Queues', /^sluice_share_group_(blocked|lookahead)_/],

@@ -13,8 +13,17 @@
 export interface Moment {
   /** The monotonic clock, which never jumps. */
   readonly nowMs: number
-  /** The wall clock, since the Unix epoch. */
+  /** The wall clock, since the Unix epoch. 0 while it is unconfirmed, so that nothing is old or due by it. */
   readonly wallMs: number
+  /** Present while the wall clock is unconfirmed: the latest time that may be right. */
+  readonly unconfirmedMs?: number
+  /** See `Clock.confirmedOffsetMs`. */
+  readonly confirmedOffsetMs?: number
+}
+
+/** The time to store with an item. In doubt it is too late, because an early one would expire the item. */
+export function timestampOf({ wallMs, unconfirmedMs }: Omit<Moment, 'nowMs'>): number {
+  return unconfirmedMs ?? wallMs
 }
 
 /** Returns the age in ms of the item with this key, which was stored at the wall-clock time `storedAtMs`. */

@@ -114,6 +114,8 @@ const cases: readonly Case[] = [
       15,
     ],
   ]),
+  ...gaugeCases('ClockSkewed', 'sluice_clock_skew_seconds{node_id="2"}', { bad: -121 }),
+  ...healthCases('TimeUnconfirmed', 'clocks', 'unconfirmed', 1),
   ...casesOf('CertificateExpiring', [
     ['14 days before', { [certificate]: `${14 * day + 570}x60` }, 15],
     ['expired', { [certificate]: '0x60' }, 5],

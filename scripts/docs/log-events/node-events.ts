@@ -6,6 +6,15 @@ export const nodeEvents: LogEvents = {
     'The node hit an unrecoverable fault and is exiting.',
     'Fix what `cause` names, and restart the node. If it is a failed assertion, report a bug with this line.',
   ),
+  'clock-skewed': warn(
+    'The host’s clock is `aheadMs` ahead of the cluster time, or behind if that is negative. The node uses the cluster time.',
+    '[Synchronize the clock](../operations/clocks.md#a-clock-is-wrong).',
+  ),
+  'clock-unconfirmed': warn(
+    'The hosts’ clocks disagree, and no majority shows which is right.',
+    '[Synchronize the clocks, or start another node](../operations/clocks.md#the-time-is-unconfirmed).',
+  ),
+  'clock-agreed': info('The host’s clock agrees with the cluster time again.'),
   defect: error(
     'An uncaught exception is ending the process. This is a bug.',
     'Restart the node, and report the bug with this line.',

@@ -126,6 +126,16 @@ const wordings: { readonly [D in Duty]: Readonly<Record<DutyCondition<D>, Wordin
         'The replica that has them keeps them, and does not replicate. To choose the replica whose log continues, see --replica in: sluice elect unclean --help',
       ],
     },
+    clocks: {
+      skewed: ({ duration }) => [
+        `A host's clock differs from the cluster time by ${duration}`,
+        'The node uses the cluster time instead. Synchronize the clock, for example with NTP.',
+      ],
+      unconfirmed: () => [
+        'The cluster time is unconfirmed, so schedules and records with deliverAtMs wait, and expiry is delayed',
+        'Synchronize the clocks, and start or unregister the nodes that are down.',
+      ],
+    },
     tables: {
       failing: ({ topics }) => [
         `The Iceberg table of ${topics} is failing`,

@@ -80,5 +80,6 @@ export async function startSystemNode(
   })
   isServing = () => node.whyNotServing() === undefined && options.isOtherwiseReady?.() !== false
   await writeMetaProperties(ports, settings)
-  return { node, settings, ports, listeners }
+  const clock = listeners[0]?.listen.clock ?? ports.clock
+  return { node, settings, ports: { ...ports, clock }, listeners }
 }

@@ -17,6 +17,7 @@ export const dutyConditions = {
   queues: ['lookahead-full', 'lookahead-paused'],
   tables: ['failing', 'paused', 'offline', 'behind'],
   replication: ['diverged'],
+  clocks: ['skewed', 'unconfirmed'],
 } as const
 
 export type Duty = keyof typeof dutyConditions
@@ -40,7 +41,7 @@ const healthProblem = shape({
 export type HealthProblem = Value<typeof healthProblem>
 
 const dutyHealth = shape({
-  /** `backups`, `object-store`, `restores`, `mirrors`, `schedules`, `queues` or `tables`. */
+  /** `backups`, `object-store`, `restores`, `mirrors`, `schedules`, `queues`, `tables` or `clocks`. */
   duty: text,
   /** Empty if the duty works on this broker. */
   problems: list(healthProblem),

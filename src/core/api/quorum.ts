@@ -2,6 +2,7 @@
  * The Raft messages of the metadata quorum. They follow KIP-595 (pull-based Raft), KIP-996 (pre-vote), KIP-853 (voters
  * are identified by node ID and directory ID) and KIP-1166 (fetches carry the known high watermark).
  */
+import { clockReport, clockResponse } from './clocks.ts'
 import { endpoint } from './endpoint.ts'
 import {
   bytes,
@@ -124,6 +125,8 @@ export const quorumFetch = {
     /** The highest `metadata.version` whose records the replica can read. Older releases omit it. */
     metadataVersionMax: optional(count),
     generations,
+    /** Older releases omit it. */
+    clock: optional(clockReport),
   }),
   /** Carries record batches, a diverging epoch to truncate to, or a snapshot to fetch. */
   response: shape({
@@ -137,6 +140,8 @@ export const quorumFetch = {
     /** Complete batches in offset order. Empty if `diverging` or `snapshot` is set. */
     records,
     generations,
+    /** Absent with an error. Older releases omit it. */
+    clock: optional(clockResponse),
   }),
 }
 export type QuorumFetchRequest = Value<typeof quorumFetch.request>

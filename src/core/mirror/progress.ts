@@ -7,7 +7,7 @@
  *   10:20 the mirror is committed up to 900: it is current as of 10:00, and the source's end offset of 10:20 is the
  *   next goal
  */
-import { Ages, type Moment } from '../../base/ages.ts'
+import { Ages, type Moment, timestampOf } from '../../base/ages.ts'
 import { type Offset } from '../../base/id.ts'
 import { type Halt, type MirrorPartitionState } from '../api/mirrors.ts'
 import { isCompacted, type TopicConfig } from '../config/settings/topic-settings.ts'
@@ -84,7 +84,7 @@ export class MirrorProgress {
    * itself if it needs no update.
    */
   planUpdate(stored: MirrorPartitionState, config: TopicConfig, now: Moment): MirrorPartitionState {
-    const currentAtMs = Math.floor(now.wallMs - this.#behindMs(stored, now))
+    const currentAtMs = Math.floor(timestampOf(now) - this.#behindMs(stored, now))
     const staleMs = Math.max(staleMsMin, staleFraction * config['delete.retention.ms'])
     // After the clock is set back, the stored time is in the future and would let a later leader miss tombstones.
     const isStale = Math.abs(currentAtMs - (stored.currentAtMs ?? -Infinity)) > staleMs
@@ -97,7 +97,7 @@ export class MirrorProgress {
    */
   #behindMs({ currentAtMs }: MirrorPartitionState, now: Moment): number {
     const at = this.#currentAt
-    if (at !== undefined) return Math.max(now.nowMs - at.nowMs, now.wallMs - at.wallMs)
+    if (at !== undefined) return Math.max(now.nowMs - at.nowMs, now.wallMs - timestampOf(at))
     return currentAtMs === undefined ? 0 : this.#storedAge.at(now)('note', currentAtMs)
   }
 }

@@ -18,7 +18,7 @@ import { type Entry, type Receipt, type Sender } from './entry.ts'
 import { type EntryValidator } from './entry-validator.ts'
 import { occurrenceIn } from './occurrence-headers.ts'
 import { type ClockStamp } from './records.ts'
-import { timeFor } from './schedule-clock.ts'
+import { dueUpTo } from './schedule-clock.ts'
 
 /** How long a receipt remains after its window. It exceeds the default `deliveryTimeoutMs` of a producer. */
 const retentionMs = 300_000
@@ -122,7 +122,7 @@ function stateOf(entry: Entry | undefined, { validator, now }: OutcomeQuery): Sc
   if (receipt !== undefined) return { state: 'cancelled', partition }
   // A new leader's elapsed time can be slightly behind that of the leader that admitted the record.
   const wasDueAtOnce = kind === 'delay' && dueMs <= (entry.deduplication?.sentAtMs ?? -1)
-  const isDue = kind !== 'incoming' && (wasDueAtOnce || dueMs <= timeFor(kind, now))
+  const isDue = kind !== 'incoming' && (wasDueAtOnce || dueMs <= dueUpTo(kind, now))
   return { state: isDue ? 'due' : 'pending', partition }
 }
 

@@ -35,7 +35,7 @@ import {
   type ScheduleRecord,
   type DeliveryBatch,
 } from './records.ts'
-import { type ClockReading, timeFor } from './schedule-clock.ts'
+import { type ClockReading, dueUpTo } from './schedule-clock.ts'
 import { nameOf, type Lane, type LaneRow, type Schedule } from './schedule.ts'
 
 /** The maximum number of entries in one delivery batch. */
@@ -333,7 +333,7 @@ export class Round {
 
   #dueInMs(lane: Lane): number {
     if (lane.kind === 'dead' || this.#schedule.deliveries.has(lane.targetKey)) return Infinity
-    return lane.first.dueMs - timeFor(lane.kind, this.#now)
+    return lane.first.dueMs - dueUpTo(lane.kind, this.#now)
   }
 
   /** Rewrites an entry as a dead letter, which holds no deduplication ID. */

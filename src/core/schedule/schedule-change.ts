@@ -302,6 +302,11 @@ function nextOccurrence(
  * jump lasted, its first occurrence would be late by the size of the jump.
  */
 function rejectDuringClockJump({ now }: Round): Rejection | undefined {
+  if (now.isUnconfirmed === true)
+    return reject(
+      'NOT_READY',
+      'the nodes have not agreed on the time, so a schedule cannot start yet. See: sluice doctor',
+    )
   const jumpMs = now.acceptedMs - now.timeOfDayMs
   if (jumpMs <= jumpConfirmMs) return undefined
   const message = `the broker’s clock was set back by ${Math.round(jumpMs / 1000)} s, so a schedule cannot start yet: retry in ${jumpConfirmMs / 1000} s`

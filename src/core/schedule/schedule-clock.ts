@@ -7,6 +7,8 @@
  * - Elapsed time, for `delayMs`. It follows the monotonic clock, so wall-clock jumps do not affect it. The leader
  *   periodically writes it to the log as a stamp, and followers synchronize to those stamps. Only a replica that has
  *   not seen a stamp arrive, such as after a restart, uses the wall clock to estimate the age of the last one.
+ *
+ * While the cluster time is unconfirmed, nothing becomes due by the wall clock.
  */
 import { type Moment } from '../../base/ages.ts'
 import { type Epoch } from '../../base/id.ts'
@@ -26,13 +28,20 @@ export class AcceptedWallClock {
   /** The offset of the accepted time from the monotonic clock. */
   #offsetMs: number
   #jumpedAtMs: number | undefined
+  #confirmedOffsetMs: number | undefined
 
-  constructor({ nowMs, wallMs }: Moment) {
+  constructor({ nowMs, wallMs, confirmedOffsetMs }: Moment) {
     this.#offsetMs = wallMs - nowMs
+    this.#confirmedOffsetMs = confirmedOffsetMs
   }
 
   /** Returns the accepted time. Must be called every few seconds to detect jumps. */
-  observe({ nowMs, wallMs }: Moment): number {
+  observe({ nowMs, wallMs, unconfirmedMs, confirmedOffsetMs }: Moment): number {
+    if (unconfirmedMs !== undefined) return unconfirmedMs
+    if (confirmedOffsetMs !== undefined && confirmedOffsetMs !== this.#confirmedOffsetMs) {
+      this.#offsetMs = this.#confirmedOffsetMs = confirmedOffsetMs
+      this.#jumpedAtMs = undefined
+    }
     const offsetMs = wallMs - nowMs
     const hasJumped = Math.abs(offsetMs - this.#offsetMs) > stepMsMax
     this.#jumpedAtMs = hasJumped ? (this.#jumpedAtMs ?? nowMs) : undefined
@@ -48,6 +57,8 @@ export class AcceptedWallClock {
 export interface ClockReading extends ClockStamp {
   /** The accepted wall-clock time. It is later than `timeOfDayMs` during a backward jump that may still be corrected. */
   readonly acceptedMs: number
+  /** The wall-clock times are fit only for timestamps. */
+  readonly isUnconfirmed?: true
 }
 
 export class ScheduleClock {
@@ -65,6 +76,8 @@ export class ScheduleClock {
   /** Reads both clocks to decide what is due. */
   read(moment: Moment): ClockReading {
     const { elapsedMs, timeOfDayMs } = this.stamp(moment)
+    if (moment.unconfirmedMs !== undefined)
+      return { elapsedMs, timeOfDayMs, acceptedMs: timeOfDayMs, isUnconfirmed: true }
     return { elapsedMs, timeOfDayMs: Math.min(timeOfDayMs, moment.wallMs), acceptedMs: timeOfDayMs }
   }
 
@@ -90,7 +103,7 @@ export class ScheduleClock {
     { epoch, isFresh }: { readonly epoch: Epoch | undefined; readonly isFresh: boolean },
     moment: Moment,
   ): void {
-    const { timeOfDayMs } = this.stamp(moment)
+    const { timeOfDayMs } = moment.unconfirmedMs === undefined ? this.stamp(moment) : stamp
     const minOffsetMs = stamp.elapsedMs - moment.nowMs
     if (epoch !== undefined && epoch === this.#syncedEpoch) {
       // The stamp that arrived with the least delay is the best estimate of the leader's clock.
@@ -106,6 +119,15 @@ export class ScheduleClock {
 /** Returns the time on the clock that applies to entries of this kind. */
 export function timeFor(kind: EntryKind, now: ClockStamp): number {
   return usesElapsedTime(kind) ? now.elapsedMs : now.timeOfDayMs
+}
+
+/** Returns the time up to which entries of this kind are due. */
+export function dueUpTo(
+  kind: EntryKind,
+  now: ClockStamp & Pick<ClockReading, 'isUnconfirmed'>,
+): number {
+  const waits = now.isUnconfirmed === true && (kind === 'at' || kind === 'repeat')
+  return waits ? 0 : timeFor(kind, now)
 }
 
 export function usesElapsedTime(kind: EntryKind): boolean {

@@ -26,6 +26,7 @@ import { TransactionVerifier } from '../partitions/transaction-verifier.ts'
 import { TimestampLookup } from '../partitions/timestamp-lookup.ts'
 import { WritePolicies } from '../partitions/write-policies.ts'
 import { type Ports } from '../ports/ports.ts'
+import { type ClusterClock } from '../quorum/cluster-clock.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Leadership, type Quorum } from '../quorum/raft-driver.ts'
 import { type Notifier } from '../runtime/notifier.ts'
@@ -70,6 +71,7 @@ export interface BrokerOptions {
   readonly checkpoints: ReplicaCheckpoints
   readonly metadata: MetadataPublisher
   readonly quorum: Pick<Quorum, 'checkpointer' | 'leadership' | 'leadershipChanged' | 'committed'>
+  readonly clocks: Pick<ClusterClock, 'status'>
   /** Undefined if authorization is disabled. */
   readonly authorizer?: Authorizer | undefined
   /** Undefined if no object store is configured. */
@@ -83,6 +85,7 @@ export interface BrokerDeps extends BaseDeps, LeaderDeps, ReplicationDeps {
   readonly addPartitions: AddPartitionsToTransaction
   readonly verifier: TransactionVerifier
   readonly logValidator: LogValidator
+  readonly clocks: BrokerOptions['clocks']
   readonly newLeaders: NewLeaders
   readonly schemas: SchemaRegistry
   readonly timestampLookup: TimestampLookup
@@ -188,6 +191,7 @@ export function createBrokerDeps(
     }),
     schemas,
     logValidator: new LogValidator({ ...ports, time: base.time }),
+    clocks: options.clocks,
     newLeaders: new NewLeaders({ ...base, ...leaderDeps, ...replicationDeps }),
     timestampLookup: new TimestampLookup(ports),
     purgatoryReserve: {

@@ -2,6 +2,7 @@
  * Deletes a table that has no writer. A commit first marks it as deleted, which fences any writer that remains and
  * makes all files garbage. A deletion that was interrupted can be repeated.
  */
+import { timestampOf } from '../../base/ages.ts'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type TableName } from '../../core/api/tables.ts'
 import { pointerPath } from '../../core/iceberg/table/layout.ts'
@@ -41,7 +42,7 @@ export async function deleteTable(
     topic,
     epoch: metadata.current().topics.get(topicId)?.partitions[0]?.leaderEpoch ?? 0,
     isDeleted: true,
-    updatedAtMs: time.now().wallMs,
+    updatedAtMs: timestampOf(time.now()),
   }
   const mark = await store.commit(
     head,

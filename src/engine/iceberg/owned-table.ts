@@ -3,6 +3,7 @@
  * commit that an earlier writer has in flight. After a write with an unknown outcome it fences again, and continues from
  * whatever the table then holds. Calls must not overlap.
  */
+import { timestampOf } from '../../base/ages.ts'
 import { present } from '../../base/assert.ts'
 import { type Epoch, type TopicId } from '../../base/id.ts'
 import {
@@ -104,7 +105,7 @@ export class OwnedTable {
   }
 
   #baseOf({ metadata, path }: StoredTable, policy: TablePolicy): CommitBase {
-    return { metadata, path, policy, wallMs: this.#deps.time.now().wallMs }
+    return { metadata, path, policy, ...this.#deps.time.now() }
   }
 
   #empty(head: TableHead, policy: TablePolicy): TableMetadata {
@@ -114,7 +115,7 @@ export class OwnedTable {
       uuid: newTableUuid(this.#deps.ports.entropy),
       location: this.store.location,
       isDeleted: false,
-      updatedAtMs: this.#deps.time.now().wallMs,
+      updatedAtMs: timestampOf(this.#deps.time.now()),
     }
     return emptyTable(identity, policy)
   }

@@ -154,6 +154,7 @@ export class MirrorPartition {
  */
 export function progressTime({ time, ports }: MirrorDeps): Moment {
   const steady = time.now()
+  if (steady.unconfirmedMs !== undefined) return steady
   const wallMs = ports.clock.wallMs()
   return wallMs - steady.wallMs > clockJumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady
 }

@@ -8,7 +8,7 @@ import { type Audit, type AuditRecord, type OpenAudit } from '../ports/security/
 import { Admin } from '../client/admin/admin.ts'
 import { type ClientPorts, ClusterView } from '../client/cluster/cluster-view.ts'
 import { SluiceError } from '../client/errors.ts'
-import { localAddress, localTransport } from './local-transport.ts'
+import { embeddedPorts, localAddress } from './local-transport.ts'
 import { Producer } from '../client/producer/producer.ts'
 
 const bufferBytesMax = 4 * 1024 * 1024
@@ -20,10 +20,11 @@ const reportMs = 60_000
 
 export function auditTopic(topic: string, ports: ClientPorts): OpenAudit {
   return (listen) => {
-    const cluster = new ClusterView(
-      { ...ports, transport: localTransport(listen, ports) },
-      { clientId: `audit of node ${listen.nodeId}`, bootstrap: [localAddress], connectTimeoutMs },
-    )
+    const cluster = new ClusterView(embeddedPorts(listen, ports), {
+      clientId: `audit of node ${listen.nodeId}`,
+      bootstrap: [localAddress],
+      connectTimeoutMs,
+    })
     return new AuditTopic(topic, cluster)
   }
 }

@@ -11,6 +11,7 @@ import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type BrokerDescription, type MetadataResponse } from '../../core/api/metadata.ts'
 import { localNodePrincipal, type RequestContext } from '../../core/api/request-context.ts'
 import { type Address } from '../../core/client/address.ts'
+import { type ClientPorts } from '../client/cluster/cluster-view.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import {
@@ -22,6 +23,11 @@ import {
 
 /** The placeholder address of the local node. */
 export const localAddress: Address = { host: 'this node', port: 0 }
+
+/** The ports of a client that is embedded in the node of `listen`. */
+export function embeddedPorts(listen: ListenOptions, ports: ClientPorts): ClientPorts {
+  return { ...ports, clock: listen.clock ?? ports.clock, transport: localTransport(listen, ports) }
+}
 
 /** Reaches the node of `listen` in process, and other nodes through `transport`. */
 export function localTransport(

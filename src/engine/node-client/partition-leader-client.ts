@@ -21,7 +21,7 @@ import {
 } from '../client/cluster/request-leaders.ts'
 import { ClusterView, type ClientPorts } from '../client/cluster/cluster-view.ts'
 import { rejectionOf, SluiceError } from '../client/errors.ts'
-import { localAddress, localTransport } from './local-transport.ts'
+import { embeddedPorts, localAddress } from './local-transport.ts'
 import { remainingMs, type Deadline } from '../client/cluster/deadline.ts'
 
 const connectTimeoutMs = 10_000
@@ -31,14 +31,11 @@ export function partitionLeaders(ports: ClientPorts): OpenPartitionLeaders {
   return (listen) =>
     new PartitionLeaderClient(
       listen,
-      new ClusterView(
-        { ...ports, transport: localTransport(listen, ports) },
-        {
-          clientId: `pubsub of node ${listen.nodeId}`,
-          bootstrap: [localAddress],
-          connectTimeoutMs,
-        },
-      ),
+      new ClusterView(embeddedPorts(listen, ports), {
+        clientId: `pubsub of node ${listen.nodeId}`,
+        bootstrap: [localAddress],
+        connectTimeoutMs,
+      }),
     )
 }
 
@@ -49,6 +46,10 @@ class PartitionLeaderClient implements PartitionLeaders {
   constructor(listen: ListenOptions, cluster: ClusterView) {
     this.#listen = listen
     this.#cluster = cluster
+  }
+
+  wallMs(): number {
+    return this.#cluster.ports.clock.wallMs()
   }
 
   async topic(name: string, context: RequestContext): Promise<Outcome<KnownTopic>> {

@@ -47,7 +47,10 @@ export interface BrokerHostStatus extends BrokerStatus {
 }
 
 /** The node components that a broker depends on. */
-type NodeServices = Pick<BrokerOptions, 'endpoints' | 'metadata' | 'quorum' | 'authorizer'>
+type NodeServices = Pick<
+  BrokerOptions,
+  'endpoints' | 'metadata' | 'quorum' | 'clocks' | 'authorizer'
+>
 
 export class BrokerHost {
   readonly #options: BrokerHostOptions

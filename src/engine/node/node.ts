@@ -4,7 +4,7 @@
  * metadata loader, controller and broker in that order, and closes them in reverse.
  */
 import { present } from '../../base/assert.ts'
-import { type ClusterId, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
+import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
@@ -16,6 +16,7 @@ import { type Broker } from '../broker/broker.ts'
 import { ControllerRuntime } from '../controller/controller-runtime.ts'
 import { type Metric } from '../ports/telemetry.ts'
 import { type Ports } from '../ports/ports.ts'
+import { type ClusterClock } from '../quorum/cluster-clock.ts'
 import { loadMetadata } from '../quorum/metadata-loader.ts'
 import { MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { SnapshotFiles } from '../quorum/snapshot-files.ts'
@@ -33,7 +34,7 @@ import {
   metadataStorageSettings,
 } from '../storage/storage-settings.ts'
 import { awaitQuorum, explainNoLeader } from './await-quorum.ts'
-import { BrokerHost, type BrokerHostStatus } from './broker-host.ts'
+import { BrokerHost } from './broker-host.ts'
 import {
   checkDataDirectories,
   checkDirectory,
@@ -46,7 +47,9 @@ import {
 import { planListeners, type Role, rolesOf } from './listeners/listener-plan.ts'
 import { CatchUpTracker } from './catch-up.ts'
 import { brokerMetrics, controllerMetrics, metadataMetrics, quorumMetrics } from './node-metrics.ts'
+import { nodeClock } from './node-clock.ts'
 import { NodeCounters } from './node-counters.ts'
+import { type NodeStatus } from './node-status.ts'
 import { readBootstrapRecords } from './bootstrap-records.ts'
 import { watchMetadataVersion } from './metadata-version-watch.ts'
 import { NodeAudit } from './security/node-audit.ts'
@@ -67,23 +70,6 @@ export interface NodeOptions {
    * the node.
    */
   readonly onFailure?: (cause: unknown) => void
-}
-
-/** The state of a node, for operators. */
-export interface NodeStatus {
-  readonly nodeId: NodeId
-  readonly clusterId: ClusterId
-  readonly roles: readonly Role[]
-  readonly quorum: {
-    readonly epoch: Epoch
-    readonly leaderId?: NodeId
-    readonly isLeader: boolean
-    readonly highWatermark: Offset
-  }
-  readonly metadataOffset: Offset
-  readonly isActiveController: boolean
-  /** Absent without the broker role. */
-  readonly broker?: BrokerHostStatus
 }
 
 /** A node's components, exposed for inspection by the simulator's checkers and by tools. */
@@ -121,8 +107,13 @@ export class Node {
   readonly #catchUp: CatchUpTracker
   readonly #audit: NodeAudit
   readonly #authorizer: Authorizer | undefined
+  readonly #clocks: ClusterClock
 
-  private constructor(options: NodeOptions, identity: NodeIdentity) {
+  private constructor(host: NodeOptions, identity: NodeIdentity) {
+    this.#clocks = nodeClock(host, this.#images, () =>
+      this.#isCaughtUp() ? this.#quorum : undefined,
+    )
+    const options = { ...host, ports: { ...host.ports, clock: this.#clocks.clock } }
     this.#counters = new NodeCounters(options.ports.clock)
     this.#catchUp = new CatchUpTracker(options.ports.clock)
     const security = nodeSecurity({
@@ -284,6 +275,7 @@ export class Node {
     return [
       ...this.#counters.metrics(),
       ...this.#listeners.metrics(),
+      ...this.#clocks.metrics(),
       ...(ports.metrics?.() ?? []),
       ...(await metadataMetrics(this.#images.current(), ports.files, pathsOf(settings).metadata)),
       ...controllerMetrics(this.#images.current(), this.#controller?.isActive() === true),
@@ -398,6 +390,7 @@ export class Node {
       snapshots,
       directory,
       election,
+      clocks: this.#clocks,
       settings,
       knownEnd: this.#broker?.knownMetadataEnd(),
       controllerListener: isController ? this.#listeners.controllerEndpoint() : undefined,
@@ -433,6 +426,7 @@ export class Node {
     this.#broker?.start({
       quorum,
       metadata: this.#images,
+      clocks: this.#clocks,
       authorizer: this.#authorizer,
       endpoints: this.#listeners.endpoints('broker'),
     })

@@ -44,6 +44,9 @@ interface DueCompaction {
 /** Compaction leaves this fraction of the disk reserve free. */
 const reserveFractionMin = 1 / 4
 
+/** The delete horizon of tombstones while the time is unconfirmed, in the year 2248. A later compaction replaces it. */
+const distantHorizonMs = 2 ** 43
+
 export class LogCleaner {
   readonly #deps: LogCleanerDeps
   readonly #ages = new Ages()
@@ -160,12 +163,14 @@ export class LogCleaner {
     // If the producer state was invalidated meanwhile, it no longer lists the aborted transactions.
     if (ends === undefined || hosted.producers.generation() !== generation) return false
     const { topicName: topic, partition } = hosted
+    const { wallMs, unconfirmedMs } = this.#deps.time.now()
     try {
       const result = await hosted.log.compact({
         from: plan.from,
         upTo: plan.upTo,
-        nowMs: this.#deps.time.now().wallMs,
-        deleteRetentionMs: config['delete.retention.ms'],
+        nowMs: wallMs,
+        deleteRetentionMs:
+          unconfirmedMs === undefined ? config['delete.retention.ms'] : distantHorizonMs,
         keepsTombstonesFrom: this.#mustKeepTombstones(hosted) ? offset(0) : hosted.replayedTo?.(),
         segmentBytes: config['segment.bytes'],
         keysBytesMax: Math.floor(

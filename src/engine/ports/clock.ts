@@ -12,8 +12,16 @@ export interface Timer {
 export interface Clock {
   /** Monotonic milliseconds since an arbitrary origin. May be fractional. */
   readonly nowMs: () => number
-  /** Integer milliseconds since the Unix epoch. May jump. */
+  /** Integer milliseconds since the Unix epoch. May jump. In a node, the cluster time replaces a wrong host clock. */
   readonly wallMs: () => number
+  /**
+   * Present only in a node. Returns undefined while `wallMs` is unconfirmed (`core/clock`), and is fit only for
+   * timestamps. Otherwise returns the offset that `wallMs` had from the long-term clock when it was confirmed. Earlier
+   * readings are void.
+   */
+  readonly confirmedOffsetMs?: () => number | undefined
+  /** Present only in a node: the host's wall clock, even if it is wrong. */
+  readonly hostMs?: () => number
   /** Runs `work` once after `delayMs`. With 0 it runs after the I/O that is ready now, and never synchronously. */
   readonly after: (delayMs: number, work: () => void) => Timer
   /**

@@ -255,6 +255,10 @@ export const metricCatalog = {
     'topic',
   ),
 
+  sluice_clock_skew_seconds: gauge(
+    'How far the clock of a node’s host is ahead of the cluster time; negative if it is behind. Only for clocks that are more than 2 minutes off, or for all while no majority agrees.',
+    'node_id',
+  ),
   sluice_health_problems: gauge(
     '1 while a background duty fails in this way, and otherwise 0. Only for duties that are in use.',
     'duty',

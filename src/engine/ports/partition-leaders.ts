@@ -28,6 +28,8 @@ export interface KnownPartition {
  * context.
  */
 export interface PartitionLeaders {
+  /** The node's time, for records without a timestamp. */
+  readonly wallMs: () => number
   readonly topic: (name: string, context: RequestContext) => Promise<Outcome<KnownTopic>>
   /**
    * Sends a request to the partition's leader, and retries until it succeeds or fails with a non-retriable error. The

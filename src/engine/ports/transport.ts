@@ -12,6 +12,7 @@ import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ConnectionLimits } from '../../core/config/connection-limits.ts'
 import { type SecurityProtocol } from '../../core/config/security-protocol.ts'
 import { type Authenticator } from './security/authenticator.ts'
+import { type Clock } from './clock.ts'
 import { type RequestHandler } from './request-handler.ts'
 
 /** A connection that is not open after this long fails, as with Kafka's `socket.connection.setup.timeout.ms`. */
@@ -143,6 +144,8 @@ export interface ListenOptions {
   /** A Hello for another cluster is rejected. */
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
+  /** The node's clock, for the timestamps of records that the listener writes itself. Default: the host's. */
+  readonly clock?: Clock
   /** Requests for other APIs are rejected. */
   readonly apis: readonly ApiName[]
   readonly handler: RequestHandler

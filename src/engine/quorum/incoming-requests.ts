@@ -15,6 +15,7 @@ import {
   type SnapshotChunkQuery,
 } from '../../core/raft/ready.ts'
 import { type LogQuery, type LogRead } from '../storage/log-query.ts'
+import { type ClusterClock } from './cluster-clock.ts'
 import { type SnapshotChunk } from './snapshot-files.ts'
 
 /** The APIs that quorum nodes call on each other. */
@@ -33,6 +34,7 @@ type ChangeHandlers = {
 type ResponseTo<A extends PeerApi> = Extract<OutboundResponse, { readonly api: A }>
 
 export interface IncomingDeps {
+  readonly clocks: ClusterClock
   readonly step: (requestId: number, request: RaftRequest) => void
   readonly change: (requestId: number, change: VoterChange) => void
   readonly leads: (epoch: Epoch) => boolean
@@ -75,8 +77,8 @@ export class IncomingRequests {
       },
       'quorum-fetch': async (request) => {
         const requested = { api: 'quorum-fetch', ...request } as const
-        return this.#handle('quorum-fetch', requested, async (response) =>
-          this.#withRecords(response),
+        return this.#deps.clocks.serve(request, async () =>
+          this.#handle('quorum-fetch', requested, async (response) => this.#withRecords(response)),
         )
       },
       'fetch-snapshot': async (request) => {

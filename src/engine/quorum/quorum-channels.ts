@@ -24,6 +24,7 @@ import { TransportFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type Channel, type Transport } from '../ports/transport.ts'
 import { RejectionMonitor } from '../runtime/rejection-monitor.ts'
+import { type ClusterClock } from './cluster-clock.ts'
 import { describeFetched } from './fetched-range.ts'
 
 /** A response, or the fact that none arrived. */
@@ -62,6 +63,7 @@ export interface QuorumChannelsOptions {
     response: FetchSnapshotResponse,
   ) => Promise<FetchSnapshotResult>
   readonly clock: Clock
+  readonly clocks: ClusterClock
   readonly nodeId: NodeId
   /** Whether this node ID and directory ID are in the voter set. */
   readonly isVoter: () => boolean
@@ -180,7 +182,9 @@ export class QuorumChannels {
         const { api, ...rest } = request
         const body = { ...rest, metadataVersionMax }
         const waitMs = timeoutMs + body.waitMsMax
-        const outcome = await channel.request(api, body, { timeoutMs: waitMs, signal })
+        const outcome = await this.#options.clocks.send(body, async (fetch) =>
+          channel.request(api, fetch, { timeoutMs: waitMs, signal }),
+        )
         return outcome.ok ? this.#fetched(outcome.value) : rejectedResult(outcome)
       }
       case 'fetch-snapshot': {

@@ -33,6 +33,7 @@ import { Lifecycle } from '../runtime/lifecycle.ts'
 import { Mailbox } from '../runtime/mailbox.ts'
 import { type LogDirectory } from '../storage/log-directory.ts'
 import { type LogQuery, type LogRead } from '../storage/log-query.ts'
+import { type ClusterClock } from './cluster-clock.ts'
 import { CommittedLog, type CommittedReader } from './committed-log.ts'
 import { IncomingRequests } from './incoming-requests.ts'
 import { PendingProposals, type Proposed } from './pending-proposals.ts'
@@ -50,6 +51,7 @@ export type QuorumApi = HandledBy<'voter' | 'quorum-leader'>
 export interface QuorumOptions extends QuorumMember {
   readonly ports: Ports
   readonly snapshots: SnapshotFiles
+  readonly clocks: ClusterClock
   /** The log's directory. If it fills up and later reopens, the quorum node restarts automatically. */
   readonly directory?: Pick<LogDirectory, 'state' | 'stateChanged'>
   /** Called once if this node stops participating, after a permanent storage failure or a bug. */
@@ -134,6 +136,7 @@ export class Quorum {
       receiveChunk: async (request, response) => this.#receiver.receive(request, response),
       requestTimeoutMs: options.settings['controller.quorum.request.timeout.ms'],
       clock,
+      clocks: options.clocks,
       nodeId: options.identity.nodeId,
       isVoter: () => this.#incarnation.raft.status().isVoter,
       voterEndpoints: () => this.#incarnation.raft.voterEndpoints(),
@@ -150,6 +153,7 @@ export class Quorum {
       this.#step({ type: 'tick' })
     })
     this.#incoming = new IncomingRequests({
+      clocks: options.clocks,
       step: (requestId, request) => {
         this.#step({ type: 'request', requestId, request })
       },

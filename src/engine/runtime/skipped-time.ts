@@ -14,7 +14,12 @@ export function longTermOf(clock: Clock): Clock {
 
 /** Reads the wall clock and the long-term clock. A skip moves both, so it does not look like a wall-clock jump. */
 export function momentOf(clock: Clock): Moment {
-  return { nowMs: longTermOf(clock).nowMs(), wallMs: clock.wallMs() }
+  const [nowMs, wallMs] = [longTermOf(clock).nowMs(), clock.wallMs()]
+  if (clock.confirmedOffsetMs === undefined) return { nowMs, wallMs }
+  const confirmedOffsetMs = clock.confirmedOffsetMs()
+  return confirmedOffsetMs === undefined
+    ? { nowMs, wallMs: 0, unconfirmedMs: wallMs }
+    : { nowMs, wallMs, confirmedOffsetMs }
 }
 
 /** Prevents skips until the result is cancelled. */

@@ -24,7 +24,7 @@ import { Round, deliveryEntryCountMax, type StoredEntry } from '../../core/sched
 import {
   type ClockReading,
   stepMsMax,
-  timeFor,
+  dueUpTo,
   usesElapsedTime,
 } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -302,7 +302,7 @@ export class Dispatcher {
     for (const lane of round.dueLanes()) {
       if (round.isFull()) break
       const countMax = this.#entryLimits.get(lane.targetKey) ?? deliveryEntryCountMax
-      const rows = await this.index.dueRows(lane, timeFor(lane.kind, now), countMax)
+      const rows = await this.index.dueRows(lane, dueUpTo(lane.kind, now), countMax)
       const ids = round.pick(lane, rows)
       const entries = await this.index.entries(ids)
       if (entries.length < ids.length)

@@ -29,7 +29,7 @@ import { admit } from '../../core/schedule/admit.ts'
 import { decodeEntry, type Sender } from '../../core/schedule/entry.ts'
 import { OccurrenceQuotas } from '../../core/schedule/occurrence-quotas.ts'
 import { validateScheduleChange } from '../../core/schedule/schedule-change.ts'
-import { AcceptedWallClock, ScheduleClock, timeFor } from '../../core/schedule/schedule-clock.ts'
+import { AcceptedWallClock, ScheduleClock, dueUpTo } from '../../core/schedule/schedule-clock.ts'
 import { problemOf } from '../../core/schedule/schedule-state.ts'
 import { type Lane } from '../../core/schedule/schedule.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -310,7 +310,7 @@ export class ScheduledRecordManager {
       const now = replica.now()
       return [...found.value.index.schedule.lanes.values()].map((lane) => {
         const hasDueTime = ['at', 'delay', 'repeat'].includes(lane.kind)
-        const lateMs = hasDueTime ? timeFor(lane.kind, now) - lane.first.dueMs : 0
+        const lateMs = hasDueTime ? dueUpTo(lane.kind, now) - lane.first.dueMs : 0
         return { ...lane, lateMs }
       })
     })

@@ -24,7 +24,7 @@ export const clockMutants: readonly Mutant[] = [
   {
     name: 'a temporary backward clock jump makes a broker reject timestamps as too far in the future',
     file: 'src/engine/runtime/steady-time.ts',
-    find: 'latestMs: Math.round(nowMs + this.#maxOffsetMs)',
+    find: 'latestMs: Math.max(hostMs, Math.round(nowMs + this.#maxOffsetMs))',
     replacement: 'latestMs: this.#clock.wallMs()',
     scenario: 'cluster',
     seedCountMax: 1,

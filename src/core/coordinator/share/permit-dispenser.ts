@@ -9,7 +9,7 @@
  *
  * The order of waiting partitions is kept only in memory, since it affects only fairness.
  */
-import { type Moment } from '../../../base/ages.ts'
+import { type Moment, timestampOf } from '../../../base/ages.ts'
 import { type NodeId, type TopicId, partitionKey } from '../../../base/id.ts'
 import {
   type SaveShareStateRequest,
@@ -201,12 +201,12 @@ export class PermitDispenser {
   #write(
     { reservations, starts }: Account,
     before: { readonly groupId: string; readonly ledger: PermitLedger | undefined },
-    { nowMs, wallMs }: Moment,
+    now: Moment,
   ): readonly ShareCoordinatorRecord[] {
     const record = { type: 'permits', groupId: before.groupId } as const
     if (reservations.size + starts.length === 0) return before.ledger === undefined ? [] : [record]
-    const ledger = { writtenAtWallMs: Math.floor(wallMs), reservations, starts }
-    this.#writtenAtMs.set(ledger, Math.floor(nowMs))
+    const ledger = { writtenAtWallMs: Math.floor(timestampOf(now)), reservations, starts }
+    this.#writtenAtMs.set(ledger, Math.floor(now.nowMs))
     return [{ ...record, ledger }]
   }
 

@@ -2,6 +2,7 @@
  * The contents of a table's metadata file, and the only functions that derive the next one. Each returns the next
  * version, and asserts the invariants that README.md lists.
  */
+import { timestampOf } from '../../../base/ages.ts'
 import { assert, present } from '../../../base/assert.ts'
 import { type Epoch, type Offset, type TopicId } from '../../../base/id.ts'
 import { type Partitioning } from '../rows/partitioning.ts'
@@ -87,7 +88,9 @@ export interface CommitBase {
   /** The path of that metadata. */
   readonly path: string
   readonly policy: TablePolicy
+  /** This and the next are as in `Moment`. */
   readonly wallMs: number
+  readonly unconfirmedMs?: number
 }
 
 /** What a commit read of one partition. */
@@ -200,12 +203,12 @@ export function retainedSnapshots(
     .slice(-policy.snapshotCount)
 }
 
-function nextVersion({ metadata, path, wallMs }: CommitBase): TableMetadata {
+function nextVersion({ metadata, path, ...now }: CommitBase): TableMetadata {
   return {
     ...metadata,
     version: metadata.version + 1,
     // Readers reject a history whose times go back.
-    updatedAtMs: Math.max(Math.floor(wallMs), metadata.updatedAtMs + 1),
+    updatedAtMs: Math.max(Math.floor(timestampOf(now)), metadata.updatedAtMs + 1),
     history: [...metadata.history, { path, atMs: metadata.updatedAtMs }].slice(-historyLength),
   }
 }

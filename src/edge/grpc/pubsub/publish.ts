@@ -51,7 +51,7 @@ export async function publish(
   }
   const published: Written<wire.PublishedRecord>[] = []
   const acks = acksOf[request.acks]
-  const groups = [...groupByPartition(request, topic)]
+  const groups = [...groupByPartition(request, topic, leaders.wallMs())]
   const outcomes = await Promise.all(
     groups.map(async ([index, { records, indexes }]) => {
       const batch = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
@@ -83,9 +83,9 @@ export async function publish(
 function groupByPartition(
   request: wire.PublishRequest,
   topic: KnownTopic,
+  nowMs: number,
 ): Map<PartitionIndex, PartitionRecords> {
   const groups = new Map<PartitionIndex, PartitionRecords>()
-  const nowMs = Date.now()
   const randomPartition = partitionIndex(Math.floor(Math.random() * topic.partitionCount))
   const fixed = request.partition === undefined ? undefined : partitionIndex(request.partition)
   for (const [index, message] of request.records.entries()) {

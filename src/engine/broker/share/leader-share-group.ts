@@ -25,6 +25,7 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
+import { momentOf } from '../../runtime/skipped-time.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { checkLeadership } from '../handlers/leader-checks.ts'
@@ -170,7 +171,10 @@ export class LeaderShareGroup {
     const start: OffsetSpec =
       typeof rule === 'string'
         ? { type: rule }
-        : { type: 'at-time', timestampMs: Math.floor(deps.ports.clock.wallMs() - rule.agoMs) }
+        : {
+            type: 'at-time',
+            timestampMs: Math.max(0, Math.floor(momentOf(deps.ports.clock).wallMs - rule.agoMs)),
+          }
     const queries: readonly OffsetSpec[] = [{ type: 'earliest' }, { type: 'latest' }, start]
     const partitions = queries.map((question) => ({ topicId, partition, question }))
     const listed = await listOffsets(deps, { isolation, partitions }, context)

@@ -31,7 +31,7 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type Clock, type Timer } from '../../ports/clock.ts'
 import { Notifier } from '../../runtime/notifier.ts'
 import { Semaphore } from '../../runtime/semaphore.ts'
-import { longTermOf } from '../../runtime/skipped-time.ts'
+import { momentOf, longTermOf } from '../../runtime/skipped-time.ts'
 import { type WheelEntry } from '../../runtime/timer-wheel.ts'
 import { type BrokerDeps } from '../broker-deps.ts'
 import { indexKeys } from './read-keys.ts'
@@ -118,7 +118,7 @@ export class LeaderSharePartition {
     const lockMs = claimed.config()['share.record.lock.duration.ms']
     this.state = new SharePartition(decodeShare(state), {
       nowMs,
-      wallMs: clock.wallMs(),
+      wallMs: momentOf(clock).wallMs,
       consumerLockMs: isExclusive === true ? lockMs : undefined,
       logEndOffset: hosted.log.endOffset(),
     })

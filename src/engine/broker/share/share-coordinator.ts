@@ -144,7 +144,7 @@ export class ShareCoordinator {
     context: RequestContext,
   ): Promise<Outcome<DescribeJobsResponse>> {
     return this.execute(request, context, (states) => {
-      const reader = new JobReader(states, request.groupId, this.#deps.ports.clock.wallMs())
+      const reader = new JobReader(states, request.groupId, this.#deps.time.now().wallMs)
       return decided([], { jobs: reader.read(request) })
     })
   }
@@ -257,7 +257,7 @@ export class ShareCoordinator {
         const sweepJobs = (
           states: ShareStateMachine,
         ): Decision<ShareCoordinatorRecord, undefined> =>
-          decided(planJobSweep(states, ports.clock.wallMs()), undefined)
+          decided(planJobSweep(states, this.#deps.time.now().wallMs), undefined)
         await shard.execute(sweepJobs, { deadlineAtMs, allowsStale: true })
       }
       missingBefore = missing

@@ -93,6 +93,7 @@ export class NodeListeners {
     const common = {
       endpoint,
       protocol,
+      clock: ports.clock,
       ...identity,
       ...service,
       handler: guarded(service.handler),

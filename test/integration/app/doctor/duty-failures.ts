@@ -5,6 +5,7 @@ import { type Duty, type DutyCondition } from '../../../../src/core/api/health.t
 import { retryTopicConfigs } from '../../../../src/core/ownership/names.ts'
 import { RetryAfterError } from '../../../../src/engine/client/handler/retry-after.ts'
 import { type MirrorFixture } from '../../engine/mirror/mirror-fixture.ts'
+import { clockFailures } from './clock-failures.ts'
 import { type Failure, healStore, killLeaderOf, orders, send, setStore } from './failure.ts'
 import { tableFailures } from './table-failures.ts'
 import { divergeThird } from '../../engine/node/rollback-fixture.ts'
@@ -490,4 +491,5 @@ export const failures: {
       },
     ],
   },
+  clocks: clockFailures,
 }

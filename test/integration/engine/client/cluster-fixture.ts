@@ -10,6 +10,7 @@ import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { sleep } from '../../../../src/engine/runtime/sleep.ts'
 import { type Violation } from '../../../../src/sim/checker/history.ts'
 import { type ClusterMonitor } from '../../../../src/sim/cluster/cluster-monitor.ts'
+import { type PlannedNode } from '../../../../src/sim/cluster/cluster-shape.ts'
 import { SimCluster, type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { SimScheduler } from '../../../../src/sim/runtime/sim-scheduler.ts'
 
@@ -34,6 +35,8 @@ export interface ClusterFixture {
 interface FixtureOptions {
   /** If true, the nodes are brokers only, and three dedicated controllers are added. */
   readonly isSplit?: boolean
+  /** The roles of further nodes, unless `isSplit`. */
+  readonly moreNodes?: readonly PlannedNode['roles'][]
   /** Settings of every node, by key. */
   readonly settings?: Readonly<Record<string, string>>
   /** The rack of each node, in the order of their IDs. */
@@ -58,6 +61,7 @@ export async function onCluster(
   work: (fixture: ClusterFixture) => Promise<void>,
   {
     isSplit = false,
+    moreNodes = [],
     settings = {},
     racks = [],
     directories = ['/data'],
@@ -71,7 +75,7 @@ export async function onCluster(
   const violations: Violation[] = []
   const cluster = new SimCluster(
     scheduler,
-    shapeOf(nodeCount, { isSplit, settings, racks, directories, wallSkewMsMax }),
+    shapeOf(nodeCount, { isSplit, moreNodes, settings, racks, directories, wallSkewMsMax }),
     {
       violate: (violation) => violations.push(violation),
       onResponse: () => undefined,
@@ -99,7 +103,7 @@ async function allRegistered(fixture: ClusterFixture, nodeCount: number): Promis
   const client = fixture.newClient({ connectTimeoutMs: 60_000 })
   for (;;) {
     const { brokers } = await client.admin.describeCluster()
-    if (brokers.filter((broker) => !broker.isFenced).length === nodeCount) break
+    if (brokers.filter((broker) => !broker.isFenced).length >= nodeCount) break
     await fixture.sleep(50)
   }
   await client.close()
@@ -136,6 +140,7 @@ function shapeOf(
   nodeCount: number,
   {
     isSplit,
+    moreNodes,
     settings,
     racks,
     directories,
@@ -143,10 +148,12 @@ function shapeOf(
   }: Required<Omit<FixtureOptions, 'watch' | 'seed' | 'ports'>>,
 ): ConstructorParameters<typeof SimCluster>[1] {
   return {
-    nodes: Array.from({ length: nodeCount + (isSplit ? 3 : 0) }, (_, index) => ({
+    nodes: Array.from({ length: nodeCount + (isSplit ? 3 : moreNodes.length) }, (_, index) => ({
       id: index + 1,
       rack: racks[index],
-      roles: isSplit ? [index < nodeCount ? 'broker' : 'controller'] : ['broker', 'controller'],
+      roles: isSplit
+        ? [index < nodeCount ? 'broker' : 'controller']
+        : (moreNodes[index - nodeCount] ?? ['broker', 'controller']),
     })),
     settings: {
       'broker.session.timeout.ms': '2000',

@@ -2,6 +2,7 @@
  * A test fixture that runs quorum nodes on simulated hosts, with the real storage engine and driver and a simulated
  * network.
  */
+import { ClusterClock } from '../../../../src/engine/quorum/cluster-clock.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { clusterId, directoryId, nodeId, offset } from '../../../../src/base/id.ts'
@@ -122,6 +123,7 @@ export class QuorumFixture {
     node.failure = undefined
     const quorum = await Quorum.open({
       ports,
+      clocks: new ClusterClock({ ...ports, machine: nodeId(0), isOnlyHost: () => true }),
       log,
       snapshots,
       election,

@@ -2,6 +2,7 @@
 import { type Outcome } from '../../../../core/api/error-code.ts'
 import { type BrokerHealth } from '../../../../core/api/health.ts'
 import { restoreHealth } from '../../../../core/health/backup-health.ts'
+import { clockHealth } from '../../../../core/health/clock-health.ts'
 import { mirrorHealth } from '../../../../core/health/mirror-health.ts'
 import { queueHealth } from '../../../../core/health/queue-health.ts'
 import { replicaHealth } from '../../../../core/health/replica-health.ts'
@@ -24,6 +25,7 @@ export function describeHealth(deps: HandlerDeps): Outcome<BrokerHealth> {
     queueHealth(deps.shares.leader.orderedShares()),
     deps.tables.manager.health(),
     replicaHealth(deps.identity.nodeId, deps.diverged.list()),
+    clockHealth(deps.clocks.status()),
   ].filter((duty) => duty !== undefined)
   const restorePoint = backups.newestPoint()
   return { ok: true, value: { duties, ...(restorePoint && { restorePoint }) } }

@@ -1,0 +1,172 @@
+/**
+ * One node's clock cannot destroy replicated state: everything that expires or fires by time, with a node that starts
+ * days ahead or behind. Node 1 is the only broker, so it leads every partition and runs every coordinator.
+ */
+import { globSync, readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { inlineTableEncoder } from '../../../../src/edge/parquet/inline-encoder.ts'
+import { simCompressor } from '../../../../src/sim/runtime/sim-compressor.ts'
+import { onCluster } from '../client/cluster-fixture.ts'
+import { type TableFixture, tableFixture } from '../iceberg/table-fixture.ts'
+import { TieredFixture, withTieredCluster } from '../tiered/tiered-fixture.ts'
+import { lifetimeMs, timedSettings, timedStates, untimedSources } from './timed-state.ts'
+
+const monthMs = 30 * 86_400_000
+
+/** Restarts node 1, whose clock is already set. */
+const starts: Readonly<Record<string, (on: TableFixture) => Promise<void>>> = {
+  'as a follower of the quorum': async (on) => {
+    await makeController(on, 2)
+    on.restart([1])
+  },
+  'as the active controller': async (on) => {
+    on.restart([1])
+    await makeController(on, 1)
+  },
+  'as the active controller, with one other node up': async (on) => {
+    on.on.cluster.stop(on.node(3), 'kill')
+    on.restart([1])
+    await makeController(on, 1)
+  },
+  'together with all others': async (on) => {
+    on.restart([1, 2, 3])
+    await makeController(on, 1)
+  },
+}
+
+async function makeController(on: TableFixture, id: number): Promise<void> {
+  const { nodes } = on.on.cluster
+  for (;;) {
+    await on.on.until(() => nodes.some(({ node }) => node?.status().isActiveController === true))
+    const active = nodes.find(({ node }) => node?.status().isActiveController === true)
+    if (active === on.node(id)) return
+    await active?.node?.internals().quorum.resign()
+    await on.on.sleep(200)
+  }
+}
+
+async function withOneBroker(work: (on: TableFixture) => Promise<void>): Promise<void> {
+  await onCluster(1, async (on) => work(tableFixture(new TieredFixture(on))), {
+    moreNodes: [['controller'], ['controller']],
+    settings: timedSettings,
+    ports: { tableEncoder: inlineTableEncoder(simCompressor()) },
+    wallSkewMsMax: 0,
+  })
+}
+
+/** Begins the states, and returns a function that lists those which have yet to expire or fire. */
+async function begin(
+  on: TableFixture,
+  names: readonly string[],
+): Promise<() => Promise<readonly string[]>> {
+  const checks = await Promise.all(
+    names.map(async (name) => {
+      await on.admin.createTopic(name, { partitions: 1, config: timedStates[name]?.config ?? {} })
+      return timedStates[name]?.begin(on, name)
+    }),
+  )
+  return async () => {
+    const results = await Promise.all(checks.map(async (isPending) => isPending?.()))
+    return names.filter((_, at) => results[at] === true)
+  }
+}
+
+const all = Object.keys(timedStates)
+
+test('every file that decides by the time has a case', () => {
+  const cwd = new URL('../../../../src/engine/', import.meta.url)
+  const found = globSync('**/*.ts', { cwd }).filter((path) =>
+    /time\.(now|bounds)\(|momentOf\(/.test(readFileSync(new URL(path, cwd), 'utf8')),
+  )
+  const listed = Object.values(timedStates).flatMap(({ sources }) => sources)
+  expect(found.toSorted()).toEqual([...listed, ...Object.keys(untimedSources)].toSorted())
+})
+
+test.each(Object.entries(starts))(
+  'nothing ends early or stays when a node starts a month ahead %s',
+  async (_, start) => {
+    await withOneBroker(async (on) => {
+      const pending = await begin(on, all)
+      on.node(1).machine.wallSkewMs = monthMs
+      await start(on)
+      await on.on.sleep(lifetimeMs / 3)
+      expect(await pending()).toEqual(all)
+      await on.on.sleep(lifetimeMs)
+      expect(await pending()).toEqual([])
+    })
+  },
+)
+
+test.each(Object.entries(starts))(
+  'a right clock ends nothing early that a node stored after it started a month behind %s',
+  async (_, start) => {
+    await withOneBroker(async (on) => {
+      on.node(1).machine.wallSkewMs = -monthMs
+      await start(on)
+      const pending = await begin(on, all)
+      on.node(1).machine.wallSkewMs = 0
+      on.restart([1])
+      await on.on.sleep(lifetimeMs / 3)
+      expect(await pending()).toEqual(all)
+      await on.on.sleep(lifetimeMs)
+      expect(await pending()).toEqual([])
+    })
+  },
+)
+
+test.each([monthMs, -monthMs])(
+  'two nodes that start %i ms apart keep serving and end nothing early, until a third decides',
+  async (skewMs) => {
+    await withOneBroker(async (on) => {
+      // Old state is at risk from a clock that is ahead, and new state from one that is behind.
+      const names = all.filter((name) => skewMs > 0 || name !== 'schedules')
+      const before = skewMs > 0 ? await begin(on, names) : undefined
+      on.on.cluster.stop(on.node(3), 'kill')
+      on.node(1).machine.wallSkewMs = skewMs
+      on.restart([1, 2])
+      const pending = before ?? (await begin(on, names))
+      await on.on.sleep(lifetimeMs / 6)
+      expect(await pending()).toEqual(names)
+      on.restart([3])
+      await on.on.sleep(lifetimeMs / 6)
+      expect(await pending()).toEqual(names)
+      await on.on.sleep(lifetimeMs + 5000)
+      expect(await pending()).toEqual([])
+    })
+  },
+)
+
+test('the only controller deletes nothing when it starts a month ahead, before the other brokers', async () => {
+  const options = { moreNodes: [['broker'], ['broker']] as const, settings: timedSettings }
+  await onCluster(
+    1,
+    async (fixture) => {
+      const on = new TieredFixture(fixture)
+      await fixture.sleep(2000)
+      await on.admin.createTopic('t', { assignments: [[1]] })
+      await on.send(0, 3)
+      for (const id of [2, 3]) fixture.cluster.stop(on.node(id), 'kill')
+      on.node(1).machine.wallSkewMs = monthMs
+      on.restart([1])
+      await fixture.sleep(10_000)
+      on.restart([2, 3])
+      await fixture.sleep(10_000)
+      expect(await on.values()).toHaveLength(3)
+    },
+    options,
+  )
+})
+
+test.each([[[1]], [[1, 2, 3]]])(
+  'records expire during a month in which all of %j are down',
+  async (ids) => {
+    await withTieredCluster(ids.length, async (on) => {
+      await on.admin.createTopic('t', { assignments: [ids] })
+      await on.send(0, 3)
+      for (const id of ids) on.node(id).machine.wallSkewMs = monthMs
+      on.restart(ids)
+      await on.on.sleep(10_000)
+      expect(await on.offsetOf({ type: 'earliest' })).toBe(3)
+    })
+  },
+)
