@@ -6,7 +6,7 @@ import { type Random } from '../../base/random.ts'
 import { type ClusterNode, type SimCluster } from '../sim-cluster.ts'
 
 const jumpMsMin = 1000
-const jumpMsMax = 3_600_000
+export const jumpMsMax = 3_600_000
 const durationMsMax = 4000
 
 export class ClockJumps {

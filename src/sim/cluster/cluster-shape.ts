@@ -50,6 +50,8 @@ export interface ClusterShape extends NodesShape {
   readonly faultPauseMs: number
   /** Mean interval between wall clock jumps, in ms. If absent, clocks do not jump. */
   readonly clockPauseMs?: number
+  /** Whether one node restarts with a clock that is wrong by days. */
+  readonly hasWrongClock?: boolean
   /** If set, a stopped node gets a new address, and each other host keeps the former one for up to this long. */
   readonly dnsCacheMsMax?: number
   /** Whether directories of the node with the faulty disk return to an earlier state once. */
@@ -109,6 +111,15 @@ const unsyncedLossFaults: readonly FaultKind[] = ['power-loss', 'power-loss-all'
 
 const combinedRoles = ['broker', 'controller'] as const
 
+/** The config of the topics that a seed creates at its start. */
+export function topicConfigOf({
+  compaction,
+  deletion,
+  topicConfig,
+}: ClusterShape): Readonly<Record<string, string>> {
+  return { ...(compaction?.topicConfig ?? deletion?.topicConfig), ...topicConfig }
+}
+
 /** Draws a configuration without compaction or deletion, so that a checker can require every record. */
 export function shapeWithoutDeletion(random: Random): ClusterShape {
   const shape: { -readonly [Part in keyof ClusterShape]: ClusterShape[Part] } = clusterShape(random)
@@ -133,11 +144,11 @@ export function clusterShape(random: Random): ClusterShape {
   const compaction = plannedCompaction(random.fork('compaction'))
   const deletion = compaction === undefined ? plannedDeletion(random.fork('deletion')) : undefined
   const bitRot = isInterval ? undefined : plannedBitRot(random.fork('rot'))
-  const clocks = random.fork('clocks')
+  const clocks = plannedClocks(random.fork('clocks'))
   return {
     nodes,
     ...(bitRot !== undefined && { rot: bitRot }),
-    ...(clocks.chance(0.4) && { clockPauseMs: 500 + clocks.below(3000) }),
+    ...clocks,
     ...(compaction !== undefined && { compaction }),
     ...(deletion !== undefined && { deletion }),
     settings: {
@@ -149,7 +160,9 @@ export function clusterShape(random: Random): ClusterShape {
       ...(hasReassignments && { 'min.insync.replicas': '2' }),
       ...(hasReassignments && throttleSettings(random.fork('throttles'))),
       ...(compaction !== undefined && { 'log.cleaner.backoff.ms': '100' }),
-      ...(deletion !== undefined && { 'log.retention.check.interval.ms': '200' }),
+      ...((deletion !== undefined || clocks.hasWrongClock === true) && {
+        'log.retention.check.interval.ms': '200',
+      }),
       ...(hasTwoDirectories && {
         'log.dir.ballast.bytes': '65536',
         ...logMoveSettings(random.fork('moves')),
@@ -178,6 +191,14 @@ export function clusterShape(random: Random): ClusterShape {
     resetChance: random.chance(0.5) ? random.next() * 0.02 : 0,
     diskLatencyFactor: [1, 10, 50, 150][random.below(4)] ?? 1,
   }
+}
+
+/** Beside a wrong clock, the others are exact. Only one wrong clock is tolerated, and deletions can then be judged precisely. */
+function plannedClocks(
+  random: Random,
+): Pick<ClusterShape, 'clockPauseMs' | 'hasWrongClock' | 'wallSkewMsMax'> {
+  if (random.chance(0.4)) return { clockPauseMs: 500 + random.below(3000) }
+  return random.chance(0.4) ? { hasWrongClock: true, wallSkewMsMax: 0 } : {}
 }
 
 function plannedBitRot(random: Random): ClusterShape['rot'] {

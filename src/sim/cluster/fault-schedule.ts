@@ -11,6 +11,7 @@ import { type ClusterNode, type SimCluster } from '../sim-cluster.ts'
 import { ClockJumps } from './clock-jumps.ts'
 import { type ClusterShape, type FaultKind } from './cluster-shape.ts'
 import { type Rollback, rollBackDisk } from './disk-rollback.ts'
+import { WrongClock } from './wrong-clock.ts'
 
 const downMsMax = 2500
 const cutMsMax = 2500
@@ -26,6 +27,7 @@ export class FaultSchedule {
   readonly #rotRandom: Random
   readonly #dnsRandom: Random
   readonly #clocks: ClockJumps
+  readonly #wrongClock: WrongClock
   /**
    * The incarnation of the faulty node, and since when it has run without faults. Only then is its scrubber on
    * schedule.
@@ -44,6 +46,7 @@ export class FaultSchedule {
     this.#rotRandom = random.fork('rot')
     this.#dnsRandom = random.fork('dns')
     this.#clocks = new ClockJumps(cluster, random.fork('clocks'))
+    this.#wrongClock = new WrongClock(cluster, random.fork('wrong-clock'))
     this.#faultyNode = cluster.nodes[random.below(cluster.nodes.length)]
     const { directories } = shape
     this.#faultyDirectory = directories[random.fork('directory').below(directories.length)] ?? ''
@@ -51,7 +54,11 @@ export class FaultSchedule {
 
   /** Returns the number of injected faults by kind. */
   counts(): Readonly<Record<string, number>> {
-    return { ...Object.fromEntries(this.#counts), 'clock jumps': this.#clocks.count() }
+    return {
+      ...Object.fromEntries(this.#counts),
+      'clock jumps': this.#clocks.count(),
+      'wrong clocks': this.#wrongClock.count(),
+    }
   }
 
   /** Injects faults, and resolves when the fault phase is over. */
@@ -71,6 +78,10 @@ export class FaultSchedule {
     const endAtMs = scheduler.nowMs() + this.#shape.faultsMs
     this.#scheduleBitRot()
     if (this.#shape.clockPauseMs !== undefined) this.#clocks.start(this.#shape.clockPauseMs)
+    if (this.#shape.hasWrongClock === true)
+      this.#wrongClock.start(this.#shape.faultsMs / 2, (node) => {
+        this.#stop([node], 'kill')
+      })
     while (this.#shape.faultKinds.length > 0 && scheduler.nowMs() < endAtMs) {
       await this.#pause(this.#shape.faultPauseMs * (0.2 + 1.6 * this.#random.next()))
       this.#injectNext()
@@ -82,6 +93,7 @@ export class FaultSchedule {
   heal(): void {
     this.#isHealed = true
     this.#clocks.stop()
+    this.#wrongClock.stop()
     const { network, nodes } = this.#cluster
     network.resetChance = 0
     network.links.delays = { ...network.links.delays, slowChance: 0 }

@@ -10,6 +10,7 @@ import { isReassigning } from '../../core/metadata/image/reassignment.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
 import { HistoryChecker } from '../checker/history-checker.ts'
+import { RetentionChecker } from '../checker/retention-checker.ts'
 import { type RunSeed } from '../run-seeds.ts'
 import { type SeedResult } from '../seed-result.ts'
 import { SimCluster } from '../sim-cluster.ts'
@@ -20,6 +21,7 @@ import { FaultSchedule } from './fault-schedule.ts'
 import { checkFinalState, partitionsOf, unconvergedReplica } from './final-state.ts'
 import { isFollowerResponse, withRacks } from './racks.ts'
 import { findOrphanedLog } from './reassignments.ts'
+import { plannedDeletionOf, retentionLimitsOf } from './retention-monitor.ts'
 import { runUntilViolation } from './run-until-violation.ts'
 import { type ScenarioWorkload } from './scenario-workload.ts'
 import { startWorkload, type Workload, type WorkloadContext } from './start-workload.ts'
@@ -111,6 +113,7 @@ function prepare<S extends ClusterShape>(
   const monitor = new ClusterMonitor(violate)
   const keepsTombstones = shape.compaction?.keepsTombstones ?? true
   const history = new HistoryChecker({ keepsTombstones })
+  const retention = new RetentionChecker(retentionLimitsOf(shape))
   const counts = new Map<string, number>()
   const count = (name: string): void => {
     counts.set(name, (counts.get(name) ?? 0) + 1)
@@ -123,7 +126,8 @@ function prepare<S extends ClusterShape>(
       if (shape.clientRack !== undefined && isFollowerResponse(served, monitor.image()))
         count('follower reads')
     },
-    onLog: ({ event, fields }) => {
+    onLog: (line) => {
+      const { event, fields } = line
       if (event === 'replica-diverged')
         violate({
           rule: 'P12',
@@ -131,13 +135,28 @@ function prepare<S extends ClusterShape>(
         })
       const name = countedEvents[event]
       if (name !== undefined) count(name)
-      if (event !== 'log-start-due') return
-      const partition = `${String(fields['topic'])}-${String(fields['partition'])}`
-      history.observe({ type: 'deletion-due', partition, before: Number(fields['to']) })
+      const deletion = plannedDeletionOf(cluster, line)
+      if (deletion === undefined) return
+      const violation = retention.check(deletion, scheduler.nowMs())
+      if (violation !== undefined) violate(violation)
+      else
+        history.observe({
+          type: 'deletion-due',
+          partition: deletion.partition,
+          before: deletion.to,
+        })
     },
   })
   const faults = new FaultSchedule(cluster, shape, scheduler.random.fork('faults'))
-  const context = { cluster, shape, monitor, history, count, isStopping: () => faults.isStopping() }
+  const context = {
+    cluster,
+    shape,
+    monitor,
+    history,
+    retention,
+    count,
+    isStopping: () => faults.isStopping(),
+  }
   const extraWorkload = scenarioWorkload?.(context, shape)
   return { ...context, faults, counts, scenarioWorkload: extraWorkload }
 }

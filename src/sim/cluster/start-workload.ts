@@ -5,8 +5,9 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type HistoryChecker } from '../checker/history-checker.ts'
+import { type RetentionChecker } from '../checker/retention-checker.ts'
 import { type SimCluster } from '../sim-cluster.ts'
-import { type ClusterShape } from './cluster-shape.ts'
+import { type ClusterShape, topicConfigOf } from './cluster-shape.ts'
 import { type ClusterMonitor } from './cluster-monitor.ts'
 import { partitionsOf, type ImagePartition } from './final-state.ts'
 import { operatorJobs } from './operators.ts'
@@ -27,6 +28,7 @@ export interface WorkloadContext {
   readonly shape: ClusterShape
   readonly monitor: ClusterMonitor
   readonly history: HistoryChecker
+  readonly retention: RetentionChecker
   /** Increments the counter of a rare event. */
   readonly count: (name: string) => void
   /** True while a node is in controlled shutdown. Its logs may then close while a checker is reading them. */
@@ -146,6 +148,7 @@ export async function startWorkload(
     hasLargeValues: shape.deletion !== undefined,
     record: (event: Parameters<HistoryChecker['observe']>[0]) => {
       history.observe(event)
+      context.retention.observe(event, cluster.scheduler.nowMs())
     },
     highWatermarkOf: (topic: string, partition: number) =>
       monitor.highWatermarkOf(topic, partition),
@@ -247,11 +250,11 @@ async function createTopics(
 async function tryCreateTopic(
   admin: ClusterClient,
   topic: WorkloadTopic,
-  { replicationFactor, compaction, deletion, topicConfig }: ClusterShape,
+  shape: ClusterShape,
 ): Promise<boolean> {
   const { name, partitionCount } = topic
   try {
-    const config = { ...(compaction?.topicConfig ?? deletion?.topicConfig), ...topicConfig }
+    const [{ replicationFactor }, config] = [shape, topicConfigOf(shape)]
     await admin.admin.createTopic(name, { partitions: partitionCount, replicationFactor, config })
     return true
   } catch (cause) {

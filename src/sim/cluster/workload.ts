@@ -31,6 +31,7 @@ export interface WorkloadDeps {
 }
 
 const encoder = new TextEncoder()
+export const largeValueBytesMax = 10_000
 const inFlightMax = 20
 /** Fraction of rounds in which a producer floods one partition with records. */
 const floodShare = 0.1
@@ -139,7 +140,7 @@ export class WorkloadProducer {
     this.#orders.set(name, order + 1)
     const value = `${this.#name}.${this.#count++}`
     const { record, hasLargeValues } = this.#deps
-    const fillerBytesMax = hasLargeValues ? 10_000 : 3000
+    const fillerBytesMax = hasLargeValues ? largeValueBytesMax : 3000
     const isLong = this.#random.chance(hasLargeValues ? 0.9 : 0.1)
     const filler = ' '.repeat(isLong ? this.#random.below(fillerBytesMax) : 0)
     const isIdempotent = this.#isIdempotent

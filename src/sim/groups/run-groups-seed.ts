@@ -34,8 +34,8 @@ function groupsShape(random: Random): GroupsShape {
       'offsets.retention.check.interval.ms': String(100 + stream.below(500)),
       ...(offsetsExpire && { 'offsets.retention.minutes': '1' }),
     },
-    // Clock skew exceeds the offset retention, so that offsets look expired to the next coordinator.
-    ...(offsetsExpire && { wallSkewMsMax: 1_000_000 }),
+    // Tolerated clock skew can exceed the offset retention, so that offsets look expired to the next coordinator.
+    ...(offsetsExpire && { wallSkewMsMax: 120_000 }),
     partitionCounts: stream.chance(0.3) ? [2, 3] : [1 + stream.below(6)],
     faultKinds: stream.chance(0.5) ? [...shape.faultKinds, 'rolling-restart'] : shape.faultKinds,
     groups: {

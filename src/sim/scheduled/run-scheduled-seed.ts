@@ -79,6 +79,7 @@ function faultFreeShape(drawn: ClusterShape): ClusterShape {
   return {
     ...shape,
     faultKinds: [],
+    hasWrongClock: false,
     directories: ['/data'],
     hasReassignments: false,
     hasVoterChanges: false,

@@ -4,6 +4,14 @@ import { type Mutant } from './mutant.ts'
 /** Each edit makes one calculation trust the wall clock alone. */
 export const clockMutants: readonly Mutant[] = [
   {
+    name: 'a node that starts with a wrong clock uses it',
+    file: 'src/core/clock/node-time.ts',
+    find: 'this.#isCorrected ? Math.floor(clusterMs) : hostMs',
+    replacement: 'hostMs',
+    scenario: 'cluster',
+    seedCountMax: 100,
+  },
+  {
     name: 'offset expiry is delayed by a clock that was ahead at commit time',
     file: 'src/engine/coordinator/offset-expiry-tracker.ts',
     find: 'this.#ages.at(now)',
