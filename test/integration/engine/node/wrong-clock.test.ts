@@ -124,6 +124,7 @@ test.each([monthMs, -monthMs])(
       on.on.cluster.stop(on.node(3), 'kill')
       on.node(1).machine.wallSkewMs = skewMs
       on.restart([1, 2])
+      await on.on.until(() => on.node(1).node?.status().broker?.state === 'running')
       const pending = before ?? (await begin(on, names))
       await on.on.sleep(lifetimeMs / 6)
       expect(await pending()).toEqual(names)
