@@ -149,7 +149,9 @@ async function runPhases(run: CountersRun): Promise<readonly Violation[]> {
   operating.catch(() => undefined) // Awaited after the faults have ended.
   cluster.network.resetChance = shape.resetChance
   cluster.slowDisks(shape.diskLatencyFactor)
-  await faults.run()
+  await faults.run((rollback) => {
+    run.monitor.rolledBack(rollback)
+  })
   faults.heal()
   cluster.telemetry.note('simulation', 'healed')
   for (const work of operators) work.stop()

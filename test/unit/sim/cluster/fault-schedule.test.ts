@@ -18,7 +18,7 @@ test('a node’s downtime does not count toward the time that its scrubber needs
   const rot = { pauseMs: 100, scrubMs: 1000 }
   const shape = { directories: ['/data'], faultKinds: [], faultsMs: 0, rot }
   const faults = new FaultSchedule(cluster as never, shape as never, seededRandom('rot'))
-  await faults.run()
+  await faults.run(() => undefined)
   timers.shift()?.()
   expect(flipCount).toBe(1)
 
