@@ -3,15 +3,15 @@
  * starts with `PRI ` is HTTP/2 and goes to gRPC. A Kafka request starts with its length instead.
  */
 import { lookup } from 'node:dns/promises'
-import { createServer, isIP, type Server, type Socket } from 'node:net'
+import { createServer, isIP, type Socket } from 'node:net'
 import { type TLSSocket } from 'node:tls'
 import type { Endpoint } from '../../core/api/endpoint.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import type { ConnectionRejection } from '../../engine/ports/transport.ts'
 import { type ServerTls, peerOf, TlsAcceptor } from '../tls/tls-acceptor.ts'
 import type { Admission } from './connection-quotas.ts'
-import { backlogCountMax, connectionCountMax, handshakeMsMax } from './limits.ts'
-import { openFileCountMax } from './open-files.ts'
+import { backlogCountMax, handshakeMsMax } from './limits.ts'
+import { limitConnections } from './descriptor-budget.ts'
 import type { PendingConnections } from './pending-connections.ts'
 
 /** The parts of a listener that receive its connections. */
@@ -143,15 +143,6 @@ function serveIfAdmitted(socket: Socket, handlers: ConnectionHandlers, serve: ()
   const timer = setTimeout(serve, admission.delayMs)
   socket.once('close', () => {
     clearTimeout(timer)
-  })
-}
-
-function limitConnections(server: Server, onRejected: ConnectionHandlers['onRejected']): void {
-  const countMax = connectionCountMax(openFileCountMax())
-  server.maxConnections = countMax
-  server.on('drop', (dropped) => {
-    const reason = `the listener has reached its limit of ${countMax} connections (at most 100000, and three quarters of ulimit -n)`
-    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, reason, 'limit')
   })
 }
 

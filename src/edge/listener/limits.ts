@@ -25,13 +25,13 @@ export function frameCapacityOf(frameBytes: number, receivedBytes: number): numb
 export const frameStallMsMax = 10_000
 
 /**
- * Returns the connection limit of a listener, given the process's open file limit. A quarter of the file descriptors is
- * left for storage, because a log directory that cannot open a file goes offline.
+ * Returns the connection limit of a listener, given the process's open file limit and the connections of its other
+ * listeners. A quarter of the file descriptors is left for storage, less a small share that each listener always has.
  */
-export function connectionCountMax(openFileCountMax: number | undefined): number {
-  return openFileCountMax === undefined
-    ? 10_000
-    : Math.min(100_000, Math.floor(openFileCountMax * 0.75))
+export function connectionCountMax(openFileCountMax: number | undefined, otherCount = 0): number {
+  if (openFileCountMax === undefined) return 10_000
+  const leftCount = Math.floor(openFileCountMax * 0.75) - otherCount
+  return Math.min(100_000, Math.max(leftCount, Math.ceil(openFileCountMax / 64)))
 }
 
 /** The TCP accept backlog. A client that does not fit retries after a second or more. */

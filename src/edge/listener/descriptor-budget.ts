@@ -1,0 +1,45 @@
+/**
+ * Shares the descriptors for connections among the listeners of the process, so that together they leave some for storage.
+ * Each listener may always have a few connections, or clients could lock out the controllers.
+ */
+import { type Server, type Socket } from 'node:net'
+import type { ConnectionRejection } from '../../engine/ports/transport.ts'
+import { connectionCountMax } from './limits.ts'
+import { openFileCountMax } from './open-files.ts'
+
+/** The open connections of each listener. Like `ulimit -n`, this belongs to the process. */
+const counts = new Map<Server, number>()
+
+export function limitConnections(
+  server: Server,
+  onRejected: (peer: string, reason: string, kind: ConnectionRejection) => void,
+  descriptorCountMax = openFileCountMax(),
+): void {
+  const count = (change: number): void => {
+    const before = counts.get(server)
+    if (before !== undefined) counts.set(server, before + change)
+    let totalCount = 0
+    for (const ownCount of counts.values()) totalCount += ownCount
+    for (const [each, ownCount] of counts)
+      each.maxConnections = connectionCountMax(descriptorCountMax, totalCount - ownCount)
+  }
+  const onClose = (): void => {
+    count(-1)
+  }
+  server.once('listening', () => {
+    counts.set(server, 0)
+    count(0)
+  })
+  server.once('close', () => {
+    counts.delete(server)
+    count(0)
+  })
+  server.on('connection', (socket: Socket) => {
+    count(1)
+    socket.once('close', onClose)
+  })
+  server.on('drop', (dropped) => {
+    const reason = `the listener has reached its limit of ${server.maxConnections} connections (at most 100000, and three quarters of ulimit -n for all listeners together)`
+    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, reason, 'limit')
+  })
+}
