@@ -1,7 +1,10 @@
 /** The on-disk state of Streams tasks, tested on both the real and the simulated key-value store. */
-import { expect, test } from 'vitest'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { expect, onTestFinished, test } from 'vitest'
 import { type TopicId } from '../../src/base/id.ts'
 import { type StoreSpec } from '../../src/core/topology/stores/store.ts'
+import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { openDiskState } from '../../src/engine/streams/state/disk-state.ts'
 import { lockStateDirectory } from '../../src/engine/streams/state/state-directory.ts'
@@ -103,3 +106,22 @@ test.each(storageImplementations)(
     })
   },
 )
+
+test("a checkpoint is discarded if an earlier page of LevelDB's log never reached the disk", async () => {
+  const path = mkdtempSync(`${tmpdir()}/sluice-state-`)
+  onTestFinished(() => {
+    rmSync(path, { recursive: true })
+  })
+  const changelogs = new Map([[store, { topicId: 'one' as TopicId, endOffset: 10 }]])
+  const first = await openDiskState(levelStores(), path, { changelogs, ...hostAt(0) })
+  for (let end = 1; end <= 10; end++) {
+    first.rows(store).put(bytes(`key ${end}`), new Uint8Array(20_000).fill(1))
+    await first.save(new Map([[store, end]]))
+  }
+  await first.close()
+  const log = `${path}/${readdirSync(path).find((name) => name.endsWith('.log')) ?? ''}`
+  writeFileSync(log, readFileSync(log).fill(0, 20 * 4096, 21 * 4096))
+  const again = await openDiskState(levelStores(), path, { changelogs, ...hostAt(0) })
+  await again.close()
+  expect(again.checkpoint(store)).toBeUndefined()
+})
